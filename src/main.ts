@@ -32,6 +32,7 @@ const code = await runCommand(process.argv.slice(2), {
   onStop: (listener) => {
     process.on('SIGINT', listener);
     process.on('SIGTERM', listener);
+    process.on('SIGHUP', listener);
   },
   after: systemClock.after,
   exit: (exitCode) => process.exit(exitCode),

@@ -6,7 +6,7 @@ import type { GroupEntry } from '../../machines/model/group.ts';
 import { apply } from '../../machines/state/apply.ts';
 import type { Effect, GroupDecision } from '../../machines/state/decision.ts';
 import type { ShardEnvironment } from '../environment.ts';
-import type { DecisionCause, JournalEntry, PendingAnalysis } from '../ports.ts';
+import type { DecisionCause, JournalDraft, PendingAnalysis } from '../ports.ts';
 import { runCooperatively } from '../runtime/run-cooperatively.ts';
 import type { Effects } from './effects.ts';
 import { createJournalEntry } from './journal-entry.ts';
@@ -68,7 +68,9 @@ export class DecisionExecutor {
     const entry = this.#log.get(groupId);
     if (because.length > 0 || pendingExplanation !== undefined) {
       const nowMs = this.#env.clock.nowMs();
-      const summary = { groupId, entry, cause, memberId, because, report: undefined, nowMs };
+      const { epochReasons } = decision;
+      const change = { before: before?.group, after: entry?.group, epochReasons };
+      const summary = { groupId, change, cause, memberId, because, report: undefined, nowMs };
       this.#log.addJournalEntry(
         pendingExplanation === undefined
           ? createJournalEntry(summary)
@@ -102,7 +104,7 @@ export class DecisionExecutor {
     summary: Parameters<typeof createJournalEntry>[0],
     pendingExplanation: PendingExplanation,
     analysis: PendingAnalysis | undefined,
-  ): Promise<JournalEntry> {
+  ): Promise<JournalDraft> {
     const analysisResult = await analysis;
     if (analysisResult !== undefined) {
       const { quality } = analysisResult;

@@ -1,28 +1,27 @@
 import type { TargetReport } from '../../machines/model/assignment-analysis.ts';
-import type { GroupEntry } from '../../machines/model/group.ts';
-import type { DecisionCause, JournalEntry } from '../ports.ts';
+import type { DecisionCause, GroupChange, JournalDraft } from '../ports.ts';
 
 /** Builds the journal entry of a decision from its explanation and the resulting group. */
 export function createJournalEntry(summary: {
   readonly groupId: string;
-  /** Undefined if the decision deleted the group and its offsets. */
-  readonly entry: GroupEntry | undefined;
+  readonly change: GroupChange;
   readonly cause: DecisionCause;
   readonly memberId: string | null;
   readonly because: readonly string[];
   readonly report: TargetReport | undefined;
   readonly nowMs: number;
-}): JournalEntry {
-  const { groupId, entry, cause, memberId, because, report, nowMs } = summary;
+}): JournalDraft {
+  const { groupId, change, cause, memberId, because, report, nowMs } = summary;
   return {
     groupId,
     atMs: nowMs,
-    groupEpoch: entry?.group?.groupEpoch ?? 0,
-    assignmentEpoch: entry?.group?.assignmentEpoch ?? 0,
-    state: entry?.group?.state ?? 'Dead',
+    groupEpoch: change.after?.groupEpoch ?? 0,
+    assignmentEpoch: change.after?.assignmentEpoch ?? 0,
+    state: change.after?.state ?? 'Dead',
     cause,
     memberId,
     because,
+    change,
     ...(report !== undefined && { report }),
   };
 }

@@ -1,7 +1,7 @@
-import type { JournalEntry, JournalPort, Log } from '../ports.ts';
+import type { JournalDraft, JournalPort, Log } from '../ports.ts';
 
 /** A journal entry that is still being computed. The promise settles in bounded time. */
-export type PendingEntry = { readonly groupId: string; readonly promise: Promise<JournalEntry> };
+export type PendingEntry = { readonly groupId: string; readonly promise: Promise<JournalDraft> };
 
 /** The most entries that a group may queue. Further entries are written out of order. */
 const WAITING_MAX = 1_000;
@@ -11,14 +11,14 @@ export class OrderedJournal {
   readonly #journal: JournalPort;
   readonly #log: Pick<Log, 'error'>;
   /** The entries queued behind a pending entry, by group id. */
-  readonly #waiting = new Map<string, (JournalEntry | PendingEntry)[]>();
+  readonly #waiting = new Map<string, (JournalDraft | PendingEntry)[]>();
 
   constructor({ journal, log }: { journal: JournalPort; log: Pick<Log, 'error'> }) {
     this.#journal = journal;
     this.#log = log;
   }
 
-  write(entry: JournalEntry | PendingEntry): void {
+  write(entry: JournalDraft | PendingEntry): void {
     const waiting = this.#waiting.get(entry.groupId);
     if (waiting !== undefined && waiting.length < WAITING_MAX) waiting.push(entry);
     else if ('promise' in entry) this.#writeWhenReady(entry);

@@ -2,7 +2,7 @@ import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { invariant } from '../../machines/model/errors.ts';
 import type { GroupEntry, GroupState } from '../../machines/model/group.ts';
 import { NO_PATTERNS } from '../../machines/model/patterns.ts';
-import type { JournalEntry, RecordBatch } from '../ports.ts';
+import type { JournalDraft, RecordBatch } from '../ports.ts';
 import type { GroupEntries } from './messages.ts';
 import type { PendingEntry } from './ordered-journal.ts';
 
@@ -14,7 +14,7 @@ export type PendingWrite = {
   after: GroupEntries;
   readonly batches: RecordBatch[];
   readonly replies: PendingReply[];
-  readonly journal: (JournalEntry | PendingEntry)[];
+  readonly journal: (JournalDraft | PendingEntry)[];
   /** The changed groups, each with its entry from before the write, for rollback. */
   readonly touched: Map<string, GroupEntry | undefined>;
   readonly startedAtMs: number;

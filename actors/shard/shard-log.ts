@@ -1,7 +1,7 @@
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
 import type { ShardEnvironment } from '../environment.ts';
-import { type JournalEntry, LogError, type RecordBatch } from '../ports.ts';
+import { type JournalDraft, LogError, type RecordBatch } from '../ports.ts';
 import type { GroupEntries } from './messages.ts';
 import { OrderedJournal, type PendingEntry } from './ordered-journal.ts';
 import { type PendingReply, type PendingWrite, ShardGroups } from './shard-groups.ts';
@@ -107,7 +107,7 @@ export class ShardLog {
   }
 
   /** Journals an entry when the current tick's write commits, or immediately if there is none. */
-  addJournalEntry(entry: JournalEntry | PendingEntry): void {
+  addJournalEntry(entry: JournalDraft | PendingEntry): void {
     if (this.#openWrite === undefined) this.#journal.write(entry);
     else this.#openWrite.journal.push(entry);
   }

@@ -1,7 +1,7 @@
 /**
  * Writes the journal lines and the report for a new target assignment.
  *
- * `src/cli/why.ts` parses the prefixes "Target of epoch N: " and "standby(s) of ", including in
+ * `src/history/task-history.ts` parses the prefixes "Target of epoch N: " and "standby(s) of ", including in
  * stored entries. Journal searches need task ids and member ids to appear as whole words.
  */
 
@@ -19,6 +19,7 @@ import { NO_TASKS, type TaskList } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { findMoves, type MoveGroup, type ReasonLookup } from './moves.ts';
 import { reasonText } from './reason-text.ts';
+import { type OwnedMoveGroup, splitByOwner } from './split-by-owner.ts';
 
 /** The maximum number of move lines per target. Further moves are only counted. */
 export const LINES_MAX = 20;
@@ -65,7 +66,9 @@ export function* explainMoves(
 ): Generator<void, TargetReport | undefined> {
   const prefix = `Target of epoch ${builder.group.assignmentEpoch}`;
   const limits = { groups: LINES_MAX, tasks: MOVED_TASKS_MAX };
-  const { groups, taskCount } = yield* findMoves(changes, reasonLookupFor(builder, run), limits);
+  const moves = yield* findMoves(changes, reasonLookupFor(builder, run), limits);
+  const { taskCount } = moves;
+  const groups = taskCount === 0 ? [] : yield* splitByOwner(moves.groups, builder.group);
   const lines = groups.map(
     (moveGroup): JournalLine => ({
       tasks: moveGroup.tasks,
@@ -123,18 +126,18 @@ function reasonLookupFor(
 
 /** Returns the text before and after the task ids. */
 function movePhrase(
-  moveGroup: MoveGroup,
+  moveGroup: OwnedMoveGroup,
   isSingular: boolean,
   run: AnalyzedRun | undefined,
 ): readonly [string, string] {
-  const { role, from, to } = moveGroup;
+  const { role, to, reason, owner = moveGroup.from } = moveGroup;
   const suffix = reasonSuffix(moveGroup, isSingular, run);
   const rolePrefix = role === 'active' ? '' : isSingular ? 'standby of ' : 'standbys of ';
-  if (to === undefined)
-    return [rolePrefix, `${isSingular ? 'is' : 'are'} removed from ${from}${suffix}`];
-  if (from === undefined)
-    return [rolePrefix, `${isSingular ? 'is' : 'are'} assigned to ${to}${suffix}`];
-  return [rolePrefix, `${isSingular ? 'moves' : 'move'} from ${from} to ${to}${suffix}`];
+  const planned = isSingular ? 'is planned' : 'are planned';
+  if (to === undefined) return [rolePrefix, `${planned} for removal from ${owner}${suffix}`];
+  if (reason === 'held' || owner === to) return [rolePrefix, `${planned} to stay with ${to}`];
+  if (owner === undefined) return [rolePrefix, `${planned} for ${to}${suffix}`];
+  return [rolePrefix, `${planned} to move from ${owner} to ${to}${suffix}`];
 }
 
 function reasonSuffix(
@@ -143,8 +146,7 @@ function reasonSuffix(
   run: AnalyzedRun | undefined,
 ): string {
   if (to === undefined) return role === 'standby' ? ': the new target has fewer standbys' : '';
-  if (reason === undefined || run === undefined) return '';
-  if (reason === 'held') return `: ${to} already has ${isSingular ? 'it' : 'them'}`;
+  if (reason === undefined || reason === 'held' || run === undefined) return '';
   const { tasks, statefulTasks, sharers } = run.analysis.quality;
   const shares = { statefulShare: statefulTasks / sharers, activeShare: tasks / sharers };
   return `: ${reasonText(reason, { assignor: run.assignor, to, isSingular, ...shares })}`;
@@ -152,18 +154,20 @@ function reasonSuffix(
 
 function buildReport(
   run: AnalyzedRun,
-  groups: readonly MoveGroup[],
+  groups: readonly OwnedMoveGroup[],
   taskCount: number,
 ): TargetReport {
   const moves: MovedTasks[] = [];
   let remaining = MOVED_TASKS_MAX;
   for (const moveGroup of groups) {
     if (remaining === 0) break;
-    const { role, from = null, to = null, reason: why } = moveGroup;
+    const { role, from = null, to = null, owner, reason: why } = moveGroup;
     const tasks = taskKeys(moveGroup.tasks, remaining);
     remaining -= tasks.length;
     const reason = why === undefined || why === 'held' ? null : why;
-    moves.push({ role, from, to, reason, said: movePhrase(moveGroup, true, run)[1], tasks });
+    const [, said] = movePhrase(moveGroup, true, run);
+    const hasOtherOwner = owner !== undefined && owner !== from;
+    moves.push({ role, from, to, reason, said, tasks, ...(hasOtherOwner && { owner }) });
   }
   return {
     assignor: run.assignor,

@@ -112,10 +112,9 @@ function phrasesFor(move: TaskMove, limits: Limits): readonly [string, string] {
   const { holder, owner } = move;
   if (move.kind === 'granted') {
     const reason = GRANT_TEXT[move.reason]?.(move, limits) ?? '';
-    const route = holder === undefined ? `to ${owner}` : `from ${holder} to ${owner}`;
-    return holder === undefined
-      ? [`is assigned ${route}: ${reason}`, `are assigned ${route}: ${reason}`]
-      : [`moves ${route}: ${reason}`, `move ${route}: ${reason}`];
+    const action = holder === undefined ? 'be assigned' : `move from ${holder}`;
+    const text = `can now ${action} to ${owner}: ${reason}`;
+    return [text, text];
   }
   const until = WAIT_TEXT[move.warming](move, limits);
   return move.runner === holder

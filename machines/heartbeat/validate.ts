@@ -103,7 +103,9 @@ function rejectUnknownTasks(
     }
     if (unknownPartition === undefined) continue;
     const task = taskKey(subtopologyId, unknownPartition);
-    reject(`Task ${task} does not exist: subtopology has ${taskCount} tasks`);
+    reject(
+      `Task ${task} does not exist: subtopology has ${taskCount} ${taskCount === 1 ? 'task' : 'tasks'}`,
+    );
   }
 }
 

@@ -53,7 +53,7 @@ function rejectIfFull({ groupId, members }: Group, { coordinator }: DecisionCont
   if (members.size < maxGroupSize) return;
   throw new ApiError(
     'GROUP_MAX_SIZE_REACHED',
-    `Cannot join group "${groupId}": it has ${members.size} members and the limit is ${maxGroupSize}`,
+    `Cannot join group "${groupId}": it has ${members.size} ${members.size === 1 ? 'member' : 'members'} and the limit is ${maxGroupSize}`,
   );
 }
 

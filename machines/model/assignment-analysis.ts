@@ -106,11 +106,13 @@ export type MovedTasks = {
   readonly role: 'active' | 'standby';
   /** The owner in the previous target, or the member whose standby is replaced. Null if none. */
   readonly from: string | null;
+  /** The member that runs the active tasks, if `from` has not yet received them. */
+  readonly owner?: string;
   /** The new owner, or null if the tasks are only removed. */
   readonly to: string | null;
   /** Null if the new owner already has the tasks or the reason is unknown. */
   readonly reason: MoveReason | null;
-  /** Text to display after a single task id, such as "moves from A to B: ...". */
+  /** Text to display after a single task id, such as "is planned to move from A to B: ...". */
   readonly said: string;
   /** Task ids, such as `0_3`. */
   readonly tasks: readonly string[];

@@ -25,6 +25,7 @@ export class DecisionBuilder {
   #records: GroupRecord[] | undefined;
   #effects: Effect[] | undefined;
   #journalLines: string[] | undefined;
+  #epochReasons: readonly string[] | undefined;
   #pendingExplanation: PendingExplanation | undefined;
 
   constructor(entry: GroupEntry, context: DecisionContext) {
@@ -98,6 +99,13 @@ export class DecisionBuilder {
     this.#journalLines.push(line);
   }
 
+  /** Journals the group epoch bump that has just been written. */
+  explainEpoch(reasons: readonly string[]): void {
+    const { groupEpoch } = this.group;
+    this.#epochReasons = reasons;
+    this.explain(`${reasons.join('; ')}; group epoch ${groupEpoch - 1} -> ${groupEpoch}`);
+  }
+
   /** Reserves a position in the journal entry for an explanation that needs assignment analysis. */
   explainLater(pendingExplanation: Omit<PendingExplanation, 'lineIndex'>): void {
     this.#pendingExplanation = {
@@ -123,6 +131,7 @@ export class DecisionBuilder {
       reply,
       effects: this.#effects ?? NO_EFFECTS,
       because: this.#journalLines ?? NO_JOURNAL_LINES,
+      epochReasons: this.#epochReasons,
       pendingExplanation: this.#pendingExplanation,
     };
   }

@@ -28,6 +28,8 @@ export type Decision<TRecord, TTransient, TReply, TEffect> = {
   readonly effects: readonly TEffect[];
   /** Lines for the journal, which exposes them under the same key. Empty for routine commands. */
   readonly because: readonly string[];
+  /** Why the group epoch was bumped, if it was. */
+  readonly epochReasons?: readonly string[] | undefined;
   /** Set if the journal entry must wait for the analysis of a newly installed target. */
   readonly pendingExplanation?: PendingExplanation | undefined;
 };

@@ -95,7 +95,7 @@ export function bumpGroupEpoch(
       failedDescriptionTopologyEpoch: group.failedDescriptionTopologyEpoch,
     },
   });
-  builder.explain(`${reasons.join('; ')}: group epoch ${group.groupEpoch} -> ${groupEpoch}`);
+  builder.explainEpoch(reasons);
 }
 
 /**

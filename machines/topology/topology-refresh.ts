@@ -195,9 +195,11 @@ function describeTopicChange(
       (name) => topics.topic(name)?.partitionCount === taskCount,
     );
     const cause =
-      largestSource === undefined ? '' : `Topic ${largestSource} now has ${taskCount} partitions: `;
+      largestSource === undefined
+        ? ''
+        : `Topic ${largestSource} now has ${taskCount} ${taskCount === 1 ? 'partition' : 'partitions'}: `;
     return [
-      `${cause}subtopology ${subtopologyId} has ${taskCount} tasks instead of ${previous.taskCount}`,
+      `${cause}subtopology ${subtopologyId} has ${taskCount} ${taskCount === 1 ? 'task' : 'tasks'} instead of ${previous.taskCount}`,
     ];
   });
   if (resized.length > 0) return resized.join('; ');
@@ -217,7 +219,9 @@ function describeSourceChange(
   const removed = [...oldTopics].filter((name) => !newTopics.has(name));
   if (oldTopics.size === 0 || added.length + removed.length === 0) return undefined;
   return [
-    ...(added.length === 0 ? [] : [`Source topics added: ${truncateList(added)}`]),
-    ...(removed.length === 0 ? [] : [`Source topics removed: ${truncateList(removed)}`]),
+    ...(added.length === 0 ? [] : [`The source topics now include ${truncateList(added)}`]),
+    ...(removed.length === 0
+      ? []
+      : [`The source topics no longer include ${truncateList(removed)}`]),
   ].join('; ');
 }

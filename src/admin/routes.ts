@@ -7,11 +7,12 @@ import { readChartModel } from '../charts/chart-model.ts';
 import { renderChart } from '../charts/render-chart.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import type { DescriptionReader } from '../description/history.ts';
+import { containsWord } from '../history/contains-word.ts';
+import { searchJournal } from '../history/search.ts';
 import { VERSION } from '../lib/version.ts';
 import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
 import type { TopicLookup } from '../topology-view/view.ts';
 import { type BackupSource, openBackupStream } from './backup-stream.ts';
-import { containsWord } from './contains-word.ts';
 import { HttpError } from './http-error.ts';
 import { describeApi } from './openapi.ts';
 import { compilePattern } from './pattern.ts';
@@ -110,6 +111,8 @@ const routes: readonly Route[] = [
     path: ['groups', ':groupId', 'journal'],
     description: 'decisions about a group and their reasons',
     query: {
+      task: 'A task id; entries are reduced to what they say about it',
+      member: 'A member name, member id, instance id, client id, process id or host',
       word: 'A whole word that entries must contain, such as a task id',
       match: 'An RE2 pattern that entries must match',
       limit: `From 1 to ${JOURNAL_LIMIT_MAX}; ${JOURNAL_LIMIT} by default`,
@@ -239,22 +242,22 @@ async function handleJournal(
   const pattern = query.get('match');
   const word = query.get('word') ?? '';
   const matches = await compilePattern(pattern);
-  const readLimit = pattern === null && word === '' ? limit : JOURNAL_SEARCHED_MAX;
+  const filter = { task: query.get('task') ?? undefined, member: query.get('member') ?? undefined };
+  const hasFilter = filter.task !== undefined || filter.member !== undefined;
+  const readLimit = pattern === null && word === '' && !hasFilter ? limit : JOURNAL_SEARCHED_MAX;
   const entries = await sources.journal.read(groupId, { limit: readLimit });
-  const matching = entries.filter((entry) =>
+  const group = sources.coordinator.view(groupId)?.group;
+  const matching = searchJournal(entries, filter, group).filter((entry) =>
     searchableTexts(entry).some((text) => containsWord(text, word) && matches(text)),
   );
   const pruned = await sources.journal.pruned?.(groupId);
-  if (
-    entries.length === 0 &&
-    pruned === undefined &&
-    sources.coordinator.view(groupId) === undefined
-  ) {
+  if (entries.length === 0 && pruned === undefined && group === undefined) {
     throw new HttpError(404, `Cannot find group "${groupId}" or any journal entries for it`);
   }
   const response: JournalResponse = {
     groupId,
     entries: matching.slice(-limit),
+    ...(hasFilter && { filter }),
     ...(pruned && { pruned }),
   };
   return json(response);

@@ -23,6 +23,7 @@ import {
 import type { KeyValue, TopologyProblem } from '../../machines/model/topology.ts';
 import type { GroupTransientState } from '../../machines/model/transient-state.ts';
 import { findMissingTags, type MissingTag, storedTags } from '../../machines/state/client-tags.ts';
+import type { JournalFilter } from '../history/search.ts';
 import { PendingTasks, taskIds, type WaitingFor } from './pending-tasks.ts';
 
 /** One entry of `/groups`. */
@@ -132,6 +133,8 @@ export type GroupStateResponse = Omit<GroupSummary, 'members'> & {
 export type JournalResponse = {
   readonly groupId: string;
   readonly entries: readonly JournalEntry[];
+  /** The `task` and `member` parameters that were applied, if any. */
+  readonly filter?: JournalFilter;
   /** Present if entries were pruned or dropped: how many, and the time of the latest. */
   readonly pruned?: { readonly count: number; readonly latestAtMs: number };
 };

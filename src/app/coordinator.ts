@@ -19,7 +19,10 @@ import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { DescribingRouter } from '../description/describing-router.ts';
 import { openPlugin } from '../description/open-plugin.ts';
 import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
+import { logEvents } from '../history/log-events.ts';
+import { HistoryRecorder } from '../history/recorder.ts';
 import { systemClock } from '../lib/clock.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { unlessAborted } from '../lib/unless-aborted.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { createMetrics, type Metrics } from '../observe/metrics.ts';
@@ -247,6 +250,12 @@ async function startShards(
     topics: mode.topics,
     metrics: metrics.runtime,
   };
+  const history = new HistoryRecorder({
+    journal: storage.journal,
+    settings,
+    log: rateLimitedWarnings(log, systemClock),
+  });
+  history.subscribe(logEvents(log, systemClock));
   const shards = new ShardRegistry({
     ...shared,
     clock: systemClock,
@@ -255,7 +264,7 @@ async function startShards(
     patterns,
     topicCreator: mode.topicCreator,
     changelogs: mode.changelogs,
-    journal: storage.journal,
+    journal: history,
     watcher: {
       groupChanged(groupId, state) {
         metrics.groups.groupChanged(groupId, state);

@@ -32,7 +32,7 @@ export type CommandIo = {
     config: Config,
     options: { readonly log: Log; readonly signal?: AbortSignal },
   ) => Promise<CoordinatorHandle>;
-  /** Registers a listener for SIGINT and SIGTERM. */
+  /** Registers a listener for SIGINT, SIGTERM and SIGHUP. */
   readonly onStop: (listener: () => void) => void;
   readonly after: Clock['after'];
   /** Exits the process immediately. */

@@ -1,7 +1,10 @@
 /** Options and argument parsers that several commands share. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import { ADDRESS_VARIABLES } from '../config/entries.ts';
 import { type HostPort, parseHostPort } from '../config/host-port.ts';
+import type { CommandIo } from './command-io.ts';
 
 const DEFAULT_ADMIN: HostPort = { host: '127.0.0.1', port: 10_093 };
 
@@ -14,8 +17,38 @@ export function listOption(flags: string, description: string): RepeatableOption
 
 export function adminOption(): Option {
   return new Option('--admin <host:port>', 'address of the admin API')
-    .argParser(parseAddress)
+    .argParser(parseAdminAddress)
     .default(DEFAULT_ADMIN, `${DEFAULT_ADMIN.host}:${DEFAULT_ADMIN.port}`);
+}
+
+export function bootstrapOption(description: string): Option {
+  return new Option('--bootstrap-server, --bootstrap <host:port,..>', description).argParser(
+    (text: string) => text.replace(/,\s*$/, '').split(',').map(parseAddress),
+  );
+}
+
+/** Either address flag overrides both variables, which may refer to a different coordinator. */
+export function applyAddressVariables(
+  command: Command,
+  environment: CommandIo['environment'],
+): void {
+  const variables = Object.entries(ADDRESS_VARIABLES);
+  if (variables.some(([name]) => command.getOptionValueSource(name) === 'cli')) return;
+  for (const [name, variable] of variables) {
+    const parse = command.options.find((option) => option.name() === name)?.parseArg;
+    const text = environment[variable];
+    if (parse === undefined || !text) continue;
+    try {
+      command.setOptionValueWithSource(name, parse(text, undefined), 'env');
+    } catch (error) {
+      command.error(`error: ${variable} is invalid. ${errorMessage(error)}`);
+    }
+  }
+}
+
+/** Also accepts the URL that the server prints at startup. */
+export function parseAdminAddress(text: string): HostPort {
+  return parseAddress(text.trim().replace(/^http:\/\/([^/]*)\/?$/i, '$1'));
 }
 
 export function parseAddress(text: string): HostPort {

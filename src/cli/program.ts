@@ -11,7 +11,7 @@ import { BENCHMARKS, runBenchmark } from './bench.ts';
 import { codecKeys, runCodec } from './codec.ts';
 import type { CommandIo } from './command-io.ts';
 import { type DemoFlags, demo } from './demo.ts';
-import { adminOption, listOption, parsePositiveInteger, rejectDuplicateOptions } from './flags.ts';
+import { adminOption, applyAddressVariables, listOption, rejectDuplicateOptions } from './flags.ts';
 import { addClientCommand, type ClientFlags, withAdminClient } from './groups/client-command.ts';
 import { configureGroup, type GroupConfigFlags, parseChanges } from './groups/group-config.ts';
 import {
@@ -25,17 +25,14 @@ import {
 } from './groups/groups.ts';
 import { addResetOffsetsCommand } from './groups/reset-offsets.ts';
 import { addTopologyCommand } from './groups/topology.ts';
-import { fetchJournal, formatJournal, formatPruned } from './groups/why.ts';
+import { addWhyCommand } from './groups/why.ts';
 import type { ConfigFlags } from './load-config.ts';
 import { redactUsageError } from './output/redact-usage-error.ts';
-import { formatJson } from './output/table.ts';
 import { type PrintConfigFlags, printConfig } from './print-config.ts';
 import { serve } from './serve.ts';
 import { addStoreCommand } from './store.ts';
 import { addTopicsCommand } from './topics.ts';
 import { visualize } from './visualize.ts';
-
-const DEFAULT_JOURNAL_LIMIT = 100;
 
 /** Builds the command tree. Its `parseAsync` rejects on any error instead of exiting. */
 export function buildProgram(io: CommandIo): Command {
@@ -74,6 +71,7 @@ export function buildProgram(io: CommandIo): Command {
       else await runCodec(process.stdin, process.stdout);
     });
   rejectDuplicateOptions(program);
+  program.hook('preAction', (_, command) => applyAddressVariables(command, io.environment));
   return program;
 }
 
@@ -155,60 +153,8 @@ function addGroups(program: Command, io: CommandIo): void {
         configureGroup(client, group, { ...options, changes }),
       );
     });
-  addWhy(groups, io);
+  addWhyCommand(groups, io);
   addTopologyCommand(groups, io);
-}
-
-type WhyFlags = {
-  readonly admin: HostPort;
-  readonly task?: string;
-  readonly member?: string;
-  readonly limit: number;
-  readonly json?: true;
-};
-
-function addWhy(groups: Command, io: CommandIo): void {
-  groups
-    .command('why <group>')
-    .description('show the journal of decisions and their reasons')
-    .addOption(adminOption())
-    .option('--task <task>', 'show only entries about this task, such as 0_2', parseTaskId)
-    .option('--member <member>', 'show only entries about this member id')
-    .option(
-      '--limit <number>',
-      'number of most recent entries to show',
-      parsePositiveInteger,
-      DEFAULT_JOURNAL_LIMIT,
-    )
-    .option('--json', 'print JSON instead of text')
-    .action(async (group: string, { json, ...options }: WhyFlags) => {
-      const response = await fetchJournal(group, options);
-      if (json === true) io.out(formatJson(response));
-      else if (response.entries.length > 0)
-        io.out(formatJournal(response.entries, { showQuality: options.task === undefined }));
-      else io.err(`${noEntriesMessage(group, options)}\n`);
-      if (json !== true && response.pruned !== undefined) io.err(formatPruned(response.pruned));
-    });
-}
-
-/** A subtopology id can be any string, so only the partition suffix is checked. */
-function parseTaskId(text: string): string {
-  if (!/^.+_\d+$/s.test(text))
-    throw new InvalidArgumentError('Expected SUBTOPOLOGY_PARTITION, such as 0_2.');
-  return text;
-}
-
-function noEntriesMessage(
-  group: string,
-  { task, member }: Pick<WhyFlags, 'task' | 'member'>,
-): string {
-  const filters = [
-    ...(task === undefined ? [] : [`task ${task}`]),
-    ...(member === undefined ? [] : [`member "${member}"`]),
-  ].join(' and ');
-  return filters === ''
-    ? `The journal of group "${group}" has no entries`
-    : `The journal of group "${group}" has no entries about ${filters}`;
 }
 
 type VisualizeFlags = {

@@ -3,7 +3,7 @@ import type { CommandIo } from './command-io.ts';
 /** The conventional exit code after SIGINT: 128 plus the signal number. */
 const EXIT_INTERRUPTED = 130;
 
-/** Returns a signal that aborts on the first SIGINT or SIGTERM. A second one exits the process. */
+/** Returns a signal that aborts on the first request to stop. A second one exits the process. */
 export function stopSignal({ onStop, exit }: Pick<CommandIo, 'onStop' | 'exit'>): AbortSignal {
   const controller = new AbortController();
   onStop(() => {

@@ -33,6 +33,9 @@ export function fileEntries(file: string, text: string): readonly Entry[] {
 
 const ENVIRONMENT_PREFIX = 'HEADGATE_';
 
+/** The variables that stand in for the address flags of client commands. They are not settings. */
+export const ADDRESS_VARIABLES = { admin: 'HEADGATE_ADMIN', bootstrap: 'HEADGATE_BOOTSTRAP' };
+
 export function environmentKey(name: string): string {
   return ENVIRONMENT_PREFIX + name.toUpperCase().replaceAll('.', '_');
 }
@@ -44,7 +47,7 @@ const nameByEnvironmentKey = new Map<string, string>(
 export function* environmentEntries(environment: Environment): Iterable<Entry> {
   for (const [key, text] of Object.entries(environment)) {
     if (!key.startsWith(ENVIRONMENT_PREFIX) || text === undefined) continue;
-    if (isServiceLink(key, text)) continue;
+    if (isServiceLink(key, text) || Object.values(ADDRESS_VARIABLES).includes(key)) continue;
     const guess = key.slice(ENVIRONMENT_PREFIX.length).toLowerCase().replaceAll('_', '.');
     const name = nameByEnvironmentKey.get(key) ?? guess;
     yield { name, key, text, source: 'environment', location: 'environment' };

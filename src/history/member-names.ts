@@ -10,14 +10,16 @@ const GENERATED_ID = /(?<![\w-])(?:[\w-]{22}|[0-9a-f-]{36})(?![\w-])/g;
 const NAME_LENGTH_MAX = 48;
 const ID_PREFIX_LENGTH = 6;
 
+type Nameable = Pick<Member, 'memberId' | 'instanceId' | 'clientId'>;
+
 /** Gives the members of a group short names that differ from each other. */
 export class MemberNames {
-  #members = PersistentMap.empty<Member>();
+  #members = PersistentMap.empty<Nameable>();
   /** The number of members with each base name. */
   readonly #counts = new Map<string, number>();
 
   /** Follows a change of membership, at a cost proportional to the change. */
-  update(members: Group['members']): this {
+  update(members: PersistentMap<Nameable>): this {
     this.#members.forEachChange(members, (_, before, after) => {
       if (before?.clientId === after?.clientId && before?.instanceId === after?.instanceId) return;
       if (before !== undefined) this.#count(before, -1);
@@ -43,7 +45,7 @@ export class MemberNames {
     return { memberId, name: this.nameOf(memberId), instanceId, clientId, clientHost, processId };
   }
 
-  #count(member: Member, delta: number): void {
+  #count(member: Nameable, delta: number): void {
     const name = baseName(member);
     const count = (this.#counts.get(name) ?? 0) + delta;
     if (count === 0) this.#counts.delete(name);
@@ -53,6 +55,13 @@ export class MemberNames {
 
 export function memberNames({ members }: Pick<Group, 'members'>): MemberNames {
   return new MemberNames().update(members);
+}
+
+/** Names the members of a described group, in their order. */
+export function nameMembers(members: readonly Nameable[]): MemberRef[] {
+  const byId = PersistentMap.from(members.map((member) => [member.memberId, member]));
+  const names = new MemberNames().update(byId);
+  return members.map(({ memberId }) => names.refOf(memberId));
 }
 
 /** Appends the start of the member id, to tell a member from another of the same name. */
@@ -78,7 +87,7 @@ function isGenerated(memberId: string): boolean {
   return generatedIdsIn(memberId)[0] === memberId;
 }
 
-function baseName({ memberId, instanceId, clientId }: Member): string {
+function baseName({ memberId, instanceId, clientId }: Nameable): string {
   const source = instanceId ?? (isGenerated(memberId) ? clientId : '');
   if (source === '') return memberId;
   const name = source.replace(STREAM_THREAD, '-t$1').replace(UUID, '$1');

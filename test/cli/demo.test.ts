@@ -19,10 +19,10 @@ describe('headgate demo', () => {
       expect(tasksOf(index), `part ${index}`).to.deep.equal(allTasks);
     expect(sections[4]).not.to.match(/^ {2}alpha/m);
     expect(sections[5]).to.match(
-      /epoch 3: 0_\d, 0_\d, 0_\d move from alpha to beta: the previous owner exceeded its quota of active tasks \(3\); beta was below its quota/,
+      /epoch 3: 0_\d, 0_\d, 0_\d are planned to move from alpha to beta: the previous owner exceeded its quota of active tasks \(3\); beta was below its quota/,
     );
     expect(sections[5]).to.contain(
-      '    Quality: 3 of 6 active tasks moved (minimum for balance: 3); spread: active tasks 0\n',
+      '    Quality: 3 of 6 active tasks planned to move (minimum for balance: 3); spread: active tasks 0\n',
     );
     expect(sections[5]).to.contain('alpha left');
   });
@@ -67,7 +67,7 @@ describe('headgate demo', () => {
       const [members, why, assign] = outputs;
       expect(outputs.length).to.equal(3);
       expect(members).to.match(/^beta .*\n(.*\n)*gamma /m);
-      expect(why).to.match(/0_\d moves? from (alpha|beta) to gamma/);
+      expect(why).to.match(/Task 0_\d moved from (alpha|beta) to gamma because gamma joined/);
       expect(assign).to.match(/0_\d +active +(beta|gamma) +member-new /);
       io.requestStop();
       expect(await running).to.equal(0);

@@ -46,7 +46,9 @@ describe('repeated options', () => {
   )) {
     it(`rejects a second ${nameOf(commandOption)}`, async () => {
       expect(await passTwice(commandOption)).to.match(
-        new RegExp(`^error: option '${commandOption.option.long} .*' may be given only once\n`),
+        new RegExp(
+          `^error: option '(--\\S+, )?${commandOption.option.long} .*' may be given only once\n`,
+        ),
       );
     });
   }

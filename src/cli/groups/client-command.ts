@@ -1,7 +1,9 @@
 import { type Command, Option } from 'commander';
 import type { AdminClient } from '../../client/admin.ts';
-import { parseAddress } from '../flags.ts';
+import { bootstrapOption, parseAdminAddress } from '../flags.ts';
 import { type AddressFlags, connectToCoordinator, DEFAULT_BOOTSTRAP_TEXT } from './connect.ts';
+
+const BOOTSTRAP_HELP = `Kafka address of the coordinator (default: found through --admin, or ${DEFAULT_BOOTSTRAP_TEXT})`;
 
 export type ClientFlags = AddressFlags & { readonly json?: true };
 
@@ -10,7 +12,7 @@ export function addClientCommand(parent: Command, usage: string, description: st
   return parent
     .command(usage)
     .description(description)
-    .addOption(bootstrapOption())
+    .addOption(bootstrapOption(BOOTSTRAP_HELP))
     .addOption(optionalAdminOption())
     .option('--json', 'print JSON instead of a table');
 }
@@ -30,12 +32,5 @@ export async function withAdminClient<T>(
 function optionalAdminOption(): Option {
   const description =
     'find the coordinator through its admin API; describe and members then show more detail';
-  return new Option('--admin <host:port>', description).argParser(parseAddress);
-}
-
-function bootstrapOption(): Option {
-  const description = `Kafka address of the coordinator (default: found through --admin, or ${DEFAULT_BOOTSTRAP_TEXT})`;
-  return new Option('--bootstrap <host:port,..>', description).argParser((text: string) =>
-    text.replace(/,\s*$/, '').split(',').map(parseAddress),
-  );
+  return new Option('--admin <host:port>', description).argParser(parseAdminAddress);
 }

@@ -1,6 +1,7 @@
 import type { AdminClient } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { nearestName } from '../../config/nearest-name.ts';
+import { escapeLine } from '../../lib/escape.ts';
 import { CommandError, EXIT_USAGE } from '../command-io.ts';
 import { formatJson, formatTable } from '../output/table.ts';
 import type { OutputOptions } from './groups.ts';
@@ -56,7 +57,13 @@ export async function configureGroup(
       value,
       source: SOURCES.get(source) ?? { json: String(source), label: String(source) },
     }));
-  const entries = withAssignorInUse(configs, await fetchAssignorInUse(client, groupId));
+  const { assignor, isMissing } = await inspectGroup(client, groupId);
+  if (isMissing) {
+    io.err(
+      `Streams group "${escapeLine(groupId)}" does not exist yet. These settings apply when it is created.\n`,
+    );
+  }
+  const entries = withAssignorInUse(configs, assignor);
   if (json) io.out(formatJson(entries.map((entry) => ({ ...entry, source: entry.source.json }))));
   else {
     const lines = entries.map(({ name, value, source }) => [name, value || '-', source.label]);
@@ -70,13 +77,16 @@ type ConfigEntry = {
   readonly source: Source;
 };
 
-/** Returns the assignor of the group's next assignment, or null if it cannot be described. */
-async function fetchAssignorInUse(client: AdminClient, groupId: string): Promise<string | null> {
+/** `assignor` computes the group's next assignment. It is null if the group cannot be described. */
+async function inspectGroup(
+  client: AdminClient,
+  groupId: string,
+): Promise<{ readonly assignor: string | null; readonly isMissing: boolean }> {
   try {
-    return (await client.describe(groupId)).group.assignorName;
+    return { assignor: (await client.describe(groupId)).group.assignorName, isMissing: false };
   } catch (error) {
-    if (error instanceof ClientError) return null;
-    throw error;
+    if (!(error instanceof ClientError)) throw error;
+    return { assignor: null, isMissing: error.error === 'GROUP_ID_NOT_FOUND' };
   }
 }
 

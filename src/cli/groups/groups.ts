@@ -2,6 +2,7 @@
 
 import { fallbackText } from '../../../machines/model/assignors.ts';
 import { unreachable } from '../../../machines/model/errors.ts';
+import { taskKeys } from '../../../machines/model/task-list.ts';
 import { missingTagText } from '../../../machines/state/client-tags.ts';
 import type { WaitingFor } from '../../admin/pending-tasks.ts';
 import type { GroupStateResponse, MemberView, StagedTask, TaskNames } from '../../admin/views.ts';
@@ -20,10 +21,11 @@ import {
   mismatchText,
 } from '../../cluster/internal-topic-check.ts';
 import type { HostPort } from '../../config/host-port.ts';
+import { nameMembers, withNames } from '../../history/member-names.ts';
 import { escapeLine } from '../../lib/escape.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
-import { formatQualityLine } from '../output/quality.ts';
+import { formatQualityLine, pluralize } from '../output/quality.ts';
 import { formatJson, formatTable } from '../output/table.ts';
 
 export type OutputOptions = { readonly io: CommandIo; readonly json: boolean };
@@ -32,6 +34,11 @@ export type OutputOptions = { readonly io: CommandIo; readonly json: boolean };
 export type LiveStateOptions = { readonly admin: HostPort | undefined };
 
 type TaskLists = DescribedGroup['members'][number]['assignment'];
+
+const NOT_READY_HINT =
+  '\nNotReady usually means that topics are missing or incorrectly partitioned. Add --admin HOST:PORT to see the reason.\n';
+
+const IDENTITY_HEADINGS = ['MEMBER', 'NAME', 'HOST', 'CLIENT', 'PROCESS'];
 
 /** Lists streams groups, or groups of every type if `all` is set. */
 export async function listGroups(
@@ -105,6 +112,7 @@ export async function describeGroup(
     ),
   );
   if (live !== undefined) io.out(formatQualityLine(live) + formatPending(live));
+  else if (groupState === 'NotReady') io.out(NOT_READY_HINT);
   if (subtopologies.length === 0) return;
   const names = (topics: readonly { readonly name: string }[]) =>
     topics.map(({ name }) => name).join(',') || '-';
@@ -149,7 +157,10 @@ function formatPending(live: GroupStateResponse): string {
         `${member.memberId} is waiting for ${formatWaitingFor(member)}`,
     ),
   ];
-  const applicable = lines.filter((line) => typeof line === 'string');
+  const names = nameMembers(members);
+  const applicable = lines
+    .filter((line) => typeof line === 'string')
+    .map((line) => withNames(line, names));
   return applicable.length === 0 ? '' : `\n${applicable.map(escapeLine).join('\n')}\n`;
 }
 
@@ -222,17 +233,23 @@ export async function showMembers(
     io.err(noMembersText(groupId, group.groupState));
     return;
   }
-  const rows = group.members.map((member) => [
-    member.memberId,
-    member.clientId,
-    member.processId,
+  const names = nameMembers(group.members);
+  const rows = group.members.map((member, index) => [
+    ...identityCells(member, names[index]?.name),
     String(member.memberEpoch),
     formatTasks(member.assignment),
     sameTasks(member.assignment, member.targetAssignment)
       ? '(same)'
       : formatTasks(member.targetAssignment),
   ]);
-  io.out(formatTable(['MEMBER', 'CLIENT', 'PROCESS', 'EPOCH', 'TASKS', 'TARGET'], rows));
+  io.out(formatTable([...IDENTITY_HEADINGS, 'EPOCH', 'TASKS', 'TARGET'], rows));
+}
+
+function identityCells(
+  { memberId, clientHost, clientId, processId }: MemberView | DescribedGroup['members'][number],
+  name = memberId,
+): string[] {
+  return [memberId, name, clientHost.replace(/^\//, '') || '-', clientId, processId];
 }
 
 function noMembersText(groupId: string, state: string): string {
@@ -251,23 +268,16 @@ function showLiveMembers(
     io.err(noMembersText(groupId, state));
     return;
   }
-  const names = ({ active, standby, warmup }: TaskNames) =>
-    [
-      ...active,
-      ...standby.map((task) => `${task} (standby)`),
-      ...warmup.map((task) => `${task} (warm-up)`),
-    ].join(' ') || '-';
-  const rows = members.map((member) => [
-    member.memberId,
-    member.clientId,
-    member.processId,
+  const names = nameMembers(members);
+  const rows = members.map((member, index) => [
+    ...identityCells(member, names[index]?.name),
     member.state,
     String(member.memberEpoch),
-    names(member.assigned),
-    names(member.pendingRevocation),
-    member.waitingFor.length === 0 ? '-' : formatWaitingFor(member),
+    formatTaskNames(member.assigned),
+    formatTaskNames(member.pendingRevocation),
+    member.waitingFor.length === 0 ? '-' : withNames(formatWaitingFor(member), names),
   ]);
-  const headings = ['MEMBER', 'CLIENT', 'PROCESS', 'STATE', 'EPOCH', 'TASKS', 'REVOKING'];
+  const headings = [...IDENTITY_HEADINGS, 'STATE', 'EPOCH', 'TASKS', 'REVOKING'];
   io.out(formatTable([...headings, 'WAITING-FOR'], rows));
 }
 
@@ -361,7 +371,8 @@ export async function deleteGroups(
     io.out(formatTable(['GROUP', 'RESULT'], rows));
   }
   const failed = results.filter(({ error }) => error !== 'NONE').length;
-  if (failed > 0) throw new CommandError(`Failed to delete ${failed} of ${results.length} groups`);
+  if (failed > 0)
+    throw new CommandError(`Failed to delete ${failed} of ${pluralize(results.length, 'group')}`);
 }
 
 function describeDeleteError(error: string): string {
@@ -372,18 +383,21 @@ function describeDeleteError(error: string): string {
 }
 
 function formatTasks({ activeTasks, standbyTasks, warmupTasks }: TaskLists): string {
-  const role = (name: string, tasks: TaskLists['activeTasks']) =>
-    tasks.length === 0
-      ? []
-      : [
-          `${name} ${tasks.map((entry) => `${entry.subtopologyId}:[${entry.partitions}]`).join(' ')}`,
-        ];
-  const roles = [
-    ...role('active', activeTasks),
-    ...role('standby', standbyTasks),
-    ...role('warmup', warmupTasks),
+  const ids = (tasks: TaskLists['activeTasks']) => taskKeys(tasks, Number.POSITIVE_INFINITY);
+  return formatTaskNames({
+    active: ids(activeTasks),
+    standby: ids(standbyTasks),
+    warmup: ids(warmupTasks),
+  });
+}
+
+function formatTaskNames({ active, standby, warmup }: TaskNames): string {
+  const names = [
+    ...active,
+    ...standby.map((task) => `${task} (standby)`),
+    ...warmup.map((task) => `${task} (warm-up)`),
   ];
-  return roles.join('; ') || '-';
+  return names.join(' ') || '-';
 }
 
 function sameTasks(a: TaskLists, b: TaskLists): boolean {

@@ -1,119 +1,138 @@
-/** Fetches, filters and formats the journal for `headgate groups why`. */
+/** The `groups why` command, which prints a group's journal. */
 
-import type { MovedTasks } from '../../../machines/model/assignment-analysis.ts';
-import { containsWord } from '../../admin/contains-word.ts';
+import { type Command, InvalidArgumentError } from 'commander';
+import type { JournalEntry } from '../../../actors/ports.ts';
 import type { JournalResponse } from '../../admin/views.ts';
 import type { HostPort } from '../../config/host-port.ts';
+import { entryLines } from '../../history/entry-text.ts';
+import { type JournalFilter, searchJournal } from '../../history/search.ts';
+import { taskHistory } from '../../history/task-history.ts';
 import { escapeLine } from '../../lib/escape.ts';
+import type { CommandIo } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
+import { adminOption, bootstrapOption, parsePositiveInteger } from '../flags.ts';
 import { formatQuality } from '../output/quality.ts';
+import { formatJson } from '../output/table.ts';
+import { type ClientFlags, withAdminClient } from './client-command.ts';
 
-type JournalEntry = JournalResponse['entries'][number];
+const DEFAULT_JOURNAL_LIMIT = 100;
 
-export type WhyOptions = {
-  readonly admin: HostPort;
-  /** Keeps only the lines that mention this task, such as `0_2`. */
-  readonly task?: string | undefined;
-  /** Keeps only the entries that this member caused or is mentioned in. */
-  readonly member?: string | undefined;
-  readonly limit: number;
-};
+export type WhyOptions = JournalFilter & { readonly admin: HostPort; readonly limit: number };
 
-/** Fetches a group's matching journal entries, oldest first. */
+export function addWhyCommand(groups: Command, io: CommandIo): void {
+  groups
+    .command('why <group>')
+    .description('show the journal of decisions and their reasons')
+    .addOption(adminOption())
+    .addOption(
+      bootstrapOption('Kafka address of a coordinator whose admin API is on the default port'),
+    )
+    .option('--task <task>', 'show only entries about this task, such as 0_2', parseTaskId)
+    .option(
+      '--member <member>',
+      'show only entries about this member: a name, member id, instance id, client id, process id or host',
+    )
+    .option(
+      '--limit <number>',
+      'number of most recent matching entries to show',
+      parsePositiveInteger,
+      DEFAULT_JOURNAL_LIMIT,
+    )
+    .option('--json', 'print JSON instead of text')
+    .action(
+      async (group: string, { json, ...options }: WhyOptions & ClientFlags, command: Command) => {
+        const admin = await findAdmin(options, command);
+        const response = await fetchJournal(group, { ...options, admin });
+        if (json === true) io.out(formatJson(response));
+        else if (response.entries.length > 0) io.out(formatJournal(response.entries, options.task));
+        else io.err(`${noEntriesMessage(group, options)}\n`);
+        if (json !== true && response.pruned !== undefined) io.err(formatPruned(response.pruned));
+      },
+    );
+}
+
+/** A subtopology id can be any string, so only the partition suffix is checked. */
+function parseTaskId(text: string): string {
+  if (!/^.+_\d+$/s.test(text))
+    throw new InvalidArgumentError('Expected SUBTOPOLOGY_PARTITION, such as 0_2.');
+  return text;
+}
+
+function noEntriesMessage(group: string, { task, member }: JournalFilter): string {
+  const filters = [
+    ...(task === undefined ? [] : [`task ${task}`]),
+    ...(member === undefined ? [] : [`member "${member}"`]),
+  ].join(' and ');
+  return filters === ''
+    ? `The journal of group "${group}" has no entries`
+    : `The journal of group "${group}" has no entries about ${filters}`;
+}
+
+/** Kafka metadata has no admin address, so try the default port and check that it is the same server. */
+async function findAdmin(
+  { admin, bootstrap = [] }: WhyOptions & ClientFlags,
+  command: Command,
+): Promise<HostPort> {
+  const [first] = bootstrap;
+  if (first === undefined) return admin;
+  const address =
+    command.getOptionValueSource('admin') === 'default' ? { ...admin, host: first.host } : admin;
+  return withAdminClient({ bootstrap, admin: address }, async () => address);
+}
+
+/** Fetches a group's latest matching journal entries, oldest first. */
 export async function fetchJournal(
   groupId: string,
   { admin, task, member, limit }: WhyOptions,
 ): Promise<JournalResponse> {
   const query = new URLSearchParams({ limit: String(limit) });
-  // The server filters by one word only. Send the more selective one and apply the other here.
-  const word = task ?? member;
-  if (word !== undefined) query.set('word', word);
+  if (task !== undefined) query.set('task', task);
+  if (member !== undefined) query.set('member', member);
   const path = `/groups/${encodeURIComponent(groupId)}/journal?${query}`;
   const response = await fetchAdmin<JournalResponse>(admin, path);
-  return {
-    ...response,
-    entries: response.entries.flatMap((entry) => filterEntry(entry, task, member)),
-  };
-}
-
-/** Returns the entry reduced to the lines about `task`, or nothing if it fails either filter. */
-function filterEntry(
-  entry: JournalEntry,
-  task: string | undefined,
-  member: string | undefined,
-): readonly JournalEntry[] {
-  const matchesMember =
-    member === undefined ||
-    entry.memberId === member ||
-    entry.because.some((line) => containsWord(line, member)) ||
-    entry.report?.moves.some(({ said }) => containsWord(said, member)) === true;
-  if (!matchesMember) return [];
-  if (task === undefined) return [entry];
-  const filtered = filterByTask(entry, task);
-  return filtered.because.length > 0 ? [filtered] : [];
-}
-
-/**
- * Reduces an entry to one task. The explanation of a large assignment is truncated, so a line is
- * generated from the report for any move that the explanation omits.
- */
-function filterByTask(entry: JournalEntry, task: string): JournalEntry {
-  const because = entry.because.filter((line) => containsWord(line, task));
-  const { report } = entry;
-  if (report === undefined) return { ...entry, because };
-  const moves = report.moves.filter(({ tasks }) => tasks.includes(task));
-  const isExplained = ({ role }: MovedTasks): boolean =>
-    because.some((line) => roleOf(line) === role);
-  const lines = moves
-    .filter((move) => !isExplained(move))
-    .map(({ role, said }) => `${role === 'standby' ? 'standby of ' : ''}${task} ${said}`)
-    .map((line) => `Target of epoch ${entry.assignmentEpoch}: ${line}`);
-  return { ...entry, because: [...because, ...lines], report: { ...report, moves } };
-}
-
-/** Returns the role that a target assignment line describes, or undefined for any other line. */
-function roleOf(line: string): MovedTasks['role'] | undefined {
-  const [, text] = /^Target of epoch \d+: (.*)/s.exec(line) ?? [];
-  if (text === undefined) return undefined;
-  return /^standbys? of /.test(text) ? 'standby' : 'active';
+  const word = task ?? member;
+  if (word === undefined || response.filter !== undefined) return response;
+  // An older server ignores both parameters and can search for only one word.
+  const found = await fetchAdmin<JournalResponse>(
+    admin,
+    `${path}&${new URLSearchParams({ word })}`,
+  );
+  return { ...found, entries: searchJournal(found.entries, { task, member }, undefined) };
 }
 
 /** Formats each entry as a heading followed by its indented explanation. */
-export function formatJournal(
-  entries: readonly JournalEntry[],
-  { showQuality = true }: { readonly showQuality?: boolean } = {},
-): string {
-  return entries.map((entry) => formatEntry(entry, showQuality)).join('');
+export function formatJournal(entries: readonly JournalEntry[], task?: string): string {
+  return entries.map((entry) => formatEntry(entry, task)).join('');
 }
 
 /** Describes the event that caused an entry. */
-function formatCause(cause: string, memberId: string | null): string {
-  if (memberId === null) return cause;
-  if (cause === 'target ready') return `target assignment ready (triggered by ${memberId})`;
-  if (cause === 'session expired') return `session timeout of ${memberId}`;
-  if (cause === 'rebalance timed out') return `rebalance timeout of ${memberId}`;
-  if (cause === 'join' || cause === 'leave') return `${cause} request from ${memberId}`;
-  return `${cause} from ${memberId}`;
+function formatCause(cause: string, member: string | null): string {
+  if (member === null) return cause;
+  if (cause === 'target ready') return `target assignment ready (triggered by ${member})`;
+  if (cause === 'session expired') return `session timeout of ${member}`;
+  if (cause === 'rebalance timed out') return `rebalance timeout of ${member}`;
+  if (cause === 'join' || cause === 'leave') return `${cause} request from ${member}`;
+  return `${cause} from ${member}`;
 }
 
-function formatEntry(entry: JournalEntry, showQuality: boolean): string {
-  const { atMs, cause, memberId, state, groupEpoch, assignmentEpoch, because, report } = entry;
+function formatEntry(entry: JournalEntry, task: string | undefined): string {
+  const { atMs, cause, memberId, state, groupEpoch, assignmentEpoch, names, report } = entry;
+  const member = names?.find((named) => named.memberId === memberId)?.name ?? memberId;
   const time = formatTime(atMs);
   const target = assignmentEpoch === groupEpoch ? '' : `, assignment epoch ${assignmentEpoch}`;
-  const heading = `${time}  ${escapeLine(formatCause(cause, memberId))}: state ${state}, group epoch ${groupEpoch}${target}\n`;
+  const heading = `${time}  ${escapeLine(formatCause(cause, member))}: state ${state}, group epoch ${groupEpoch}${target}\n`;
   const quality =
-    showQuality && report !== undefined ? [`Quality: ${formatQuality(report.figures)}`] : [];
-  return heading + [...because, ...quality].map((line) => `    ${escapeLine(line)}\n`).join('');
+    task === undefined && report !== undefined ? [`Quality: ${formatQuality(report.figures)}`] : [];
+  const lines =
+    task === undefined ? entryLines(entry) : taskHistory([entry], task).map(({ text }) => text);
+  return heading + [...lines, ...quality].map((line) => `    ${escapeLine(line)}\n`).join('');
 }
 
-export function formatPruned({
-  count,
-  latestAtMs,
-}: NonNullable<JournalResponse['pruned']>): string {
+function formatPruned({ count, latestAtMs }: NonNullable<JournalResponse['pruned']>): string {
   const entries = count === 1 ? '1 entry was' : `${count} entries were`;
   return `The history up to ${formatTime(latestAtMs)} is incomplete: ${entries} pruned (journal.retention.ms, journal.max.bytes) or dropped under load.\n`;
 }
 
 function formatTime(atMs: number): string {
-  return new Date(atMs).toISOString().replace('T', ' ').replace('Z', '');
+  return new Date(atMs).toISOString().replace('T', ' ').replace('Z', ' UTC');
 }

@@ -26,7 +26,7 @@ function formatMoves(metrics: QualityMetrics): string {
     metrics;
   if (held === 0) return `${pluralize(tasks, 'active task')} without a previous owner`;
   const phrases = [
-    `${moved} of ${pluralize(held, 'active task')} moved (minimum for balance: ${leastMoved})`,
+    `${moved} of ${pluralize(held, 'active task')} planned to move (minimum for balance: ${leastMoved})`,
   ];
   if (statefulHeld > 0 && statefulHeld < held) {
     phrases.push(`${statefulMoved} of ${statefulHeld} stateful (minimum: ${leastStatefulMoved})`);

@@ -122,7 +122,7 @@ describe('ShardActor', () => {
     finishAnalysis();
     await harness.clock.settle();
     expect(targetLines()).to.deep.equal([
-      'Target of epoch 2: 0_0, 0_1, 0_2, 0_3 are assigned to A',
+      'Target of epoch 2: 0_0, 0_1, 0_2, 0_3 are planned for A',
     ]);
     expect(harness.router.view('g')?.transient.targetQuality).to.equal(quality);
     harness.assignor.analysis = undefined;

@@ -184,9 +184,9 @@ describe('headgate groups', () => {
     scriptDescribe();
     expect(await run('members', 'orders')).to.equal(0);
     expect(io.output.split('\n').map((line) => line.split(/ {2,}/))).to.deep.equal([
-      ['MEMBER', 'CLIENT', 'PROCESS', 'EPOCH', 'TASKS', 'TARGET'],
-      ['A', 'app-1', 'p', '3', 'active 0:[0,1]', 'active 0:[0]'],
-      ['B', 'app-2', 'q', '4', 'active 0:[2]', '(same)'],
+      ['MEMBER', 'NAME', 'HOST', 'CLIENT', 'PROCESS', 'EPOCH', 'TASKS', 'TARGET'],
+      ['A', 'A', '-', 'app-1', 'p', '3', '0_0 0_1', '0_0'],
+      ['B', 'B', '-', 'app-2', 'q', '4', '0_2', '(same)'],
       [''],
     ]);
   });

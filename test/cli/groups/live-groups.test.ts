@@ -93,9 +93,31 @@ describe('headgate groups against a coordinator', () => {
   it('members --admin shows pending revocations and blocked tasks', async () => {
     expect(await io.run('groups', 'members', 'orders', ...bootstrap(), ...admin())).to.equal(0);
     expect(rows()).to.deep.equal([
-      ['MEMBER', 'CLIENT', 'PROCESS', 'STATE', 'EPOCH', 'TASKS', 'REVOKING', 'WAITING-FOR'],
-      ['A', 'app', 'pA', 'unrevokedTasks', '2', '0_0', '0_1', '-'],
-      ['B', 'app', 'pB', 'unreleasedTasks', '3', '-', '-', '0_1 (until revoked by A)'],
+      [
+        'MEMBER',
+        'NAME',
+        'HOST',
+        'CLIENT',
+        'PROCESS',
+        'STATE',
+        'EPOCH',
+        'TASKS',
+        'REVOKING',
+        'WAITING-FOR',
+      ],
+      ['A', 'A', '127.0.0.1', 'app', 'pA', 'unrevokedTasks', '2', '0_0', '0_1', '-'],
+      [
+        'B',
+        'B',
+        '127.0.0.1',
+        'app',
+        'pB',
+        'unreleasedTasks',
+        '3',
+        '-',
+        '-',
+        '0_1 (until revoked by A)',
+      ],
       [''],
     ]);
   });
@@ -136,7 +158,7 @@ describe('headgate groups against a coordinator', () => {
   it('describe --admin shows what a group is waiting for', async () => {
     await io.run('groups', 'describe', 'orders', ...bootstrap(), ...admin());
     expect(io.output).to.contain(
-      '\n\nQuality: 1 of 2 active tasks moved (minimum for balance: 1); spread: active tasks 0\n' +
+      '\n\nQuality: 1 of 2 active tasks planned to move (minimum for balance: 1); spread: active tasks 0\n' +
         '\nB is waiting for 0_1 (until revoked by A)\n',
     );
     await io.run('groups', 'describe', 'warming', ...bootstrap(), ...admin());
@@ -161,9 +183,38 @@ describe('headgate groups against a coordinator', () => {
     expect(io.output).to.contain(`\n${line}`);
     await io.run('groups', 'why', 'tagged', ...admin());
     expect(io.output).to.contain(
-      `    rack.aware.assignment.tags changed: group epoch 2 -> 3\n    ${line}`,
+      `    rack.aware.assignment.tags changed; group epoch 2 -> 3\n    ${line}`,
     );
     await member.leave();
+  });
+
+  it('describe says how to find out why a group is NotReady', async () => {
+    await io.run('groups', 'describe', 'stuck', ...bootstrap());
+    expect(io.output).to.contain('Add --admin HOST:PORT to see the reason');
+  });
+
+  it('config notes that a group does not exist', async () => {
+    await io.run('groups', 'config', 'orders', ...bootstrap());
+    expect(io.errors).to.equal('');
+    const setting = ['--set', 'streams.num.standby.replicas=1'];
+    expect(await io.run('groups', 'config', 'ordrs', ...setting, ...bootstrap())).to.equal(0);
+    expect(io.errors).to.contain('"ordrs" does not exist yet');
+  });
+
+  it('accepts --bootstrap-server and an admin URL', async () => {
+    const flags = [`--bootstrap-server=${bootstrap()[1]}`, `--admin=http://${admin()[1]}/`];
+    expect(await io.run('groups', 'list', ...flags)).to.equal(0);
+    expect(await io.run('groups', 'why', 'orders', ...flags)).to.equal(0);
+  });
+
+  it('reads addresses from the environment unless a flag gives one', async () => {
+    io.environment = { HEADGATE_ADMIN: admin()[1], HEADGATE_BOOTSTRAP: bootstrap()[1] };
+    expect(await io.run('groups', 'why', 'orders')).to.equal(0);
+    expect(await io.run('config')).to.equal(0);
+    io.environment = { HEADGATE_ADMIN: 'no port', HEADGATE_BOOTSTRAP: bootstrap()[1] };
+    expect(await io.run('groups', 'list', ...bootstrap())).to.equal(0);
+    expect(await io.run('groups', 'list')).to.equal(2);
+    expect(io.errors).to.contain('HEADGATE_ADMIN is invalid. Expected host:port.');
   });
 
   it('list shows the groups with their states', async () => {
@@ -176,11 +227,11 @@ describe('headgate groups against a coordinator', () => {
 
   it('why explains a blocked member and a task move', async () => {
     await io.run('groups', 'why', 'orders', '--member', 'B', ...admin());
-    expect(io.output).to.contain('    B joined: group epoch 2 -> 3\n');
+    expect(io.output).to.contain('    B joined; group epoch 2 -> 3\n');
     expect(io.output).to.contain('    Member B is waiting for process pA to release 0_1\n');
     await io.run('groups', 'why', 'orders', '--task', '0_1', ...admin());
     expect(io.output).to.contain(
-      '    Target of epoch 3: 0_1 moves from A to B: the previous owner exceeded its quota of active tasks (1); B was below its quota\n',
+      '    Target of epoch 3: 0_1 is planned to move from A to B: the previous owner exceeded its quota of active tasks (1); B was below its quota\n',
     );
   });
 

@@ -76,7 +76,7 @@ describe('commands that use the admin API', () => {
     journal = [];
     expect(await run('groups', 'why', 'noisy')).to.equal(0);
     expect(io.errors).to.include(
-      'up to 1970-01-01 00:00:00.005 is incomplete: 7 entries were pruned',
+      'up to 1970-01-01 00:00:00.005 UTC is incomplete: 7 entries were pruned',
     );
   });
 
@@ -84,12 +84,12 @@ describe('commands that use the admin API', () => {
     expect(await run('groups', 'why', 'orders', '--limit', '3')).to.equal(0);
     expect(io.output).to.equal(
       [
-        '1970-01-01 00:00:00.000  heartbeat from A: state Assigning, group epoch 4, assignment epoch 3',
+        '1970-01-01 00:00:00.000 UTC  heartbeat from A: state Assigning, group epoch 4, assignment epoch 3',
         '    A must revoke 0_2 within 1000 ms',
         '    A keeps 10_2',
-        '1970-01-01 00:00:00.001  heartbeat from B: state Assigning, group epoch 4, assignment epoch 3',
+        '1970-01-01 00:00:00.001 UTC  heartbeat from B: state Assigning, group epoch 4, assignment epoch 3',
         '    B was assigned 10_2, 0_21',
-        '1970-01-01 00:00:00.002  heartbeat: state Assigning, group epoch 4, assignment epoch 3',
+        '1970-01-01 00:00:00.002 UTC  heartbeat: state Assigning, group epoch 4, assignment epoch 3',
         '    Target of epoch 4: 0_2 moves from A to B',
         '',
       ].join('\n'),
@@ -103,7 +103,7 @@ describe('commands that use the admin API', () => {
       cause,
     }));
     await run('groups', 'why', 'orders');
-    const headings = io.output.split('\n').map((line) => line.slice(25).split(': ')[0]);
+    const headings = io.output.split('\n').map((line) => line.slice(29).split(': ')[0]);
     expect(headings).to.deep.equal([
       'target assignment ready (triggered by A)',
       'session timeout of A',
@@ -174,7 +174,7 @@ describe('commands that use the admin API', () => {
     await run('groups', 'why', 'orders', '--task', '0_4');
     expect(io.output).to.equal(
       [
-        '1970-01-01 00:00:00.003  target assignment ready (triggered by A): state Assigning, group epoch 4, assignment epoch 3',
+        '1970-01-01 00:00:00.003 UTC  target assignment ready (triggered by A): state Assigning, group epoch 4, assignment epoch 3',
         '    Target of epoch 3: standby of 0_4 goes to B: why',
         '    Target of epoch 3: 0_4 moves from A to C: its owner …',
         '',
@@ -204,7 +204,7 @@ describe('commands that use the admin API', () => {
       return io.output.split('\n').filter((line) => line.startsWith('    Quality: '));
     };
     expect(await qualityOf({})).to.deep.equal([
-      '    Quality: 4 of 8 active tasks moved (minimum for balance: 4), 3 of 6 stateful (minimum: 2), ' +
+      '    Quality: 4 of 8 active tasks planned to move (minimum for balance: 4), 3 of 6 stateful (minimum: 2), ' +
         '1 without a previous owner; 5 replicas to build, 1 of 2 kept, 2 of 3 on-disk states reused; ' +
         'spread: active tasks 1, stateful 0, process load 0.50; replica diversity: zone 0.75',
     ]);
@@ -220,6 +220,23 @@ describe('commands that use the admin API', () => {
       ['B was assigned 10_2, 0_21'],
       ['Target of epoch 4: 0_2 moves from A to B'],
     ]);
+  });
+
+  it('why applies --limit after both filters', async () => {
+    journal = [entry(0, 'A', ['A revoked 0_2']), entry(1, 'B', ['B was assigned 0_2'])];
+    await run(
+      'groups',
+      'why',
+      'orders',
+      '--task',
+      '0_2',
+      '--member',
+      'A',
+      '--limit',
+      '1',
+      '--json',
+    );
+    expect(linesOf()).to.deep.equal([['A revoked 0_2']]);
   });
 
   it('why reports an empty result, an invalid task id and an unknown group', async () => {

@@ -53,7 +53,7 @@ describe('explainMoves()', () => {
   it('writes one line for tasks with the same source and destination', () => {
     expect(
       linesFor(change('A', none, active(0, 1, 2)), change('B', none, active(3))),
-    ).to.deep.equal(['0_0, 0_1, 0_2 are assigned to A', '0_3 is assigned to B']);
+    ).to.deep.equal(['0_0, 0_1, 0_2 are planned for A', '0_3 is planned for B']);
   });
 
   it('writes one line per previous owner, and one for tasks that had none', () => {
@@ -63,19 +63,28 @@ describe('explainMoves()', () => {
         change('B', active(3), none),
         change('C', none, active(1, 2, 3, 4)),
       ),
-    ).to.deep.equal(['0_1, 0_2 move from A to C', '0_3 moves from B to C', '0_4 is assigned to C']);
+    ).to.deep.equal([
+      '0_1, 0_2 are planned to move from A to C',
+      '0_3 is planned to move from B to C',
+      '0_4 is planned for C',
+    ]);
   });
 
   it('reports tasks that are removed without a new owner', () => {
     expect(
       linesFor(change('A', active(0, 1, 2), none), change('B', none, active(2))),
-    ).to.deep.equal(['0_2 moves from A to B', '0_0, 0_1 are removed from A']);
-    expect(linesFor(change('A', active(0), none))).to.deep.equal(['0_0 is removed from A']);
+    ).to.deep.equal([
+      '0_2 is planned to move from A to B',
+      '0_0, 0_1 are planned for removal from A',
+    ]);
+    expect(linesFor(change('A', active(0), none))).to.deep.equal([
+      '0_0 is planned for removal from A',
+    ]);
   });
 
   it('reports new standbys', () => {
     expect(linesFor(change('A', none, standby(0)), change('B', none, standby(1, 2)))).to.deep.equal(
-      ['standby of 1_0 is assigned to A', 'standbys of 1_1, 1_2 are assigned to B'],
+      ['standby of 1_0 is planned for A', 'standbys of 1_1, 1_2 are planned for B'],
     );
   });
 
@@ -83,8 +92,8 @@ describe('explainMoves()', () => {
     expect(
       linesFor(change('A', standby(0, 1, 2), none), change('B', none, standby(0, 1))),
     ).to.deep.equal([
-      'standbys of 1_0, 1_1 move from A to B',
-      'standby of 1_2 is removed from A: the new target has fewer standbys',
+      'standbys of 1_0, 1_1 are planned to move from A to B',
+      'standby of 1_2 is planned for removal from A: the new target has fewer standbys',
     ]);
   });
 
@@ -94,9 +103,9 @@ describe('explainMoves()', () => {
 
   it('names at most 20 tasks in a line and has at most 20 lines, with a count of the rest', () => {
     const [many] = linesFor(change('A', none, active(...upTo(25))));
-    expect(many).to.match(/^0_0, .*, 0_19 and 5 more are assigned to A$/);
+    expect(many).to.match(/^0_0, .*, 0_19 and 5 more are planned for A$/);
     const lines = linesFor(...upTo(22).map((i) => change(`M${i}`, none, active(i))));
-    expect(lines.slice(19)).to.deep.equal(['0_19 is assigned to M19', 'and 2 more moves']);
+    expect(lines.slice(19)).to.deep.equal(['0_19 is planned for M19', 'and 2 more moves']);
   });
 });
 
@@ -130,10 +139,10 @@ describe('explainMoves() with an assignment analysis', () => {
     ];
     expect(explain(changes, run)).to.deep.equal({
       lines: [
-        '0_2, 0_3 move from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); B was below its quota',
-        '0_4 moves from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); the process of B has the state on disk',
-        '0_0 is removed from A',
-        'standbys of 1_1, 1_2 are assigned to B: more standbys were needed; placed by the sticky assignor',
+        '0_2, 0_3 are planned to move from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); B was below its quota',
+        '0_4 is planned to move from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); the process of B has the state on disk',
+        '0_0 is planned for removal from A',
+        'standbys of 1_1, 1_2 are planned for B: more standbys were needed; placed by the sticky assignor',
       ],
       report: {
         assignor: 'sticky',
@@ -144,7 +153,7 @@ describe('explainMoves() with an assignment analysis', () => {
             from: 'A',
             to: 'B',
             reason: toShare,
-            said: 'moves from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); B was below its quota',
+            said: 'is planned to move from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); B was below its quota',
             tasks: ['0_2', '0_3'],
           },
           {
@@ -152,7 +161,7 @@ describe('explainMoves() with an assignment analysis', () => {
             from: 'A',
             to: 'B',
             reason: toDisk,
-            said: 'moves from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); the process of B has the state on disk',
+            said: 'is planned to move from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); the process of B has the state on disk',
             tasks: ['0_4'],
           },
           {
@@ -160,7 +169,7 @@ describe('explainMoves() with an assignment analysis', () => {
             from: 'A',
             to: null,
             reason: null,
-            said: 'is removed from A',
+            said: 'is planned for removal from A',
             tasks: ['0_0'],
           },
           {
@@ -168,7 +177,7 @@ describe('explainMoves() with an assignment analysis', () => {
             from: null,
             to: 'B',
             reason: newStandby,
-            said: 'is assigned to B: more standbys were needed; placed by the sticky assignor',
+            said: 'is planned for B: more standbys were needed; placed by the sticky assignor',
             tasks: ['1_1', '1_2'],
           },
         ],
@@ -183,10 +192,23 @@ describe('explainMoves() with an assignment analysis', () => {
       ...newMember('B'),
       assigned: { ...none, active: withEpoch(active(0).active, 2) },
     };
-    expect(explain(changes, run, holder).lines).to.deep.equal([
-      '0_0 moves from A to B: B already has it',
+    expect(explain(changes, run, holder).lines).to.deep.equal(['0_0 is planned to stay with B']);
+    expect(explain(changes, run, newMember('B')).lines).to.deep.equal([
+      '0_0 is planned to move from A to B',
     ]);
-    expect(explain(changes, run, newMember('B')).lines).to.deep.equal(['0_0 moves from A to B']);
+  });
+
+  it('names the member that runs a task whose previous move is incomplete', () => {
+    const changes = [change('B', active(1, 2), none), change('C', none, active(1, 2))];
+    const holder = {
+      ...newMember('A'),
+      assigned: { ...none, active: withEpoch(active(1).active, 2) },
+    };
+    expect(explain(changes, undefined, holder).lines).to.deep.equal([
+      '0_1 is planned to move from A to C',
+      '0_2 is planned to move from B to C',
+    ]);
+    expect(explain(changes, run, holder).report?.moves[0]).to.include({ from: 'B', owner: 'A' });
   });
 
   it('reports the first 200 moved tasks and counts the rest', () => {

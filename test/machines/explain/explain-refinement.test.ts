@@ -75,8 +75,8 @@ describe('explainRefinement()', () => {
       { ...granted, partition: 3, holder: 'A', reason: 'cold' },
     ];
     expect(linesFor(moves)).to.deep.equal([
-      'Warm-ups of epoch 7: 0_2 is assigned to B: the process of B has the state on disk',
-      'Warm-ups of epoch 7: 0_3 moves from A to B: warm-up skipped, because no member has a caught-up replica',
+      'Warm-ups of epoch 7: 0_2 can now be assigned to B: the process of B has the state on disk',
+      'Warm-ups of epoch 7: 0_3 can now move from A to B: warm-up skipped, because no member has a caught-up replica',
     ]);
   });
 

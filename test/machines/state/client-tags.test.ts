@@ -78,13 +78,13 @@ describe('the journal of a group with rack-aware tags', () => {
     const fixture = new GroupFixture();
     setTags(fixture, 'zone', 'rack');
     expect(journalLines(fixture, 'A', 'zone')).to.deep.equal([
-      'A joined (it lacks the client tag rack); Member A initialized the topology at epoch 0; All topics required by the topology exist: group epoch 1 -> 2',
+      'A joined (it lacks the client tag rack); Member A initialized the topology at epoch 0; All topics required by the topology exist; group epoch 1 -> 2',
     ]);
     expect(journalLines(fixture, 'B', 'zone', 'rack')).to.deep.equal([
-      'B joined: group epoch 2 -> 3',
+      'B joined; group epoch 2 -> 3',
     ]);
     expect(journalLines(fixture, 'A', 'zoen')).to.deep.equal([
-      'A changed its client tags (it lacks the client tags zone, rack): group epoch 3 -> 4',
+      'A changed its client tags (it lacks the client tags zone, rack); group epoch 3 -> 4',
     ]);
   });
 
@@ -94,7 +94,7 @@ describe('the journal of a group with rack-aware tags', () => {
     journalLines(fixture, 'B');
     setTags(fixture, 'zone', 'zoen');
     expect(journalLines(fixture, 'A', 'zone')).to.deep.equal([
-      'rack.aware.assignment.tags changed: group epoch 3 -> 4',
+      'rack.aware.assignment.tags changed; group epoch 3 -> 4',
       '1 of 2 members lack the client tag zone, which is listed in rack.aware.assignment.tags: B (client c, process pB)',
       'No member has the client tag zoen, which is listed in rack.aware.assignment.tags',
     ]);

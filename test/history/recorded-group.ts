@@ -1,0 +1,95 @@
+import { expect } from 'chai';
+import type { JournalEntry } from '../../actors/ports.ts';
+import type { HeartbeatRequest } from '../../machines/state/commands.ts';
+import { entryLines } from '../../src/history/entry-text.ts';
+import { HistoryRecorder } from '../../src/history/recorder.ts';
+import { Harness, type HarnessOptions } from '../support/actors/harness.ts';
+import { assignDirectly } from '../support/assignors/assignment.ts';
+import { topologyOf } from '../support/machines/group-fixture.ts';
+import { SimulatedMember, type TaskReport } from '../support/machines/simulated-member.ts';
+import { MemoryLog } from '../support/store/memory-log.ts';
+
+/** A stateful group of six tasks on real shards. Member N has the client id of instance `orders-N`. */
+export class RecordedGroup {
+  readonly harness: Harness;
+  readonly entries: JournalEntry[] = [];
+  /** The members that still send heartbeats. */
+  readonly members = new Map<number, SimulatedMember>();
+  recorder: HistoryRecorder;
+  #joins = 0;
+
+  private constructor(settings: HarnessOptions['settings'] = {}) {
+    this.harness = new Harness({ recordLog: new MemoryLog(), compute: assignDirectly, settings });
+    this.recorder = this.newRecorder();
+  }
+
+  static async start(settings?: HarnessOptions['settings']): Promise<RecordedGroup> {
+    const group = new RecordedGroup(settings);
+    await group.harness.start();
+    for (const topic of ['in', 'app-store-changelog']) group.harness.topics.set(topic, 6);
+    return group;
+  }
+
+  get live() {
+    return this.harness.router.view('g')?.group;
+  }
+
+  get moves(): string[] {
+    return this.entries.flatMap(entryLines).filter((line) => line.includes(' moved from '));
+  }
+
+  newRecorder(): HistoryRecorder {
+    return new HistoryRecorder({
+      journal: { write: (entry) => this.entries.push(JSON.parse(JSON.stringify(entry))) },
+      settings: this.harness.routerOptions.settings,
+      log: { warn: (fields) => expect(fields).to.equal(undefined) },
+    });
+  }
+
+  async join(n: number, fields: Partial<HeartbeatRequest> = {}): Promise<void> {
+    const memberId = `id${++this.#joins}`.padEnd(22, 'x');
+    this.members.set(n, new SimulatedMember(memberId, `p${n}`, topologyOf('T')));
+    await this.send(n, fields);
+  }
+
+  /** Sends a last heartbeat, by default a leave. */
+  async stop(n: number, fields: Partial<HeartbeatRequest> = { memberEpoch: -1 }): Promise<void> {
+    await this.send(n, fields);
+    this.members.delete(n);
+  }
+
+  async send(
+    n: number,
+    fields: Partial<HeartbeatRequest>,
+    report: TaskReport = 'told',
+  ): Promise<void> {
+    const member = this.members.get(n) ?? expect.fail(`Member ${n} is not running`);
+    const client = {
+      clientId: `orders-${n}-StreamThread-1-consumer`,
+      clientHost: `/192.0.2.${n}`,
+      apiVersion: 1,
+    };
+    member.receive(await this.harness.heartbeat({ ...member.request(report), ...fields }, client));
+    for (const draft of this.harness.journal.splice(0)) this.recorder.write(draft);
+  }
+
+  /** Lets every member send one heartbeat per second. */
+  async run(
+    seconds: number,
+    { lag, report }: { lag?: number; report?: TaskReport } = {},
+  ): Promise<void> {
+    for (let second = 0; second < seconds; second++) {
+      await this.harness.clock.advance(1000);
+      for (const [n, member] of this.members) await this.send(n, member.offsetReport(lag), report);
+    }
+  }
+}
+
+/** Returns a stable group in which orders-2 has taken over half of the tasks. */
+export async function twoMembers(second: Partial<HeartbeatRequest> = {}): Promise<RecordedGroup> {
+  const group = await RecordedGroup.start();
+  await group.join(1);
+  await group.join(2, second);
+  await group.run(3);
+  return group;
+}

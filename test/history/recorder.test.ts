@@ -1,0 +1,133 @@
+import { expect } from 'chai';
+import { entryLines } from '../../src/history/entry-text.ts';
+import { logEvents } from '../../src/history/log-events.ts';
+import { HistoryRecorder } from '../../src/history/recorder.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
+import { RecordedGroup, twoMembers } from './recorded-group.ts';
+
+const MOVED = 'Tasks 0_3, 0_4, 0_5 moved from';
+
+describe('HistoryRecorder', () => {
+  const departures: Record<string, (group: RecordedGroup) => unknown> = {
+    'missed its session timeout (45 s)': (group) => group.members.delete(2),
+    'left the group': (group) => group.stop(2),
+    'was fenced for sending an invalid member epoch': (group) => group.stop(2, { memberEpoch: 99 }),
+  };
+  for (const [cause, depart] of Object.entries(departures)) {
+    it(`explains a move from a member that ${cause}`, async () => {
+      const group = await twoMembers();
+      await depart(group);
+      await group.run(47);
+      expect(group.moves).to.deep.equal([
+        `${MOVED} orders-1-t1 to orders-2-t1 because orders-2-t1 joined the group`,
+        `${MOVED} orders-2-t1 to orders-1-t1 because orders-2-t1 ${cause}`,
+      ]);
+      const withIds = group.entries.flatMap(entryLines).filter((line) => line.includes('xxxx'));
+      for (const line of withIds) expect(line).to.match(/^orders-\d-t1: member id /);
+    });
+  }
+
+  it('explains a rebalance timeout', async () => {
+    const group = await RecordedGroup.start();
+    await group.join(1);
+    await group.join(2);
+    await group.run(63, { report: 'all' });
+    expect(group.moves[0]).to.contain(
+      'because orders-1-t1 did not revoke its tasks within its rebalance timeout (60 s)',
+    );
+  });
+
+  it('counts a move only after its warm-up, and keeps its cause across later targets', async () => {
+    const group = await RecordedGroup.start({ numWarmupReplicas: 2 });
+    for (const n of [1, 2, 3]) await group.join(n);
+    await group.run(5);
+    expect(group.moves).to.deep.equal([]);
+    expect(group.entries.flatMap(entryLines).join()).not.to.contain('from orders-2');
+    await group.run(20, { lag: 0 });
+    expect(group.moves.join().match(/0_\d/g)).to.have.length(4);
+    for (const line of group.moves) expect(line).to.match(/from orders-1-t1 to (\S+) because /);
+    expect(group.moves.join()).to.contain('to orders-2-t1 because orders-2-t1 joined');
+    expect(group.moves.join()).to.contain('to orders-3-t1 because orders-3-t1 joined');
+  });
+
+  it('reports no move when a static member restarts, but one when it stays away', async () => {
+    const instanceId = 'pod-1';
+    const group = await twoMembers({ instanceId });
+    await group.stop(2, { instanceId, memberEpoch: -2 });
+    await group.join(2, { instanceId });
+    await group.stop(2, { instanceId, memberEpoch: -2 });
+    await group.run(47);
+    expect(group.moves.slice(1)).to.deep.equal([
+      `${MOVED} pod-1 to orders-1-t1 because pod-1 shut down and did not return within its session timeout (45 s)`,
+    ]);
+  });
+
+  it('tells a restarted member from its predecessor', async () => {
+    const group = await twoMembers();
+    await group.stop(2);
+    await group.join(2);
+    expect(group.moves[1]).to.contain(`${MOVED} orders-2-t1 to orders-2-t1#id3xxx because`);
+  });
+
+  it('gives a change of topics as the cause of a target', async () => {
+    const group = await twoMembers();
+    for (const topic of ['in', 'app-store-changelog']) group.harness.topics.set(topic, 8);
+    await group.run(2);
+    expect(group.entries.flatMap(entryLines).join()).to.contain(
+      'computed because topic in now has 8 partitions',
+    );
+  });
+
+  it('receives nothing for idle heartbeats', async () => {
+    const group = await twoMembers();
+    const { length } = group.entries;
+    await group.run(10);
+    expect(group.entries).to.have.length(length);
+  });
+
+  it('stores an entry even if a listener throws', async () => {
+    const { entries, harness } = await twoMembers();
+    const stored: unknown[] = [];
+    const {
+      log,
+      routerOptions: { settings },
+    } = harness;
+    const recorder = new HistoryRecorder({
+      journal: { write: (entry) => stored.push(entry) },
+      settings,
+      log,
+    });
+    recorder.subscribe(() => expect.fail());
+    for (const entry of entries) recorder.write(entry);
+    expect(stored).to.deep.equal(entries);
+    expect(log.texts('warn')).to.include('Failed to process the events of a journal entry');
+  });
+});
+
+describe('logEvents()', () => {
+  it('limits each message separately and counts the lines that it suppressed', async () => {
+    const group = await twoMembers();
+    const log = new RecordingLogger();
+    const listener = logEvents(log, group.harness.clock);
+    group.recorder.subscribe(listener);
+    const [join = expect.fail()] = group.entries;
+    for (let i = 0; i < 105; i++) for (const event of join.events ?? []) listener(event, join);
+    await group.stop(2);
+    await group.run(10);
+    await group.join(3);
+    expect(log.texts('info').slice(100)).to.deep.equal([
+      'Member removed',
+      'Rebalance completed',
+      'Member joined',
+    ]);
+    const [removed, completed, joined] = log.lines.slice(100).map(({ fields }) => fields);
+    expect(removed).to.include({
+      groupId: 'g',
+      groupEpoch: 4,
+      member: 'orders-2-t1',
+      reason: 'left',
+    });
+    expect(completed).to.include({ durationMs: 1000, movedTasks: 3 });
+    expect(joined).to.include({ clientHost: '/192.0.2.3', suppressed: 5 });
+  });
+});
