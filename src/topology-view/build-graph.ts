@@ -1,5 +1,6 @@
 import type { PatternMatch } from '../../machines/model/patterns.ts';
 import type { Subtopology } from '../../machines/model/topology.ts';
+import { PATTERNS_MAX } from '../../workers/regex/pattern-pool.ts';
 import type { TopologyDescription } from '../description/plugin-api.d.ts';
 import { GraphBuilder, type GraphNode, type TopologyGraph } from './graph.ts';
 import { type LinkedNode, linkDescription } from './link-description.ts';
@@ -36,9 +37,7 @@ export function descriptionGraph(
   { groupId, subtopologies, matches }: HeartbeatTopology,
 ): TopologyGraph {
   const graph = new GraphBuilder();
-  const byId = new Map(
-    subtopologies.map((subtopology) => [subtopology.subtopologyId, subtopology]),
-  );
+  const patterns = patternsBySubtopology(description, subtopologies);
   const prefix = `${groupId}-`;
   const changelogs = new Map(
     subtopologies
@@ -49,10 +48,27 @@ export function descriptionGraph(
   const built = linkDescription(description).map(({ id, global, nodes }) => ({
     subtopologyId: id,
     global,
-    nodes: addNodes(graph, nodes, changelogs, byId.get(id)?.sourceTopicRegex ?? []),
+    nodes: addNodes(graph, nodes, changelogs, patterns.get(id) ?? []),
   }));
   addMatches(graph, matches);
   return graph.build(built);
+}
+
+/** Returns nothing if there are more pattern sources than allowed patterns, to bound the edges. */
+function patternsBySubtopology(
+  description: TopologyDescription,
+  subtopologies: readonly Subtopology[],
+): ReadonlyMap<string, readonly string[]> {
+  const patternSources = description.subtopologies
+    .flatMap(({ nodes }) => nodes)
+    .filter((node) => node.type === 'source' && node.topics.length === 0);
+  if (patternSources.length > PATTERNS_MAX) return new Map();
+  return new Map(
+    subtopologies.map(({ subtopologyId, sourceTopicRegex }) => [
+      subtopologyId,
+      [...new Set(sourceTopicRegex)],
+    ]),
+  );
 }
 
 /** @param changelogs Changelog topics, by their names without the application id. */

@@ -66,6 +66,15 @@ describe('the current topology of a group', () => {
     ]);
   });
 
+  it('does not connect patterns to an excessive number of sources', async () => {
+    const sources = Array.from({ length: 101 }, (_, index) => source(`s${index}`, []));
+    const { graph } = await currentTopology(group, versionOf(descriptionOf(sources)), {
+      view: () => topicsOf({}),
+      ensureKnown: async () => true,
+    });
+    expect(graph.edges).to.have.length(1);
+  });
+
   it('does not mark a topic whose lookup failed', async () => {
     expect(await edges({ isKnown: false })).to.include('write > out');
   });
