@@ -44,7 +44,7 @@ export type AdminSources = {
   /** Undefined if the store is in memory. */
   readonly backup?: BackupSource | undefined;
   readonly metrics: { readonly contentType: string; text(): Promise<string> };
-  /** Whether the gateway has ever reached its cluster. Always true in standalone mode. */
+  /** Whether the gateway can reach its cluster. Always true in standalone mode. */
   readonly upstreamReached: () => boolean;
   /** The advertised addresses, starting with the bootstrap address. */
   readonly addresses: () => readonly HostPort[];

@@ -144,7 +144,7 @@ export type ReadyResponse = {
   readonly ready: boolean;
   /** The number of shards in each state. */
   readonly shards: Readonly<Record<string, number>>;
-  /** Whether the upstream cluster has ever been reached. Always true in standalone mode. */
+  /** Whether the upstream cluster is reachable. Always true in standalone mode. */
   readonly upstreamReached: boolean;
 };
 

@@ -255,6 +255,7 @@ async function startShards(
     settings,
     log: rateLimitedWarnings(log, systemClock),
   });
+  history.subscribe(metrics.recordEvent);
   history.subscribe(logEvents(log, systemClock));
   const shards = new ShardRegistry({
     ...shared,
