@@ -77,7 +77,7 @@ export const SLOW_PROBES: Record<string, Probe> = {
       const help = await build.run(`${command} --help`.trim().split(' '));
       // An unknown command prints its parent's help, so check which command is described.
       const exists = help.includes(`headgate ${command}`);
-      const options = help.match(/^ {2}(-\w, )?--[\w-]+/gm) ?? [];
+      const options = help.match(/^ {2}(-[\w-]+, )?--[\w-]+/gm) ?? [];
       return { exists, flags: new Set(options.flatMap((option) => option.trim().split(', '))) };
     }),
 

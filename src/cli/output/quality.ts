@@ -24,14 +24,14 @@ export function formatQuality(metrics: QualityMetrics): string {
 function formatMoves(metrics: QualityMetrics): string {
   const { tasks, held, moved, leastMoved, statefulHeld, statefulMoved, leastStatefulMoved } =
     metrics;
-  if (held === 0) return `${pluralize(tasks, 'active task')} without a previous owner`;
+  if (held === 0) return `${pluralize(tasks, 'active task')} without a current owner`;
   const phrases = [
     `${moved} of ${pluralize(held, 'active task')} planned to move (minimum for balance: ${leastMoved})`,
   ];
   if (statefulHeld > 0 && statefulHeld < held) {
     phrases.push(`${statefulMoved} of ${statefulHeld} stateful (minimum: ${leastStatefulMoved})`);
   }
-  if (tasks > held) phrases.push(`${tasks - held} without a previous owner`);
+  if (tasks > held) phrases.push(`${tasks - held} more without a current owner`);
   return phrases.join(', ');
 }
 
