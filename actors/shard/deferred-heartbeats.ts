@@ -52,7 +52,7 @@ export class DeferredHeartbeats {
   /** Defers a heartbeat. A retry for the same run is merged with the heartbeat that is waiting. */
   defer(groupId: string, heartbeat: DeferredHeartbeat, reply: Reply): void {
     const previous = this.#takeForRun(groupId, heartbeat.run);
-    // Any other deferral waits for a run that was abandoned, or this run could not have started.
+    // A group has one run at a time, so any other deferred heartbeat belongs to an abandoned run.
     const abandoned = this.#take(groupId);
     if (abandoned !== undefined) this.#respondWithoutTarget(abandoned);
     this.#byGroup.set(groupId, {

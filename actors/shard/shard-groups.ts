@@ -87,8 +87,8 @@ export class ShardGroups {
    * Undoes all in-flight writes and returns them, oldest first. Groups that those writes did not
    * touch keep their transient changes.
    *
-   * A restored group refreshes its topic metadata and gets a new incarnation. It therefore neither
-   * waits for nor accepts the result of a run or search that started before the rollback.
+   * A restored group refreshes its topic metadata. It also gets a new incarnation number, so it
+   * ignores assignor runs and topic pattern searches that started before the rollback.
    */
   rollBack(nextIncarnation: () => number): PendingWrite[] {
     const discarded = this.inFlight.splice(0);

@@ -62,9 +62,9 @@ export function buildSlice(state: RefinerState, member: number): TasksByRole | u
   if (refinerMember === undefined || !hasSlice(state, member)) return undefined;
   const { assigned, target } = refinerMember;
   const { hasInterimReplicas, hasWarmingStandbys } = state;
-  const retained = pickMoving(state, assigned.active, runs, member);
+  const retained = pickMoving(state, assigned.active, isRunner, member);
   const replicas = hasInterimReplicas ? unionTasks(assigned.standby, assigned.warmup) : NO_TASKS;
-  const stagedHere = add(retained, pickMoving(state, replicas, runs, member));
+  const stagedHere = add(retained, pickMoving(state, replicas, isRunner, member));
   const warmingStandbys = hasWarmingStandbys
     ? pickMoving(state, assigned.standby, hostsWarmingStandby, member)
     : NO_TASKS;
@@ -82,7 +82,7 @@ export function hasSlice(state: RefinerState, member: number): boolean {
   const row = ROWS_PER_MEMBER * member;
   return (
     countMatches(state, targetRows, row + ACTIVE, isStaged) > 0 ||
-    countMatches(state, assignedRows, row + ACTIVE, runs) > 0 ||
+    countMatches(state, assignedRows, row + ACTIVE, isRunner) > 0 ||
     countMatches(state, targetRows, row + ACTIVE, hasSlot) > 0 ||
     countMatches(state, targetRows, row + STANDBY, isStandbyWithheld) > 0 ||
     (hasInterimReplicas && countInterimReplicas(state, row) > 0) ||
@@ -96,7 +96,7 @@ export function surplusOf(state: RefinerState, member: number): number {
   const { assignedRows, targetRows } = state.index;
   const row = ROWS_PER_MEMBER * member;
   return (
-    countMatches(state, assignedRows, row + ACTIVE, runs) +
+    countMatches(state, assignedRows, row + ACTIVE, isRunner) +
     (state.hasInterimReplicas ? countInterimReplicas(state, row) : 0) -
     countMatches(state, targetRows, row + ACTIVE, isStaged)
   );
@@ -105,8 +105,8 @@ export function surplusOf(state: RefinerState, member: number): number {
 function countInterimReplicas(state: RefinerState, row: number): number {
   const { assignedRows } = state.index;
   return (
-    countMatches(state, assignedRows, row + STANDBY, runs) +
-    countMatches(state, assignedRows, row + WARMUP, runs)
+    countMatches(state, assignedRows, row + STANDBY, isRunner) +
+    countMatches(state, assignedRows, row + WARMUP, isRunner)
   );
 }
 
@@ -130,7 +130,7 @@ function countMatches(
 
 type MovementPredicate = (state: RefinerState, movement: number, member: number) => boolean;
 
-const runs: MovementPredicate = ({ runners }, movement, member) => runners[movement] === member;
+const isRunner: MovementPredicate = ({ runners }, movement, member) => runners[movement] === member;
 const hostsWarmingStandby: MovementPredicate = ({ standbyHosts }, movement, member) =>
   standbyHosts[movement] === member;
 const isNotStaged: MovementPredicate = ({ runners }, movement) => runners[movement] === NONE;
@@ -225,12 +225,11 @@ function warmupsOf({ index, allocated }: RefinerState, member: number): TaskList
 }
 
 /**
- * Whether a member can have a standby from its target now. While the task is staged, a standby is
- * withheld in two cases:
+ * Whether a member can have a standby from its target now. While the task is staged:
  *
- * - The member's process runs the task.
- * - An old standby is retained as the warm-up, and the first case withholds no standby. The first
- *   standby on a new process is then withheld, so that the task has no extra replica.
+ * - A standby on the process that runs the task is withheld.
+ * - An old standby that is kept as the warm-up would be an extra replica. To compensate, the first
+ *   standby on a new process is withheld, unless the previous rule already withholds one.
  */
 const isStandbyAllowed: MovementPredicate = (
   { index, runners, standbyHosts },

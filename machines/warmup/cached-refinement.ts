@@ -1,4 +1,7 @@
-/** Keeps a group's refinement up to date with its members' reports and its changelog sizes. */
+/**
+ * Caches a group's refinement (its warm-up plan) and updates it when reported offsets or changelog
+ * sizes change. `refine.ts` defines the terms.
+ */
 
 import { PersistentMap } from '../lib/persistent-map.ts';
 import type { Member } from '../model/member.ts';
@@ -16,8 +19,8 @@ import { changelogQuery, hasFreshSizes, taskSizeLookup } from './task-sizes.ts';
 const MIN_VERSION_WITH_OFFSETS = 1;
 
 /**
- * Stores a member's reported offsets and heartbeat version. The cached refinement is marked for an
- * update only if the report can change it, which few reports in a large group do.
+ * Stores a member's reported offsets and heartbeat version. Most reports cannot affect the
+ * refinement, so the cache is marked stale only for those that can.
  */
 export function recordReport(
   builder: DecisionBuilder,
@@ -49,8 +52,8 @@ export function recordReport(
 }
 
 /**
- * Returns an up-to-date refinement. If it needs a measurement, every call requests one, because a
- * request is ignored while an earlier one is in progress.
+ * Returns an up-to-date refinement and requests any changelog sizes that it lacks. Every call
+ * repeats the request, because requests are dropped while a measurement is in progress.
  */
 export function currentRefinement(builder: DecisionBuilder): Refinement {
   const { refinement, query } = updateCache(builder);

@@ -119,8 +119,8 @@ export function isIntermediateKnown({ group, transient, context }: DecisionBuild
 }
 
 /**
- * Whether a member's slice is about to change, because it awaits a measurement, a slot that is being
- * released or a promotion. Such a member should heartbeat at the short interval.
+ * Whether a member should heartbeat at the short interval because its tasks are about to change. It
+ * may be waiting for changelog sizes, for a warm-up slot or for a replica's promotion.
  */
 export function expectsTasksSoon(builder: DecisionBuilder, memberId: string): boolean {
   const frozen = frozenAssignment(builder);

@@ -47,8 +47,8 @@ export function taskSizeLookup(
 }
 
 /**
- * Returns a query if a staged task is unmeasured. Its result replaces the previous one, so it covers
- * every move that depends on a size.
+ * Returns the changelog partitions to measure, if any staged task is unmeasured. The query includes
+ * tasks that were already measured, because each result replaces the previous one.
  */
 export function changelogQuery(
   { state, refinement }: RefinerResult,

@@ -9,10 +9,16 @@ import { type DescriptionOptions, TopologyDescriptions } from './topology-descri
 
 const DELETION_FAILED_TEXT =
   "Cannot delete the group's topology description, so the group was kept. See the coordinator's log, then retry.";
-/** A classic client retries its join without a pause, which must not flood a failing plugin. */
+/**
+ * How long to wait after a failed conversion to a classic group. Classic clients retry JoinGroup
+ * immediately, which would flood a failing plugin.
+ */
 const CONVERSION_BACKOFF_MS = 30_000;
 
-/** A router that deletes a group's topology descriptions before it removes the group in any way. */
+/**
+ * A router that deletes a group's topology descriptions before the group is deleted, expires or is
+ * converted to a classic group.
+ */
 export class DescribingRouter extends Router {
   readonly descriptions: TopologyDescriptions;
   readonly #shards: ShardRegistry;
@@ -66,8 +72,8 @@ export class DescribingRouter extends Router {
   }
 
   /**
-   * Periodically deletes the expired groups that the shards keep because of their descriptions.
-   * Only for standalone mode: a gateway asks its cluster and calls {@link expire}.
+   * Periodically deletes expired groups that still have a description, which shards cannot delete
+   * themselves. A gateway does not need this, because it calls {@link expire}.
    */
   startCleanup(intervalMs: number): void {
     this.#cancelCleanup = this.#options.clock.after(intervalMs, async () => {

@@ -10,7 +10,7 @@ export type PluginResult<T> =
       readonly ok: false;
       readonly reason: string;
       readonly permanent: boolean;
-      /** Set if the call missed its deadline. Resolves if the call ends after all. */
+      /** Set if the call timed out. Resolves when the call eventually settles. */
       readonly lateCompletion?: Promise<unknown>;
     };
 
@@ -21,7 +21,7 @@ export type PluginCallerOptions = {
   readonly metrics: DescriptionMetrics;
 };
 
-/** The reason goes into a response and the journal. */
+/** Failure reasons are truncated, because they are copied into responses and the journal. */
 const REASON_LENGTH_MAX = 1_000;
 
 /** Calls the plugin with a deadline, and counts and logs the outcome. */
@@ -59,7 +59,10 @@ export class PluginCaller {
   }
 }
 
-/** A method that throws synchronously or returns no promise has a bug that a retry cannot fix. */
+/**
+ * Converts a call's outcome to a result. Throwing synchronously or returning no promise is a bug in
+ * the plugin, so it counts as a permanent failure.
+ */
 async function settle<T>(invoke: () => Promise<T>): Promise<PluginResult<T>> {
   let returnedPromise = false;
   try {

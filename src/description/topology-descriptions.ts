@@ -28,7 +28,10 @@ export type DescriptionOptions = PluginCallerOptions & {
   readonly bytesMax: number;
 };
 
-/** Responses leave a connection in order, so a slow push would hold up its member's heartbeats. */
+/**
+ * How long a push waits for a custom plugin. Responses are sent in request order, so a longer wait
+ * would delay the member's heartbeats.
+ */
 const PUSH_RESPONSE_WAIT_MS = 500;
 
 /**
@@ -67,7 +70,7 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
       await this.#store(groupId, topology, description);
       return true;
     });
-    // The built-in store shares the disk that heartbeats wait for anyway.
+    // The built-in store needs no timeout: a slow disk would delay heartbeats anyway.
     if (this.#builtIn !== undefined) await storing;
     else if (!(await withTimeout(this.#options.clock, PUSH_RESPONSE_WAIT_MS, storing))) {
       throw new ApiError(

@@ -14,7 +14,7 @@ import { memberNames } from './member-names.ts';
 
 export type PastAssignment = {
   readonly epoch: number;
-  /** False if the later entries have a visible gap, or do not lead to the live group. */
+  /** False if later entries are missing or are inconsistent with the live group. */
   readonly isExact: boolean;
   /** Sorted by name. */
   readonly members: readonly (MemberIdentity & Readonly<Record<Role, readonly string[]>>)[];
@@ -29,7 +29,7 @@ export function retainedEpochs(
   entries: readonly JournalEntry[],
 ): { epoch: number; atMs: number }[] {
   const epochs: { epoch: number; atMs: number }[] = [];
-  for (const { assignmentEpoch: epoch, atMs } of undoable(entries)) {
+  for (const { assignmentEpoch: epoch, atMs } of undoableEntries(entries)) {
     // A new group starts at epoch 1, which has no assignment.
     if (epoch > (epochs.at(-1)?.epoch ?? 1)) epochs.push({ epoch, atMs });
   }
@@ -48,7 +48,7 @@ export function assignmentAt(
   group: Group | undefined,
   epoch: number,
 ): PastAssignment | undefined {
-  const entries = undoable(latest);
+  const entries = undoableEntries(latest);
   const first = entries.findIndex(({ assignmentEpoch }) => assignmentEpoch === epoch);
   if (first < 0) return undefined;
   const last = Math.max(
@@ -73,14 +73,17 @@ export function assignmentAt(
 }
 
 /** Drops entries without events, and those of an earlier group with the same id. */
-function undoable(entries: readonly JournalEntry[]): readonly JournalEntry[] {
+function undoableEntries(entries: readonly JournalEntry[]): readonly JournalEntry[] {
   const created = entries.findLastIndex(({ events }) =>
     events?.some((event) => event.type === 'stateChanged' && event.from === null),
   );
   return entries.slice(Math.max(created, entries.findLastIndex(({ events }) => !events) + 1));
 }
 
-/** The removal that ends an epoch is not part of it, so the epoch shows what the member held. */
+/**
+ * Whether an entry is a reconciliation step of the epoch. Member removals are excluded, so that the
+ * epoch still shows the tasks of a member that left.
+ */
 function isStepOf({ assignmentEpoch, events = [] }: JournalEntry, epoch: number): boolean {
   return (
     assignmentEpoch === epoch &&
@@ -105,7 +108,7 @@ function toHolder(identity: MemberIdentity, member?: Member): Holder {
   return { identity, active: held('active'), standby: held('standby'), warmup: held('warmup') };
 }
 
-/** Returns whether the holders were as the event left them. */
+/** Reverts an event in `holders`. Returns false if their state was inconsistent with the event. */
 function undo(holders: Map<string, Holder>, event: JournalEvent): boolean {
   if (!('member' in event)) return true;
   const { memberId } = event.member;

@@ -17,7 +17,7 @@ export class GroupHistory {
   readonly #settings: SettingsPort;
   readonly #names = new MemberNames();
   readonly #moves = new MoveTracker();
-  #open: OpenRebalance | undefined;
+  #openRebalance: OpenRebalance | undefined;
   #isFirstChange = true;
 
   constructor(settings: SettingsPort) {
@@ -104,16 +104,19 @@ export class GroupHistory {
     { before, after, epochReasons }: GroupChange,
   ): JournalEvent[] {
     const events: JournalEvent[] = [];
-    if (this.#open === undefined) {
+    if (this.#openRebalance === undefined) {
       const wasLoadedUnsettled = this.#isFirstChange && canRunTasks(before) && !isSettled(before);
       if (!wasLoadedUnsettled && (epochReasons === undefined || !canRunTasks(after))) return events;
       events.push({ type: 'rebalanceStarted' });
     }
-    this.#open = advanceRebalance(this.#open, entry);
+    this.#openRebalance = advanceRebalance(this.#openRebalance, entry);
     if (canRunTasks(after) && !isSettled(after)) return events;
     const outcome = isSettled(after) ? 'completed' : 'abandoned';
-    events.push({ type: 'rebalanceEnded', rebalance: { ...this.#open.rebalance, outcome } });
-    this.#open = undefined;
+    events.push({
+      type: 'rebalanceEnded',
+      rebalance: { ...this.#openRebalance.rebalance, outcome },
+    });
+    this.#openRebalance = undefined;
     if (outcome === 'completed') this.#moves.clear();
     return events;
   }
@@ -123,7 +126,7 @@ function canRunTasks(group: Group | undefined): boolean {
   return group !== undefined && group.state !== 'Empty' && group.state !== 'NotReady';
 }
 
-/** A group is also Stable while tasks wait for their warm-ups. */
+/** Whether every member has its target. Stable is not enough: tasks may still be warming up. */
 function isSettled(group: Group | undefined): boolean {
   return group?.state === 'Stable' && group.offTarget.size === 0;
 }

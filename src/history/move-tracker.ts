@@ -13,7 +13,7 @@ type Plan = {
   readonly joins: ReadonlyMap<string | null, string>;
 };
 
-/** The last owner of a task, and its removal if that is how it lost the task. */
+/** The previous owner of a task. `removal` is set if that member was removed from the group. */
 type Release = { readonly from: MemberRef; readonly removal: EventOf<'memberRemoved'> | undefined };
 
 const PLANS_MAX = 16;
@@ -23,7 +23,7 @@ const CAUSES_SHOWN = 3;
 
 /** Pairs the release of an active task with its next assignment, and finds the cause of the move. */
 export class MoveTracker {
-  /** The triggers that no target has covered yet. */
+  /** The triggers that are still waiting for a target assignment. */
   #triggers: { readonly groupEpoch: number; readonly trigger: Trigger }[] = [];
   #plans: Plan[] = [];
   readonly #releases = new Map<string, Release>();
@@ -85,7 +85,9 @@ export class MoveTracker {
     return [...moves.values()];
   }
 
-  /** A move can complete many targets after the one that planned it. */
+  /**
+   * Returns the cause of the target assignment that planned a move, which may not be the latest.
+   */
   #plannedCause(task: string, from: MemberRef, to: MemberRef): string | null {
     const separator = task.lastIndexOf('_');
     const [subtopologyId, partition] = [

@@ -42,7 +42,7 @@ function resolveMember(
   return new Set([query, ...matching.map(({ memberId }) => memberId)]);
 }
 
-/** Kafka Streams appends a thread number to the configured ids, which also match without it. */
+/** Returns the names that match a member, with and without Kafka Streams' thread suffix. */
 function aliasesOf(member: MemberRef | MemberIdentity): readonly (string | null | undefined)[] {
   if (!('clientId' in member)) return [member.name];
   const { name, instanceId, clientId, clientHost, processId } = member;

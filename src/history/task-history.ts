@@ -17,13 +17,16 @@ export type TaskStep = {
 type Line = Pick<TaskStep, 'kind' | 'text'>;
 
 const ROLE_TEXT = { active: 'task', standby: 'a standby of', warmup: 'a warm-up of' } as const;
-/** The explanation lines that a `tasksChanged` event repeats, without their limit on task ids. */
+/**
+ * Matches the explanation lines that duplicate a `tasksChanged` event. The event is preferred,
+ * because its list of tasks is never truncated.
+ */
 const TASKS_CHANGED_LINE = /^Member \S+ (was assigned|revoked) /;
 
 /** Lists what happened to a task, oldest first. */
 export function taskHistory(entries: readonly JournalEntry[], task: string): TaskStep[] {
-  return entries.flatMap((whole) => {
-    const entry = narrowToTask(whole, task);
+  return entries.flatMap((fullEntry) => {
+    const entry = narrowToTask(fullEntry, task);
     if (entry === undefined) return [];
     const { atMs, assignmentEpoch: epoch, because, events, names } = entry;
     const lines = because
@@ -48,10 +51,10 @@ function eventLines(events: readonly JournalEvent[], task: string): Line[] {
     (event) => event.type === 'tasksChanged',
   )) {
     for (const role of ROLES.filter((role) => role in removed)) {
-      const object = `${ROLE_TEXT[role]} ${task}`;
+      const taskText = `${ROLE_TEXT[role]} ${task}`;
       const text = removal
-        ? `${removal.text} while holding ${object}`
-        : `${member.name} released ${object}`;
+        ? `${removal.text} while holding ${taskText}`
+        : `${member.name} released ${taskText}`;
       lines.push({ kind: 'released', text });
     }
     for (const role of ROLES.filter((role) => role in added)) {
@@ -67,8 +70,8 @@ function eventLines(events: readonly JournalEvent[], task: string): Line[] {
 }
 
 /**
- * Reduces an entry to one task, or returns undefined if it says nothing about it. The explanation of
- * a large assignment is truncated, so a line is generated from the report for a move that it omits.
+ * Returns the parts of an entry that concern one task, or undefined if there are none. If the
+ * task's move was truncated from the explanation, its line is rebuilt from the report.
  */
 export function narrowToTask(entry: JournalEntry, task: string): JournalEntry | undefined {
   const { report, assignmentEpoch } = entry;

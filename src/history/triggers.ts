@@ -6,7 +6,7 @@ import type { GroupSettings } from '../../machines/model/settings.ts';
 import { formatDuration } from './entry-text.ts';
 import { withNames } from './member-names.ts';
 
-/** Says why a decision removed a member. `predicate` follows the member's name. */
+/** Describes why a member was removed. `predicate` is a phrase such as "left the group". */
 export function describeRemoval(
   cause: DecisionCause,
   member: Member,
@@ -32,7 +32,7 @@ export function describeRemoval(
   }
 }
 
-/** Only a warm-up step starts an epoch without leaving the group in need of a new target. */
+/** Whether the epoch was bumped to advance warm-ups. Any other bump requires a new target. */
 export function isWarmupStep({ after, epochReasons }: GroupChange): boolean {
   return (
     epochReasons !== undefined && (after?.state === 'Reconciling' || after?.state === 'Stable')

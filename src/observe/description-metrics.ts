@@ -4,11 +4,13 @@ export type PluginOperation = 'set' | 'get' | 'delete';
 
 export type DescriptionMetrics = {
   pluginCalled(operation: PluginOperation, outcome: 'success' | 'error'): void;
+  /** Counts one run of the periodic cleanup. */
   cleanupCycle(): void;
+  /** Counts an expired group that may have a description to delete. */
   cleanupEligible(): void;
 };
 
-/** Registers the counters of KIP-1331. */
+/** Registers the counters for topology descriptions (KIP-1331). */
 export function descriptionMetrics(registry: Registry): DescriptionMetrics {
   const counter = (name: string, help: string, labelNames: readonly string[] = []) =>
     new Counter({

@@ -10,6 +10,10 @@ export type UpstreamHealth = {
   brokerHealth(): { readonly healthy: number; readonly suspect: number };
 };
 
+/**
+ * Registers the gauge of placeholders: the members that a gateway keeps in upstream groups in order
+ * to commit offsets.
+ */
 export function addPlaceholderMetrics(registry: Registry, counts: () => PlaceholderCounts): void {
   addLabelledGauge(
     registry,

@@ -31,7 +31,7 @@ const WARMUP_STATUSES: readonly WarmupStatus[] = [
   'ownerGone',
 ];
 
-/** The gauges that reveal stuck groups. They are maxima and sums, since group ids are unbounded. */
+/** Gauges that reveal stuck groups. They aggregate over groups to bound label cardinality. */
 export class GroupMetrics implements GroupWatcher {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #lookUp: GroupLookup;

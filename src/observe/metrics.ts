@@ -49,7 +49,7 @@ export type Metrics = {
   watchPlaceholders(counts: () => PlaceholderCounts): void;
   watchUpstream(upstream: UpstreamHealth): void;
   watchStore(store: StoreSource): void;
-  /** Sets where a scrape finds the groups that were reported to `groups`. */
+  /** Sets the function that a scrape uses to look up a group by id. */
   watchGroups(lookUp: GroupLookup): void;
   readonly contentType: string;
   /** Renders all metrics in the Prometheus text format. */

@@ -27,9 +27,9 @@ export type Capabilities = {
   readonly clusterId: string | undefined;
 };
 
-const FIRST_FLEXIBLE = 3;
-const FIRST_WITH_ZERO_FEATURES = 4;
-const FIRST_WITH_CLUSTER_CHECK = 5;
+const MIN_VERSION_FLEXIBLE = 3;
+const MIN_VERSION_WITH_ZERO_FEATURES = 4;
+const MIN_VERSION_WITH_CLUSTER_CHECK = 5;
 const NO_NODE = -1;
 const SOFTWARE_PATTERN = /^[A-Za-z0-9](?:[A-Za-z0-9.-]*[A-Za-z0-9])?$/;
 
@@ -67,11 +67,11 @@ export function apiVersionsHandler(
 function validateRequest(request: IncomingRequest, clusterId: string | undefined): WireErrorName {
   const { apiVersion, connection } = request;
   const body = decodeBody('ApiVersions', request);
-  if (apiVersion < FIRST_FLEXIBLE) return 'NONE';
+  if (apiVersion < MIN_VERSION_FLEXIBLE) return 'NONE';
   const { clientSoftwareName: name, clientSoftwareVersion: version } = body;
   if (!SOFTWARE_PATTERN.test(name) || !SOFTWARE_PATTERN.test(version)) return 'INVALID_REQUEST';
   connection.software = { name, version };
-  if (apiVersion < FIRST_WITH_CLUSTER_CHECK) return 'NONE';
+  if (apiVersion < MIN_VERSION_WITH_CLUSTER_CHECK) return 'NONE';
   const hasClusterId = body.clusterId !== null;
   const hasNodeId = body.nodeId !== NO_NODE;
   if (hasClusterId !== hasNodeId) return 'INVALID_REQUEST';
@@ -89,10 +89,10 @@ function buildResponse(
   const apiKeys = [...capabilities.versions]
     .sort(([a], [b]) => a - b)
     .map(([apiKey, { min, max }]) => ({ apiKey, minVersion: min, maxVersion: max }));
-  if (apiVersion < FIRST_FLEXIBLE) return { apiKeys };
+  if (apiVersion < MIN_VERSION_FLEXIBLE) return { apiKeys };
   // Before version 4, clients cannot read a feature whose minimum level is 0.
   const supported = capabilities.features.filter(
-    ({ supported: { min } }) => apiVersion >= FIRST_WITH_ZERO_FEATURES || min > 0,
+    ({ supported: { min } }) => apiVersion >= MIN_VERSION_WITH_ZERO_FEATURES || min > 0,
   );
   const finalized = capabilities.features.filter(({ level }) => level > 0);
   return {

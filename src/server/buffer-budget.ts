@@ -48,7 +48,7 @@ export class BufferBudget {
     this.#accounts.delete(holder);
   }
 
-  /** Records a holder's total, of which a decrease counts as progress. May evict any holder. */
+  /** Sets a holder's buffered bytes. A decrease counts as progress. May evict any holder. */
   update(holder: BufferHolder, bytes: number): void {
     const account = this.#accounts.get(holder);
     if (account === undefined || account.bytes === bytes) return;

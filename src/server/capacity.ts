@@ -4,11 +4,11 @@ import { BufferBudget } from './buffer-budget.ts';
 
 const DEFAULT_BUFFER_BYTES_MAX = 512 * 1024 * 1024;
 
-/** The number of requests that is divided among the connections that have a backlog. */
+/** The request budget that connections with a backlog share equally. */
 const SHARED_REQUESTS = 1_024;
 /** A Kafka producer pipelines up to five requests by default. */
 const SHARE_MIN = 5;
-/** Large requests wait while the decoded requests in flight are estimated to need more heap. */
+/** Large requests wait while the estimated heap use of requests in flight is over this limit. */
 const HEAP_BYTES_MAX = 96 * 1024 * 1024;
 
 /** The resources that the connections of all listeners share. */
@@ -47,7 +47,7 @@ export class Capacity {
     }
   }
 
-  /** Calls back once after the heap is no longer full. A repeated call keeps the original place. */
+  /** Calls back once heap is available. A callback that is already queued keeps its position. */
   waitForHeap(resume: () => void): void {
     this.#heapWaiters.add(resume);
   }

@@ -19,7 +19,7 @@ export type ConnectionLimits = {
   readonly requestBytesMax: number;
   /** Reading pauses while more than this many response bytes are waiting to be sent. */
   readonly unsentBytesMax: number;
-  /** The idle timeout. A request in flight suspends it, unless either side has stopped reading. */
+  /** The idle timeout. It does not apply while a request is in flight, unless reading is paused. */
   readonly idleMs: number;
   /** The time allowed between the first and last byte of a frame. */
   readonly frameCompletionMs: number;
@@ -292,7 +292,7 @@ export class Connection implements ClientConnection, BufferHolder {
   }
 
   private canDispatch(): boolean {
-    return !this.isAborted && !this.isCloseQueued && !this.isFull();
+    return !this.isAborted && !this.isCloseQueued && !this.isBackpressured();
   }
 
   private dispatchFrame(frame: Buffer): void {
@@ -404,7 +404,7 @@ export class Connection implements ClientConnection, BufferHolder {
     if (this.isClosed || this.isAborted) return;
     // After sending FIN, keep reading and discarding data so that the client's FIN is seen.
     const shouldRead =
-      this.isEnded || (!this.isFinishing && this.requests.isEmpty && !this.isFull());
+      this.isEnded || (!this.isFinishing && this.requests.isEmpty && !this.isBackpressured());
     if (shouldRead === this.isReading) return;
     this.isReading = shouldRead;
     if (!shouldRead) {
@@ -416,8 +416,8 @@ export class Connection implements ClientConnection, BufferHolder {
     this.socket.resume();
   }
 
-  /** Each condition ends with an event on this connection, which then calls `proceed`. */
-  private isFull(): boolean {
+  /** Whether dispatch must pause. The event that clears each condition also calls `proceed`. */
+  private isBackpressured(): boolean {
     const inFlight = this.responses.size;
     if (this.holdCount > 0 || inFlight >= this.limits.requestsInFlightMax) return true;
     if (this.isClosed) return false;

@@ -13,7 +13,7 @@ export type RequestLimits = {
 export const DEFAULT_REQUEST_LIMITS: RequestLimits = { entriesMax: 500_000, resourcesMax: 50_000 };
 
 const DECODED_BYTES_MAX = 32 * 1024 * 1024;
-/** Kafka responds to every occurrence of a name, so repetition multiplies the response. */
+/** How often a request may repeat a name. Each occurrence gets its own entry in the response. */
 const OCCURRENCES_MAX = 5;
 /** Estimates of the heap that an entry occupies until its response is encoded. */
 const ENTRY_HEAP_BYTES = 200;

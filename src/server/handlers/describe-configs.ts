@@ -131,7 +131,7 @@ const CLIENT_METRICS = 16;
 const BROKER_LOGGER = 8;
 /** The valid resource types. BROKER_LOGGER and CLIENT_METRICS never have any resources. */
 const LISTABLE = new Set<number>([...Object.values(RESOURCE_TYPES), BROKER_LOGGER, CLIENT_METRICS]);
-const FIRST_WITH_TYPES = 1;
+const MIN_VERSION_WITH_TYPES = 1;
 
 /**
  * Handles ListConfigResources, listing the topics, this node and the groups that have overrides.
@@ -146,7 +146,7 @@ export function handleListConfigResources(
     if (!authorizer.allows(principal, 'DESCRIBE_CONFIGS', 'CLUSTER', CLUSTER_RESOURCE)) {
       return { errorCode: errorCode('CLUSTER_AUTHORIZATION_FAILED') };
     }
-    if (apiVersion < FIRST_WITH_TYPES) return {};
+    if (apiVersion < MIN_VERSION_WITH_TYPES) return {};
     if (!resourceTypes.every((type) => LISTABLE.has(type))) {
       return { errorCode: errorCode('UNSUPPORTED_VERSION') };
     }

@@ -11,7 +11,7 @@ type Entry = NonNullable<ResponseInput<'StreamsGroupDescribe'>['groups']>[number
 
 /** Wire values of TopologyDescriptionStatus. */
 const DESCRIPTION_STATUS = { NOT_REQUESTED: 0, NOT_STORED: 1, ERROR: 2, AVAILABLE: 3 } as const;
-const FIRST_WITH_DESCRIPTION = 1;
+const MIN_VERSION_WITH_DESCRIPTION = 1;
 
 /**
  * Handles StreamsGroupDescribe. Each requested id, including a duplicate, gets its own entry with
@@ -67,7 +67,7 @@ export function handleDescribe(
 
     async function lookUpDescription(group: DescribedGroup): Promise<DescriptionLookup> {
       const isRequested =
-        request.includeTopologyDescription && apiVersion >= FIRST_WITH_DESCRIPTION;
+        request.includeTopologyDescription && apiVersion >= MIN_VERSION_WITH_DESCRIPTION;
       if (!isRequested || group.error !== 'NONE') return { status: 'NOT_REQUESTED' };
       if (descriptions === undefined || group.topology === null) return { status: 'NOT_STORED' };
       return descriptions.lookUp(group.groupId, group.topology.epoch);

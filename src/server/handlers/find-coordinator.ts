@@ -9,8 +9,8 @@ type Coordinator = NonNullable<ResponseInput<'FindCoordinator'>['coordinators']>
 const GROUP = 0;
 const TRANSACTION = 1;
 const SHARE = 2;
-const FIRST_WITH_SHARE = 6;
-const FIRST_WITH_KEYS = 4;
+const MIN_VERSION_WITH_SHARE = 6;
+const MIN_VERSION_WITH_KEYS = 4;
 
 /**
  * Handles FindCoordinator in standalone mode, where this node coordinates every group and there is
@@ -22,7 +22,7 @@ export function handleFindCoordinator({
 }: Pick<HandlerDependencies, 'identity' | 'authorizer'>): ApiHandler<'FindCoordinator'> {
   return (request, incoming) => {
     const { apiVersion } = incoming;
-    if (apiVersion >= FIRST_WITH_KEYS) {
+    if (apiVersion >= MIN_VERSION_WITH_KEYS) {
       return {
         coordinators: request.coordinatorKeys.map((key) => find(key, request.keyType, incoming)),
       };
@@ -54,7 +54,7 @@ export function handleFindCoordinator({
           'Transactions require an upstream cluster (--upstream)',
         );
       case SHARE:
-        return apiVersion >= FIRST_WITH_SHARE && isShareKey(key)
+        return apiVersion >= MIN_VERSION_WITH_SHARE && isShareKey(key)
           ? errorEntry(
               key,
               'COORDINATOR_NOT_AVAILABLE',

@@ -14,8 +14,8 @@ type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer'>;
 type ClassicEntry = NonNullable<ResponseInput<'DescribeGroups'>['groups']>[number];
 
 /** From this version, DescribeGroups reports an unknown group with GROUP_ID_NOT_FOUND. */
-const FIRST_WITH_NOT_FOUND = 6;
-const FIRST_WITH_DELETION_FAILED = 3;
+const MIN_VERSION_WITH_NOT_FOUND = 6;
+const MIN_VERSION_WITH_DELETION_FAILED = 3;
 
 /** Handles ListGroups from the coordinator's committed state. */
 export function handleListGroups({
@@ -74,7 +74,7 @@ function classicEntry(groupId: string, { error, group, apiVersion }: GroupLookup
   if (group !== undefined) {
     return { groupId, groupState: group.groupState, protocolType: group.protocolType };
   }
-  if (apiVersion < FIRST_WITH_NOT_FOUND) return { groupId, groupState: 'Dead' };
+  if (apiVersion < MIN_VERSION_WITH_NOT_FOUND) return { groupId, groupState: 'Dead' };
   return {
     groupId,
     groupState: 'Dead',
@@ -107,6 +107,6 @@ export function handleDeleteGroups({
 /** Replaces GROUP_DELETION_FAILED in versions that predate that error code. */
 function errorForVersion(apiVersion: number, error: ErrorName): ErrorName {
   const isUnknownToClient =
-    error === 'GROUP_DELETION_FAILED' && apiVersion < FIRST_WITH_DELETION_FAILED;
+    error === 'GROUP_DELETION_FAILED' && apiVersion < MIN_VERSION_WITH_DELETION_FAILED;
   return isUnknownToClient ? 'UNKNOWN_SERVER_ERROR' : error;
 }

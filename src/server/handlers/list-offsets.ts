@@ -16,7 +16,7 @@ const EARLIEST = -2n;
 const EARLIEST_LOCAL = -4n;
 /** Leadership never changes in standalone mode. */
 const LEADER_EPOCH = 0;
-const FIRST_WITH_LEADER_EPOCH = 4;
+const MIN_VERSION_WITH_LEADER_EPOCH = 4;
 
 /**
  * Handles ListOffsets in standalone mode, where topics hold no records.
@@ -73,7 +73,7 @@ function offsetEntry(
   offset: bigint,
   apiVersion: number,
 ): ResponsePartition {
-  if (apiVersion < FIRST_WITH_LEADER_EPOCH) return { partitionIndex, offset };
+  if (apiVersion < MIN_VERSION_WITH_LEADER_EPOCH) return { partitionIndex, offset };
   return { partitionIndex, offset, leaderEpoch: LEADER_EPOCH };
 }
 

@@ -18,11 +18,11 @@ type RequestTopic = NonNullable<RequestOf<'Metadata'>['topics']>[number];
 type ResponseTopic = NonNullable<ResponseInput<'Metadata'>['topics']>[number];
 type DescribedTopic = NonNullable<ResponseInput<'DescribeTopicPartitions'>['topics']>[number];
 
-const FIRST_WITH_NULL_TOPICS = 1;
-const FIRST_WITH_NULL_NAME = 12;
+const MIN_VERSION_WITH_NULL_TOPICS = 1;
+const MIN_VERSION_WITH_NULL_NAME = 12;
 /** The versions that have the ClusterAuthorizedOperations field. */
-const WITH_CLUSTER_OPERATIONS = { min: 8, max: 10 };
-const FIRST_WITH_TOPIC_OPERATIONS = 8;
+const CLUSTER_OPERATIONS_VERSIONS = { min: 8, max: 10 };
+const MIN_VERSION_WITH_TOPIC_OPERATIONS = 8;
 /** Leadership never changes in standalone mode. */
 const LEADER_EPOCH = 0;
 const LEGAL_NAME = /^(?!\.{1,2}$)[A-Za-z0-9._-]{1,249}$/;
@@ -38,10 +38,10 @@ export function handleMetadata(dependencies: Dependencies): ApiHandler<'Metadata
     const countEntries = responseEntryCounter(limits);
     const { principal, listener } = connection;
     const { clusterId, nodeId } = identity;
-    const hasOperations = apiVersion >= FIRST_WITH_TOPIC_OPERATIONS;
+    const hasOperations = apiVersion >= MIN_VERSION_WITH_TOPIC_OPERATIONS;
     const wantsOperations = hasOperations && request.includeTopicAuthorizedOperations;
     const mayDescribe = (name: string) => authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name);
-    const { min, max } = WITH_CLUSTER_OPERATIONS;
+    const { min, max } = CLUSTER_OPERATIONS_VERSIONS;
     const wantsClusterOperations =
       apiVersion >= min && apiVersion <= max && request.includeClusterAuthorizedOperations;
     return {
@@ -56,7 +56,7 @@ export function handleMetadata(dependencies: Dependencies): ApiHandler<'Metadata
 
     function describeTopics(requested: readonly RequestTopic[] | null): ResponseTopic[] {
       const wantsAll =
-        requested === null || (requested.length === 0 && apiVersion < FIRST_WITH_NULL_TOPICS);
+        requested === null || (requested.length === 0 && apiVersion < MIN_VERSION_WITH_NULL_TOPICS);
       if (!wantsAll) return requested.map(lookUp);
       return catalogue
         .list()
@@ -68,7 +68,7 @@ export function handleMetadata(dependencies: Dependencies): ApiHandler<'Metadata
       if (name === null || topicId !== ZERO_UUID) {
         const topic = catalogue.byId(topicId);
         if (topic !== undefined && mayDescribe(topic.name)) return describeTopic(topic);
-        const noName = apiVersion >= FIRST_WITH_NULL_NAME ? null : '';
+        const noName = apiVersion >= MIN_VERSION_WITH_NULL_NAME ? null : '';
         return { name: noName, topicId, errorCode: errorCode('UNKNOWN_TOPIC_ID') };
       }
       if (!LEGAL_NAME.test(name)) return errorEntry(name, 'INVALID_TOPIC_EXCEPTION');
@@ -175,8 +175,8 @@ export function handleDescribeTopicPartitions(
   };
 }
 
-const BROKERS = 1;
-const CONTROLLERS = 2;
+const BROKER_ENDPOINT = 1;
+const CONTROLLER_ENDPOINT = 2;
 
 /** Handles DescribeCluster. This node is both the only broker and the controller. */
 export function handleDescribeCluster({
@@ -186,10 +186,12 @@ export function handleDescribeCluster({
   return (request, { connection: { principal, listener } }) => {
     const { clusterId, nodeId } = identity;
     const { endpointType } = request;
-    if (endpointType !== BROKERS) {
+    if (endpointType !== BROKER_ENDPOINT) {
       const error =
-        endpointType === CONTROLLERS ? 'MISMATCHED_ENDPOINT_TYPE' : 'UNSUPPORTED_ENDPOINT_TYPE';
-      const text = `Cannot describe cluster: endpoint type ${endpointType}, expected ${BROKERS} (brokers)`;
+        endpointType === CONTROLLER_ENDPOINT
+          ? 'MISMATCHED_ENDPOINT_TYPE'
+          : 'UNSUPPORTED_ENDPOINT_TYPE';
+      const text = `Cannot describe cluster: endpoint type ${endpointType}, expected ${BROKER_ENDPOINT} (brokers)`;
       return { errorCode: errorCode(error), errorMessage: text };
     }
     return {

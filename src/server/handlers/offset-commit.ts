@@ -10,7 +10,7 @@ type ResponseTopic = NonNullable<ResponseInput<'OffsetCommit'>['topics']>[number
 type TopicToCommit = CommitRequest['topics'][number];
 
 /** From this version, topics are identified only by id. */
-const FIRST_BY_ID = 10;
+const MIN_VERSION_WITH_TOPIC_IDS = 10;
 const DEFAULT_RETENTION = -1n;
 
 /**
@@ -69,10 +69,11 @@ export function handleOffsetCommit(
 
     function resolveTopic(requested: RequestTopic): TopicToCommit | WireErrorName {
       const existing =
-        apiVersion >= FIRST_BY_ID
+        apiVersion >= MIN_VERSION_WITH_TOPIC_IDS
           ? catalogue.byId(requested.topicId)
           : catalogue.byName(requested.name);
-      if (existing === undefined && apiVersion >= FIRST_BY_ID) return 'UNKNOWN_TOPIC_ID';
+      if (existing === undefined && apiVersion >= MIN_VERSION_WITH_TOPIC_IDS)
+        return 'UNKNOWN_TOPIC_ID';
       const name = existing?.name ?? requested.name;
       if (!authorizer.allows(principal, 'READ', 'TOPIC', name)) return 'TOPIC_AUTHORIZATION_FAILED';
       return {

@@ -12,9 +12,9 @@ type ResponseGroup = NonNullable<ResponseInput<'OffsetFetch'>['groups']>[number]
 type ResponseTopic = NonNullable<ResponseGroup['topics']>[number];
 type ResponsePartition = NonNullable<ResponseTopic['partitions']>[number];
 
-const FIRST_WITH_GROUPS = 8;
-const FIRST_WITH_TOP_LEVEL_ERROR = 2;
-const FIRST_BY_ID = 10;
+const MIN_VERSION_WITH_GROUPS = 8;
+const MIN_VERSION_WITH_TOP_LEVEL_ERROR = 2;
+const MIN_VERSION_WITH_TOPIC_IDS = 10;
 
 /**
  * Handles OffsetFetch, which takes one group up to version 7 and a list from version 8. A partition
@@ -23,7 +23,7 @@ const FIRST_BY_ID = 10;
 export function handleOffsetFetch(dependencies: Dependencies): ApiHandler<'OffsetFetch'> {
   return async (request, { apiVersion, connection: { principal } }) => {
     const options = { apiVersion, principal, stable: request.requireStable };
-    if (apiVersion >= FIRST_WITH_GROUPS) {
+    if (apiVersion >= MIN_VERSION_WITH_GROUPS) {
       const groups = request.groups.map((group) => fetchGroup(dependencies, group, options));
       return { groups: await Promise.all(groups) };
     }
@@ -44,7 +44,7 @@ function toSingleGroupResponse(
   apiVersion: number,
 ): ResponseInput<'OffsetFetch'> {
   const { errorCode: code = 0, topics = [] } = group;
-  if (apiVersion >= FIRST_WITH_TOP_LEVEL_ERROR) return { errorCode: code, topics };
+  if (apiVersion >= MIN_VERSION_WITH_TOP_LEVEL_ERROR) return { errorCode: code, topics };
   if (code === 0) return { topics };
   const failed = requested.topics?.map(({ name, partitionIndexes }) => ({
     name,
@@ -70,7 +70,7 @@ async function fetchGroup(
   if (!authorizer.allows(principal, 'DESCRIBE', 'GROUP', groupId)) {
     return { groupId, errorCode: errorCode('GROUP_AUTHORIZATION_FAILED') };
   }
-  const isById = apiVersion >= FIRST_BY_ID;
+  const isById = apiVersion >= MIN_VERSION_WITH_TOPIC_IDS;
   const lookups =
     requested.topics?.map((topic) => ({ topic, resolved: resolveTopic(topic) })) ?? null;
   const topics =

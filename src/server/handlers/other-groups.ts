@@ -13,11 +13,11 @@ type OtherHeartbeat = 'ConsumerGroupHeartbeat' | 'ShareGroupHeartbeat';
 const UNSUPPORTED_GROUP_MESSAGE =
   'Rejected a member: classic, consumer and share groups require --upstream';
 /** From this version, LeaveGroup lists several members and each gets its own error code. */
-const FIRST_WITH_BATCH_LEAVE = 3;
+const MIN_VERSION_WITH_BATCH_LEAVE = 3;
 /** From this version, a rejected JoinGroup has a null protocol name instead of an empty one. */
-const FIRST_WITH_NULL_PROTOCOL = 7;
+const MIN_VERSION_WITH_NULL_PROTOCOL = 7;
 /** From this version, SyncGroup must include the protocol type and name. */
-const FIRST_WITH_SYNC_PROTOCOL = 5;
+const MIN_VERSION_WITH_SYNC_PROTOCOL = 5;
 
 /**
  * Rejects a classic JoinGroup with the first error that applies:
@@ -37,7 +37,7 @@ export function handleJoinGroup(dependencies: Dependencies): ApiHandler<'JoinGro
     if (error === 'NONE' && joinError === 'UNSUPPORTED_VERSION') logOnce(clientId, groupId);
     return {
       errorCode: errorCode(error === 'NONE' ? joinError : error),
-      ...(apiVersion >= FIRST_WITH_NULL_PROTOCOL ? { protocolName: null } : {}),
+      ...(apiVersion >= MIN_VERSION_WITH_NULL_PROTOCOL ? { protocolName: null } : {}),
       memberId: hasMembers ? '' : memberId,
     };
   };
@@ -51,7 +51,7 @@ export function handleSyncGroup(dependencies: Dependencies): ApiHandler<'SyncGro
   return async (request, { apiVersion, connection: { principal } }) => {
     const { groupId, protocolType, protocolName } = request;
     const lacksProtocol = protocolType === null || protocolName === null;
-    if (lacksProtocol && apiVersion >= FIRST_WITH_SYNC_PROTOCOL) {
+    if (lacksProtocol && apiVersion >= MIN_VERSION_WITH_SYNC_PROTOCOL) {
       return { errorCode: errorCode('INCONSISTENT_GROUP_PROTOCOL') };
     }
     return { errorCode: errorCode(await classicMemberError(dependencies, principal, groupId)) };
@@ -70,7 +70,7 @@ export function handleLeaveGroup(dependencies: Dependencies): ApiHandler<'LeaveG
   return async ({ groupId, members }, { apiVersion, connection: { principal } }) => {
     const error = await classicMemberError(dependencies, principal, groupId);
     const hasPerMemberErrors =
-      apiVersion >= FIRST_WITH_BATCH_LEAVE && error === 'UNKNOWN_MEMBER_ID';
+      apiVersion >= MIN_VERSION_WITH_BATCH_LEAVE && error === 'UNKNOWN_MEMBER_ID';
     if (!hasPerMemberErrors) return { errorCode: errorCode(error) };
     return {
       members: members.map(({ memberId, groupInstanceId }) => ({

@@ -22,7 +22,7 @@ type DeletedTopic = NonNullable<ResponseInput<'DeleteTopics'>['responses']>[numb
 const DEFAULT = -1;
 /** There is only one node, so every partition has one replica. */
 const REPLICAS = 1;
-const FIRST_WITH_TOPIC_IDS = 6;
+const MIN_VERSION_WITH_TOPIC_IDS = 6;
 
 export function handleCreateTopics(
   dependencies: Pick<Dependencies, 'catalogue' | 'configs' | 'identity' | 'authorizer'>,
@@ -184,7 +184,7 @@ export function handleDeleteTopics(
 
   return async (request, { apiVersion, connection: { principal } }) => {
     const requested: readonly TopicToDelete[] =
-      apiVersion >= FIRST_WITH_TOPIC_IDS
+      apiVersion >= MIN_VERSION_WITH_TOPIC_IDS
         ? request.topics
         : request.topicNames.map((name) => ({ name, topicId: ZERO_UUID }));
     const deleted: CatalogueTopic[] = [];

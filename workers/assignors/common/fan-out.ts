@@ -1,4 +1,7 @@
-/** Distributes the tasks that an assignor has given to a process among that process's members. */
+/**
+ * Distributes the tasks that an assignor has given to a process among that process's members. The
+ * workspace arrays are described in `workers/buffer/layout.ts`.
+ */
 
 import { at, type InputAndResult, type Workspace } from '../../buffer/layout.ts';
 import { forEachTask, type TaskKind } from '../../buffer/task-order.ts';
@@ -34,7 +37,7 @@ export function fanOutActives(
   });
 }
 
-/** Chooses a member for each standby slot that holds an encoded process. */
+/** Chooses a member for each standby that has so far been assigned only to a process. */
 export function fanOutStandbys({ workspace }: RunContext): void {
   listStandbysByProcess(workspace);
   const { standby, size } = workspace;
@@ -46,7 +49,7 @@ export function fanOutStandbys({ workspace }: RunContext): void {
   });
 }
 
-/** Groups the standby slots that hold an encoded process into `entry` and `entryStart`. */
+/** Lists the standbys that still need a member, by process, in `entry` and `entryStart`. */
 export function listStandbysByProcess(workspace: Workspace): void {
   const { standby } = workspace;
   listByProcess(workspace, (visit) => {
@@ -117,7 +120,7 @@ class FanOut {
   #nextEntry = 0;
   #entriesEnd = 0;
   /** The tasks assigned so far per (member, subtopology), if subtopology limits apply. */
-  #table: Int32Array | undefined;
+  #subtopologyCounts: Int32Array | undefined;
 
   constructor(workspace: Workspace, spec: FanOutSpec) {
     this.#workspace = workspace;
@@ -133,7 +136,7 @@ class FanOut {
     this.#membersEnd = at(procStart, process + 1);
     this.#level = this.#findLevel();
     const tableSize = (this.#membersEnd - this.#membersStart) * size.subtopologies;
-    this.#table =
+    this.#subtopologyCounts =
       this.#spec.subtopologyLimits && tableSize <= MAX_TABLE_SIZE
         ? new Int32Array(tableSize)
         : undefined;
@@ -221,10 +224,10 @@ class FanOut {
 
   #isWithinLimit(entry: number, m: number): boolean {
     const { subtopologyLimits } = this.#spec;
-    if (this.#table === undefined || subtopologyLimits === undefined) return true;
+    if (this.#subtopologyCounts === undefined || subtopologyLimits === undefined) return true;
     const s = this.#subtopologyOf(entry);
     const index = (m - this.#membersStart) * this.#workspace.size.subtopologies + s;
-    return at(this.#table, index) < at(subtopologyLimits, s);
+    return at(this.#subtopologyCounts, index) < at(subtopologyLimits, s);
   }
 
   #assign(entry: number, m: number): void {
@@ -232,9 +235,9 @@ class FanOut {
     const member = at(procMember, m);
     this.#spec.owners[entry] = member;
     count[member] = at(count, member) + 1;
-    if (this.#table === undefined) return;
+    if (this.#subtopologyCounts === undefined) return;
     const index = (m - this.#membersStart) * size.subtopologies + this.#subtopologyOf(entry);
-    this.#table[index] = at(this.#table, index) + 1;
+    this.#subtopologyCounts[index] = at(this.#subtopologyCounts, index) + 1;
   }
 
   #subtopologyOf(entry: number): number {

@@ -4,9 +4,9 @@ import { hasCandidates } from './candidates.ts';
 import type { RunContext } from './context.ts';
 
 /**
- * Flags the processes that may have restarted in `procRestarted`: those with no stateful active
- * task and no stale member. Sets `run.hasRestartedProcess` if one of them has state on disk. The
- * flags are meaningful only in that case.
+ * Sets `procRestarted` for each process that may have restarted, because it has no stateful active
+ * task and no stale member. If one of them has state on disk, also sets `run.hasRestartedProcess`.
+ * The flags are meaningful only in that case.
  *
  * @param held The stateful active tasks that each process currently runs.
  */

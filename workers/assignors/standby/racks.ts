@@ -1,3 +1,8 @@
+/**
+ * Rack-aware standby placement. A process "adds a new value" for a tag key, such as `zone`, if no
+ * replica of the task is in that process's zone yet.
+ */
+
 import { at } from '../../buffer/layout.ts';
 import { STALE_OFFSET } from '../common/context.ts';
 import { hasCapacity, isNewValue, limitOf, type RackPass } from './rack-pass.ts';
@@ -44,12 +49,12 @@ export function pickForDiversity(
   const anyHasCapacity = groupCount > 0;
   if (!anyHasCapacity) groupCount = findGroups(pass, key, false);
   if (groupCount === 0) return NO_NEW_VALUE;
-  for (let lower = key + 1; lower < size.tagKeys && groupCount > 1; lower++) {
-    groupCount = keepGroupsWithNewValue(pass, lower, groupCount);
+  for (let laterKey = key + 1; laterKey < size.tagKeys && groupCount > 1; laterKey++) {
+    groupCount = keepGroupsWithNewValue(pass, laterKey, groupCount);
   }
 
   if (holderPolicy !== 'ignored') {
-    const holder = findPreviousHolder(pass, USE_GROUP_BEST, anyHasCapacity);
+    const holder = findPreviousHolder(pass, FULL_SCAN, anyHasCapacity);
     if (holder !== -1) return holder;
   }
   if (holderPolicy === 'only') return NO_HOLDER;
@@ -99,7 +104,7 @@ function keepGroupsWithNewValue(pass: RackPass, key: number, groupCount: number)
  * Returns a member of the first qualifying process that has the task's state, or -1. The previous
  * active owner is tried first, then the candidates in rank order.
  *
- * @param key The key passed to the preceding `TagIndex.find`, or {@link USE_GROUP_BEST} if
+ * @param key The key passed to the preceding `TagIndex.find`, or {@link FULL_SCAN} if
  *   `groupBest` lists the qualifying groups.
  */
 function findPreviousHolder(pass: DiversityPass, key: number, requireCapacity: boolean): number {
@@ -113,7 +118,7 @@ function findPreviousHolder(pass: DiversityPass, key: number, requireCapacity: b
   return receiver;
 }
 
-const USE_GROUP_BEST = -1;
+const FULL_SCAN = -1;
 
 function findReceiverInProcess(
   pass: DiversityPass,
@@ -134,7 +139,7 @@ function findReceiverInProcess(
 function groupQualifies(pass: DiversityPass, process: number, key: number): boolean {
   const { workspace, processes, task, tagIndex } = pass;
   const group = at(workspace.tagGroup, process);
-  if (key === USE_GROUP_BEST || tagIndex === undefined) {
+  if (key === FULL_SCAN || tagIndex === undefined) {
     return at(workspace.groupBest, group) !== -1;
   }
   if (!tagIndex.matches(pass, key, process)) return false;
