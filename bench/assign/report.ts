@@ -20,7 +20,7 @@ export type AssignRow = {
   readonly kernelRatio: number | null;
   /** `kafkaUs / wholeUs`. */
   readonly wholeRatio: number | null;
-  /** From the round with the lowest p95, which other processes disturbed least. */
+  /** How long a rebalance blocked the event loop, in the least noisy round (lowest p95). */
   readonly loopHoldsMs: LoopBlocking | null;
   /** The number of violations of each invariant. */
   readonly rules: Readonly<Record<string, number>>;

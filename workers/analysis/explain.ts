@@ -22,7 +22,7 @@ export function explainMoves(workspace: InputAndResult, tally: Tally): void {
 }
 
 function explainActives(workspace: InputAndResult, tally: Tally, shareReasons: ShareReasons): void {
-  const { size, subtopologyStart, active, prevActive, candStart, activeReason } = workspace;
+  const { size, subtopologyStart, active, prevActive, candidateStart, activeReason } = workspace;
   activeReason.fill(0);
   const counts = new SubtopologyCounts(workspace, tally);
   for (let s = 0; s < size.subtopologies; s++) {
@@ -39,7 +39,8 @@ function explainActives(workspace: InputAndResult, tally: Tally, shareReasons: S
       if (owner === holder || owner === -1) continue;
       let departure: number;
       if (holder === -1) {
-        const hasNoKnownState = isStateful && at(candStart, task) === at(candStart, task + 1);
+        const hasNoKnownState =
+          isStateful && at(candidateStart, task) === at(candidateStart, task + 1);
         departure = hasNoKnownState ? DEPARTURE.unheard : DEPARTURE.unowned;
       } else {
         departure = departures[holder] as number;
@@ -59,7 +60,7 @@ function explainActives(workspace: InputAndResult, tally: Tally, shareReasons: S
 
 function explainStandbys(workspace: InputAndResult, shareReasons: ShareReasons): void {
   const { size, standbyStart, standbyTask, standbyReason } = workspace;
-  const { candStart, candDisk, candMember, candRole } = workspace;
+  const { candidateStart, candidateDiskStart, candidateMember, candidateRole } = workspace;
   standbyReason.fill(0);
   if (size.standbysPerTask === 0) return;
   const tags = new ReplicaTags(workspace);
@@ -67,10 +68,10 @@ function explainStandbys(workspace: InputAndResult, shareReasons: ShareReasons):
   for (let m = 0; m < size.members; m++) {
     for (let i = at(standbyStart, m); i < at(standbyStart, m + 1); i++) {
       const task = at(standbyTask, i);
-      const disk = at(candDisk, task);
-      let c = at(candStart, task);
-      while (c < disk && at(candMember, c) !== m) c++;
-      if (c < disk && candRole[c] === CANDIDATE.standby) continue;
+      const disk = at(candidateDiskStart, task);
+      let c = at(candidateStart, task);
+      while (c < disk && at(candidateMember, c) !== m) c++;
+      if (c < disk && candidateRole[c] === CANDIDATE.standby) continue;
       const placement =
         localStateReason(workspace, task, m, true) ||
         (size.tagKeys > 0 && tags.addsTagValue(task, m) ? PLACEMENT.newTags : 0) ||
@@ -89,20 +90,27 @@ function localStateReason(
   member: number,
   isStateful: boolean,
 ): number {
-  const { prevActive, procOf, candStart, candDisk, candMember, candRole } = workspace;
+  const {
+    prevActive,
+    processOf,
+    candidateStart,
+    candidateDiskStart,
+    candidateMember,
+    candidateRole,
+  } = workspace;
   const holder = at(prevActive, task);
   if (holder === member) return PLACEMENT.wasActive;
-  const process = at(procOf, member);
-  let reason = holder !== -1 && at(procOf, holder) === process ? PLACEMENT.processHad : 0;
-  const disk = at(candDisk, task);
-  for (let c = at(candStart, task); c < disk; c++) {
-    const candidate = at(candMember, c);
-    if (candidate === member) return REASON_BY_ROLE[candRole[c] as number] as number;
-    if (at(procOf, candidate) === process) reason = PLACEMENT.processHad;
+  const process = at(processOf, member);
+  let reason = holder !== -1 && at(processOf, holder) === process ? PLACEMENT.processHad : 0;
+  const disk = at(candidateDiskStart, task);
+  for (let c = at(candidateStart, task); c < disk; c++) {
+    const candidate = at(candidateMember, c);
+    if (candidate === member) return REASON_BY_ROLE[candidateRole[c] as number] as number;
+    if (at(processOf, candidate) === process) reason = PLACEMENT.processHad;
   }
   if (reason !== 0 || !isStateful) return reason;
-  for (let c = disk; c < at(candStart, task + 1); c++) {
-    if (at(procOf, at(candMember, c)) === process) return PLACEMENT.onDisk;
+  for (let c = disk; c < at(candidateStart, task + 1); c++) {
+    if (at(processOf, at(candidateMember, c)) === process) return PLACEMENT.onDisk;
   }
   return 0;
 }
@@ -121,17 +129,18 @@ function standbyDepartureReason(
   member: number,
   { shareReasons, tags }: { readonly shareReasons: ShareReasons; readonly tags: ReplicaTags },
 ): number {
-  const { active, procOf, candStart, candDisk, candMember, candRole } = workspace;
+  const { active, processOf, candidateStart, candidateDiskStart, candidateMember, candidateRole } =
+    workspace;
   const owner = at(active, task);
   let previousStandbys = 0;
   let reason: number = DEPARTURE.assignor;
-  for (let c = at(candStart, task); c < at(candDisk, task); c++) {
-    if (candRole[c] !== CANDIDATE.standby) continue;
+  for (let c = at(candidateStart, task); c < at(candidateDiskStart, task); c++) {
+    if (candidateRole[c] !== CANDIDATE.standby) continue;
     previousStandbys++;
-    const holder = at(candMember, c);
+    const holder = at(candidateMember, c);
     if (isStandby(workspace, task, holder)) continue;
     let holderReason: number = DEPARTURE.assignor;
-    if (owner !== -1 && at(procOf, owner) === at(procOf, holder)) {
+    if (owner !== -1 && at(processOf, owner) === at(processOf, holder)) {
       holderReason = DEPARTURE.copyPromoted;
     } else if (tags.improvesDiversity(task, member, holder)) holderReason = DEPARTURE.sameTags;
     else holderReason = (shareReasons.holderFull[holder] as number) || DEPARTURE.assignor;
@@ -173,27 +182,27 @@ class SubtopologyCounts {
   /** Whether the member, or its process, had more than its share of the subtopology. */
   isAboveShare(s: number, member: number): boolean {
     if (this.#cachedSubtopology !== s) this.#count(s);
-    const { subtopologyStart, procOf } = this.#workspace;
-    const { participants, procParticipants } = this.#tally;
-    const process = at(procOf, member);
+    const { subtopologyStart, processOf } = this.#workspace;
+    const { participants, processParticipants } = this.#tally;
+    const process = at(processOf, member);
     const taskCount = at(subtopologyStart, s + 1) - at(subtopologyStart, s);
     return (
       exceedsShare(at(this.#byMember, member), taskCount / participants) ||
       exceedsShare(
         at(this.#byProcess, process),
-        (taskCount * at(procParticipants, process)) / participants,
+        (taskCount * at(processParticipants, process)) / participants,
       )
     );
   }
 
   #count(s: number): void {
-    const { subtopologyStart, prevActive, procOf } = this.#workspace;
+    const { subtopologyStart, prevActive, processOf } = this.#workspace;
     this.#byMember.fill(0);
     this.#byProcess.fill(0);
     for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
       const member = at(prevActive, task);
       if (member === -1) continue;
-      const process = at(procOf, member);
+      const process = at(processOf, member);
       this.#byMember[member] = at(this.#byMember, member) + 1;
       this.#byProcess[process] = at(this.#byProcess, process) + 1;
     }
@@ -208,11 +217,11 @@ class ProcessCoverage {
   readonly #eligibleCount: number;
 
   constructor(workspace: InputAndResult) {
-    const { size, isStale, procOf } = workspace;
+    const { size, isStale, processOf } = workspace;
     this.#workspace = workspace;
     this.#isEligible = new Uint8Array(size.processes);
     for (let m = 0; m < size.members; m++) {
-      if (!isSet(isStale, m)) this.#isEligible[at(procOf, m)] = 1;
+      if (!isSet(isStale, m)) this.#isEligible[at(processOf, m)] = 1;
     }
     this.#eligibleCount = this.#isEligible.reduce((count, flag) => count + flag, 0);
   }
@@ -227,6 +236,6 @@ class ProcessCoverage {
   }
 
   #countIfEligible(member: number): number {
-    return member === -1 ? 0 : (this.#isEligible[at(this.#workspace.procOf, member)] as number);
+    return member === -1 ? 0 : (this.#isEligible[at(this.#workspace.processOf, member)] as number);
   }
 }

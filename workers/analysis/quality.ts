@@ -58,20 +58,20 @@ function spreadOf(counts: ArrayLike<number>): number {
 
 function loadSpread({
   size,
-  procStart,
-  procMember,
+  processStart,
+  processMember,
   activeStart,
   standbyStart,
 }: InputAndResult): number {
   const loads = new Float64Array(size.processes);
   for (let p = 0; p < size.processes; p++) {
     let tasks = 0;
-    for (let i = at(procStart, p); i < at(procStart, p + 1); i++) {
-      const m = at(procMember, i);
+    for (let i = at(processStart, p); i < at(processStart, p + 1); i++) {
+      const m = at(processMember, i);
       tasks += at(activeStart, m + 1) - at(activeStart, m);
       tasks += at(standbyStart, m + 1) - at(standbyStart, m);
     }
-    loads[p] = tasks / (at(procStart, p + 1) - at(procStart, p));
+    loads[p] = tasks / (at(processStart, p + 1) - at(processStart, p));
   }
   return spreadOf(loads);
 }
@@ -96,9 +96,9 @@ function minimumMoves(held: Int32Array, taskCount: number): number {
  * arrays are stamped with the current task number, so they need no clearing between tasks.
  */
 function countReplicas(workspace: InputAndResult): void {
-  const { quality, size, subtopologyStart, stateful, active, standby, procOf, prevActive } =
+  const { quality, size, subtopologyStart, stateful, active, standby, processOf, prevActive } =
     workspace;
-  const { candStart, candDisk, candMember } = workspace;
+  const { candidateStart, candidateDiskStart, candidateMember } = workspace;
   const held = new Int32Array(size.processes).fill(-1);
   const seenReplica = new Int32Array(size.processes).fill(-1);
   const onDisk = new Int32Array(size.processes).fill(-1);
@@ -112,14 +112,15 @@ function countReplicas(workspace: InputAndResult): void {
     if (!isSet(stateful, s)) continue;
     for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
       const holder = at(prevActive, task);
-      const holderProcess = holder === -1 ? -1 : at(procOf, holder);
+      const holderProcess = holder === -1 ? -1 : at(processOf, holder);
       if (holderProcess !== -1) held[holderProcess] = task;
-      const disk = at(candDisk, task);
-      for (let c = at(candStart, task); c < disk; c++) held[at(procOf, at(candMember, c))] = task;
+      const disk = at(candidateDiskStart, task);
+      for (let c = at(candidateStart, task); c < disk; c++)
+        held[at(processOf, at(candidateMember, c))] = task;
 
       const owner = at(active, task);
       if (owner !== -1) {
-        const process = at(procOf, owner);
+        const process = at(processOf, owner);
         assigned[process] = task;
         if (at(held, process) !== task) copiesBuilt++;
       }
@@ -130,15 +131,15 @@ function countReplicas(workspace: InputAndResult): void {
       ) {
         const member = at(standby, slot);
         if (member === -1) continue;
-        const process = at(procOf, member);
+        const process = at(processOf, member);
         assigned[process] = task;
         if (at(held, process) !== task) copiesBuilt++;
       }
 
       let replicas = 0;
       let retained = 0;
-      for (let c = at(candStart, task); c < disk; c++) {
-        const process = at(procOf, at(candMember, c));
+      for (let c = at(candidateStart, task); c < disk; c++) {
+        const process = at(processOf, at(candidateMember, c));
         if (at(seenReplica, process) === task) continue;
         seenReplica[process] = task;
         replicas++;
@@ -150,8 +151,8 @@ function countReplicas(workspace: InputAndResult): void {
         copiesHeld += retainable;
         copiesKept += Math.min(retainable, retained);
       }
-      for (let c = disk; c < at(candStart, task + 1); c++) {
-        const process = at(procOf, at(candMember, c));
+      for (let c = disk; c < at(candidateStart, task + 1); c++) {
+        const process = at(processOf, at(candidateMember, c));
         if (at(held, process) === task || at(onDisk, process) === task) continue;
         onDisk[process] = task;
         statesOnDisk++;
@@ -205,14 +206,14 @@ function countValues({ size, tagValue }: WorkspaceInput, k: number): number {
 
 /** Records the member's tag value for the task. Returns 1 if the value is new, otherwise 0. */
 function countIfNewValue(
-  { size, procOf, tagValue }: WorkspaceInput,
+  { size, processOf, tagValue }: WorkspaceInput,
   k: number,
   member: number,
   task: number,
   seenFor: Int32Array,
 ): number {
   if (member === -1) return 0;
-  const value = at(tagValue, at(procOf, member) * size.tagKeys + k);
+  const value = at(tagValue, at(processOf, member) * size.tagKeys + k);
   if (value === -1 || at(seenFor, value) === task) return 0;
   seenFor[value] = task;
   return 1;

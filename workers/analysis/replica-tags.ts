@@ -43,7 +43,7 @@ export class ReplicaTags {
   }
 
   #valueOf(member: number, k: number): number {
-    const { size, procOf, tagValue } = this.#workspace;
-    return at(tagValue, at(procOf, member) * size.tagKeys + k);
+    const { size, processOf, tagValue } = this.#workspace;
+    return at(tagValue, at(processOf, member) * size.tagKeys + k);
   }
 }

@@ -22,14 +22,14 @@ export type ShareReasons = {
 };
 
 export function computeShareReasons(workspace: InputAndResult, tally: Tally): ShareReasons {
-  const { size, isStale, procOf, activeStart, standbyStart } = workspace;
+  const { size, isStale, processOf, activeStart, standbyStart } = workspace;
   const {
     heldActive,
     heldStateful,
     assignedActive,
     assignedStateful,
     statefulTasks,
-    procParticipants,
+    processParticipants,
   } = tally;
   const perMember = (): Uint8Array => new Uint8Array(size.members);
   const reasons: ShareReasons = {
@@ -41,26 +41,26 @@ export function computeShareReasons(workspace: InputAndResult, tally: Tally): Sh
     statelessPlacement: perMember(),
     standbyPlacement: perMember(),
   };
-  const procActive = new Int32Array(size.processes);
-  const procStateful = new Int32Array(size.processes);
+  const processActive = new Int32Array(size.processes);
+  const processStateful = new Int32Array(size.processes);
   for (let m = 0; m < size.members; m++) {
-    const process = at(procOf, m);
-    procActive[process] = at(procActive, process) + at(heldActive, m);
-    procStateful[process] = at(procStateful, process) + at(heldStateful, m);
+    const process = at(processOf, m);
+    processActive[process] = at(processActive, process) + at(heldActive, m);
+    processStateful[process] = at(processStateful, process) + at(heldStateful, m);
   }
   const share = (tasks: number, members: number): number => (tasks * members) / tally.participants;
   const statefulShare = share(statefulTasks, 1);
   const activeShare = share(size.tasks, 1);
   const taskShare = share(at(activeStart, size.members) + at(standbyStart, size.members), 1);
   for (let m = 0; m < size.members; m++) {
-    const process = at(procOf, m);
-    const members = at(procParticipants, process);
+    const process = at(processOf, m);
+    const members = at(processParticipants, process);
     const stale = isSet(isStale, m);
     const activeDeparture = stale
       ? DEPARTURE.staleOwner
       : exceedsShare(at(heldActive, m), activeShare)
         ? DEPARTURE.aboveShare
-        : exceedsShare(at(procActive, process), share(size.tasks, members))
+        : exceedsShare(at(processActive, process), share(size.tasks, members))
           ? DEPARTURE.processAboveShare
           : 0;
     reasons.statelessDeparture[m] = activeDeparture;
@@ -69,7 +69,7 @@ export function computeShareReasons(workspace: InputAndResult, tally: Tally): Sh
       : exceedsShare(at(heldStateful, m), statefulShare)
         ? DEPARTURE.aboveStatefulShare
         : activeDeparture === 0 &&
-            exceedsShare(at(procStateful, process), share(statefulTasks, members))
+            exceedsShare(at(processStateful, process), share(statefulTasks, members))
           ? DEPARTURE.processAboveShare
           : activeDeparture;
     const actives = at(assignedActive, m);

@@ -18,11 +18,11 @@ export type Tally = {
   readonly assignedActive: Int32Array;
   readonly assignedStateful: Int32Array;
   /** Per process: its number of participants. */
-  readonly procParticipants: Int32Array;
+  readonly processParticipants: Int32Array;
 };
 
 export function tallyRun(workspace: InputAndResult): Tally {
-  const { size, subtopologyStart, active, prevActive, isStale, procOf } = workspace;
+  const { size, subtopologyStart, active, prevActive, isStale, processOf } = workspace;
   const heldActive = new Int32Array(size.members);
   const heldStateful = new Int32Array(size.members);
   const assignedActive = new Int32Array(size.members);
@@ -55,15 +55,15 @@ export function tallyRun(workspace: InputAndResult): Tally {
     statefulHeld += heldHere;
     statefulMoved += movedHere;
   }
-  const procParticipants = new Int32Array(size.processes);
+  const processParticipants = new Int32Array(size.processes);
   let participants = 0;
   for (let m = 0; m < size.members; m++) {
     heldActive[m] = at(heldActive, m) + at(heldStateful, m);
     assignedActive[m] = at(assignedActive, m) + at(assignedStateful, m);
     if (isSet(isStale, m) && at(assignedActive, m) === 0) continue;
     participants++;
-    const process = at(procOf, m);
-    procParticipants[process] = at(procParticipants, process) + 1;
+    const process = at(processOf, m);
+    processParticipants[process] = at(processParticipants, process) + 1;
   }
   return {
     statefulTasks,
@@ -76,6 +76,6 @@ export function tallyRun(workspace: InputAndResult): Tally {
     heldStateful,
     assignedActive,
     assignedStateful,
-    procParticipants,
+    processParticipants,
   };
 }

@@ -68,14 +68,14 @@ export type WorkspaceInput = {
   /** Per member: 1 if its topology is stale, so that it may keep tasks but receives no new ones. */
   readonly isStale: Uint8Array;
   /** Per member: its process. */
-  readonly procOf: Int32Array;
+  readonly processOf: Int32Array;
   /** Per member: its index among the members of its process. */
   readonly indexInProcess: Int32Array;
-  /** The members of each process (CSR with `procMember`). */
-  readonly procStart: Int32Array;
-  readonly procMember: Int32Array;
+  /** The members of each process (CSR with `processMember`). */
+  readonly processStart: Int32Array;
+  readonly processMember: Int32Array;
   /** Per process: its number of members. The load of a process is tasks divided by capacity. */
-  readonly procCapacity: Int32Array;
+  readonly processCapacity: Int32Array;
   /** At `process * tagKeys + key`: the index of the tag value, or -1 if the tag is missing. */
   readonly tagValue: Int32Array;
   /** Per process: its tag group. Processes with identical tags form one group. */
@@ -89,20 +89,20 @@ export type WorkspaceInput = {
   /** Per member: how many of its current active tasks are stateful. */
   readonly heldStateful: Int32Array;
 
-  /** The candidates of each task, best first (CSR with `candMember`). */
-  readonly candStart: Int32Array;
-  readonly candMember: Int32Array;
-  /** Per task: the index in `candMember` where replica candidates end and disk candidates begin. */
-  readonly candDisk: Int32Array;
+  /** The candidates of each task, best first (CSR with `candidateMember`). */
+  readonly candidateStart: Int32Array;
+  readonly candidateMember: Int32Array;
+  /** Per task: the index in `candidateMember` where replica candidates end and disk candidates begin. */
+  readonly candidateDiskStart: Int32Array;
   /** Per candidate: a {@link CANDIDATE} value. */
-  readonly candRole: Uint8Array;
+  readonly candidateRole: Uint8Array;
   /** Per candidate: 1 if its lag is within `acceptable.recovery.lag`. */
-  readonly candCaughtUp: Uint8Array;
-  /** The tasks of which each member holds a replica, ascending (CSR with `candTask`). */
+  readonly candidateCaughtUp: Uint8Array;
+  /** The tasks of which each member holds a replica, ascending (CSR with `candidateTask`). */
   readonly replicaStart: Int32Array;
-  /** The tasks that each member has only on disk, ascending (CSR with the rest of `candTask`). */
+  /** The tasks that each member has only on disk, ascending (CSR with the rest of `candidateTask`). */
   readonly diskStart: Int32Array;
-  readonly candTask: Int32Array;
+  readonly candidateTask: Int32Array;
 };
 
 /** The assignment, and the reasons and quality metrics that the analysis adds afterwards. */
@@ -130,11 +130,11 @@ export type WorkspaceScratch = {
   /** Per member: its tasks in both roles, excluding tentative ones. See also `STALE_OFFSET`. */
   readonly count: Int32Array;
   /** Per process: its tasks in both roles, excluding tentative ones. */
-  readonly procCount: Int32Array;
+  readonly processTaskCount: Int32Array;
   /** Per process: its active tasks. */
-  readonly procActive: Int32Array;
+  readonly processActive: Int32Array;
   /** Per process: its stateless tasks. */
-  readonly procStateless: Int32Array;
+  readonly processStateless: Int32Array;
   /** Per member: current active tasks that it keeps only if the quota allows. */
   readonly tentativeActives: Int32Array;
   /** Per member: slots of `standby` that it keeps only if the quota allows. */
@@ -146,7 +146,7 @@ export type WorkspaceScratch = {
   /** Per task: how many of the filled slots are final. The tentative slots follow them. */
   readonly finalStandbyCount: Int32Array;
   /** Per task: the process chosen to run it, before a member is chosen; otherwise -1. */
-  readonly taskProc: Int32Array;
+  readonly taskProcess: Int32Array;
 
   /** The tasks that a pass has yet to visit. */
   readonly worklist: Int32Array;
@@ -167,34 +167,34 @@ export type WorkspaceScratch = {
   readonly buckets: Int32Array;
 
   /** Per process: the stateful active tasks that it currently runs. */
-  readonly procHeld: Int32Array;
+  readonly processHeld: Int32Array;
   /** Per process: 1 if it is treated as restarted. See `findRestartedProcesses`. */
-  readonly procRestarted: Uint8Array;
+  readonly processRestarted: Uint8Array;
   /** Per process: 1 if one of its members is below the quota floor. */
-  readonly procBelowFloor: Uint8Array;
+  readonly processBelowFloor: Uint8Array;
   /** Per process: its tasks minus its share. A negative value is a deficit. */
-  readonly procSurplus: Int32Array;
+  readonly processSurplus: Int32Array;
   /** Per process: how many moved tasks it could keep as standbys. */
-  readonly procMovedTasks: Int32Array;
-  /** Per process: where in `procMember` the search for a member below the floor resumes. */
-  readonly procMemberCursor: Int32Array;
+  readonly processMovedTasks: Int32Array;
+  /** Per process: where in `processMember` the search for a member below the floor resumes. */
+  readonly processMemberCursor: Int32Array;
   /** Per process: the next index to read in `entry`. */
-  readonly procCursor: Int32Array;
+  readonly processCursor: Int32Array;
   /** Per tag group: its least loaded process, or -1 if the group has been ruled out. */
   readonly groupBest: Int32Array;
   /** Per tag group: the task limit per member that rack awareness requires. */
   readonly groupLimit: Int32Array;
 
   // Storage for `ProcessMembers`.
-  readonly procWindow: Int32Array;
-  readonly procWindowHead: Int32Array;
-  readonly procWindowEnd: Int32Array;
-  readonly procLevel: Int32Array;
-  readonly procOutsideMin: Int32Array;
+  readonly processWindow: Int32Array;
+  readonly processWindowHead: Int32Array;
+  readonly processWindowEnd: Int32Array;
+  readonly processLevel: Int32Array;
+  readonly processOutsideMin: Int32Array;
 
   // Storage for `LeastLoaded` and its queues.
-  readonly procGroup: Int32Array;
-  readonly procOrder: Int32Array;
+  readonly processGroup: Int32Array;
+  readonly processOrder: Int32Array;
   readonly queueItem: Int32Array;
   readonly queueWindow: Int32Array;
   readonly queueSkipped: Int32Array;
@@ -298,25 +298,25 @@ function layOut(size: ProblemSizes, stats: ProblemStats, arena: Arena): Workspac
     stateful: arena.u8(S),
     subtopologyOf: arena.i32(T),
     isStale: arena.u8(M),
-    procOf: arena.i32(M),
+    processOf: arena.i32(M),
     indexInProcess: arena.i32(M),
-    procStart: arena.i32(P + 1),
-    procMember: arena.i32(M),
-    procCapacity: arena.i32(P),
+    processStart: arena.i32(P + 1),
+    processMember: arena.i32(M),
+    processCapacity: arena.i32(P),
     tagValue: arena.i32(P * K),
     tagGroup: arena.i32(P),
     prevActive: arena.i32(T),
     heldStart: arena.i32(M + 1),
     heldTask: arena.i32(T),
     heldStateful: arena.i32(M),
-    candStart: arena.i32(T + 1),
-    candMember: arena.i32(C),
-    candDisk: arena.i32(T),
-    candRole: arena.u8(C),
-    candCaughtUp: arena.u8(C),
+    candidateStart: arena.i32(T + 1),
+    candidateMember: arena.i32(C),
+    candidateDiskStart: arena.i32(T),
+    candidateRole: arena.u8(C),
+    candidateCaughtUp: arena.u8(C),
     replicaStart: arena.i32(M + 1),
     diskStart: arena.i32(M + 1),
-    candTask: arena.i32(C),
+    candidateTask: arena.i32(C),
 
     // Result
     active: arena.i32(T),
@@ -331,15 +331,15 @@ function layOut(size: ProblemSizes, stats: ProblemStats, arena: Arena): Workspac
 
     // Scratch
     count: arena.i32(M),
-    procCount: arena.i32(P),
-    procActive: arena.i32(P),
-    procStateless: arena.i32(P),
+    processTaskCount: arena.i32(P),
+    processActive: arena.i32(P),
+    processStateless: arena.i32(P),
     tentativeActives: arena.i32(M),
     tentativeStandbys: arena.i32(M),
     isOverQuota: arena.u8(M),
     standbyCount: arena.i32(T),
     finalStandbyCount: arena.i32(T),
-    taskProc: arena.i32(T),
+    taskProcess: arena.i32(T),
     worklist: arena.i32(T),
     unplaced: arena.i32(T),
     selected: arena.i32(T),
@@ -349,22 +349,22 @@ function layOut(size: ProblemSizes, stats: ProblemStats, arena: Arena): Workspac
     holders: arena.i32(R + 1),
     marks: arena.i32(P),
     buckets: arena.i32(T + M + P + 2),
-    procHeld: arena.i32(P),
-    procRestarted: arena.u8(P),
-    procBelowFloor: arena.u8(P),
-    procSurplus: arena.i32(P),
-    procMovedTasks: arena.i32(P),
-    procMemberCursor: arena.i32(P),
-    procCursor: arena.i32(P),
+    processHeld: arena.i32(P),
+    processRestarted: arena.u8(P),
+    processBelowFloor: arena.u8(P),
+    processSurplus: arena.i32(P),
+    processMovedTasks: arena.i32(P),
+    processMemberCursor: arena.i32(P),
+    processCursor: arena.i32(P),
     groupBest: arena.i32(P),
     groupLimit: arena.i32(P),
-    procWindow: arena.i32(M),
-    procWindowHead: arena.i32(P),
-    procWindowEnd: arena.i32(P),
-    procLevel: arena.i32(P),
-    procOutsideMin: arena.i32(P),
-    procGroup: arena.i32(P),
-    procOrder: arena.i32(P),
+    processWindow: arena.i32(M),
+    processWindowHead: arena.i32(P),
+    processWindowEnd: arena.i32(P),
+    processLevel: arena.i32(P),
+    processOutsideMin: arena.i32(P),
+    processGroup: arena.i32(P),
+    processOrder: arena.i32(P),
     queueItem: arena.i32(P),
     queueWindow: arena.i32(P),
     queueSkipped: arena.i32(P),

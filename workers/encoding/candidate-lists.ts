@@ -1,18 +1,22 @@
 import { at, type Workspace } from '../buffer/layout.ts';
 
 /**
- * The candidates of every task, in the layout of {@link Workspace}. The per-candidate arrays may
- * have unused capacity at the end.
+ * The candidates of every task (the members that may have its state), in the layout of
+ * {@link Workspace}. The per-candidate arrays may have unused capacity at the end.
  */
 export type CandidateLists = Pick<
   Workspace,
-  'candStart' | 'candDisk' | 'candMember' | 'candRole' | 'candCaughtUp'
+  | 'candidateStart'
+  | 'candidateDiskStart'
+  | 'candidateMember'
+  | 'candidateRole'
+  | 'candidateCaughtUp'
 > & {
   /**
    * The offset sum, rounded above 2^53. It is -1 if unreported and Infinity if restoration has not
    * started. The lists are ranked by the exact sums.
    */
-  readonly candOffset: Float64Array;
+  readonly candidateOffset: Float64Array;
 };
 
 /**
@@ -32,18 +36,18 @@ export function capacityFor(count: number): number {
 export function allocateCandidateLists(taskCount: number, count: number): CandidateLists {
   const capacity = capacityFor(count);
   return {
-    candStart: new Int32Array(taskCount + 1),
-    candDisk: new Int32Array(taskCount),
-    candMember: new Int32Array(capacity),
-    candOffset: new Float64Array(capacity),
-    candRole: new Uint8Array(capacity),
-    candCaughtUp: new Uint8Array(capacity),
+    candidateStart: new Int32Array(taskCount + 1),
+    candidateDiskStart: new Int32Array(taskCount),
+    candidateMember: new Int32Array(capacity),
+    candidateOffset: new Float64Array(capacity),
+    candidateRole: new Uint8Array(capacity),
+    candidateCaughtUp: new Uint8Array(capacity),
   };
 }
 
 /**
  * Copies the lists of tasks `fromTask` to `toTask` (exclusive) from `old` to `lists`. The caller
- * must have set `lists.candStart[fromTask]`.
+ * must have set `lists.candidateStart[fromTask]`.
  */
 export function copyLists(
   old: CandidateLists,
@@ -52,23 +56,29 @@ export function copyLists(
   toTask: number,
   renumbered: Int32Array | undefined,
 ): void {
-  const from = at(old.candStart, fromTask);
-  const to = at(old.candStart, toTask);
-  const start = at(lists.candStart, fromTask);
+  const from = at(old.candidateStart, fromTask);
+  const to = at(old.candidateStart, toTask);
+  const start = at(lists.candidateStart, fromTask);
   const shift = start - from;
   for (let t = fromTask; t < toTask; t++) {
-    lists.candDisk[t] = at(old.candDisk, t) + shift;
-    lists.candStart[t + 1] = at(old.candStart, t + 1) + shift;
+    lists.candidateDiskStart[t] = at(old.candidateDiskStart, t) + shift;
+    lists.candidateStart[t + 1] = at(old.candidateStart, t + 1) + shift;
   }
   if (from === to) return;
   if (renumbered === undefined) {
-    lists.candMember.set(old.candMember.subarray(from, to), start);
+    lists.candidateMember.set(old.candidateMember.subarray(from, to), start);
   } else {
-    renumber(old.candMember.subarray(from, to), lists.candMember, renumbered, start, to - from);
+    renumber(
+      old.candidateMember.subarray(from, to),
+      lists.candidateMember,
+      renumbered,
+      start,
+      to - from,
+    );
   }
-  lists.candOffset.set(old.candOffset.subarray(from, to), start);
-  lists.candRole.set(old.candRole.subarray(from, to), start);
-  lists.candCaughtUp.set(old.candCaughtUp.subarray(from, to), start);
+  lists.candidateOffset.set(old.candidateOffset.subarray(from, to), start);
+  lists.candidateRole.set(old.candidateRole.subarray(from, to), start);
+  lists.candidateCaughtUp.set(old.candidateCaughtUp.subarray(from, to), start);
 }
 
 /**

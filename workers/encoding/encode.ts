@@ -34,7 +34,7 @@ export type EncodedProblem = BufferLease & {
   /** The rack-aware tag keys, in the order used in the buffer. */
   readonly tags: readonly string[];
   /** See {@link EncodedGroup.offsets}. Present only if requested. */
-  readonly candOffset?: Float64Array;
+  readonly candidateOffset?: Float64Array;
 };
 
 /** Returns the ordering and candidate rules of the requested assignor. */
@@ -67,7 +67,7 @@ export function writeProblem(
     memberIds: group.memberIds,
     installed: group.installed,
     tags,
-    ...(withOffsets && { candOffset: group.offsets() }),
+    ...(withOffsets && { candidateOffset: group.offsets() }),
   };
 }
 

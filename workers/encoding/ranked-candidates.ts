@@ -38,7 +38,7 @@ export class RankedCandidates {
   }
 
   get count(): number {
-    return at(this.#lists.candStart, this.#taskCount);
+    return at(this.#lists.candidateStart, this.#taskCount);
   }
 
   /** The number of candidates that run a replica, in any role. */
@@ -69,30 +69,31 @@ export class RankedCandidates {
   }
 
   /** Groups the candidates by task with a counting sort, and ranks each task's list. */
-  #rank({ candStart, candDisk }: CandidateLists): void {
+  #rank({ candidateStart, candidateDiskStart }: CandidateLists): void {
     const members = this.#members;
     for (let m = 0; m < members.length; m++) {
       const { tasks } = members[m] as MemberTasks;
       for (let i = 0; i < tasks.length; i++) {
         const next = (tasks[i] as number) + 1;
-        candStart[next] = at(candStart, next) + 1;
+        candidateStart[next] = at(candidateStart, next) + 1;
       }
     }
-    for (let t = 1; t < candStart.length; t++)
-      candStart[t] = at(candStart, t) + at(candStart, t - 1);
-    const next = candStart.slice();
+    for (let t = 1; t < candidateStart.length; t++)
+      candidateStart[t] = at(candidateStart, t) + at(candidateStart, t - 1);
+    const next = candidateStart.slice();
     for (let m = 0; m < members.length; m++) {
       const { replicaCount } = members[m] as MemberTasks;
-      for (let i = 0; i < replicaCount; i++) this.#insert(m, i, candStart, next);
+      for (let i = 0; i < replicaCount; i++) this.#insert(m, i, candidateStart, next);
     }
-    candDisk.set(next.subarray(0, candDisk.length));
+    candidateDiskStart.set(next.subarray(0, candidateDiskStart.length));
     for (let m = 0; m < members.length; m++) {
       const { replicaCount, tasks } = members[m] as MemberTasks;
-      for (let i = replicaCount; i < tasks.length; i++) this.#insert(m, i, candDisk, next);
+      for (let i = replicaCount; i < tasks.length; i++)
+        this.#insert(m, i, candidateDiskStart, next);
     }
-    for (let t = 0; t < candDisk.length; t++) {
-      this.#sortIfLong(t, at(candStart, t), at(candDisk, t));
-      this.#sortIfLong(t, at(candDisk, t), at(candStart, t + 1));
+    for (let t = 0; t < candidateDiskStart.length; t++) {
+      this.#sortIfLong(t, at(candidateStart, t), at(candidateDiskStart, t));
+      this.#sortIfLong(t, at(candidateDiskStart, t), at(candidateStart, t + 1));
     }
   }
 
@@ -123,7 +124,7 @@ export class RankedCandidates {
     }
     if (added.size === 0) {
       if (renumbered === undefined || count === 0) return;
-      renumber(old.candMember, old.candMember, renumbered, 0, count);
+      renumber(old.candidateMember, old.candidateMember, renumbered, 0, count);
       return;
     }
     const lists = this.#nextLists(count);
@@ -143,7 +144,7 @@ export class RankedCandidates {
   #nextLists(count: number): CandidateLists {
     const spare = this.#spare;
     this.#spare = undefined;
-    return spare !== undefined && spare.candMember.length === capacityFor(count)
+    return spare !== undefined && spare.candidateMember.length === capacityFor(count)
       ? spare
       : allocateCandidateLists(this.#taskCount, count);
   }
@@ -157,24 +158,24 @@ export class RankedCandidates {
     renumbered: Int32Array | undefined,
     added: Candidate[],
   ): void {
-    const start = at(lists.candStart, task);
+    const start = at(lists.candidateStart, task);
     const candidates = added;
-    for (let c = at(old.candStart, task); c < at(old.candStart, task + 1); c++) {
-      const number = at(old.candMember, c);
+    for (let c = at(old.candidateStart, task); c < at(old.candidateStart, task + 1); c++) {
+      const number = at(old.candidateMember, c);
       if (changed.has(number)) continue;
       candidates.push({
         task,
         member: renumbered === undefined ? number : at(renumbered, number),
-        onDisk: c >= at(old.candDisk, task),
-        role: old.candRole[c] as number,
-        sum: old.candOffset[c] as number,
-        caughtUp: old.candCaughtUp[c] as number,
+        onDisk: c >= at(old.candidateDiskStart, task),
+        role: old.candidateRole[c] as number,
+        sum: old.candidateOffset[c] as number,
+        caughtUp: old.candidateCaughtUp[c] as number,
       });
     }
     candidates.sort((a, b) => Number(a.onDisk) - Number(b.onDisk) || this.#compare(a, b));
     for (const [i, candidate] of candidates.entries()) putCandidate(lists, start + i, candidate);
-    lists.candDisk[task] = start + candidates.filter(({ onDisk }) => !onDisk).length;
-    lists.candStart[task + 1] = start + candidates.length;
+    lists.candidateDiskStart[task] = start + candidates.filter(({ onDisk }) => !onDisk).length;
+    lists.candidateStart[task + 1] = start + candidates.length;
   }
 
   /**
@@ -182,7 +183,7 @@ export class RankedCandidates {
    * `next[task]`. A short list is kept sorted; a long one is sorted afterwards.
    */
   #insert(m: number, i: number, start: Int32Array, next: Int32Array): void {
-    const { candMember, candOffset, candRole, candCaughtUp } = this.#lists;
+    const { candidateMember, candidateOffset, candidateRole, candidateCaughtUp } = this.#lists;
     const { tasks, sums, roles, caughtUp } = this.#members[m] as MemberTasks;
     const task = tasks[i] as number;
     const sum = sums[i] as number;
@@ -191,16 +192,16 @@ export class RankedCandidates {
     next[task] = index + 1;
     if (index - first < INSERTION_SORT_MAX) {
       for (; index > first && this.#outranks(m, task, sum, index - 1); index--) {
-        candMember[index] = at(candMember, index - 1);
-        candOffset[index] = candOffset[index - 1] as number;
-        candRole[index] = candRole[index - 1] as number;
-        candCaughtUp[index] = candCaughtUp[index - 1] as number;
+        candidateMember[index] = at(candidateMember, index - 1);
+        candidateOffset[index] = candidateOffset[index - 1] as number;
+        candidateRole[index] = candidateRole[index - 1] as number;
+        candidateCaughtUp[index] = candidateCaughtUp[index - 1] as number;
       }
     }
-    candMember[index] = m;
-    candOffset[index] = sum;
-    candRole[index] = roles[i] as number;
-    candCaughtUp[index] = caughtUp[i] as number;
+    candidateMember[index] = m;
+    candidateOffset[index] = sum;
+    candidateRole[index] = roles[i] as number;
+    candidateCaughtUp[index] = caughtUp[i] as number;
   }
 
   /**
@@ -208,11 +209,11 @@ export class RankedCandidates {
    * number, so it wins ties.
    */
   #outranks(m: number, task: number, sum: number, index: number): boolean {
-    const { candMember, candOffset } = this.#lists;
+    const { candidateMember, candidateOffset } = this.#lists;
     const score = this.#score(sum);
-    const other = this.#score(candOffset[index] as number);
+    const other = this.#score(candidateOffset[index] as number);
     if (score !== other || score <= Number.MAX_SAFE_INTEGER) return score > other;
-    return this.#exactSum(m, task) > this.#exactSum(at(candMember, index), task);
+    return this.#exactSum(m, task) > this.#exactSum(at(candidateMember, index), task);
   }
 
   #compare(a: RankKey, b: RankKey): number {
@@ -235,14 +236,14 @@ export class RankedCandidates {
 
   #sortIfLong(task: number, from: number, to: number): void {
     if (to - from <= INSERTION_SORT_MAX) return;
-    const { candMember, candOffset, candRole, candCaughtUp } = this.#lists;
+    const { candidateMember, candidateOffset, candidateRole, candidateCaughtUp } = this.#lists;
     const list = Array.from({ length: to - from }, (_, i) => ({
       task,
       onDisk: false,
-      member: at(candMember, from + i),
-      sum: candOffset[from + i] as number,
-      role: candRole[from + i] as number,
-      caughtUp: candCaughtUp[from + i] as number,
+      member: at(candidateMember, from + i),
+      sum: candidateOffset[from + i] as number,
+      role: candidateRole[from + i] as number,
+      caughtUp: candidateCaughtUp[from + i] as number,
     }));
     list.sort((a, b) => this.#compare(a, b));
     for (const [i, candidate] of list.entries()) putCandidate(this.#lists, from + i, candidate);
@@ -268,12 +269,12 @@ function candidateOf(memberTasks: MemberTasks, member: number, i: number): Candi
 }
 
 function putCandidate(
-  { candMember, candOffset, candRole, candCaughtUp }: CandidateLists,
+  { candidateMember, candidateOffset, candidateRole, candidateCaughtUp }: CandidateLists,
   index: number,
   { member, sum, role, caughtUp }: Candidate,
 ): void {
-  candMember[index] = member;
-  candOffset[index] = sum;
-  candRole[index] = role;
-  candCaughtUp[index] = caughtUp;
+  candidateMember[index] = member;
+  candidateOffset[index] = sum;
+  candidateRole[index] = role;
+  candidateCaughtUp[index] = caughtUp;
 }

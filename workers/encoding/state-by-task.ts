@@ -131,26 +131,26 @@ export class StateByTask {
 
   #writeCandidates(workspace: Workspace): void {
     const { count, lists } = this.#candidates;
-    workspace.candStart.set(lists.candStart);
-    workspace.candDisk.set(lists.candDisk);
-    workspace.candMember.set(lists.candMember.subarray(0, count));
-    workspace.candRole.set(lists.candRole.subarray(0, count));
-    workspace.candCaughtUp.set(lists.candCaughtUp.subarray(0, count));
+    workspace.candidateStart.set(lists.candidateStart);
+    workspace.candidateDiskStart.set(lists.candidateDiskStart);
+    workspace.candidateMember.set(lists.candidateMember.subarray(0, count));
+    workspace.candidateRole.set(lists.candidateRole.subarray(0, count));
+    workspace.candidateCaughtUp.set(lists.candidateCaughtUp.subarray(0, count));
 
-    // `candTask` holds the replica lists of all members, followed by their on-disk lists.
-    const { candTask, replicaStart, diskStart } = workspace;
+    // `candidateTask` holds the replica lists of all members, followed by their on-disk lists.
+    const { candidateTask, replicaStart, diskStart } = workspace;
     const replicaCount = this.#replicasByMember.tasks.length;
-    candTask.set(this.#replicasByMember.tasks);
-    candTask.set(this.#onDiskByMember.tasks, replicaCount);
+    candidateTask.set(this.#replicasByMember.tasks);
+    candidateTask.set(this.#onDiskByMember.tasks, replicaCount);
     replicaStart.set(this.#replicasByMember.start);
     for (let m = 0; m < diskStart.length; m++) {
       diskStart[m] = replicaCount + at(this.#onDiskByMember.start, m);
     }
   }
 
-  /** Returns a copy of the candidates' offset sums; see {@link CandidateLists.candOffset}. */
+  /** Returns a copy of the candidates' offset sums; see {@link CandidateLists.candidateOffset}. */
   offsets(): Float64Array {
-    return this.#candidates.lists.candOffset.slice(0, this.candidateCount);
+    return this.#candidates.lists.candidateOffset.slice(0, this.candidateCount);
   }
 
   #rebuild(): void {
@@ -159,7 +159,7 @@ export class StateByTask {
     this.#listByMember(this.#candidates.lists);
   }
 
-  #listByMember({ candStart, candDisk, candMember }: CandidateLists): void {
+  #listByMember({ candidateStart, candidateDiskStart, candidateMember }: CandidateLists): void {
     const memberCount = this.#members.length;
     const prevActive = this.#prevActive;
     this.#activesByMember.rebuild(memberCount, (visit) => {
@@ -170,14 +170,14 @@ export class StateByTask {
     });
     this.#replicasByMember.rebuild(memberCount, (visit) => {
       for (let task = 0; task < prevActive.length; task++) {
-        for (let c = at(candStart, task); c < at(candDisk, task); c++)
-          visit(task, at(candMember, c));
+        for (let c = at(candidateStart, task); c < at(candidateDiskStart, task); c++)
+          visit(task, at(candidateMember, c));
       }
     });
     this.#onDiskByMember.rebuild(memberCount, (visit) => {
       for (let task = 0; task < prevActive.length; task++) {
-        for (let c = at(candDisk, task); c < at(candStart, task + 1); c++) {
-          visit(task, at(candMember, c));
+        for (let c = at(candidateDiskStart, task); c < at(candidateStart, task + 1); c++) {
+          visit(task, at(candidateMember, c));
         }
       }
     });

@@ -5,7 +5,7 @@ import type { ProblemView } from './problem-view.ts';
 
 /** Numbers the processes, and writes each member's process and each process's members. */
 export function writeProcesses(
-  { procOf, procStart, procMember, procCapacity, indexInProcess }: Workspace,
+  { processOf, processStart, processMember, processCapacity, indexInProcess }: Workspace,
   members: readonly MemberEntry[],
   processes: readonly ProcessEntry[],
   { orderWithinProcess }: ProblemView,
@@ -14,36 +14,36 @@ export function writeProcesses(
   for (let p = 0; p < processes.length; p++) {
     const process = processes[p] as ProcessEntry;
     process.number = p;
-    procStart[p] = start;
-    procCapacity[p] = process.memberCount;
+    processStart[p] = start;
+    processCapacity[p] = process.memberCount;
     start += process.memberCount;
   }
-  procStart[processes.length] = start;
+  processStart[processes.length] = start;
   // Use each start offset as its process's write cursor. The following loop restores it.
   for (let m = 0; m < members.length; m++) {
     const p = (members[m] as MemberEntry).process.number;
-    const index = at(procStart, p);
-    procOf[m] = p;
-    procMember[index] = m;
-    procStart[p] = index + 1;
+    const index = at(processStart, p);
+    processOf[m] = p;
+    processMember[index] = m;
+    processStart[p] = index + 1;
   }
   for (let p = processes.length - 1; p >= 0; p--) {
-    const from = at(procStart, p) - at(procCapacity, p);
-    procStart[p] = from;
+    const from = at(processStart, p) - at(processCapacity, p);
+    processStart[p] = from;
     if (orderWithinProcess !== undefined) {
       const processMembers = Array.from(
-        procMember.subarray(from, from + at(procCapacity, p)),
+        processMember.subarray(from, from + at(processCapacity, p)),
         (m) => {
           return { id: (members[m] as MemberEntry).id, m };
         },
       );
-      procMember.set(
+      processMember.set(
         orderWithinProcess(processMembers).map(({ m }) => m),
         from,
       );
     }
-    for (let index = 0; index < at(procCapacity, p); index++) {
-      indexInProcess[at(procMember, from + index)] = index;
+    for (let index = 0; index < at(processCapacity, p); index++) {
+      indexInProcess[at(processMember, from + index)] = index;
     }
   }
 }

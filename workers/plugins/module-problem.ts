@@ -71,22 +71,22 @@ function tasksOf(request: ModuleRequest, workspace: Workspace): readonly Task[] 
 }
 
 function copiesOf(
-  { members, candOffset }: ModuleRequest,
+  { members, candidateOffset }: ModuleRequest,
   workspace: Workspace,
   t: number,
 ): readonly Copy[] {
-  const { candStart, candMember, candRole, candCaughtUp } = workspace;
+  const { candidateStart, candidateMember, candidateRole, candidateCaughtUp } = workspace;
   const copies: Copy[] = [];
-  for (let c = at(candStart, t); c < at(candStart, t + 1); c++) {
-    const member = members[at(candMember, c)];
-    const role = ROLES[candRole[c] as number];
+  for (let c = at(candidateStart, t); c < at(candidateStart, t + 1); c++) {
+    const member = members[at(candidateMember, c)];
+    const role = ROLES[candidateRole[c] as number];
     if (member === undefined || role === undefined) continue;
-    const offset = candOffset[c] as number;
+    const offset = candidateOffset[c] as number;
     copies.push({
       memberId: member.memberId,
       processId: member.processId,
       role,
-      caughtUp: isSet(candCaughtUp, c),
+      caughtUp: isSet(candidateCaughtUp, c),
       // Infinity stands for "not started", -1 for "not reported".
       offset: offset === Number.POSITIVE_INFINITY ? 0 : offset < 0 ? null : offset,
     });
@@ -201,7 +201,7 @@ const ROLE_KEYS: ReadonlySet<string> = new Set([
 /** Throws if a task has no active owner, appears twice on a process or has too few standbys. */
 function validateReplicas({ active, standby }: Placement, moduleProblem: ModuleProblem): void {
   const { workspace, memberIds, processIds, taskIds } = moduleProblem;
-  const { size, isStale, procOf, stateful, subtopologyOf } = workspace;
+  const { size, isStale, processOf, stateful, subtopologyOf } = workspace;
   const hasCurrentMember = isStale.includes(0);
   const areAllCurrent = !isStale.includes(1);
   for (const [t, taskId] of taskIds.entries()) {
@@ -214,7 +214,7 @@ function validateReplicas({ active, standby }: Placement, moduleProblem: ModuleP
       (t + 1) * size.standbysPerTask,
     )) {
       if (member === -1) continue;
-      const other = holders.find((holder) => at(procOf, holder) === at(procOf, member));
+      const other = holders.find((holder) => at(processOf, holder) === at(processOf, member));
       if (other !== undefined) {
         const role = other === owner ? 'active' : 'standby';
         throw new Error(

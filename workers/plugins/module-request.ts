@@ -10,7 +10,7 @@ export type ModuleRequest = {
   /** A copy of the problem's buffer, so the module cannot corrupt the original. */
   readonly workspaceCopy: Uint8Array;
   /** Each candidate's offset sum: -1 if unreported, Infinity if restoration has not started. */
-  readonly candOffset: Float64Array;
+  readonly candidateOffset: Float64Array;
   readonly groupId: string;
   /** Indexed by subtopology number. */
   readonly subtopologyIds: readonly string[];
@@ -38,9 +38,9 @@ type SerializedRequest = Omit<ModuleRequest, 'members'> & {
 
 /** Serializes a request with the V8 serializer. `encoded` must include the offset sums. */
 export function encodeModuleRequest(problem: GroupProblem, encoded: EncodedProblem): Buffer {
-  const { memberIds, candOffset } = encoded;
+  const { memberIds, candidateOffset } = encoded;
   invariant(
-    candOffset !== undefined,
+    candidateOffset !== undefined,
     'a problem for a custom assignor is encoded with its offsets',
   );
   const { buffer, size } = encoded.workspace;
@@ -59,7 +59,7 @@ export function encodeModuleRequest(problem: GroupProblem, encoded: EncodedProbl
   });
   const request: SerializedRequest = {
     workspaceCopy: new Uint8Array(buffer, 0, workspaceBytes(size)).slice(),
-    candOffset,
+    candidateOffset,
     groupId: problem.groupId,
     subtopologyIds: encoded.numbering.subtopologyIds,
     rackAwareAssignmentTags: problem.rackAwareAssignmentTags,

@@ -64,7 +64,8 @@ function readStandbys(
   owner: Int32Array,
   standbyProcesses: Int32Array,
 ): string | undefined {
-  const { size, standbyStart, standbyTask, procOf, stateful, subtopologyOf, isStale } = workspace;
+  const { size, standbyStart, standbyTask, processOf, stateful, subtopologyOf, isStale } =
+    workspace;
   if (at(standbyStart, 0) !== 0) return 'H2: the standby task lists do not start at offset 0';
   for (let m = 0; m < size.members; m++) {
     const to = at(standbyStart, m + 1);
@@ -82,9 +83,9 @@ function readStandbys(
       if (isSet(isStale, m) && !heldAsStandby(workspace, t, m)) {
         return `Stale topology: member ${m} cannot receive new standby task ${t}`;
       }
-      const process = at(procOf, m);
+      const process = at(processOf, m);
       const active = at(owner, t);
-      if (active !== -1 && at(procOf, active) === process) {
+      if (active !== -1 && at(processOf, active) === process) {
         return `H3: task ${t} is assigned twice to process ${process}`;
       }
       let slot = t * size.standbysPerTask;
@@ -118,19 +119,21 @@ function checkStandbyCounts(
   owner: Int32Array,
   standbyProcesses: Int32Array,
 ): string | undefined {
-  const { size, procOf, isStale, stateful, subtopologyOf } = workspace;
+  const { size, processOf, isStale, stateful, subtopologyOf } = workspace;
   if (size.standbysPerTask === 0) return undefined;
-  const procEligible = new Uint8Array(size.processes);
-  for (let m = 0; m < size.members; m++) if (!isSet(isStale, m)) procEligible[at(procOf, m)] = 1;
+  const processEligible = new Uint8Array(size.processes);
+  for (let m = 0; m < size.members; m++)
+    if (!isSet(isStale, m)) processEligible[at(processOf, m)] = 1;
   let eligibleCount = 0;
-  for (let p = 0; p < size.processes; p++) if (isSet(procEligible, p)) eligibleCount++;
+  for (let p = 0; p < size.processes; p++) if (isSet(processEligible, p)) eligibleCount++;
   for (let t = 0; t < size.tasks; t++) {
     if (!isSet(stateful, at(subtopologyOf, t))) continue;
     const active = at(owner, t);
-    const activeProcess = active === -1 ? -1 : at(procOf, active);
-    let available = eligibleCount - (active !== -1 && isSet(procEligible, activeProcess) ? 1 : 0);
+    const activeProcess = active === -1 ? -1 : at(processOf, active);
+    let available =
+      eligibleCount - (active !== -1 && isSet(processEligible, activeProcess) ? 1 : 0);
     if (eligibleCount < size.processes) {
-      available += countStaleHolders(workspace, t, activeProcess, procEligible);
+      available += countStaleHolders(workspace, t, activeProcess, processEligible);
     }
     const expected = Math.min(size.standbysPerTask, available);
     let actual = 0;
@@ -149,18 +152,18 @@ function countStaleHolders(
   workspace: WorkspaceInput,
   t: number,
   activeProcess: number,
-  procEligible: Uint8Array,
+  processEligible: Uint8Array,
 ): number {
-  const { candStart, candMember, candRole, procOf } = workspace;
-  const from = at(candStart, t);
+  const { candidateStart, candidateMember, candidateRole, processOf } = workspace;
+  const from = at(candidateStart, t);
   let holders = 0;
-  candidates: for (let c = from; c < at(candStart, t + 1); c++) {
-    const process = at(procOf, at(candMember, c));
-    if (candRole[c] !== CANDIDATE.standby || process === activeProcess) continue;
-    if (isSet(procEligible, process)) continue;
+  candidates: for (let c = from; c < at(candidateStart, t + 1); c++) {
+    const process = at(processOf, at(candidateMember, c));
+    if (candidateRole[c] !== CANDIDATE.standby || process === activeProcess) continue;
+    if (isSet(processEligible, process)) continue;
     for (let earlier = from; earlier < c; earlier++) {
-      const same = at(procOf, at(candMember, earlier)) === process;
-      if (same && candRole[earlier] === CANDIDATE.standby) continue candidates;
+      const same = at(processOf, at(candidateMember, earlier)) === process;
+      if (same && candidateRole[earlier] === CANDIDATE.standby) continue candidates;
     }
     holders++;
   }
@@ -194,12 +197,12 @@ function checkQuotas(workspace: InputAndResult): string | undefined {
 }
 
 function heldAsStandby(
-  { candStart, candMember, candRole }: WorkspaceInput,
+  { candidateStart, candidateMember, candidateRole }: WorkspaceInput,
   t: number,
   m: number,
 ): boolean {
-  for (let c = at(candStart, t); c < at(candStart, t + 1); c++) {
-    if (at(candMember, c) === m) return candRole[c] === CANDIDATE.standby;
+  for (let c = at(candidateStart, t); c < at(candidateStart, t + 1); c++) {
+    if (at(candidateMember, c) === m) return candidateRole[c] === CANDIDATE.standby;
   }
   return false;
 }

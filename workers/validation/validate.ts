@@ -79,23 +79,23 @@ function areActivesValid({ size, active, activeStart, activeTask }: InputAndResu
  * task at its cursor, and all replicas of a task must be on different processes.
  */
 function areStandbysValid(
-  { size, active, standby, standbyTask, procOf, standbyCursor }: Workspace,
+  { size, active, standby, standbyTask, processOf, standbyCursor }: Workspace,
   from: number,
   to: number,
 ): boolean {
   const { standbysPerTask } = size;
   for (let task = from; task < to; task++) {
-    const owner = procOf[active[task] as number] as number;
+    const owner = processOf[active[task] as number] as number;
     const first = task * standbysPerTask;
     for (let slot = first; slot < first + standbysPerTask; slot++) {
       const member = standby[slot] as number;
       const index = standbyCursor[member] as number;
       if (standbyTask[index] !== task) return false;
       standbyCursor[member] = index + 1;
-      const process = procOf[member] as number;
+      const process = processOf[member] as number;
       if (process === owner) return false;
       for (let other = first; other < slot; other++) {
-        if (procOf[standby[other] as number] === process) return false;
+        if (processOf[standby[other] as number] === process) return false;
       }
     }
   }

@@ -18,7 +18,10 @@ export async function readPruned(
 
 /** Counts lost entries by group, to be added to the stored counts. */
 export class PrunedEntries {
-  /** Null removes the count: it ends with a deleted group's history, so counts do not pile up. */
+  /**
+   * Null means that the stored count must be removed, because the last entry of a deleted group was
+   * pruned. Otherwise the counts of deleted groups would accumulate.
+   */
   readonly #groups = new Map<string, Pruned | null>();
 
   add({ groupId, atMs, kind }: Pick<IndexEntry, 'groupId' | 'atMs' | 'kind'>): void {

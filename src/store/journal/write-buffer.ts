@@ -3,7 +3,7 @@ import { GroupSizes } from './group-sizes.ts';
 
 const ENTRIES_MAX = 10_000;
 
-/** The entries that wait to be stored. When it is full, the group with the most loses one. */
+/** Buffers entries until they are stored. When full, it drops one from the largest group. */
 export class WriteBuffer {
   readonly #entries: JournalEntry[] = [];
   readonly #counts = new GroupSizes();

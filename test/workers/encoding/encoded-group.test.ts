@@ -31,11 +31,11 @@ const INPUTS = [
   'subtopologyStart',
   'stateful',
   'subtopologyOf',
-  'procOf',
-  'procStart',
-  'procMember',
+  'processOf',
+  'processStart',
+  'processMember',
   'indexInProcess',
-  'procCapacity',
+  'processCapacity',
   'tagValue',
   'tagGroup',
   'isStale',
@@ -43,17 +43,17 @@ const INPUTS = [
   'heldStart',
   'heldTask',
   'heldStateful',
-  'candStart',
-  'candDisk',
-  'candMember',
-  'candCaughtUp',
-  'candRole',
+  'candidateStart',
+  'candidateDiskStart',
+  'candidateMember',
+  'candidateCaughtUp',
+  'candidateRole',
   'replicaStart',
   'diskStart',
-  'candTask',
+  'candidateTask',
 ] as const;
 
-function inputsOf({ workspace, memberIds, numbering, candOffset }: EncodedProblem): object {
+function inputsOf({ workspace, memberIds, numbering, candidateOffset }: EncodedProblem): object {
   const { size, stats } = workspace;
   const arrays = INPUTS.map((name) => [name, Array.from(workspace[name])]);
   return {
@@ -61,7 +61,7 @@ function inputsOf({ workspace, memberIds, numbering, candOffset }: EncodedProble
     facts: stats,
     memberIds,
     ids: numbering.subtopologyIds,
-    candOffset: Array.from(candOffset ?? []),
+    candidateOffset: Array.from(candidateOffset ?? []),
     ...Object.fromEntries(arrays),
   };
 }
@@ -144,11 +144,12 @@ describe('EncodedGroup', () => {
       const scenario = new AssignmentScenario(seed, 'small');
       for (let round = 0; round < 4; round++) {
         const { workspace } = encodeProblem(scenario.problem, new BufferPool());
-        const { size, stats, prevActive, candStart, candDisk, candMember } = workspace;
+        const { size, stats, prevActive, candidateStart, candidateDiskStart, candidateMember } =
+          workspace;
         const tasks = range(0, size.tasks - 1);
         const members = range(0, size.members - 1);
         const isCandidate = (m: number, from: number | undefined, to: number | undefined) =>
-          candMember.subarray(from, to).includes(m);
+          candidateMember.subarray(from, to).includes(m);
         const rows = (start: Int32Array, list: Int32Array) =>
           members.map((m) => [...list.subarray(start[m], start[m + 1])]);
         expect(rows(workspace.heldStart, workspace.heldTask)).to.deep.equal(
@@ -163,11 +164,15 @@ describe('EncodedGroup', () => {
               ).length,
           ),
         );
-        expect(rows(workspace.replicaStart, workspace.candTask)).to.deep.equal(
-          members.map((m) => tasks.filter((t) => isCandidate(m, candStart[t], candDisk[t]))),
+        expect(rows(workspace.replicaStart, workspace.candidateTask)).to.deep.equal(
+          members.map((m) =>
+            tasks.filter((t) => isCandidate(m, candidateStart[t], candidateDiskStart[t])),
+          ),
         );
-        expect(rows(workspace.diskStart, workspace.candTask)).to.deep.equal(
-          members.map((m) => tasks.filter((t) => isCandidate(m, candDisk[t], candStart[t + 1]))),
+        expect(rows(workspace.diskStart, workspace.candidateTask)).to.deep.equal(
+          members.map((m) =>
+            tasks.filter((t) => isCandidate(m, candidateDiskStart[t], candidateStart[t + 1])),
+          ),
         );
         expect(workspace.replicaStart[size.members]).to.equal(stats.replicaCandidates);
         scenario.apply(assignDirectly(scenario.problem));

@@ -27,8 +27,8 @@ import { levelStandbys } from './level-standbys.ts';
 /** Runs the assignor and fills the result arrays. */
 export function assignBalanced(workspace: Workspace): void {
   const run = startRun(workspace);
-  workspace.taskProc.fill(-1);
-  workspace.procActive.set(workspace.procCount);
+  workspace.taskProcess.fill(-1);
+  workspace.processActive.set(workspace.processTaskCount);
   distributeActives(run, 'stateful');
   fanOutActives(run, 'stateful', { sticky: true, balanceSubtopologies: false });
   if (workspace.size.standbysPerTask > 0) {
@@ -44,28 +44,28 @@ export function assignBalanced(workspace: Workspace): void {
 /** Gives each unassigned task to the process with the fewest active tasks per member. */
 function distributeActives(run: RunContext, kind: TaskKind): void {
   const { workspace } = run;
-  const { active, taskProc, procActive, procCount } = workspace;
-  const processes = leastLoadedBy(run, procActive);
+  const { active, taskProcess, processActive, processTaskCount } = workspace;
+  const processes = leastLoadedBy(run, processActive);
   forEachTask(workspace, kind, (task) => {
     const process = at(active, task) === -1 ? processes.first() : -1;
     // The task stays with a stale member, or no member is eligible.
     if (process === -1) return;
-    taskProc[task] = process;
-    procActive[process] = at(procActive, process) + 1;
-    procCount[process] = at(procCount, process) + 1;
+    taskProcess[task] = process;
+    processActive[process] = at(processActive, process) + 1;
+    processTaskCount[process] = at(processTaskCount, process) + 1;
   });
 }
 
 /** Keeps the standbys of stale members, then places for rack diversity, then by total load. */
 function placeStandbys(run: RunContext): void {
   const { workspace, members } = run;
-  const { size, stats, procCount, groupLimit, standbyCount } = workspace;
+  const { size, stats, processTaskCount, groupLimit, standbyCount } = workspace;
   if (stats.staleMembers > 0) keepStaleStandbys(run);
   if (size.tagKeys > 0) {
     groupLimit.fill(NO_LIMIT);
-    const processes = leastLoadedBy(run, procCount, workspace.tagGroup);
+    const processes = leastLoadedBy(run, processTaskCount, workspace.tagGroup);
     const tagIndex = TagIndex.createIfNeeded(run, (group, scratch) =>
-      leastLoadedBy(run, procCount, group, scratch),
+      leastLoadedBy(run, processTaskCount, group, scratch),
     );
     forEachTask(workspace, 'stateful', (task) => {
       markHolders(workspace, task);
@@ -82,11 +82,11 @@ function placeStandbys(run: RunContext): void {
         };
         const member = pickForDiversity(pass, key, 'ignored');
         if (member === NO_NEW_VALUE) key++;
-        else placeStandbyOnProcess(workspace, task, at(workspace.procOf, member));
+        else placeStandbyOnProcess(workspace, task, at(workspace.processOf, member));
       }
     });
   }
-  const processes = leastLoadedBy(run, procCount);
+  const processes = leastLoadedBy(run, processTaskCount);
   forEachTask(workspace, 'stateful', (task) => {
     markHolders(workspace, task);
     while (at(standbyCount, task) < size.standbysPerTask) {
@@ -101,10 +101,10 @@ function placeStandbys(run: RunContext): void {
 const NO_LIMIT = 2 ** 30;
 
 function placeStandbyOnProcess(workspace: Workspace, task: number, process: number): void {
-  const { size, standby, standbyCount, marks, procCount } = workspace;
+  const { size, standby, standbyCount, marks, processTaskCount } = workspace;
   const placed = at(standbyCount, task);
   standby[task * size.standbysPerTask + placed] = encodeProcess(process);
   standbyCount[task] = placed + 1;
   marks[process] = task;
-  procCount[process] = at(procCount, process) + 1;
+  processTaskCount[process] = at(processTaskCount, process) + 1;
 }

@@ -42,13 +42,13 @@ function isEligible({ workspace, members }: RunContext, process: number): boolea
 
 /** Returns the eligible process with the lowest load after receiving one more task, or -1. */
 function findLightestReceiver(run: RunContext): number {
-  const { size, procCount, procCapacity } = run.workspace;
+  const { size, processTaskCount, processCapacity } = run.workspace;
   let lightest = -1;
   for (let p = 0; p < size.processes; p++) {
     const isLighter =
       lightest === -1 ||
-      (at(procCount, p) + 1) * at(procCapacity, lightest) <
-        (at(procCount, lightest) + 1) * at(procCapacity, p);
+      (at(processTaskCount, p) + 1) * at(processCapacity, lightest) <
+        (at(processTaskCount, lightest) + 1) * at(processCapacity, p);
     if (isLighter && isEligible(run, p)) lightest = p;
   }
   return lightest;
@@ -65,7 +65,7 @@ function filterProcesses(
 
 /** Moves standbys while doing so improves the balance. Returns whether any moved. */
 function moveStandbys(workspace: Workspace, donor: number, receiver: number): boolean {
-  const { size, standby, entry, entryStart, procCount, tagGroup } = workspace;
+  const { size, standby, entry, entryStart, processTaskCount, tagGroup } = workspace;
   if (at(tagGroup, donor) !== at(tagGroup, receiver)) return false;
   let moved = false;
   for (let i = at(entryStart, donor); i < at(entryStart, donor + 1); i++) {
@@ -75,8 +75,8 @@ function moveStandbys(workspace: Workspace, donor: number, receiver: number): bo
     if (decodeProcess(at(standby, slot)) !== donor) continue;
     if (hasReplicaOn(workspace, Math.floor(slot / size.standbysPerTask), receiver)) continue;
     standby[slot] = encodeProcess(receiver);
-    procCount[donor] = at(procCount, donor) - 1;
-    procCount[receiver] = at(procCount, receiver) + 1;
+    processTaskCount[donor] = at(processTaskCount, donor) - 1;
+    processTaskCount[receiver] = at(processTaskCount, receiver) + 1;
     moved = true;
   }
   return moved;
@@ -84,22 +84,22 @@ function moveStandbys(workspace: Workspace, donor: number, receiver: number): bo
 
 /** Whether the donor would still be at least as loaded as the receiver after moving one task. */
 function improvesBalance(
-  { procCount, procCapacity }: Workspace,
+  { processTaskCount, processCapacity }: Workspace,
   donor: number,
   receiver: number,
 ): boolean {
-  const donorLoadAfter = (at(procCount, donor) - 1) * at(procCapacity, receiver);
-  return donorLoadAfter >= (at(procCount, receiver) + 1) * at(procCapacity, donor);
+  const donorLoadAfter = (at(processTaskCount, donor) - 1) * at(processCapacity, receiver);
+  return donorLoadAfter >= (at(processTaskCount, receiver) + 1) * at(processCapacity, donor);
 }
 
 function hasReplicaOn(workspace: InputAndResult, task: number, process: number): boolean {
-  const { size, active, procOf, standby } = workspace;
+  const { size, active, processOf, standby } = workspace;
   const owner = at(active, task);
-  if (owner !== -1 && at(procOf, owner) === process) return true;
+  if (owner !== -1 && at(processOf, owner) === process) return true;
   for (let slot = task * size.standbysPerTask; slot < (task + 1) * size.standbysPerTask; slot++) {
     const slotValue = at(standby, slot);
     if (slotValue === -1) continue;
-    if ((slotValue < -1 ? decodeProcess(slotValue) : at(procOf, slotValue)) === process) {
+    if ((slotValue < -1 ? decodeProcess(slotValue) : at(processOf, slotValue)) === process) {
       return true;
     }
   }

@@ -17,13 +17,15 @@ export function hasCandidates({ size, stats }: WorkspaceInput, kind: CandidateKi
     : size.candidates > stats.replicaCandidates;
 }
 
-/** Returns the index in `candMember` of the task's first candidate of the given kind. */
+/** Returns the index in `candidateMember` of the task's first candidate of the given kind. */
 export function candidatesStart(
   workspace: WorkspaceInput,
   task: number,
   kind: CandidateKind,
 ): number {
-  return (kind === 'replica' ? workspace.candStart[task] : workspace.candDisk[task]) as number;
+  return (
+    kind === 'replica' ? workspace.candidateStart[task] : workspace.candidateDiskStart[task]
+  ) as number;
 }
 
 export function candidatesEnd(
@@ -31,29 +33,34 @@ export function candidatesEnd(
   task: number,
   kind: CandidateKind,
 ): number {
-  return (kind === 'replica' ? workspace.candDisk[task] : workspace.candStart[task + 1]) as number;
+  return (
+    kind === 'replica' ? workspace.candidateDiskStart[task] : workspace.candidateStart[task + 1]
+  ) as number;
 }
 
 /** Returns {@link candidatesStart} and {@link candidatesEnd} as arrays indexed by task. */
 export function candidateBounds(
-  { stats, candStart, candDisk }: WorkspaceInput,
+  { stats, candidateStart, candidateDiskStart }: WorkspaceInput,
   kind: CandidateKind,
 ): { readonly start: Int32Array; readonly stop: Int32Array } {
-  if (kind === 'replica') return { start: candStart, stop: candDisk };
+  if (kind === 'replica') return { start: candidateStart, stop: candidateDiskStart };
   // Without replica candidates the two arrays are equal, and reading only one saves CPU cache.
   return {
-    start: stats.replicaCandidates === 0 ? candStart : candDisk,
-    stop: candStart.subarray(1),
+    start: stats.replicaCandidates === 0 ? candidateStart : candidateDiskStart,
+    stop: candidateStart.subarray(1),
   };
 }
 
 /** Whether process `a` has fewer tasks per member than process `b`. */
 export function isLessLoaded(
-  { procCount, procCapacity }: Workspace,
+  { processTaskCount, processCapacity }: Workspace,
   a: number,
   b: number,
 ): boolean {
-  return at(procCount, a) * at(procCapacity, b) < at(procCount, b) * at(procCapacity, a);
+  return (
+    at(processTaskCount, a) * at(processCapacity, b) <
+    at(processTaskCount, b) * at(processCapacity, a)
+  );
 }
 
 /**
@@ -70,20 +77,20 @@ export function findBestCandidate(
   quota: Quota,
 ): number {
   const { workspace, members } = run;
-  const { candMember, candCaughtUp, marks, procOf, count } = workspace;
+  const { candidateMember, candidateCaughtUp, marks, processOf, count } = workspace;
   let best = -1;
   let bestProcess = -1;
   let bestCaughtUp = 0;
   const end = candidatesEnd(workspace, task, kind);
   for (let c = candidatesStart(workspace, task, kind); c < end; c++) {
-    let member = candMember[c] as number;
-    const process = procOf[member] as number;
+    let member = candidateMember[c] as number;
+    const process = processOf[member] as number;
     if (marks[process] === task) continue;
     if ((count[member] as number) >= quota.limit) {
       member = members.leastLoaded(process);
       if (at(count, member) >= quota.limit) continue;
     }
-    const caughtUp = candCaughtUp[c] as number;
+    const caughtUp = candidateCaughtUp[c] as number;
     if (
       best === -1 ||
       (at(count, member) < at(count, best) &&
@@ -140,7 +147,15 @@ function placeOnMembers(
   { tasks, taskCount }: { readonly tasks: Int32Array; readonly taskCount: number },
 ): number {
   const { workspace } = run;
-  const { active, count, procOf, procCount, procStateless, candMember, candCaughtUp } = workspace;
+  const {
+    active,
+    count,
+    processOf,
+    processTaskCount,
+    processStateless,
+    candidateMember,
+    candidateCaughtUp,
+  } = workspace;
   const { start, stop } = candidateBounds(workspace, candidateKind);
   const quota = quotaFor(run, kind);
   let threshold = lowestLimit(run, kind);
@@ -149,21 +164,25 @@ function placeOnMembers(
     const task = tasks[i] as number;
     const end = stop[task] as number;
     let c = start[task] as number;
-    while (c < end && (count[candMember[c] as number] as number) >= quota.limit) c++;
+    while (c < end && (count[candidateMember[c] as number] as number) >= quota.limit) c++;
     if (c === end) {
       if ((start[task] as number) < end) tasks[remaining++] = task;
       continue;
     }
-    let member = candMember[c] as number;
+    let member = candidateMember[c] as number;
     let load = count[member] as number;
     let best = c;
     for (c++; c < end; c++) {
-      const other = candMember[c] as number;
+      const other = candidateMember[c] as number;
       const otherLoad = count[other] as number;
-      if (otherLoad >= load || (candCaughtUp[c] as number) < (candCaughtUp[best] as number)) {
+      if (
+        otherLoad >= load ||
+        (candidateCaughtUp[c] as number) < (candidateCaughtUp[best] as number)
+      ) {
         continue;
       }
-      if (!isLessLoaded(workspace, procOf[other] as number, procOf[member] as number)) continue;
+      if (!isLessLoaded(workspace, processOf[other] as number, processOf[member] as number))
+        continue;
       member = other;
       load = otherLoad;
       best = c;
@@ -171,9 +190,9 @@ function placeOnMembers(
     load += 1;
     active[task] = member;
     count[member] = load;
-    const process = procOf[member] as number;
-    procCount[process] = (procCount[process] as number) + 1;
-    if (kind === 'stateless') procStateless[process] = (procStateless[process] as number) + 1;
+    const process = processOf[member] as number;
+    processTaskCount[process] = (processTaskCount[process] as number) + 1;
+    if (kind === 'stateless') processStateless[process] = (processStateless[process] as number) + 1;
     if (load < threshold) continue;
     updateQuotas(run, load, kind);
     threshold = lowestLimit(run, kind);

@@ -47,7 +47,7 @@ export function startRun(workspace: Workspace, { keepCurrent = false } = {}): Ru
   else workspace.active.fill(-1);
   workspace.standby.fill(-1);
   workspace.marks.fill(UNMARKED);
-  for (const counter of [workspace.count, workspace.procCount, workspace.procStateless]) {
+  for (const counter of [workspace.count, workspace.processTaskCount, workspace.processStateless]) {
     counter.fill(0);
   }
   for (const counter of size.standbysPerTask > 0
@@ -90,13 +90,13 @@ export function quotaFor(run: RunContext, kind: TaskKind): Quota {
 
 /** Assigns an active task and updates the member's count, its process's count and the quotas. */
 export function placeActive(run: RunContext, task: number, member: number, kind: TaskKind): void {
-  const { active, count, procOf, procCount, procStateless } = run.workspace;
+  const { active, count, processOf, processTaskCount, processStateless } = run.workspace;
   active[task] = member;
   const load = at(count, member) + 1;
   count[member] = load;
-  const process = at(procOf, member);
-  procCount[process] = at(procCount, process) + 1;
-  if (kind === 'stateless') procStateless[process] = at(procStateless, process) + 1;
+  const process = at(processOf, member);
+  processTaskCount[process] = at(processTaskCount, process) + 1;
+  if (kind === 'stateless') processStateless[process] = at(processStateless, process) + 1;
   updateQuotas(run, load, kind);
 }
 
@@ -163,27 +163,35 @@ function processesByLoad(
   kind: TaskKind,
   group?: Int32Array,
 ): LeastLoadedItems {
-  const { size, stats, count, procCount, procStateless, procCapacity, procGroup, procOrder } =
-    workspace;
+  const {
+    size,
+    stats,
+    count,
+    processTaskCount,
+    processStateless,
+    processCapacity,
+    processGroup,
+    processOrder,
+  } = workspace;
   if (stats.staleMembers > 0) {
     for (let p = 0; p < size.processes; p++) {
       const isEligible = at(count, members.leastLoaded(p)) < STALE_OFFSET;
-      procGroup[p] = !isEligible ? -1 : group === undefined ? 0 : at(group, p);
+      processGroup[p] = !isEligible ? -1 : group === undefined ? 0 : at(group, p);
     }
   }
   // The tie-break key must stay constant while stateless tasks are placed. At equal totals, fewer
   // stateless tasks means more stateful ones, and that number does not change.
   for (let p = 0; kind === 'stateless' && p < size.processes; p++) {
-    procOrder[p] = size.tasks - (at(procCount, p) - at(procStateless, p));
+    processOrder[p] = size.tasks - (at(processTaskCount, p) - at(processStateless, p));
   }
   return {
-    count: procCount,
-    group: stats.staleMembers > 0 ? procGroup : group,
+    count: processTaskCount,
+    group: stats.staleMembers > 0 ? processGroup : group,
     groupCount: group === undefined ? 1 : size.tagGroups,
     // Capacities are irrelevant when every process has one member.
-    capacity: size.members === size.processes ? undefined : procCapacity,
-    tie: procStateless,
-    order: kind === 'stateless' ? procOrder : procStateless,
+    capacity: size.members === size.processes ? undefined : processCapacity,
+    tie: processStateless,
+    order: kind === 'stateless' ? processOrder : processStateless,
   };
 }
 
@@ -207,8 +215,16 @@ function countStaleHolders({ prevActive, isStale, count, size }: Workspace): num
 }
 
 function keepStaleActives(workspace: Workspace, kind: TaskKind, limit: number): number {
-  const { worklist, prevActive, isStale, active, count, procOf, procCount, procStateless } =
-    workspace;
+  const {
+    worklist,
+    prevActive,
+    isStale,
+    active,
+    count,
+    processOf,
+    processTaskCount,
+    processStateless,
+  } = workspace;
   const taskCount = orderTasks(workspace, kind, worklist);
   let retained = 0;
   for (let i = 0; i < taskCount; i++) {
@@ -217,9 +233,9 @@ function keepStaleActives(workspace: Workspace, kind: TaskKind, limit: number): 
     if (member === -1 || !isSet(isStale, member) || at(count, member) >= limit) continue;
     active[task] = member;
     count[member] = at(count, member) + 1;
-    const process = at(procOf, member);
-    procCount[process] = at(procCount, process) + 1;
-    if (kind === 'stateless') procStateless[process] = at(procStateless, process) + 1;
+    const process = at(processOf, member);
+    processTaskCount[process] = at(processTaskCount, process) + 1;
+    if (kind === 'stateless') processStateless[process] = at(processStateless, process) + 1;
     retained++;
   }
   return retained;

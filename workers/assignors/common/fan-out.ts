@@ -9,7 +9,7 @@ import { type RunContext, STALE_OFFSET } from './context.ts';
 import { decodeProcess } from './replicas.ts';
 
 /**
- * Chooses a member for each active task that has a process in `taskProc`.
+ * Chooses a member for each active task that has a process in `taskProcess`.
  *
  * @param options.sticky Prefers the member that currently holds the task in any role.
  * @param options.balanceSubtopologies Avoids giving a member more than its share of a subtopology.
@@ -19,11 +19,12 @@ export function fanOutActives(
   kind: TaskKind,
   options: { readonly sticky: boolean; readonly balanceSubtopologies: boolean },
 ): void {
-  const { taskProc, active } = workspace;
+  const { taskProcess, active } = workspace;
   listByProcess(workspace, (visit) => {
     forEachTask(workspace, kind, (task) => {
       // Tasks that stay with a stale member already have an owner.
-      if (at(active, task) === -1 && at(taskProc, task) !== -1) visit(task, at(taskProc, task));
+      if (at(active, task) === -1 && at(taskProcess, task) !== -1)
+        visit(task, at(taskProcess, task));
     });
   });
   const subtopologyLimits = options.balanceSubtopologies
@@ -112,7 +113,7 @@ const MAX_TABLE_SIZE = 1 << 22;
 class FanOut {
   readonly #workspace: Workspace;
   readonly #spec: FanOutSpec;
-  /** The range of `procMember` that belongs to the current process. */
+  /** The range of `processMember` that belongs to the current process. */
   #membersStart = 0;
   #membersEnd = 0;
   #level = 0;
@@ -128,12 +129,12 @@ class FanOut {
   }
 
   distribute(process: number): void {
-    const { entryStart, procStart, size } = this.#workspace;
+    const { entryStart, processStart, size } = this.#workspace;
     this.#nextEntry = at(entryStart, process);
     this.#entriesEnd = at(entryStart, process + 1);
     if (this.#nextEntry === this.#entriesEnd) return;
-    this.#membersStart = at(procStart, process);
-    this.#membersEnd = at(procStart, process + 1);
+    this.#membersStart = at(processStart, process);
+    this.#membersEnd = at(processStart, process + 1);
     this.#level = this.#findLevel();
     const tableSize = (this.#membersEnd - this.#membersStart) * size.subtopologies;
     this.#subtopologyCounts =
@@ -148,11 +149,11 @@ class FanOut {
 
   /** Returns the mean task count of the eligible members after distribution, rounded down. */
   #findLevel(): number {
-    const { procMember, count } = this.#workspace;
+    const { processMember, count } = this.#workspace;
     let members = 0;
     let tasks = this.#entriesEnd - this.#nextEntry;
     for (let m = this.#membersStart; m < this.#membersEnd; m++) {
-      const load = at(count, at(procMember, m));
+      const load = at(count, at(processMember, m));
       if (load >= STALE_OFFSET) continue;
       members++;
       tasks += load;
@@ -162,12 +163,12 @@ class FanOut {
 
   /** Assigns entries to their current holders where allowed, and compacts the remaining entries. */
   #keepOnHolders(mayKeep: (load: number) => boolean): void {
-    const { count, entry, procMember } = this.#workspace;
+    const { count, entry, processMember } = this.#workspace;
     let unplaced = this.#nextEntry;
     for (let i = this.#nextEntry; i < this.#entriesEnd; i++) {
       const item = at(entry, i);
       const m = this.#holderOf(item);
-      if (m !== -1 && mayKeep(at(count, at(procMember, m))) && this.#isWithinLimit(item, m)) {
+      if (m !== -1 && mayKeep(at(count, at(processMember, m))) && this.#isWithinLimit(item, m)) {
         this.#assign(item, m);
       } else {
         entry[unplaced++] = item;
@@ -177,17 +178,17 @@ class FanOut {
   }
 
   #fillRoundRobin(): void {
-    const { count, entry, procMember } = this.#workspace;
+    const { count, entry, processMember } = this.#workspace;
     let below = 0;
     for (let m = this.#membersStart; m < this.#membersEnd; m++) {
-      if (at(count, at(procMember, m)) < this.#level) below++;
+      if (at(count, at(processMember, m)) < this.#level) below++;
     }
     let cursor = this.#membersStart;
     while (below > 0 && this.#nextEntry < this.#entriesEnd) {
       const item = at(entry, this.#nextEntry++);
       cursor = this.#findReceiver(item, cursor, (load) => load < this.#level);
       this.#assign(item, cursor);
-      if (at(count, at(procMember, cursor)) === this.#level) below--;
+      if (at(count, at(processMember, cursor)) === this.#level) below--;
       cursor = cursor + 1 === this.#membersEnd ? this.#membersStart : cursor + 1;
     }
   }
@@ -206,14 +207,14 @@ class FanOut {
 
   /**
    * Searches circularly from `from` for a member whose load is accepted, preferring one within the
-   * subtopology limit. At least one member must be accepted. Returns an index into `procMember`.
+   * subtopology limit. At least one member must be accepted. Returns an index into `processMember`.
    */
   #findReceiver(entry: number, from: number, accepts: (load: number) => boolean): number {
-    const { count, procMember } = this.#workspace;
+    const { count, processMember } = this.#workspace;
     let fallback = -1;
     let m = from;
     do {
-      if (accepts(at(count, at(procMember, m)))) {
+      if (accepts(at(count, at(processMember, m)))) {
         if (this.#isWithinLimit(entry, m)) return m;
         if (fallback === -1) fallback = m;
       }
@@ -231,8 +232,8 @@ class FanOut {
   }
 
   #assign(entry: number, m: number): void {
-    const { count, procMember, size } = this.#workspace;
-    const member = at(procMember, m);
+    const { count, processMember, size } = this.#workspace;
+    const member = at(processMember, m);
     this.#spec.owners[entry] = member;
     count[member] = at(count, member) + 1;
     if (this.#subtopologyCounts === undefined) return;
@@ -244,21 +245,21 @@ class FanOut {
     return at(this.#workspace.subtopologyOf, Math.floor(entry / this.#spec.entriesPerTask));
   }
 
-  /** Returns the `procMember` index of the task's current holder in this process, or -1. */
+  /** Returns the `processMember` index of the task's current holder in this process, or -1. */
   #holderOf(entry: number): number {
-    const { prevActive, candStart, candDisk, candMember } = this.#workspace;
+    const { prevActive, candidateStart, candidateDiskStart, candidateMember } = this.#workspace;
     const task = Math.floor(entry / this.#spec.entriesPerTask);
     const previous = at(prevActive, task);
     let m = previous === -1 ? -1 : this.#indexOf(previous);
-    for (let c = at(candStart, task); m === -1 && c < at(candDisk, task); c++) {
-      m = this.#indexOf(at(candMember, c));
+    for (let c = at(candidateStart, task); m === -1 && c < at(candidateDiskStart, task); c++) {
+      m = this.#indexOf(at(candidateMember, c));
     }
     return m;
   }
 
   #indexOf(member: number): number {
     const m = at(this.#workspace.indexInProcess, member) + this.#membersStart;
-    return m < this.#membersEnd && at(this.#workspace.procMember, m) === member ? m : -1;
+    return m < this.#membersEnd && at(this.#workspace.processMember, m) === member ? m : -1;
   }
 }
 

@@ -12,7 +12,7 @@ export class ProcessMembers {
   readonly #count: Int32Array;
   readonly #member: Int32Array;
   readonly #start: Int32Array;
-  /** Laid out like `procMember`. The unread range of a process is [#head, #end). */
+  /** Laid out like `processMember`. The unread range of a process is [#head, #end). */
   readonly #window: Int32Array;
   readonly #head: Int32Array;
   readonly #end: Int32Array;
@@ -23,13 +23,13 @@ export class ProcessMembers {
   /** The caller may increase `workspace.count` at any time but must never decrease it. */
   constructor(workspace: Workspace) {
     this.#count = workspace.count;
-    this.#member = workspace.procMember;
-    this.#start = workspace.procStart;
-    this.#window = workspace.procWindow;
-    this.#head = workspace.procWindowHead;
-    this.#end = workspace.procWindowEnd;
-    this.#level = workspace.procLevel;
-    this.#outsideMin = workspace.procOutsideMin;
+    this.#member = workspace.processMember;
+    this.#start = workspace.processStart;
+    this.#window = workspace.processWindow;
+    this.#head = workspace.processWindowHead;
+    this.#end = workspace.processWindowEnd;
+    this.#level = workspace.processLevel;
+    this.#outsideMin = workspace.processOutsideMin;
     this.#oneMemberPerProcess = workspace.size.members === workspace.size.processes;
     if (this.#oneMemberPerProcess) return;
     this.#head.set(this.#start.subarray(0, workspace.size.processes));

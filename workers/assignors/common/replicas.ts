@@ -19,14 +19,14 @@ export function decodeProcess(slotValue: number): number {
 
 /** Writes the processes already assigned the task to `holders` and returns their number. */
 export function listHolders(workspace: Workspace, task: number): number {
-  const { size, active, procOf, holders, standby, standbyCount } = workspace;
+  const { size, active, processOf, holders, standby, standbyCount } = workspace;
   let holderCount = 0;
   const owner = at(active, task);
-  if (owner !== -1) holders[holderCount++] = at(procOf, owner);
+  if (owner !== -1) holders[holderCount++] = at(processOf, owner);
   const from = task * size.standbysPerTask;
   for (let i = from; i < from + at(standbyCount, task); i++) {
     const slotValue = at(standby, i);
-    holders[holderCount++] = slotValue < -1 ? decodeProcess(slotValue) : at(procOf, slotValue);
+    holders[holderCount++] = slotValue < -1 ? decodeProcess(slotValue) : at(processOf, slotValue);
   }
   return holderCount;
 }
@@ -40,15 +40,24 @@ export function markHolders(workspace: Workspace, task: number): void {
 /** Lets stale members keep their current standbys and returns the number retained. */
 export function keepStaleStandbys(run: RunContext): number {
   const { workspace } = run;
-  const { size, candStart, candDisk, candMember, candRole, isStale, procOf, marks } = workspace;
+  const {
+    size,
+    candidateStart,
+    candidateDiskStart,
+    candidateMember,
+    candidateRole,
+    isStale,
+    processOf,
+    marks,
+  } = workspace;
   let retained = 0;
   forEachTask(workspace, 'stateful', (task) => {
     markHolders(workspace, task);
-    for (let c = at(candStart, task); c < at(candDisk, task); c++) {
+    for (let c = at(candidateStart, task); c < at(candidateDiskStart, task); c++) {
       if (at(workspace.standbyCount, task) >= size.standbysPerTask) return;
-      const member = at(candMember, c);
-      if (candRole[c] !== CANDIDATE.standby || !isSet(isStale, member)) continue;
-      if (at(marks, at(procOf, member)) === task) continue;
+      const member = at(candidateMember, c);
+      if (candidateRole[c] !== CANDIDATE.standby || !isSet(isStale, member)) continue;
+      if (at(marks, at(processOf, member)) === task) continue;
       placeStandby(run, task, member);
       run.totalQuota.removeTask();
       retained++;
@@ -62,9 +71,17 @@ export function keepStaleStandbys(run: RunContext): number {
  * inserted before the task's tentative standbys.
  */
 export function placeStandby(run: RunContext, task: number, member: number): void {
-  const { size, standby, standbyCount, finalStandbyCount, procOf, procCount, count, marks } =
-    run.workspace;
-  const process = at(procOf, member);
+  const {
+    size,
+    standby,
+    standbyCount,
+    finalStandbyCount,
+    processOf,
+    processTaskCount,
+    count,
+    marks,
+  } = run.workspace;
+  const process = at(processOf, member);
   const placed = at(standbyCount, task);
   const slot = task * size.standbysPerTask + at(finalStandbyCount, task);
   for (let i = task * size.standbysPerTask + placed; i > slot; i--) standby[i] = at(standby, i - 1);
@@ -72,7 +89,7 @@ export function placeStandby(run: RunContext, task: number, member: number): voi
   standbyCount[task] = placed + 1;
   finalStandbyCount[task] = at(finalStandbyCount, task) + 1;
   marks[process] = task;
-  procCount[process] = at(procCount, process) + 1;
+  processTaskCount[process] = at(processTaskCount, process) + 1;
   const load = at(count, member) + 1;
   count[member] = load;
   run.totalQuota.recordCount(load);

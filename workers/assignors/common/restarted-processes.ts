@@ -4,7 +4,7 @@ import { hasCandidates } from './candidates.ts';
 import type { RunContext } from './context.ts';
 
 /**
- * Sets `procRestarted` for each process that may have restarted, because it has no stateful active
+ * Sets `processRestarted` for each process that may have restarted, because it has no stateful active
  * task and no stale member. If one of them has state on disk, also sets `run.hasRestartedProcess`.
  * The flags are meaningful only in that case.
  *
@@ -12,24 +12,24 @@ import type { RunContext } from './context.ts';
  */
 export function findRestartedProcesses(run: RunContext, held: Int32Array): void {
   const { workspace } = run;
-  const { size, stats, procOf, procRestarted, isStale } = workspace;
+  const { size, stats, processOf, processRestarted, isStale } = workspace;
   run.hasRestartedProcess = false;
   if (!hasCandidates(workspace, 'disk')) return;
   let restartedCount = 0;
   for (let p = 0; p < size.processes; p++) {
-    procRestarted[p] = held[p] === 0 ? 1 : 0;
-    restartedCount += procRestarted[p] as number;
+    processRestarted[p] = held[p] === 0 ? 1 : 0;
+    restartedCount += processRestarted[p] as number;
   }
   if (restartedCount === 0) return;
   for (let m = 0; stats.staleMembers > 0 && m < size.members; m++) {
-    if (isSet(isStale, m)) procRestarted[at(procOf, m)] = 0;
+    if (isSet(isStale, m)) processRestarted[at(processOf, m)] = 0;
   }
   run.hasRestartedProcess = hasStateOnRestartedDisk(workspace);
 }
 
-function hasStateOnRestartedDisk({ procOf, procRestarted, diskStart }: Workspace): boolean {
-  for (let m = 0; m < procOf.length; m++) {
-    if (procRestarted[procOf[m] as number] !== 1) continue;
+function hasStateOnRestartedDisk({ processOf, processRestarted, diskStart }: Workspace): boolean {
+  for (let m = 0; m < processOf.length; m++) {
+    if (processRestarted[processOf[m] as number] !== 1) continue;
     if ((diskStart[m + 1] as number) > (diskStart[m] as number)) return true;
   }
   return false;
@@ -37,13 +37,13 @@ function hasStateOnRestartedDisk({ procOf, procRestarted, diskStart }: Workspace
 
 /** Writes the tasks to `selected`, unordered, and returns their number. */
 export function selectTasksOnRestartedDisks(workspace: Workspace): number {
-  const { procOf, procRestarted, diskStart, candTask } = workspace;
+  const { processOf, processRestarted, diskStart, candidateTask } = workspace;
   let length = 0;
-  for (let m = 0; m < procOf.length; m++) {
-    if (procRestarted[procOf[m] as number] !== 1) continue;
+  for (let m = 0; m < processOf.length; m++) {
+    if (processRestarted[processOf[m] as number] !== 1) continue;
     const end = diskStart[m + 1] as number;
     for (let i = diskStart[m] as number; i < end; i++) {
-      length = selectTask(workspace, candTask[i] as number, length);
+      length = selectTask(workspace, candidateTask[i] as number, length);
     }
   }
   return length;

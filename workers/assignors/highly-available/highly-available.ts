@@ -36,7 +36,7 @@ import { Spread } from './spread.ts';
 export function assignHighlyAvailable(workspace: Workspace): void {
   const run = startRun(workspace);
   const shares = computeShares(workspace);
-  workspace.taskProc.fill(-1);
+  workspace.taskProcess.fill(-1);
   const placed = new Int32Array(workspace.size.processes);
   for (const kind of ['stateful', 'stateless'] as const) {
     placeOnProcesses({ run, kind, shares, spread: new Spread(workspace, shares) }, placed);
@@ -61,7 +61,7 @@ type PlacementPass = {
 type SpareCapacity = Int32Array;
 
 /**
- * Chooses a process for each unassigned task of the pass and writes it to `taskProc`.
+ * Chooses a process for each unassigned task of the pass and writes it to `taskProcess`.
  *
  * @param placed The active tasks per process, excluding those of stale members. Updated in place.
  */
@@ -76,7 +76,7 @@ function placeOnProcesses(pass: PlacementPass, placed: Int32Array): void {
     taskCount++;
     const holder = at(workspace.prevActive, task);
     if (holder === -1) return;
-    const process = at(workspace.procOf, holder);
+    const process = at(workspace.processOf, holder);
     held[process] = at(held, process) + 1;
   });
   if (kind === 'stateful') findRestartedProcesses(run, held);
@@ -88,12 +88,12 @@ function placeOnProcesses(pass: PlacementPass, placed: Int32Array): void {
   releaseSurplus(pass, spare);
   placeRemaining(pass, target, spare);
   forEachTask(workspace, kind, (task) => {
-    const process = at(workspace.taskProc, task);
+    const process = at(workspace.taskProcess, task);
     if (process === -1) return;
     placed[process] = at(placed, process) + 1;
-    workspace.procCount[process] = at(workspace.procCount, process) + 1;
+    workspace.processTaskCount[process] = at(workspace.processTaskCount, process) + 1;
     if (kind === 'stateless') {
-      workspace.procStateless[process] = at(workspace.procStateless, process) + 1;
+      workspace.processStateless[process] = at(workspace.processStateless, process) + 1;
     }
   });
 }
@@ -111,7 +111,7 @@ function keepOnHolders(
   deficit: Int32Array,
 ): void {
   const { workspace } = run;
-  const { size, stats, subtopologyStart, active, prevActive, procOf, taskProc } = workspace;
+  const { size, stats, subtopologyStart, active, prevActive, processOf, taskProcess } = workspace;
   if (stats.heldTasks === 0) return;
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isOfKind(workspace, s, kind)) continue;
@@ -120,11 +120,11 @@ function keepOnHolders(
       for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
         const holder = at(prevActive, task);
         if (holder === -1 || at(active, task) !== -1) continue;
-        const process = at(procOf, holder);
+        const process = at(processOf, holder);
         if (at(shares.members, process) === 0 || !spread.hasCapacity(process)) continue;
         if (hasStateOnReceiver(workspace, task, deficit) !== isMovable) continue;
         spread.add(process);
-        taskProc[task] = process;
+        taskProcess[task] = process;
         spare[process] = at(spare, process) - 1;
       }
     }
@@ -133,9 +133,9 @@ function keepOnHolders(
 
 /** Whether a process with a deficit has a replica of the task or its state on disk. */
 function hasStateOnReceiver(workspace: WorkspaceInput, task: number, deficit: Int32Array): boolean {
-  const { candStart, candMember, procOf } = workspace;
-  for (let c = at(candStart, task); c < at(candStart, task + 1); c++) {
-    if (at(deficit, at(procOf, at(candMember, c))) > 0) return true;
+  const { candidateStart, candidateMember, processOf } = workspace;
+  for (let c = at(candidateStart, task); c < at(candidateStart, task + 1); c++) {
+    if (at(deficit, at(processOf, at(candidateMember, c))) > 0) return true;
   }
   return false;
 }
@@ -143,25 +143,25 @@ function hasStateOnReceiver(workspace: WorkspaceInput, task: number, deficit: In
 /** Moves unowned and surplus tasks to processes that have spare capacity and their state. */
 function moveToLocalState({ run, kind, spread }: PlacementPass, spare: SpareCapacity): void {
   const { workspace } = run;
-  const { size, subtopologyStart, active, candMember, procOf, taskProc } = workspace;
+  const { size, subtopologyStart, active, candidateMember, processOf, taskProcess } = workspace;
   for (const candidateKind of CANDIDATE_KINDS) {
     if (!hasCandidates(workspace, candidateKind)) continue;
     for (let s = 0; s < size.subtopologies; s++) {
       if (!isOfKind(workspace, s, kind)) continue;
       spread.start(s);
       for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
-        const from = at(taskProc, task);
+        const from = at(taskProcess, task);
         if (at(active, task) !== -1 || (from !== -1 && at(spare, from) >= 0)) continue;
         const end = candidatesEnd(workspace, task, candidateKind);
         for (let c = candidatesStart(workspace, task, candidateKind); c < end; c++) {
-          const to = at(procOf, at(candMember, c));
+          const to = at(processOf, at(candidateMember, c));
           if (at(spare, to) <= 0 || !spread.hasCapacity(to)) continue;
           if (from !== -1) {
             spread.remove(from);
             spare[from] = at(spare, from) + 1;
           }
           spread.add(to);
-          taskProc[task] = to;
+          taskProcess[task] = to;
           spare[to] = at(spare, to) - 1;
           break;
         }
@@ -173,18 +173,18 @@ function moveToLocalState({ run, kind, spread }: PlacementPass, spare: SpareCapa
 /** Unassigns the last tasks, in (partition, subtopology) order, of each process above target. */
 function releaseSurplus({ run, kind }: PlacementPass, spare: SpareCapacity): void {
   const { workspace } = run;
-  const { selected, taskProc } = workspace;
+  const { selected, taskProcess } = workspace;
   let length = 0;
   forEachTask(workspace, kind, (task) => {
-    const process = at(taskProc, task);
+    const process = at(taskProcess, task);
     if (process !== -1 && at(spare, process) < 0) selected[length++] = task;
   });
   const tasks = sortSelected(workspace, length, kind);
   for (let i = length - 1; i >= 0; i--) {
     const task = at(tasks, i);
-    const process = at(taskProc, task);
+    const process = at(taskProcess, task);
     if (at(spare, process) >= 0) continue;
-    taskProc[task] = -1;
+    taskProcess[task] = -1;
     spare[process] = at(spare, process) + 1;
   }
 }
@@ -200,9 +200,9 @@ function placeRemaining(
   spare: SpareCapacity,
 ): void {
   const { workspace } = run;
-  const { size, subtopologyStart, active, taskProc, marks, procActive } = workspace;
-  for (let p = 0; p < size.processes; p++) procActive[p] = at(target, p) - at(spare, p);
-  const processes = leastLoadedBy(run, procActive);
+  const { size, subtopologyStart, active, taskProcess, marks, processActive } = workspace;
+  for (let p = 0; p < size.processes; p++) processActive[p] = at(target, p) - at(spare, p);
+  const processes = leastLoadedBy(run, processActive);
   for (let p = 0; p < size.processes; p++) if (at(spare, p) <= 0) processes.drop(p);
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isOfKind(workspace, s, kind)) continue;
@@ -211,7 +211,7 @@ function placeRemaining(
     let isStarted = false;
     let nextBelowFloor = 0;
     for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
-      if (at(active, task) !== -1 || at(taskProc, task) !== -1) continue;
+      if (at(active, task) !== -1 || at(taskProcess, task) !== -1) continue;
       if (!isStarted) spread.start(s);
       isStarted = true;
       while (
@@ -227,10 +227,10 @@ function placeRemaining(
         process = processes.firstUnmarked(fullMark);
       }
       if (process === -1) process = spread.findLeastExcess(spare);
-      taskProc[task] = process;
+      taskProcess[task] = process;
       spread.add(process);
       spare[process] = at(spare, process) - 1;
-      procActive[process] = at(procActive, process) + 1;
+      processActive[process] = at(processActive, process) + 1;
       if (at(spare, process) === 0) processes.drop(process);
     }
   }

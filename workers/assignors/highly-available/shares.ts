@@ -7,10 +7,10 @@ export type Shares = {
   readonly memberCount: number;
 };
 
-export function computeShares({ size, procOf, isStale, stats }: WorkspaceInput): Shares {
+export function computeShares({ size, processOf, isStale, stats }: WorkspaceInput): Shares {
   const members = new Int32Array(size.processes);
   for (let m = 0; m < size.members; m++) {
-    const process = at(procOf, m);
+    const process = at(processOf, m);
     if (!isSet(isStale, m)) members[process] = at(members, process) + 1;
   }
   return { members, memberCount: size.members - stats.staleMembers };

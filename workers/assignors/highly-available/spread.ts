@@ -24,9 +24,9 @@ export class Spread {
     this.#isFractional = new Uint8Array(workspace.size.processes);
   }
 
-  /** Switches to a subtopology and counts its tasks from `taskProc`. */
+  /** Switches to a subtopology and counts its tasks from `taskProcess`. */
   start(subtopology: number): void {
-    const { size, subtopologyStart, taskProc, active } = this.#workspace;
+    const { size, subtopologyStart, taskProcess, active } = this.#workspace;
     const { members, memberCount } = this.#shares;
     const from = at(subtopologyStart, subtopology);
     const to = at(subtopologyStart, subtopology + 1);
@@ -35,7 +35,7 @@ export class Spread {
     for (let task = from; task < to; task++) {
       if (at(active, task) !== -1) continue;
       taskCount++;
-      const process = at(taskProc, task);
+      const process = at(taskProcess, task);
       if (process !== -1) this.#count[process] = at(this.#count, process) + 1;
     }
     this.#extrasLeft = taskCount;

@@ -39,7 +39,7 @@ type KafkaRun = {
 export function assignAsKafka(workspace: Workspace): void {
   const { size } = workspace;
   for (const result of [workspace.active, workspace.standby]) result.fill(-1);
-  for (const counter of [workspace.standbyCount, workspace.count, workspace.procCount]) {
+  for (const counter of [workspace.standbyCount, workspace.count, workspace.processTaskCount]) {
     counter.fill(0);
   }
   const partitionOf = (task: number) =>
@@ -67,7 +67,7 @@ function placeActives(run: KafkaRun): void {
   const placeIfBelowQuota = (task: number, member: number): void => {
     if (member === -1 || at(count, member) >= activeQuota.limit) return;
     placeActive(run, task, member);
-    run.members[at(workspace.procOf, member)] = undefined;
+    run.members[at(workspace.processOf, member)] = undefined;
   };
   for (const task of order) placeIfBelowQuota(task, at(prevActive, task));
   for (const task of order) {
@@ -96,14 +96,14 @@ function placeActive(run: KafkaRun, task: number, member: number): void {
 /** @param tasks The stateful tasks in descending (partition, subtopology) order. */
 function placeStandbys(run: KafkaRun, tasks: readonly number[]): void {
   const { workspace, totalQuota } = run;
-  const { prevActive, procOf, count, holders, size } = workspace;
+  const { prevActive, processOf, count, holders, size } = workspace;
   const remaining: { readonly task: number; readonly replicas: number }[] = [];
   for (const task of tasks) {
     for (let placed = 0; placed < size.numStandbyReplicas; placed++) {
       const holderCount = listHolders(workspace, task);
       let member = at(prevActive, task);
       const isBelowQuota = () => member !== -1 && at(count, member) < totalQuota.limit;
-      if (!isBelowQuota() || includes(holders, holderCount, at(procOf, member))) {
+      if (!isBelowQuota() || includes(holders, holderCount, at(processOf, member))) {
         member = findBestCandidate(workspace, task, holderCount);
       }
       if (!isBelowQuota()) {
@@ -111,7 +111,7 @@ function placeStandbys(run: KafkaRun, tasks: readonly number[]): void {
         break;
       }
       placeStandby(run, task, member);
-      run.members[at(procOf, member)] = undefined;
+      run.members[at(processOf, member)] = undefined;
     }
   }
   const processes = processesByLoad(workspace);
@@ -160,18 +160,26 @@ function placeStandby({ workspace, totalQuota }: KafkaRun, task: number, member:
  * @param holderCount The number of processes in `holders`. Their members are skipped.
  */
 function findBestCandidate(workspace: Workspace, task: number, holderCount: number): number {
-  const { candStart, candMember, holders, procOf, procCount, procCapacity, count } = workspace;
+  const {
+    candidateStart,
+    candidateMember,
+    holders,
+    processOf,
+    processTaskCount,
+    processCapacity,
+    count,
+  } = workspace;
   let best = -1;
-  for (let c = at(candStart, task); c < at(candStart, task + 1); c++) {
-    const member = at(candMember, c);
-    const process = at(procOf, member);
+  for (let c = at(candidateStart, task); c < at(candidateStart, task + 1); c++) {
+    const member = at(candidateMember, c);
+    const process = at(processOf, member);
     if (includes(holders, holderCount, process)) continue;
-    const bestProcess = best === -1 ? process : at(procOf, best);
+    const bestProcess = best === -1 ? process : at(processOf, best);
     if (
       best === -1 ||
       (at(count, member) < at(count, best) &&
-        at(procCount, process) * at(procCapacity, bestProcess) <
-          at(procCount, bestProcess) * at(procCapacity, process))
+        at(processTaskCount, process) * at(processCapacity, bestProcess) <
+          at(processTaskCount, bestProcess) * at(processCapacity, process))
     ) {
       best = member;
     }
@@ -180,16 +188,18 @@ function findBestCandidate(workspace: Workspace, task: number, holderCount: numb
 }
 
 /** Increments the task counts of the member and its process. Returns the member's new count. */
-function countTask({ procOf, count, procCount }: Workspace, member: number): number {
-  const process = at(procOf, member);
+function countTask({ processOf, count, processTaskCount }: Workspace, member: number): number {
+  const process = at(processOf, member);
   const load = at(count, member) + 1;
   count[member] = load;
-  procCount[process] = at(procCount, process) + 1;
+  processTaskCount[process] = at(processTaskCount, process) + 1;
   return load;
 }
 
-function processesByLoad({ size, procCount, procCapacity }: Workspace): PriorityHeap {
-  const heap = new PriorityHeap((process) => at(procCount, process) / at(procCapacity, process));
+function processesByLoad({ size, processTaskCount, processCapacity }: Workspace): PriorityHeap {
+  const heap = new PriorityHeap(
+    (process) => at(processTaskCount, process) / at(processCapacity, process),
+  );
   for (let process = 0; process < size.processes; process++) heap.add(process);
   return heap;
 }
@@ -198,8 +208,12 @@ function membersByCount({ workspace, members }: KafkaRun, process: number): Prio
   const cached = members[process];
   if (cached !== undefined) return cached;
   const heap = new PriorityHeap((member) => at(workspace.count, member));
-  for (let i = at(workspace.procStart, process); i < at(workspace.procStart, process + 1); i++) {
-    heap.add(at(workspace.procMember, i));
+  for (
+    let i = at(workspace.processStart, process);
+    i < at(workspace.processStart, process + 1);
+    i++
+  ) {
+    heap.add(at(workspace.processMember, i));
   }
   members[process] = heap;
   return heap;

@@ -8,8 +8,17 @@ import { leastLoadedProcesses, type RunContext } from '../common/context.ts';
  */
 export function placeRemaining(run: RunContext): void {
   const { workspace, members } = run;
-  const { size, subtopologyStart, active, procOf, standby, standbyCount, marks, count, procCount } =
-    workspace;
+  const {
+    size,
+    subtopologyStart,
+    active,
+    processOf,
+    standby,
+    standbyCount,
+    marks,
+    count,
+    processTaskCount,
+  } = workspace;
   const { standbysPerTask } = size;
   const leastLoaded = leastLoadedProcesses(run, 'stateful');
   const processes = leastLoaded.singleQueue ?? leastLoaded;
@@ -21,8 +30,9 @@ export function placeRemaining(run: RunContext): void {
       if (placed === standbysPerTask) continue;
       const first = task * standbysPerTask;
       const owner = active[task] as number;
-      if (owner !== -1) marks[procOf[owner] as number] = task;
-      for (let i = 0; i < placed; i++) marks[procOf[standby[first + i] as number] as number] = task;
+      if (owner !== -1) marks[processOf[owner] as number] = task;
+      for (let i = 0; i < placed; i++)
+        marks[processOf[standby[first + i] as number] as number] = task;
       for (let i = placed; i < standbysPerTask; i++) {
         const least = processes.firstUnmarked(task);
         if (least === -1) break;
@@ -32,11 +42,11 @@ export function placeRemaining(run: RunContext): void {
         if (at(count, member) >= run.totalQuota.limit) {
           member = findReplicaHolder(workspace, task, member);
         }
-        const process = at(procOf, member);
+        const process = at(processOf, member);
         standby[first + i] = member;
         if (i + 1 < standbysPerTask) marks[process] = task;
         count[member] = (count[member] as number) + 1;
-        procCount[process] = (procCount[process] as number) + 1;
+        processTaskCount[process] = (processTaskCount[process] as number) + 1;
       }
     }
   }
@@ -44,10 +54,11 @@ export function placeRemaining(run: RunContext): void {
 
 /** Returns the task's first eligible replica candidate in an unmarked process, or `fallback`. */
 function findReplicaHolder(workspace: Workspace, task: number, fallback: number): number {
-  const { candStart, candDisk, candMember, isStale, procOf, marks } = workspace;
-  for (let c = at(candStart, task); c < at(candDisk, task); c++) {
-    const member = at(candMember, c);
-    if (!isSet(isStale, member) && at(marks, at(procOf, member)) !== task) return member;
+  const { candidateStart, candidateDiskStart, candidateMember, isStale, processOf, marks } =
+    workspace;
+  for (let c = at(candidateStart, task); c < at(candidateDiskStart, task); c++) {
+    const member = at(candidateMember, c);
+    if (!isSet(isStale, member) && at(marks, at(processOf, member)) !== task) return member;
   }
   return fallback;
 }

@@ -16,7 +16,8 @@ import { guaranteedShare } from '../common/quota.ts';
  * @returns The number of tasks with too many candidates. They are written to `worklist`.
  */
 export function planUncontested(workspace: Workspace, kind: CandidateKind): number {
-  const { size, subtopologyStart, stateful, worklist, active, procOf, candMember } = workspace;
+  const { size, subtopologyStart, stateful, worklist, active, processOf, candidateMember } =
+    workspace;
   const { standby, standbyCount, tentativeStandbys } = workspace;
   const { standbysPerTask } = size;
   const { start, stop } = candidateBounds(workspace, kind);
@@ -31,15 +32,15 @@ export function planUncontested(workspace: Workspace, kind: CandidateKind): numb
       const placed = standbyCount[task] as number;
       if (c === end || placed === standbysPerTask) continue;
       const owner = active[task] as number;
-      const ownerProcess = owner === -1 ? -1 : (procOf[owner] as number);
+      const ownerProcess = owner === -1 ? -1 : (processOf[owner] as number);
       const first = task * standbysPerTask;
       let next = first + placed;
       for (; c < end; c++) {
-        const member = candMember[c] as number;
-        const process = procOf[member] as number;
+        const member = candidateMember[c] as number;
+        const process = processOf[member] as number;
         if (process === ownerProcess) continue;
         let slot = first;
-        while (slot < next && procOf[standby[slot] as number] !== process) slot++;
+        while (slot < next && processOf[standby[slot] as number] !== process) slot++;
         if (slot < next) continue;
         if (next === first + standbysPerTask) break;
         standby[next++] = member;
@@ -97,7 +98,7 @@ export function revertTentative(
  */
 export function confirmTentative(run: RunContext, kind: CandidateKind, length: number): number {
   const { workspace, totalQuota } = run;
-  const { tentativeStandbys, count, procOf, procCount } = workspace;
+  const { tentativeStandbys, count, processOf, processTaskCount } = workspace;
   const contested = markOverQuota(workspace, guaranteedShare(totalQuota, count, tentativeStandbys))
     ? revertContested(workspace, kind, length)
     : length;
@@ -107,8 +108,8 @@ export function confirmTentative(run: RunContext, kind: CandidateKind, length: n
     run.missingStandbys -= tentative;
     const load = (count[m] as number) + tentative;
     count[m] = load;
-    const process = procOf[m] as number;
-    procCount[process] = (procCount[process] as number) + tentative;
+    const process = processOf[m] as number;
+    processTaskCount[process] = (processTaskCount[process] as number) + tentative;
     if (load === totalQuota.limit) totalQuota.recordCount(load);
   }
   return contested;
@@ -132,14 +133,14 @@ function markOverQuota(
 
 /** Reverts the tasks of flagged members, appends them to `worklist` and returns its new length. */
 function revertContested(workspace: Workspace, kind: CandidateKind, length: number): number {
-  const { isOverQuota, candTask, worklist } = workspace;
+  const { isOverQuota, candidateTask, worklist } = workspace;
   const start = kind === 'replica' ? workspace.replicaStart : workspace.diskStart;
   let contested = length;
   for (let m = 0; m < isOverQuota.length; m++) {
     if (isOverQuota[m] === 0) continue;
     const end = start[m + 1] as number;
     for (let i = start[m] as number; i < end; i++) {
-      const task = candTask[i] as number;
+      const task = candidateTask[i] as number;
       if (!isContested(workspace, task)) continue;
       revertTentative(workspace, task);
       worklist[contested++] = task;

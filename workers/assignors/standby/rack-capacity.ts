@@ -16,7 +16,7 @@ import { isOfKind } from '../../buffer/task-order.ts';
  * balance. A group without tag values gets 0, so only the quota applies to it.
  */
 export function computeRackLimits(workspace: Workspace): void {
-  const { size, tagGroup, tagValue, groupLimit, procCount } = workspace;
+  const { size, tagGroup, tagValue, groupLimit, processTaskCount } = workspace;
   groupLimit.fill(0);
   const actives = countStatefulActives(workspace);
   const eligible = countEligibleMembers(workspace);
@@ -27,7 +27,7 @@ export function computeRackLimits(workspace: Workspace): void {
       const value = at(tagValue, p * size.tagKeys + key);
       if (value === -1) continue;
       const sum = racks.get(value) ?? { tasks: 0, actives: 0, members: 0 };
-      sum.tasks += at(procCount, p);
+      sum.tasks += at(processTaskCount, p);
       sum.actives += at(actives, p);
       sum.members += at(eligible, p);
       racks.set(value, sum);
@@ -45,24 +45,24 @@ export function computeRackLimits(workspace: Workspace): void {
 }
 
 function countStatefulActives(workspace: InputAndResult): Int32Array {
-  const { size, subtopologyStart, active, procOf } = workspace;
+  const { size, subtopologyStart, active, processOf } = workspace;
   const counts = new Int32Array(size.processes);
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isOfKind(workspace, s, 'stateful')) continue;
     for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
       const owner = at(active, task);
       if (owner === -1) continue;
-      const process = at(procOf, owner);
+      const process = at(processOf, owner);
       counts[process] = at(counts, process) + 1;
     }
   }
   return counts;
 }
 
-function countEligibleMembers({ size, procOf, isStale }: WorkspaceInput): Int32Array {
+function countEligibleMembers({ size, processOf, isStale }: WorkspaceInput): Int32Array {
   const counts = new Int32Array(size.processes);
   for (let m = 0; m < size.members; m++) {
-    const process = at(procOf, m);
+    const process = at(processOf, m);
     if (!isSet(isStale, m)) counts[process] = at(counts, process) + 1;
   }
   return counts;

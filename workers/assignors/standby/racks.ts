@@ -32,7 +32,7 @@ export const NO_HOLDER = -2;
 export function pickForDiversity(
   pass: DiversityPass,
   key: number,
-  holderPolicy: 'first' | 'only' | 'ignored',
+  holderPolicy: 'preferred' | 'required' | 'ignored',
 ): number {
   const { workspace, processes, tagIndex } = pass;
   const { size, groupBest } = workspace;
@@ -42,7 +42,7 @@ export function pickForDiversity(
     if (process !== -1) {
       const holder = holderPolicy === 'ignored' ? -1 : findPreviousHolder(pass, key, true);
       if (holder !== -1) return holder;
-      return holderPolicy === 'only' ? NO_HOLDER : pass.members.leastLoaded(process);
+      return holderPolicy === 'required' ? NO_HOLDER : pass.members.leastLoaded(process);
     }
   }
   let groupCount = findGroups(pass, key, true);
@@ -57,7 +57,7 @@ export function pickForDiversity(
     const holder = findPreviousHolder(pass, FULL_SCAN, anyHasCapacity);
     if (holder !== -1) return holder;
   }
-  if (holderPolicy === 'only') return NO_HOLDER;
+  if (holderPolicy === 'required') return NO_HOLDER;
   let least = -1;
   for (let g = 0; g < size.tagGroups; g++) {
     const best = at(groupBest, g);
@@ -109,11 +109,11 @@ function keepGroupsWithNewValue(pass: RackPass, key: number, groupCount: number)
  */
 function findPreviousHolder(pass: DiversityPass, key: number, requireCapacity: boolean): number {
   const { task } = pass;
-  const { prevActive, candStart, candMember } = pass.workspace;
+  const { prevActive, candidateStart, candidateMember } = pass.workspace;
   const previous = at(prevActive, task);
   let receiver = previous === -1 ? -1 : findReceiverInProcess(pass, previous, key, requireCapacity);
-  for (let c = at(candStart, task); receiver === -1 && c < at(candStart, task + 1); c++) {
-    receiver = findReceiverInProcess(pass, at(candMember, c), key, requireCapacity);
+  for (let c = at(candidateStart, task); receiver === -1 && c < at(candidateStart, task + 1); c++) {
+    receiver = findReceiverInProcess(pass, at(candidateMember, c), key, requireCapacity);
   }
   return receiver;
 }
@@ -127,7 +127,7 @@ function findReceiverInProcess(
   requireCapacity: boolean,
 ): number {
   const { workspace } = pass;
-  const process = at(workspace.procOf, member);
+  const process = at(workspace.processOf, member);
   if (at(workspace.marks, process) === pass.task || !groupQualifies(pass, process, key)) return -1;
   const limit = limitOf(pass, at(workspace.tagGroup, process));
   const least = pass.members.leastLoaded(process);

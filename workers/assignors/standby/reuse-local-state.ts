@@ -23,32 +23,39 @@ export function reuseLocalState(run: RunContext, movedCount: number): number {
   return fillRestartedProcesses(run) + distributeMovedTasks(run, movedCount);
 }
 
-/** Fills `procSurplus`, including tentative standbys and excluding stale members. */
+/** Fills `processSurplus`, including tentative standbys and excluding stale members. */
 function computeSurplus(
-  { count, tentativeStandbys, procOf, procSurplus }: Workspace,
+  { count, tentativeStandbys, processOf, processSurplus }: Workspace,
   floor: number,
 ): void {
-  procSurplus.fill(0);
+  processSurplus.fill(0);
   for (let m = 0; m < count.length; m++) {
     if (at(count, m) >= STALE_OFFSET) continue;
-    const process = at(procOf, m);
-    procSurplus[process] =
-      at(procSurplus, process) + at(count, m) + at(tentativeStandbys, m) - floor;
+    const process = at(processOf, m);
+    processSurplus[process] =
+      at(processSurplus, process) + at(count, m) + at(tentativeStandbys, m) - floor;
   }
 }
 
-/** Fills `procMovedTasks` from the moved tasks in `selected`. */
+/** Fills `processMovedTasks` from the moved tasks in `selected`. */
 function countMovedTasks(workspace: Workspace, taskCount: number): void {
-  const { selected, procMovedTasks, procOf, candStart, candDisk, candMember, prevActive } =
-    workspace;
-  procMovedTasks.fill(0);
+  const {
+    selected,
+    processMovedTasks,
+    processOf,
+    candidateStart,
+    candidateDiskStart,
+    candidateMember,
+    prevActive,
+  } = workspace;
+  processMovedTasks.fill(0);
   for (let i = 0; i < taskCount; i++) {
     const task = at(selected, i);
-    const previousProcess = at(procOf, at(prevActive, task));
-    procMovedTasks[previousProcess] = at(procMovedTasks, previousProcess) + 1;
-    for (let c = at(candStart, task); c < at(candDisk, task); c++) {
-      const process = at(procOf, at(candMember, c));
-      procMovedTasks[process] = at(procMovedTasks, process) + 1;
+    const previousProcess = at(processOf, at(prevActive, task));
+    processMovedTasks[previousProcess] = at(processMovedTasks, previousProcess) + 1;
+    for (let c = at(candidateStart, task); c < at(candidateDiskStart, task); c++) {
+      const process = at(processOf, at(candidateMember, c));
+      processMovedTasks[process] = at(processMovedTasks, process) + 1;
     }
   }
 }
@@ -56,17 +63,17 @@ function countMovedTasks(workspace: Workspace, taskCount: number): void {
 /** Places standbys on restarted processes that have their state. Returns the number placed. */
 function fillRestartedProcesses(run: RunContext): number {
   const { workspace, totalQuota } = run;
-  const { procOf, procRestarted, procSurplus, diskStart, candTask } = workspace;
+  const { processOf, processRestarted, processSurplus, diskStart, candidateTask } = workspace;
   let placed = 0;
   resetMemberCursors(workspace);
-  for (let m = 0; m < procOf.length; m++) {
-    const process = procOf[m] as number;
-    if (procRestarted[process] !== 1) continue;
+  for (let m = 0; m < processOf.length; m++) {
+    const process = processOf[m] as number;
+    if (processRestarted[process] !== 1) continue;
     const end = diskStart[m + 1] as number;
-    for (let i = diskStart[m] as number; i < end && (procSurplus[process] as number) < 0; i++) {
-      const task = candTask[i] as number;
+    for (let i = diskStart[m] as number; i < end && (processSurplus[process] as number) < 0; i++) {
+      const task = candidateTask[i] as number;
       if (!tryFreeSlot(workspace, task, process)) continue;
-      procSurplus[process] = (procSurplus[process] as number) + 1;
+      processSurplus[process] = (processSurplus[process] as number) + 1;
       placeStandby(run, task, findReceiverInProcess(workspace, m, totalQuota.floor));
       placed++;
     }
@@ -85,22 +92,23 @@ function tryFreeSlot(workspace: Workspace, task: number, process: number): boole
     standby,
     standbyCount,
     finalStandbyCount,
-    procOf,
-    procSurplus,
-    procMovedTasks,
+    processOf,
+    processSurplus,
+    processMovedTasks,
   } = workspace;
   const owner = active[task] as number;
-  if (owner !== -1 && procOf[owner] === process) return false;
+  if (owner !== -1 && processOf[owner] === process) return false;
   const first = task * size.standbysPerTask;
   const end = first + (standbyCount[task] as number);
   const firstTentative = first + (finalStandbyCount[task] as number);
   let donor = -1;
   for (let slot = first; slot < end; slot++) {
     const member = standby[slot] as number;
-    const holder = procOf[member] as number;
+    const holder = processOf[member] as number;
     if (holder === process) return false;
     if (donor !== -1 || slot < firstTentative) continue;
-    if ((procSurplus[holder] as number) + (procMovedTasks[holder] as number) > 0) donor = member;
+    if ((processSurplus[holder] as number) + (processMovedTasks[holder] as number) > 0)
+      donor = member;
   }
   if (end < first + size.standbysPerTask) return true;
   if (donor === -1) return false;
@@ -111,20 +119,27 @@ function tryFreeSlot(workspace: Workspace, task: number, process: number): boole
 
 /** Updates the surplus and the member cursor after a member has lost a tentative standby. */
 function recordLoss(
-  { count, procOf, procSurplus, procMemberCursor, procStart, indexInProcess }: Workspace,
+  {
+    count,
+    processOf,
+    processSurplus,
+    processMemberCursor,
+    processStart,
+    indexInProcess,
+  }: Workspace,
   member: number,
 ): void {
   if (at(count, member) >= STALE_OFFSET) return;
-  const process = at(procOf, member);
-  procSurplus[process] = at(procSurplus, process) - 1;
-  const index = at(procStart, process) + at(indexInProcess, member);
-  procMemberCursor[process] = Math.min(at(procMemberCursor, process), index);
+  const process = at(processOf, member);
+  processSurplus[process] = at(processSurplus, process) - 1;
+  const index = at(processStart, process) + at(indexInProcess, member);
+  processMemberCursor[process] = Math.min(at(processMemberCursor, process), index);
 }
 
 /** Places the standbys of moved tasks on their previous holders. Returns the number placed. */
 function distributeMovedTasks(run: RunContext, movedCount: number): number {
   const { workspace, totalQuota } = run;
-  const { size, selected, standbyCount, procOf, procSurplus } = workspace;
+  const { size, selected, standbyCount, processOf, processSurplus } = workspace;
   let placed = 0;
   resetMemberCursors(workspace);
   for (let i = 0; i < movedCount; i++) {
@@ -132,8 +147,8 @@ function distributeMovedTasks(run: RunContext, movedCount: number): number {
     while ((standbyCount[task] as number) < size.standbysPerTask) {
       const holder = findHolderWithLargestDeficit(workspace, task);
       if (holder === -1) break;
-      const process = procOf[holder] as number;
-      procSurplus[process] = (procSurplus[process] as number) + 1;
+      const process = processOf[holder] as number;
+      processSurplus[process] = (processSurplus[process] as number) + 1;
       placeStandby(run, task, findReceiverInProcess(workspace, holder, totalQuota.floor));
       placed++;
     }
@@ -146,38 +161,49 @@ function distributeMovedTasks(run: RunContext, movedCount: number): number {
  * already assigned the task. Returns -1 if none of their processes has a deficit.
  */
 function findHolderWithLargestDeficit(workspace: Workspace, task: number): number {
-  const { prevActive, candStart, candDisk, candMember, holders, procOf, procSurplus } = workspace;
+  const {
+    prevActive,
+    candidateStart,
+    candidateDiskStart,
+    candidateMember,
+    holders,
+    processOf,
+    processSurplus,
+  } = workspace;
   const holderCount = listHolders(workspace, task);
-  const end = candDisk[task] as number;
+  const end = candidateDiskStart[task] as number;
   let best = -1;
   let minSurplus = 0;
   let member = prevActive[task] as number;
-  for (let c = candStart[task] as number; ; c++) {
-    const process = procOf[member] as number;
-    if ((procSurplus[process] as number) < minSurplus && !includes(holders, holderCount, process)) {
+  for (let c = candidateStart[task] as number; ; c++) {
+    const process = processOf[member] as number;
+    if (
+      (processSurplus[process] as number) < minSurplus &&
+      !includes(holders, holderCount, process)
+    ) {
       best = member;
-      minSurplus = procSurplus[process] as number;
+      minSurplus = processSurplus[process] as number;
     }
     if (c >= end) return best;
-    member = candMember[c] as number;
+    member = candidateMember[c] as number;
   }
 }
 
-function resetMemberCursors({ size, procMemberCursor, procStart }: Workspace): void {
-  procMemberCursor.set(procStart.subarray(0, size.processes));
+function resetMemberCursors({ size, processMemberCursor, processStart }: Workspace): void {
+  processMemberCursor.set(processStart.subarray(0, size.processes));
 }
 
 /** Returns the member if it is below the floor, and otherwise its first sibling that is. */
 function findReceiverInProcess(workspace: Workspace, member: number, floor: number): number {
-  const { procOf, procMember, procMemberCursor, procStart } = workspace;
+  const { processOf, processMember, processMemberCursor, processStart } = workspace;
   if (isBelowFloor(workspace, member, floor)) return member;
-  const process = at(procOf, member);
-  const end = at(procStart, process + 1);
-  let i = at(procMemberCursor, process);
-  while (i < end && !isBelowFloor(workspace, at(procMember, i), floor)) i++;
+  const process = at(processOf, member);
+  const end = at(processStart, process + 1);
+  let i = at(processMemberCursor, process);
+  while (i < end && !isBelowFloor(workspace, at(processMember, i), floor)) i++;
   invariant(i < end, 'a process with a deficit must have a member below the quota floor');
-  procMemberCursor[process] = i;
-  return at(procMember, i);
+  processMemberCursor[process] = i;
+  return at(processMember, i);
 }
 
 function isBelowFloor(

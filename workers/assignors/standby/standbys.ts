@@ -63,8 +63,8 @@ function placeForRacks(run: RunContext): number {
     leastLoadedProcesses(run, 'stateful', group, scratch),
   );
   let placed = 0;
-  for (const holderPolicy of ['only', 'first'] as const) {
-    if (holderPolicy === 'only' && workspace.stats.heldTasks + size.candidates === 0) continue;
+  for (const holderPolicy of ['required', 'preferred'] as const) {
+    if (holderPolicy === 'required' && workspace.stats.heldTasks + size.candidates === 0) continue;
     for (let i = run.statefulCount - 1; i >= 0; i--) {
       const task = at(worklist, i);
       markHolders(workspace, task);
@@ -92,7 +92,7 @@ function placeForRacks(run: RunContext): number {
  */
 function placeForMovedActives(run: RunContext): number {
   const { workspace, totalQuota } = run;
-  const { size, selected, standbyCount, prevActive, count, procOf, marks } = workspace;
+  const { size, selected, standbyCount, prevActive, count, processOf, marks } = workspace;
   const movedCount = selectMovedTasks(workspace);
   for (let i = 0; i < movedCount; i++) revertTentative(workspace, at(selected, i));
   const canReuseState = workspace.stats.replicaCandidates > 0 && run.hasRestartedProcess;
@@ -108,7 +108,7 @@ function placeForMovedActives(run: RunContext): number {
     const before = at(standbyCount, task);
     markHolders(workspace, task);
     const previous = at(prevActive, task);
-    if (at(count, previous) < totalQuota.limit && at(marks, at(procOf, previous)) !== task) {
+    if (at(count, previous) < totalQuota.limit && at(marks, at(processOf, previous)) !== task) {
       placeStandby(run, task, previous);
     }
     placeOnCandidates(run, task, 'replica');

@@ -48,7 +48,7 @@ function countTentativeActives(
  * any member still has tentative tasks.
  */
 function confirmGuaranteed(run: RunContext, kind: TaskKind): boolean {
-  const { tentativeActives, count, procOf, procCount, procStateless } = run.workspace;
+  const { tentativeActives, count, processOf, processTaskCount, processStateless } = run.workspace;
   const guaranteed = guaranteedShare(quotaFor(run, kind), count, tentativeActives);
   let threshold = lowestLimit(run, kind);
   let hasTentative = false;
@@ -62,10 +62,10 @@ function confirmGuaranteed(run: RunContext, kind: TaskKind): boolean {
     }
     tentativeActives[m] = 0;
     count[m] = load;
-    const process = procOf[m] as number;
-    procCount[process] = (procCount[process] as number) + tentative;
+    const process = processOf[m] as number;
+    processTaskCount[process] = (processTaskCount[process] as number) + tentative;
     if (kind === 'stateless') {
-      procStateless[process] = (procStateless[process] as number) + tentative;
+      processStateless[process] = (processStateless[process] as number) + tentative;
     }
     if (load < threshold) continue;
     updateQuotas(run, load, kind);
@@ -77,7 +77,7 @@ function confirmGuaranteed(run: RunContext, kind: TaskKind): boolean {
 /** Confirms tentative tasks one by one and unassigns those that exceed the quota. */
 function keepWithinQuota(run: RunContext, kind: TaskKind): void {
   const { workspace } = run;
-  const { prevActive, active, count, procOf, procCount, procStateless } = workspace;
+  const { prevActive, active, count, processOf, processTaskCount, processStateless } = workspace;
   const { tasks, taskCount } = sortTentativeActives(workspace, kind);
   const quota = quotaFor(run, kind);
   let threshold = lowestLimit(run, kind);
@@ -91,9 +91,9 @@ function keepWithinQuota(run: RunContext, kind: TaskKind): void {
       continue;
     }
     count[member] = load;
-    const process = procOf[member] as number;
-    procCount[process] = (procCount[process] as number) + 1;
-    if (kind === 'stateless') procStateless[process] = (procStateless[process] as number) + 1;
+    const process = processOf[member] as number;
+    processTaskCount[process] = (processTaskCount[process] as number) + 1;
+    if (kind === 'stateless') processStateless[process] = (processStateless[process] as number) + 1;
     if (load < threshold) continue;
     updateQuotas(run, load, kind);
     threshold = lowestLimit(run, kind);

@@ -34,7 +34,7 @@ export function shedActives(run: RunContext): boolean {
   const donors = countDonors(workspace, floor);
   if (donors === 0 || !markProcessesBelowFloor(workspace, floor)) return false;
   // A member never drops back below the floor, so these cursors only advance.
-  workspace.procMemberCursor.set(workspace.procStart.subarray(0, size.processes));
+  workspace.processMemberCursor.set(workspace.processStart.subarray(0, size.processes));
   const state: ShedState = {
     run,
     floor,
@@ -58,27 +58,27 @@ function countDonors({ tentativeActives }: Workspace, floor: number): number {
   return donors;
 }
 
-/** Fills `procBelowFloor` and returns whether any process is flagged. */
+/** Fills `processBelowFloor` and returns whether any process is flagged. */
 function markProcessesBelowFloor(workspace: Workspace, floor: number): boolean {
-  const { size, procOf, procBelowFloor } = workspace;
+  const { size, processOf, processBelowFloor } = workspace;
   let anyBelowFloor = false;
-  procBelowFloor.fill(0);
+  processBelowFloor.fill(0);
   for (let m = 0; m < size.members; m++) {
     if (!isBelowFloor(workspace, m, floor)) continue;
-    procBelowFloor[procOf[m] as number] = 1;
+    processBelowFloor[processOf[m] as number] = 1;
     anyBelowFloor = true;
   }
   return anyBelowFloor;
 }
 
 function detectRestarts(run: RunContext): void {
-  const { stats, procOf, heldStateful, procHeld } = run.workspace;
-  procHeld.fill(0);
-  for (let m = 0; stats.heldTasks > 0 && m < procOf.length; m++) {
-    const process = procOf[m] as number;
-    procHeld[process] = (procHeld[process] as number) + (heldStateful[m] as number);
+  const { stats, processOf, heldStateful, processHeld } = run.workspace;
+  processHeld.fill(0);
+  for (let m = 0; stats.heldTasks > 0 && m < processOf.length; m++) {
+    const process = processOf[m] as number;
+    processHeld[process] = (processHeld[process] as number) + (heldStateful[m] as number);
   }
-  findRestartedProcesses(run, procHeld);
+  findRestartedProcesses(run, processHeld);
 }
 
 type ShedState = {
@@ -114,25 +114,26 @@ function shedToCandidates(state: ShedState, kind: CandidateKind): void {
 function shedViaSiblings(state: ShedState): void {
   const { run, floor } = state;
   const { workspace } = run;
-  const { prevActive, active, procOf, tentativeActives, entry, entryStart, procCursor } = workspace;
+  const { prevActive, active, processOf, tentativeActives, entry, entryStart, processCursor } =
+    workspace;
   listRestartedTasksByOwner(workspace);
-  procCursor.set(entryStart.subarray(0, procCursor.length));
+  processCursor.set(entryStart.subarray(0, processCursor.length));
   const taskCount = selectDonorTasks(workspace, floor);
   const tasks = sortSelected(workspace, taskCount, 'stateful');
   for (let i = 0; i < taskCount; i++) {
     const task = at(tasks, i);
     const holder = at(prevActive, task);
     if (at(active, task) !== holder || !mustShed(state, holder)) continue;
-    const process = at(procOf, holder);
+    const process = at(processOf, holder);
     const end = at(entryStart, process + 1);
     let receiver = -1;
-    let next = at(procCursor, process);
+    let next = at(processCursor, process);
     // Receivers only fill up, so a task that has no receiver now need not be tried again.
     for (; next < end && receiver === -1; next++) {
       if (at(active, at(entry, next)) !== at(prevActive, at(entry, next))) continue;
       receiver = findRestartedReceiver(workspace, at(entry, next), floor);
     }
-    procCursor[process] = next;
+    processCursor[process] = next;
     if (receiver === -1) continue;
     const siblingTask = at(entry, next - 1);
     const sibling = at(prevActive, siblingTask);
@@ -177,14 +178,14 @@ function currentLoad({ tentativeActives, count }: Workspace, member: number): nu
 
 /** Groups the tasks on the disks of restarted processes into `entry`, by their current process. */
 function listRestartedTasksByOwner(workspace: Workspace): void {
-  const { prevActive, count, selected, procOf } = workspace;
+  const { prevActive, count, selected, processOf } = workspace;
   const length = selectTasksOnRestartedDisks(workspace);
   selected.subarray(0, length).sort();
   listByProcess(workspace, (visit) => {
     for (let i = 0; i < length; i++) {
       const holder = at(prevActive, at(selected, i));
       if (holder !== -1 && at(count, holder) < STALE_OFFSET) {
-        visit(at(selected, i), at(procOf, holder));
+        visit(at(selected, i), at(processOf, holder));
       }
     }
   });
@@ -211,14 +212,14 @@ function selectDonorTasks(workspace: Workspace, floor: number): number {
  * number.
  */
 function selectSheddableTasks(workspace: Workspace, floor: number, kind: CandidateKind): number {
-  const { procOf, procBelowFloor, candTask } = workspace;
+  const { processOf, processBelowFloor, candidateTask } = workspace;
   const start = kind === 'replica' ? workspace.replicaStart : workspace.diskStart;
   let length = 0;
-  for (let m = 0; m < procOf.length; m++) {
-    if (procBelowFloor[procOf[m] as number] === 0) continue;
+  for (let m = 0; m < processOf.length; m++) {
+    if (processBelowFloor[processOf[m] as number] === 0) continue;
     const end = start[m + 1] as number;
     for (let i = start[m] as number; i < end; i++) {
-      const task = candTask[i] as number;
+      const task = candidateTask[i] as number;
       if (!isOnDonor(workspace, task, floor) || !isTaskOfKind(workspace, task, 'stateful')) {
         continue;
       }
@@ -243,10 +244,10 @@ function findReceiver(
   kind: CandidateKind,
   floor: number,
 ): number {
-  const { candMember } = workspace;
+  const { candidateMember } = workspace;
   const end = candidatesEnd(workspace, task, kind);
   for (let c = candidatesStart(workspace, task, kind); c < end; c++) {
-    const receiver = findReceiverInProcess(workspace, candMember[c] as number, floor);
+    const receiver = findReceiverInProcess(workspace, candidateMember[c] as number, floor);
     if (receiver !== -1) return receiver;
   }
   return -1;
@@ -254,23 +255,23 @@ function findReceiver(
 
 /** Returns the member if it is below the floor, otherwise its first sibling that is, or -1. */
 function findReceiverInProcess(workspace: Workspace, member: number, floor: number): number {
-  const { procOf, procStart, procMember, procMemberCursor } = workspace;
-  const process = procOf[member] as number;
-  const end = procStart[process + 1] as number;
-  let i = procMemberCursor[process] as number;
-  while (i < end && !isBelowFloor(workspace, at(procMember, i), floor)) i++;
-  procMemberCursor[process] = i;
+  const { processOf, processStart, processMember, processMemberCursor } = workspace;
+  const process = processOf[member] as number;
+  const end = processStart[process + 1] as number;
+  let i = processMemberCursor[process] as number;
+  while (i < end && !isBelowFloor(workspace, at(processMember, i), floor)) i++;
+  processMemberCursor[process] = i;
   if (i === end) return -1;
-  return isBelowFloor(workspace, member, floor) ? member : at(procMember, i);
+  return isBelowFloor(workspace, member, floor) ? member : at(processMember, i);
 }
 
 /** Like {@link findReceiver}, but considers only disk candidates in restarted processes. */
 function findRestartedReceiver(workspace: Workspace, task: number, floor: number): number {
-  const { candMember, procOf, procRestarted } = workspace;
+  const { candidateMember, processOf, processRestarted } = workspace;
   const end = candidatesEnd(workspace, task, 'disk');
   for (let c = candidatesStart(workspace, task, 'disk'); c < end; c++) {
-    const member = at(candMember, c);
-    if (!isSet(procRestarted, at(procOf, member))) continue;
+    const member = at(candidateMember, c);
+    if (!isSet(processRestarted, at(processOf, member))) continue;
     const receiver = findReceiverInProcess(workspace, member, floor);
     if (receiver !== -1) return receiver;
   }

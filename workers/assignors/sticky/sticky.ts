@@ -79,7 +79,7 @@ function placeRound(
   { next, unplacedCount }: { readonly next: number; readonly unplacedCount: number },
 ): number {
   const { workspace, members } = run;
-  const { unplaced, active, count, procCount, procStateless } = workspace;
+  const { unplaced, active, count, processTaskCount, processStateless } = workspace;
   const { round, roundTo } = processes;
   const quota = quotaFor(run, kind);
   let threshold = lowestLimit(run, kind);
@@ -95,8 +95,8 @@ function placeRound(
     }
     active[unplaced[index++] as number] = member;
     count[member] = load;
-    procCount[process] = (procCount[process] as number) + 1;
-    if (kind === 'stateless') procStateless[process] = (procStateless[process] as number) + 1;
+    processTaskCount[process] = (processTaskCount[process] as number) + 1;
+    if (kind === 'stateless') processStateless[process] = (processStateless[process] as number) + 1;
     if (load < threshold) continue;
     updateQuotas(run, load, kind);
     threshold = lowestLimit(run, kind);

@@ -26,8 +26,8 @@ describe('ProcessMembers', () => {
           workspace.count.set(members.map(({ count }) => count));
           const processMembers = new ProcessMembers(workspace);
           for (const { process, other } of steps) {
-            const own = [...workspace.procOf.keys()].filter(
-              (m) => workspace.procOf[m] === process % workspace.size.processes,
+            const own = [...workspace.processOf.keys()].filter(
+              (m) => workspace.processOf[m] === process % workspace.size.processes,
             );
             const [least = -1] = own.toSorted(
               (a, b) => (workspace.count[a] ?? 0) - (workspace.count[b] ?? 0) || a - b,
