@@ -64,7 +64,7 @@ export function recordEvent(
 function command<T>(decide: (builder: DecisionBuilder) => T): DescriptionCommand<T> {
   return (entry, context) => {
     if (entry?.group === undefined)
-      throw new ApiError('GROUP_ID_NOT_FOUND', 'The streams group does not exist');
+      throw new ApiError('GROUP_ID_NOT_FOUND', 'Cannot find the streams group');
     const builder = new DecisionBuilder(entry, context);
     return builder.build({ kind: 'response', value: decide(builder) });
   };

@@ -76,9 +76,9 @@ export class DescribingRouter extends Router {
    * themselves. A gateway does not need this, because it calls {@link expire}.
    */
   startCleanup(intervalMs: number): void {
-    this.#cancelCleanup = this.#options.clock.after(intervalMs, async () => {
-      await this.#cleanUp();
-      if (!this.#isClosed) this.startCleanup(intervalMs);
+    if (this.#isClosed) return;
+    this.#cancelCleanup = this.#options.clock.after(intervalMs, () => {
+      void this.#cleanUp().then(() => this.startCleanup(intervalMs));
     });
   }
 

@@ -68,18 +68,6 @@ describe('topology descriptions over the wire', () => {
       );
     }));
 
-  it('need no permission on topics that only the description names (topology 12.7)', () =>
-    inTemporaryFolder(async (folder) => {
-      const { connection } = await openCoordinator(
-        folder,
-        {},
-        { authorizer: { allows: (_principal, _operation, _type, name) => name !== 'out' } },
-      );
-      await connection.request('StreamsGroupHeartbeat', JOIN);
-      await connection.request(UPDATE, PUSH);
-      expect(await describeGroup(connection)).to.deep.equal([3, PUSH.topologyDescription]);
-    }));
-
   it('are stored and deleted by the example plugin', () =>
     inTemporaryFolder(async (folder) => {
       const settings = { 'protocol.profile': 'kafka', [PLUGIN_SETTING]: EXAMPLE_PLUGIN };

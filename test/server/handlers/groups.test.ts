@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { DescribedGroup, ListedGroup } from '../../../machines/state/commands.ts';
 import type { Authorizer } from '../../../src/security/authorize.ts';
+import type { DescriptionService } from '../../../src/server/description-service.ts';
 import {
   handleDescribe,
   handleTopologyDescription,
@@ -12,6 +13,7 @@ import {
   handleListGroups,
 } from '../../../src/server/handlers/groups.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
+import { sampleDescription } from '../../description/samples.ts';
 import { incoming } from '../../support/server/incoming.ts';
 import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
 import { decodeResponseFrame } from '../../support/server/wire-client.ts';
@@ -258,7 +260,12 @@ describe('handleDescribe()', () => {
 
   async function describeOn(
     version: number,
-    change: { authorizer?: Authorizer; streamsEnabled?: boolean; group?: DescribedGroup } = {},
+    change: {
+      authorizer?: Authorizer;
+      descriptions?: DescriptionService;
+      streamsEnabled?: boolean;
+      group?: DescribedGroup;
+    } = {},
     request = all,
   ) {
     const { group = GROUP, ...rest } = change;
@@ -343,6 +350,25 @@ describe('handleDescribe()', () => {
       expect(group?.errorMessage).to.be.a('string');
     });
   }
+
+  it('needs no permission on topics that only the description names (12.7)', async () => {
+    const description = sampleDescription();
+    const [entry] = await describeOn(
+      1,
+      {
+        authorizer: denying('DESCRIBE TOPIC out'),
+        descriptions: {
+          push: async () => {},
+          lookUp: async () => ({ status: 'AVAILABLE', description }),
+        },
+      },
+      { ...all, groupIds: ['g'] },
+    );
+    expect(entry).to.deep.include({
+      topologyDescriptionStatus: 3,
+      topologyDescription: description,
+    });
+  });
 });
 
 describe('handleTopologyDescription()', () => {
