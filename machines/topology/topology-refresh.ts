@@ -90,8 +90,8 @@ function replaceTopology(
     );
   }
   writeTopology(builder, topology);
-  // Derived state is keyed by the topology epoch, so it must be discarded. The new incarnation does
-  // the same for the results of running jobs.
+  // Derived state is cached by topology epoch, which has not changed, so discard it explicitly. The
+  // new incarnation number makes the group ignore the results of jobs that are still running.
   builder.updateTransient({
     incarnation: freshIncarnation,
     configured: undefined,
@@ -140,7 +140,7 @@ export function refreshTopology(
     ? before
     : configureTopology(effective, context.topics, context.behaviour, patterns);
   const wasReady = group.validatedTopologyEpoch === topology.epoch;
-  // A group that was ready under a higher limit keeps running unless it may have grown.
+  // Lowering the task limit does not stop a ready group, unless its task count may have grown.
   const mayHaveGrown =
     before === undefined
       ? metadataHash !== group.metadataHash

@@ -8,10 +8,11 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   [/;$/, 'the semicolon is part of the value'],
 ];
 
-/** Describes syntax that means something else in a setting than in a shell or in YAML. */
+/** Returns hints about shell or YAML syntax in a value, which settings do not support. */
 export function syntaxHints({ text, property }: Entry): readonly string[] {
   const hints = HINTS.filter(([pattern]) => pattern.test(text.trim())).map(([, hint]) => hint);
-  // Java writes these escapes itself. Any other backslash is probably a Windows path separator.
+  // Ignore the escapes that Java writes to properties files. Any other backslash is probably a
+  // Windows path separator.
   if (property?.raw.replace(/\\[\\u:=#! ]/g, '').includes('\\')) {
     hints.push('a backslash starts an escape sequence, so write "\\\\" or "/" in a path');
   }

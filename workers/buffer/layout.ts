@@ -92,7 +92,10 @@ export type WorkspaceInput = {
   /** The candidates of each task, best first (CSR with `candidateMember`). */
   readonly candidateStart: Int32Array;
   readonly candidateMember: Int32Array;
-  /** Per task: the index in `candidateMember` where replica candidates end and disk candidates begin. */
+  /**
+   * Per task: the index in `candidateMember` where replica candidates end and disk candidates
+   * begin.
+   */
   readonly candidateDiskStart: Int32Array;
   /** Per candidate: a {@link CANDIDATE} value. */
   readonly candidateRole: Uint8Array;
@@ -100,7 +103,9 @@ export type WorkspaceInput = {
   readonly candidateCaughtUp: Uint8Array;
   /** The tasks of which each member holds a replica, ascending (CSR with `candidateTask`). */
   readonly replicaStart: Int32Array;
-  /** The tasks that each member has only on disk, ascending (CSR with the rest of `candidateTask`). */
+  /**
+   * The tasks that each member has only on disk, ascending (CSR with the rest of `candidateTask`).
+   */
   readonly diskStart: Int32Array;
   readonly candidateTask: Int32Array;
 };

@@ -4,7 +4,7 @@ import { hasCandidates } from './candidates.ts';
 import type { RunContext } from './context.ts';
 
 /**
- * Sets `processRestarted` for each process that may have restarted, because it has no stateful active
+ * Sets `processRestarted` for each process that may have restarted: one with no stateful active
  * task and no stale member. If one of them has state on disk, also sets `run.hasRestartedProcess`.
  * The flags are meaningful only in that case.
  *

@@ -140,7 +140,7 @@ function hasStateOnReceiver(workspace: WorkspaceInput, task: number, deficit: In
   return false;
 }
 
-/** Moves unowned and surplus tasks to processes that have spare capacity and their state. */
+/** Moves each unowned or surplus task to a process that has its state and is below target. */
 function moveToLocalState({ run, kind, spread }: PlacementPass, spare: SpareCapacity): void {
   const { workspace } = run;
   const { size, subtopologyStart, active, candidateMember, processOf, taskProcess } = workspace;
