@@ -1,6 +1,6 @@
 import type { ShardState } from '../machines/charts/shard-machine.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
-import type { ErrorName } from '../machines/model/errors.ts';
+import type { ApiError, ErrorName } from '../machines/model/errors.ts';
 import type { Group, GroupState } from '../machines/model/group.ts';
 import type { GroupTransientState } from '../machines/model/transient-state.ts';
 import type {
@@ -48,6 +48,11 @@ export type GroupView = { readonly group: Group; readonly transient: GroupTransi
  */
 export interface GroupCoordinator {
   heartbeat(request: HeartbeatRequest, client: Client): Promise<HeartbeatResponse>;
+  /**
+   * Returns the error that a join of a group without members would get now, and changes nothing.
+   * Returns undefined if the group has members or the result depends on unresolved topic patterns.
+   */
+  validateFirstJoin(request: HeartbeatRequest, client: Client): Promise<ApiError | undefined>;
   /** Extends the session of a member whose heartbeat cannot be processed yet. */
   extendSession(groupId: string, memberId: string): void;
   /** Returns one entry per requested id, including duplicates, in any order. */

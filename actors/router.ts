@@ -38,7 +38,7 @@ import type {
 } from '../machines/state/commands.ts';
 import { heartbeatErrorResponse } from '../machines/state/commands.ts';
 import type { DecisionContext, GroupDecision } from '../machines/state/decision.ts';
-import type { ShardOptions } from './environment.ts';
+import { createDecisionContext, type ShardOptions } from './environment.ts';
 import type { GroupCoordinator, GroupView, ListFilter, ShardStatus } from './group-coordinator.ts';
 import type { DecisionCause } from './ports.ts';
 import type { GroupCommand, Query } from './shard/messages.ts';
@@ -74,6 +74,27 @@ export class Router implements GroupCoordinator {
         errorResponse: heartbeatErrorResponse,
         reply,
       });
+    });
+  }
+
+  validateFirstJoin(request: HeartbeatRequest, client: Client): Promise<ApiError | undefined> {
+    const { groupId } = request;
+    return this.#queryGroup<ApiError | undefined>({
+      groupId,
+      isolation: 'committed',
+      cost: 'long',
+      read: (entry) => {
+        if ((entry?.group?.members.size ?? 0) > 0) return undefined;
+        const context = createDecisionContext(groupId, this.#shards.environment);
+        try {
+          decideHeartbeat(entry, request, client, context);
+          return undefined;
+        } catch (error) {
+          if (!(error instanceof ApiError)) throw error;
+          return error.error === 'COORDINATOR_LOAD_IN_PROGRESS' ? undefined : error;
+        }
+      },
+      errorResponse: (error) => new ApiError(error, null),
     });
   }
 

@@ -8,6 +8,7 @@ const LOAD_CONCURRENCY = 4;
 /** Creates, loads and closes the shards of the process, and notifies them of topic changes. */
 export class ShardRegistry {
   readonly all: readonly ShardActor[];
+  readonly environment: ShardEnvironment;
   readonly #options: ShardOptions;
 
   constructor(options: ShardOptions) {
@@ -22,6 +23,7 @@ export class ShardRegistry {
       nextIncarnation: () => ++incarnations,
       creationFailures: (topics) => options.topicCreator.failures(topics),
     };
+    this.environment = env;
     this.all = Array.from({ length: options.shardCount }, (_, shard) => new ShardActor(shard, env));
     options.topics.onChange((names) => {
       const changed = new Set(names);

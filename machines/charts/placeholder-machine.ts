@@ -21,7 +21,7 @@ export type PlaceholderEvent =
 
 /** Executed by `Placeholder`. */
 export type PlaceholderAction =
-  /** Results in JOINED or FAILED. */
+  /** Results in JOINED, FENCED or FAILED. */
   | 'sendJoin'
   /** Results in LEFT, FENCED or FAILED. */
   | 'sendLeave'
@@ -65,6 +65,7 @@ export const placeholderMachine = setup({
           actions: ['resetBackOff', 'startHeartbeats'],
           description: 'accepted',
         },
+        FENCED: { ...FENCED, actions: 'startFenceBackOff' },
         FAILED,
       },
     },

@@ -46,8 +46,11 @@ export function validateHeartbeat(request: HeartbeatRequest, behaviour: Behaviou
 
 /** Bounds the memory used by an offset report. Equal to the maximum number of tasks in a group. */
 export const REPORTED_OFFSETS_MAX = 100_000;
+/** Reports are kept with their subtopology ids, which need not be those of the topology. */
+const REPORT_BYTES_MAX = 4 * 1024 * 1024;
+const PARTITION_AND_OFFSET_BYTES = 12;
 
-/** Rejects an offset list that is too long or contains a task twice. */
+/** Rejects an offset list that is too large or contains a task twice. */
 export function validateTaskOffsets({ taskOffsets, taskEndOffsets }: HeartbeatRequest): void {
   if (taskOffsets !== null) validateOffsetList('TaskOffsets', taskOffsets);
   if (taskEndOffsets !== null) validateOffsetList('TaskEndOffsets', taskEndOffsets);
@@ -56,6 +59,11 @@ export function validateTaskOffsets({ taskOffsets, taskEndOffsets }: HeartbeatRe
 function validateOffsetList(field: string, list: readonly TaskOffset[]): void {
   if (list.length > REPORTED_OFFSETS_MAX) {
     reject(`${field} reports ${list.length} tasks: expected at most ${REPORTED_OFFSETS_MAX}`);
+  }
+  let bytes = 0;
+  for (const { subtopologyId } of list) bytes += subtopologyId.length + PARTITION_AND_OFFSET_BYTES;
+  if (bytes > REPORT_BYTES_MAX) {
+    reject(`${field} has about ${bytes} bytes, but the limit is ${REPORT_BYTES_MAX}`);
   }
   rejectDuplicates(field, list);
 }

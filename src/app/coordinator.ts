@@ -147,6 +147,7 @@ async function start(
           upstream: config.upstream,
           addresses: storage.addresses,
           clusterStore: storage.cluster,
+          storeId: storage.storeId,
           openListener: (listen, nodeId) => listeners.open(listen, nodeId),
           coordinator: () => requireStarted(lateBound.router, 'router'),
           log,

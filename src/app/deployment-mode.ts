@@ -84,6 +84,7 @@ export function createGatewayMode(dependencies: {
   upstream: UpstreamConfig;
   addresses: StoredAddresses;
   clusterStore: ClusterStore;
+  storeId: string;
   openListener: (listen: HostPort, nodeId: number) => Promise<Listener>;
   coordinator: () => GroupCoordinator;
   log: Log;
@@ -103,6 +104,7 @@ export function createGatewayMode(dependencies: {
     placeholderSessionTimeoutMs: upstream.placeholderSessionTimeoutMs,
     retentionCheckMs: config.shards.retentionCheckIntervalMs,
     coordinator: dependencies.coordinator,
+    storeId: dependencies.storeId,
     addressBook: dependencies.addresses,
     clusterStore: dependencies.clusterStore,
     openListener: async ({ nodeId, host, port }) => {

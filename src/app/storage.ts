@@ -3,7 +3,7 @@ import type { JournalPort, Log, RecordLog } from '../../actors/ports.ts';
 import type { Config } from '../config/config.ts';
 import { systemClock } from '../lib/clock.ts';
 import { ConfigOverrides } from '../store/config-overrides.ts';
-import { type Identity, loadIdentity } from '../store/identity.ts';
+import { type Identity, loadIdentity, loadStoreId } from '../store/identity.ts';
 import type { KeyValues } from '../store/key-values.ts';
 import { type JournalReader, LevelJournal } from '../store/level/level-journal.ts';
 import { LevelKeyValues } from '../store/level/level-key-values.ts';
@@ -20,6 +20,7 @@ export type Storage = {
   readonly journal: JournalPort & JournalReader & { readonly bytes: number };
   readonly overrides: ConfigOverrides;
   readonly identity: Identity;
+  readonly storeId: string;
   readonly addresses: StoredAddresses;
   /** Streams a consistent backup. Undefined if the store is in memory. */
   readonly backup: (() => AsyncIterable<Buffer>) | undefined;
@@ -54,6 +55,7 @@ export async function openStorage(config: Config, log: Log): Promise<Storage> {
       journal,
       overrides: await ConfigOverrides.open(keyValues),
       identity,
+      storeId: await loadStoreId(keyValues, randomBytes),
       addresses: new StoredAddresses(keyValues),
       backup:
         config.store.kind === 'memory'

@@ -99,8 +99,7 @@ export class UpstreamTopics implements TopicsPort {
    * Returns whether all topics are now cached. Never rejects.
    */
   async ensureKnown(names: readonly string[]): Promise<boolean> {
-    const nowMs = this.deps.clock.monotonicMs();
-    for (const name of names) this.track(name, nowMs);
+    this.trackRequested(names);
     const unresolved = names.filter(
       (name) => !this.cache.exists(name) && this.lastUsedMs.has(name),
     );
@@ -124,7 +123,7 @@ export class UpstreamTopics implements TopicsPort {
   async ensureCurrent(names: readonly string[]): Promise<boolean> {
     const { clock } = this.deps;
     const startMs = clock.monotonicMs();
-    for (const name of names) this.track(name, startMs);
+    this.trackRequested(names);
     for (let pending = names; pending.length > 0; ) {
       const remainingMs = startMs + FETCH_WAIT_MS - clock.monotonicMs();
       if (remainingMs <= 0) return false;
@@ -192,6 +191,24 @@ export class UpstreamTopics implements TopicsPort {
 
   private isResolved(names: readonly string[]): boolean {
     return names.every((name) => this.cache.has(name) || this.cache.isForbidden(name));
+  }
+
+  private trackRequested(names: readonly string[]): void {
+    const countWithNew = () =>
+      this.lastUsedMs.size + names.filter((name) => !this.lastUsedMs.has(name)).length;
+    if (countWithNew() > TRACKED_TOPICS_MAX) {
+      // One client's requests for missing topics must not keep other groups from joining.
+      const needed = new Set([...names, ...this.deps.namesInUse()]);
+      for (const name of this.lastUsedMs.keys()) {
+        if (!needed.has(name) && !this.cache.exists(name)) this.evict(name);
+      }
+      const count = countWithNew();
+      if (count > TRACKED_TOPICS_MAX) {
+        this.warnings.warn({ count, limit: TRACKED_TOPICS_MAX }, 'Too many upstream topics in use');
+      }
+    }
+    const nowMs = this.deps.clock.monotonicMs();
+    for (const name of names) this.track(name, nowMs);
   }
 
   private track(name: string, nowMs: number): void {
@@ -302,7 +319,9 @@ export class UpstreamTopics implements TopicsPort {
     }
   }
 
-  private applySnapshots(snapshots: readonly TopicSnapshot[], avoided?: string): void {
+  private applySnapshots(fetched: readonly TopicSnapshot[], avoided?: string): void {
+    // A topic that was evicted during its fetch is no longer polled, so it must not be cached.
+    const snapshots = fetched.filter(({ name }) => this.lastUsedMs.has(name));
     this.warnIfNewlyForbidden(snapshots);
     const nowMs = this.deps.clock.monotonicMs();
     const changed = snapshots.flatMap((snapshot) =>

@@ -19,6 +19,7 @@ const REQUIRED_VERSIONS: readonly (readonly [ApiName, number])[] = [
   ['SyncGroup', 3],
   ['Heartbeat', 3],
   ['LeaveGroup', 3],
+  ['DescribeGroups', 4],
   ['OffsetCommit', EQUIVALENT_COMMIT_VERSION],
   // Exactly-once processing needs fenced commits and stable offsets (KIP-447).
   ['TxnOffsetCommit', 3],

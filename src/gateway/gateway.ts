@@ -55,6 +55,8 @@ export type GatewayDependencies = {
   /** How long to wait for the controller to create topics. */
   readonly createTimeoutMs: number;
   readonly shardCount: number;
+  /** Marks this gateway's placeholders. It persists across restarts. */
+  readonly storeId: string;
   /** `gateway.placeholder.session.timeout.ms`. */
   readonly placeholderSessionTimeoutMs?: number | undefined;
   /** `offsets.retention.check.interval.ms`. */
@@ -156,6 +158,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     clock,
     log,
     shardCount: deps.shardCount,
+    storeId: deps.storeId,
     sessionTimeoutMs: deps.placeholderSessionTimeoutMs,
     stateOf: (groupId) => coordinator().view(groupId)?.group.state,
   });

@@ -13,6 +13,9 @@ export type Identity = {
   readonly mode: Mode;
 };
 
+/** A stored format. `upstream` is the id of the cluster that a gateway's store is bound to. */
+type IdentityRecord = Partial<Identity & { readonly upstream: string; readonly storeId: string }>;
+
 const DEFAULT_NODE_ID = 1;
 
 /**
@@ -34,11 +37,8 @@ export async function loadIdentity(
   },
 ): Promise<Identity> {
   const { mode, dataDir } = options;
-  const key = keyOf(prefixes.identity);
-  const stored = await keyValues.get(key);
   // An older store has no mode and adopts the one that it is opened in.
-  const previous: Partial<Identity> =
-    stored === undefined ? {} : JSON.parse(stored.toString('utf8'));
+  const previous = await readRecord(keyValues);
   if (previous.mode !== undefined && previous.mode !== mode) {
     const reason = `it was created in ${previous.mode} mode, but Headgate is running in ${mode} mode`;
     const text = `Cannot open the store in ${dataDir}: ${reason}. Use a different --data-dir.`;
@@ -52,10 +52,7 @@ export async function loadIdentity(
   const hasChanged = (Object.keys(identity) as (keyof Identity)[]).some(
     (name) => identity[name] !== previous[name],
   );
-  if (hasChanged) {
-    const value = toJson({ ...previous, ...identity });
-    await keyValues.write([{ type: 'put', key, value }], { sync: true });
-  }
+  if (hasChanged) await writeRecord(keyValues, { ...previous, ...identity });
   return identity;
 }
 
@@ -68,15 +65,31 @@ export async function bindToCluster(
   keyValues: KeyValues,
   { clusterId, dataDir }: { readonly clusterId: string; readonly dataDir: string },
 ): Promise<void> {
-  const key = keyOf(prefixes.identity);
-  const stored = await keyValues.get(key);
-  const previous = stored === undefined ? {} : JSON.parse(stored.toString('utf8'));
+  const previous = await readRecord(keyValues);
   if (previous.upstream === clusterId) return;
   if (previous.upstream !== undefined) {
     const reason = `it belongs to cluster ${previous.upstream}, but the upstream cluster is ${clusterId}`;
     const text = `Cannot use the store in ${dataDir}: ${reason}. Use a different --data-dir.`;
     throw new StoreError('wrongCluster', text);
   }
-  const value = toJson({ ...previous, upstream: clusterId });
-  await keyValues.write([{ type: 'put', key, value }], { sync: true });
+  await writeRecord(keyValues, { ...previous, upstream: clusterId });
+}
+
+/** Loads the store's random id, creating it on first use. Backups and copies share it. */
+export async function loadStoreId(keyValues: KeyValues, random: RandomBytes): Promise<string> {
+  const previous = await readRecord(keyValues);
+  if (previous.storeId !== undefined) return previous.storeId;
+  const storeId = generateUuid(random);
+  await writeRecord(keyValues, { ...previous, storeId });
+  return storeId;
+}
+
+async function readRecord(keyValues: KeyValues): Promise<IdentityRecord> {
+  const stored = await keyValues.get(keyOf(prefixes.identity));
+  return stored === undefined ? {} : JSON.parse(stored.toString('utf8'));
+}
+
+function writeRecord(keyValues: KeyValues, record: IdentityRecord): Promise<void> {
+  const key = keyOf(prefixes.identity);
+  return keyValues.write([{ type: 'put', key, value: toJson(record) }], { sync: true });
 }

@@ -22,7 +22,8 @@ export type TopicPartition = { readonly topic: string; readonly partition: numbe
 
 const GROUP_KEY_TYPE = 0;
 const COORDINATOR_KEYS_SINCE = 4;
-const COORDINATOR_ERRORS = [
+/** Retriable errors: the upstream coordinator has moved or is not ready. */
+export const COORDINATOR_ERRORS: readonly number[] = [
   ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
   ERROR_CODES.COORDINATOR_NOT_AVAILABLE,
   ERROR_CODES.NOT_COORDINATOR,

@@ -4,6 +4,7 @@ import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { partitionErrors } from '../gateway/commits.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import { withGatewayApp } from '../support/gateway/gateway-app.ts';
+import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const JOIN = {
   groupId: 'g',
@@ -16,6 +17,12 @@ const JOIN = {
   standbyTasks: [],
   warmupTasks: [],
 };
+const LONG_TEXT = 'x'.repeat(30_000);
+const LARGE_TAGS = [...'abcde'].map((key) => ({ key, value: LONG_TEXT }));
+const LARGE_REPORT = Array.from({ length: 140 }, (_, partition) => ({
+  subtopologyId: LONG_TEXT,
+  partition,
+}));
 const WITHOUT_STREAMS = { 'group.coordinator.rebalance.protocols': 'classic' };
 
 describe('Settings in gateway mode', () => {
@@ -23,7 +30,7 @@ describe('Settings in gateway mode', () => {
 
   beforeEach(async () => {
     cluster = await FakeCluster.open(systemClock);
-    cluster.setTopic('in', 1);
+    cluster.setTopic('in', 2);
   });
 
   afterEach(() => cluster.stop());
@@ -53,6 +60,10 @@ describe('Settings in gateway mode', () => {
   for (const [reason, settings, fields, error] of [
     ['the streams protocol is disabled', WITHOUT_STREAMS, {}, 'UNSUPPORTED_VERSION'],
     ['it has no topology', {}, { topology: null }, 'INVALID_REQUEST'],
+    ['the member is too large', {}, { clientTags: LARGE_TAGS }, 'INVALID_REQUEST'],
+    ['its offset report is too large', {}, { taskOffsets: LARGE_REPORT }, 'INVALID_REQUEST'],
+    ['its end offset report is too large', {}, { taskEndOffsets: LARGE_REPORT }, 'INVALID_REQUEST'],
+    ['it has too many tasks', { 'group.tasks.max': '1' }, {}, 'STREAMS_INVALID_TOPOLOGY'],
   ] as const) {
     it(`rejects a join without creating an upstream group if ${reason}`, () =>
       withGatewayApp(cluster, settings, async (client) => {
@@ -61,6 +72,28 @@ describe('Settings in gateway mode', () => {
         expect([...cluster.groups.keys()]).to.deep.equal([]);
       }));
   }
+
+  it('creates no upstream group beyond groups.max', () =>
+    withGatewayApp(cluster, { 'groups.max': '1' }, async (client) => {
+      await client.call('StreamsGroupHeartbeat', 1, JOIN);
+      const response = await client.call('StreamsGroupHeartbeat', 1, { ...JOIN, groupId: 'h' });
+      expect(response.errorCode).to.equal(ERROR_CODES.GROUP_MAX_SIZE_REACHED);
+      expect(response.errorMessage).to.contain('(groups.max)');
+      expect([...cluster.groups.keys()]).to.deep.equal(['g']);
+    }));
+
+  it('keeps its store id across restarts, and has another with a new store', () =>
+    inTemporaryFolder(async (folder) => {
+      const storeId = (settings: Record<string, string>) =>
+        withGatewayApp(cluster, settings, async (client) => {
+          expect((await client.call('StreamsGroupHeartbeat', 1, JOIN)).errorCode).to.equal(0);
+          return String(cluster.group('g').members[0]?.metadata);
+        });
+      const onDisk = { store: 'level', 'data.dir': folder };
+      const first = await storeId(onDisk);
+      expect(await storeId(onDisk)).to.equal(first);
+      expect(await storeId({})).not.to.equal(first);
+    }));
 
   it('does not finalize streams.version if the streams protocol is disabled', () =>
     withGatewayApp(cluster, WITHOUT_STREAMS, async (client) => {

@@ -205,6 +205,16 @@ describe('UpstreamTopics', () => {
     expect(fetches.length - before).to.equal(6);
   });
 
+  it('forgets unused missing topics when they leave no room for another topic', async () => {
+    const { topics, cluster, state } = setUp();
+    for (const name of ['old', 'new']) cluster.set(name, topic(name, 1));
+    state.inUse = ['awaited'];
+    const missing = Array.from({ length: 100_000 }, (_, index) => `missing-${index}`);
+    await topics.ensureKnown(['old', 'awaited', ...missing]);
+    expect(await topics.ensureCurrent(['new'])).to.equal(true);
+    expect(topics.isCached(['old', 'awaited', 'new'])).to.equal(true);
+  });
+
   it('returns immutable views', async () => {
     const { topics, cluster } = setUp();
     await topics.ensureKnown(['in']);

@@ -26,7 +26,7 @@ export type HeartbeatGuardDependencies = {
   readonly isValidJoin: (join: RequestOf<'StreamsGroupHeartbeat'>) => boolean;
 };
 
-type Rejection = readonly [error: WireErrorName, message: string];
+type Rejection = readonly [error: WireErrorName, message: string | null];
 type Outcome = 'ready' | Rejection;
 
 const WAITING: Rejection = [
@@ -109,11 +109,16 @@ export class HeartbeatGuard {
     const join = decodeBody('StreamsGroupHeartbeat', request);
     // An invalid join must get its own error and must not create a group upstream.
     if (!this.deps.isValidJoin(join)) return 'ready';
-    const { topology } = join;
-    const [topics, status] = await Promise.all([
-      this.refreshTopics(groupId, topicsOf(topology)),
-      this.deps.placeholders.ensureJoined(groupId),
-    ]);
+    const topics = await this.refreshTopics(groupId, topicsOf(join.topology));
+    if (topics === WAITING) return WAITING;
+    if (topics === 'ready') {
+      const { clientId, apiVersion, connection } = request;
+      const client = { clientId, apiVersion, clientHost: connection.clientHost };
+      const rejection = await this.deps.coordinator().validateFirstJoin(join, client);
+      if (rejection !== undefined) return [rejection.error, rejection.text];
+    }
+    // As in Kafka, a denied group is reported before a denied topic.
+    const status = await this.deps.placeholders.ensureJoined(groupId);
     return status === 'joined' ? topics : PLACEHOLDER_ERRORS[status];
   }
 
@@ -161,7 +166,7 @@ function readMemberFields(request: IncomingRequest) {
 function errorResponse(
   request: IncomingRequest,
   error: WireErrorName,
-  message: string,
+  message: string | null,
 ): HandlerResult {
   return reply('StreamsGroupHeartbeat', request, {
     errorCode: errorCode(error),

@@ -15,13 +15,6 @@ export type Failure = {
   readonly reason: string;
 };
 
-/** Retriable errors: the upstream coordinator has moved or is not ready. */
-export const COORDINATOR_ERRORS: readonly number[] = [
-  ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
-  ERROR_CODES.COORDINATOR_NOT_AVAILABLE,
-  ERROR_CODES.NOT_COORDINATOR,
-];
-
 /** Converts an error code in a broker's response to an exception. */
 export function rejection(api: string, code: number): UpstreamError {
   return new UpstreamError(

@@ -1,8 +1,7 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
-import type { UpstreamClient } from '../../upstream/client.ts';
+import { COORDINATOR_ERRORS, type UpstreamClient } from '../../upstream/client.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import { COORDINATOR_ERRORS } from './failure.ts';
 import { type Joined, sendPlaceholderHeartbeat } from './requests.ts';
 
 type HeartbeatDependencies = {

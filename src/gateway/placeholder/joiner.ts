@@ -1,21 +1,28 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
-import type { UpstreamClient } from '../../upstream/client.ts';
+import { COORDINATOR_ERRORS, type UpstreamClient } from '../../upstream/client.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import { COORDINATOR_ERRORS, type Failure, rejection, toFailure } from './failure.ts';
-import { type Joined, type JoinResult, joinAsPlaceholder } from './requests.ts';
+import { rejection, toFailure } from './failure.ts';
+import {
+  type JoinOptions,
+  type JoinOutcome,
+  type JoinResult,
+  joinAsPlaceholder,
+} from './requests.ts';
+import type { PlaceholderOwner } from './upstream-group.ts';
 
 export type PlaceholderJoinerDependencies = {
   readonly upstream: Pick<UpstreamClient, 'withCoordinator'>;
   readonly clock: Clock;
   readonly log: Log;
   readonly shardCount: number;
+  readonly storeId: string;
   /** `gateway.placeholder.session.timeout.ms`. */
   readonly sessionTimeoutMs?: number | undefined;
 };
 
-type Attempt = { readonly outcome: Joined | Failure; readonly isFinal: boolean };
+type Attempt = { readonly outcome: JoinOutcome; readonly isFinal: boolean };
 
 /**
  * A broker does not say whether a session timeout is too long or too short. The list descends from
@@ -55,10 +62,14 @@ export class PlaceholderJoiner {
   }
 
   /** Joins the group, waiting first if the concurrency limit is reached. Never rejects. */
-  async join(groupId: string): Promise<Joined | Failure> {
+  async join(
+    groupId: string,
+    { mayTakeOver }: Pick<JoinOptions, 'mayTakeOver'>,
+  ): Promise<JoinOutcome> {
     await this.acquirePermit();
     try {
-      return await this.joinWithRetries(groupId);
+      const { sessionTimeoutsMs } = this;
+      return await this.joinWithRetries({ ...this.owner(groupId), sessionTimeoutsMs, mayTakeOver });
     } finally {
       this.activeJoins -= 1;
       this.waiting.shift()?.();
@@ -66,8 +77,9 @@ export class PlaceholderJoiner {
   }
 
   /** The instance id depends only on the shard, so a new gateway fences the previous one. */
-  instanceId(groupId: string): string {
-    return `headgate-shard-${shardOf(groupId, this.deps.shardCount)}`;
+  owner(groupId: string): PlaceholderOwner {
+    const { shardCount, storeId } = this.deps;
+    return { groupId, instanceId: `headgate-shard-${shardOf(groupId, shardCount)}`, storeId };
   }
 
   /** Stops further attempts. */
@@ -84,18 +96,17 @@ export class PlaceholderJoiner {
     this.activeJoins += 1;
   }
 
-  private async joinWithRetries(groupId: string): Promise<Joined | Failure> {
+  private async joinWithRetries(options: JoinOptions): Promise<JoinOutcome> {
     for (let attempt = 1; !this.isClosed; attempt++) {
-      const { outcome, isFinal } = await this.attempt(groupId);
+      const { outcome, isFinal } = await this.attempt(options);
       if (isFinal || attempt === ATTEMPTS_MAX) return outcome;
       await this.sleep(Math.min(BACK_OFF_FIRST_MS * 2 ** (attempt - 1), BACK_OFF_MAX_MS));
     }
     return { kind: 'unavailable', reason: 'The gateway is shutting down' };
   }
 
-  private async attempt(groupId: string): Promise<Attempt> {
-    const { sessionTimeoutsMs } = this;
-    const options = { groupId, instanceId: this.instanceId(groupId), sessionTimeoutsMs };
+  private async attempt(options: JoinOptions): Promise<Attempt> {
+    const { groupId } = options;
     try {
       const result = await this.deps.upstream.withCoordinator(
         groupId,

@@ -172,7 +172,12 @@ export class Placeholder {
     // Even a failed join may replace the member id, if only the response is lost.
     this.#membership = undefined;
     const startMs = clock.monotonicMs();
-    const outcome = await joiner.join(groupId);
+    // If another gateway has served the group since these members joined, their tasks are outdated.
+    const outcome = await joiner.join(groupId, { mayTakeOver: !this.#deps.hasMembers(groupId) });
+    if (outcome.kind === 'fenced') {
+      this.#send({ type: 'FENCED' });
+      return;
+    }
     if (outcome.kind !== 'joined') {
       this.#fail(outcome);
       return;
@@ -190,7 +195,7 @@ export class Placeholder {
     const memberId = this.#membership?.identity.memberId;
     try {
       const result = await upstream.withCoordinator(groupId, (coordinator) =>
-        removePlaceholder(coordinator, groupId, joiner.instanceId(groupId), memberId),
+        removePlaceholder(coordinator, joiner.owner(groupId), memberId),
       );
       this.#send({ type: result === 'fenced' ? 'FENCED' : 'LEFT' });
     } catch (error) {

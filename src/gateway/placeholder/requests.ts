@@ -1,10 +1,11 @@
 /** The classic group protocol requests that a placeholder sends to the upstream cluster. */
 
-import type { BrokerRequester } from '../../upstream/client.ts';
+import { type BrokerRequester, COORDINATOR_ERRORS } from '../../upstream/client.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { apis } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import { COORDINATOR_ERRORS, type Failure, rejection } from './failure.ts';
+import { type Failure, rejection } from './failure.ts';
+import { findPlaceholder, type PlaceholderOwner } from './upstream-group.ts';
 
 /** The placeholder's upstream membership, which is sent with offset commits. */
 export type PlaceholderIdentity = {
@@ -20,15 +21,16 @@ export type Joined = {
   readonly sessionTimeoutMs: number;
 };
 
+export type JoinOutcome = Joined | Failure | { readonly kind: 'fenced' };
+
 /** The result of one join attempt. */
 export type JoinResult =
-  | Joined
-  | Failure
+  | JoinOutcome
   | { readonly kind: 'rejected'; readonly api: 'JoinGroup' | 'SyncGroup'; readonly code: number };
 
-export type JoinOptions = {
-  readonly groupId: string;
-  readonly instanceId: string;
+export type JoinOptions = PlaceholderOwner & {
+  /** Whether to replace another gateway's placeholder. */
+  readonly mayTakeOver: boolean;
   /** Tried in order until the broker accepts one. */
   readonly sessionTimeoutsMs: readonly number[];
 };
@@ -53,7 +55,7 @@ const ABSENT_CODES: readonly number[] = [
 ];
 
 /**
- * Sends JoinGroup and SyncGroup, replacing any placeholder with the same instance id.
+ * Sends JoinGroup and SyncGroup, which replaces a placeholder with the same instance id.
  *
  * Does not join a consumer group (KIP-848), even an empty one. The broker would convert it for a
  * classic member, whereas Kafka rejects a streams member in that case.
@@ -68,6 +70,9 @@ export async function joinAsPlaceholder(
   requireStaticMembership(connection);
   if (await isConsumerGroup(connection, options.groupId)) {
     return { kind: 'conflict', reason: 'The group id is in use by a consumer group' };
+  }
+  if (!options.mayTakeOver && (await findPlaceholder(connection, options))?.isForeign) {
+    return { kind: 'fenced' };
   }
   for (const sessionTimeoutMs of options.sessionTimeoutsMs) {
     const result = await joinAndSync(connection, options, sessionTimeoutMs);
@@ -85,7 +90,7 @@ export async function joinAsPlaceholder(
 
 async function joinAndSync(
   connection: BrokerRequester,
-  { groupId, instanceId }: JoinOptions,
+  { groupId, instanceId, storeId }: JoinOptions,
   sessionTimeoutMs: number,
 ): Promise<JoinResult> {
   const joined = await connection.request(
@@ -97,7 +102,7 @@ async function joinAndSync(
       memberId: '',
       groupInstanceId: instanceId,
       protocolType: PROTOCOL_TYPE,
-      protocols: [{ name: PROTOCOL_NAME, metadata: NO_BYTES }],
+      protocols: [{ name: PROTOCOL_NAME, metadata: Buffer.from(storeId) }],
       reason: 'This group is coordinated by Headgate',
     },
     { timeoutMs: JOIN_TIMEOUT_MS },
@@ -140,21 +145,25 @@ export async function sendPlaceholderHeartbeat(
 /**
  * Removes the placeholder. Returns `fenced` if another gateway has replaced it.
  *
- * @param memberId Undefined if it is not known, as after a restart. The broker then removes
- *   whichever member has the instance id.
+ * @param knownMemberId Undefined after a restart or a failed join. The id is then looked up, because
+ *   a leave without it would also remove another gateway's placeholder.
  * @throws UpstreamError
  */
 export async function removePlaceholder(
   connection: BrokerRequester,
-  groupId: string,
-  instanceId: string,
-  memberId: string | undefined,
+  owner: PlaceholderOwner,
+  knownMemberId: string | undefined,
 ): Promise<'absent' | 'fenced'> {
+  const { groupId, instanceId } = owner;
+  let memberId = knownMemberId;
+  if (memberId === undefined) {
+    const found = await findPlaceholder(connection, owner);
+    if (found === undefined || found.isForeign) return 'absent';
+    memberId = found.memberId;
+  }
   const response = await connection.request('LeaveGroup', {
     groupId,
-    members: [
-      { memberId: memberId ?? '', groupInstanceId: instanceId, reason: 'The group is empty' },
-    ],
+    members: [{ memberId, groupInstanceId: instanceId, reason: 'The group is empty' }],
   });
   const code =
     response.errorCode === ERROR_CODES.NONE

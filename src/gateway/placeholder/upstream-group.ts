@@ -1,4 +1,5 @@
-import type { UpstreamClient } from '../../upstream/client.ts';
+import type { BrokerRequester, UpstreamClient } from '../../upstream/client.ts';
+import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { rejection } from './failure.ts';
 
@@ -22,16 +23,48 @@ export async function describeUpstreamGroup(
     groups: [groupId],
     includeAuthorizedOperations: true,
   });
-  const [group] = groups;
-  if (group === undefined) throw rejection('DescribeGroups', ERROR_CODES.UNKNOWN_SERVER_ERROR);
-  const { errorCode, groupState, members, authorizedOperations } = group;
-  // Version 6 reports a missing group as an error, and earlier versions as the state Dead.
-  if (errorCode === ERROR_CODES.GROUP_ID_NOT_FOUND) return undefined;
-  if (errorCode !== ERROR_CODES.NONE) throw rejection('DescribeGroups', errorCode);
-  if (groupState === 'Dead') return undefined;
+  const group = existingGroup(groups);
+  if (group === undefined) return undefined;
+  const { members, authorizedOperations } = group;
   const reportsOperations = authorizedOperations > 0;
   return {
     hasMembers: members.length > 0,
     mayDelete: !reportsOperations || (authorizedOperations & DELETE_OPERATION) !== 0,
   };
+}
+
+/** Identifies a gateway's placeholder in one group. */
+export type PlaceholderOwner = {
+  readonly groupId: string;
+  readonly instanceId: string;
+  /** Sent as the member's metadata, which tells the placeholders of different gateways apart. */
+  readonly storeId: string;
+};
+
+/**
+ * Finds the group's current placeholder. One without metadata counts as this gateway's: an earlier
+ * version created it, or its join did not complete.
+ *
+ * @throws UpstreamError
+ */
+export async function findPlaceholder(
+  coordinator: BrokerRequester,
+  { groupId, instanceId, storeId }: PlaceholderOwner,
+): Promise<{ readonly memberId: string; readonly isForeign: boolean } | undefined> {
+  const { groups } = await coordinator.request('DescribeGroups', { groups: [groupId] });
+  const member = existingGroup(groups)?.members.find(
+    ({ groupInstanceId }) => groupInstanceId === instanceId,
+  );
+  if (member === undefined) return undefined;
+  const owner = member.memberMetadata.toString();
+  return { memberId: member.memberId, isForeign: owner !== '' && owner !== storeId };
+}
+
+function existingGroup([group]: ResponseOf<'DescribeGroups'>['groups']) {
+  if (group === undefined) throw rejection('DescribeGroups', ERROR_CODES.UNKNOWN_SERVER_ERROR);
+  const { errorCode, groupState } = group;
+  // Version 6 reports a missing group as an error, and earlier versions as the state Dead.
+  if (errorCode === ERROR_CODES.GROUP_ID_NOT_FOUND) return undefined;
+  if (errorCode !== ERROR_CODES.NONE) throw rejection('DescribeGroups', errorCode);
+  return groupState === 'Dead' ? undefined : group;
 }

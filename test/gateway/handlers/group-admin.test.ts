@@ -238,6 +238,7 @@ describe('Gateway group and topic administration', () => {
     });
 
     it('rejects a classic member if a streams member joins first (MEM-2)', async () => {
+      cluster.group('g').members.push({ memberId: 'leftover', instanceId: 'headgate-shard-3' });
       running.groups.states.set('g', 'Empty');
       cluster.broker(1).on('LeaveGroup', () => {
         running.groups.states.set('g', 'Stable');

@@ -53,6 +53,7 @@ describe('GroupExpiry', () => {
 
   it('does not check a group that has members (EX-3)', async () => {
     const { states } = fixture.running.groups;
+    await fixture.heartbeat();
     fixture.setGroupState('Stable');
     states.set('unused', 'Empty');
     await runUntil(() => !states.has('unused'));

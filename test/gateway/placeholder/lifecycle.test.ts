@@ -179,7 +179,7 @@ describe('Placeholder lifecycle', () => {
   it('ensureJoined() logs an unexpected error instead of rejecting', async () => {
     const log = new RecordingLogger();
     const upstream = { withCoordinator: () => Promise.reject(new TypeError('unexpected')) };
-    const deps = { upstream, clock, log, shardCount: 50 };
+    const deps = { upstream, clock, log, shardCount: 50, storeId: 'store' };
     const placeholders = new Placeholders({ ...deps, stateOf: () => 'Stable' });
     expect(await placeholders.ensureJoined('g')).to.equal('unavailable');
     expect(log.texts('error')).to.deep.equal(['Placeholder could not join']);

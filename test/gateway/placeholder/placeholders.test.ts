@@ -35,7 +35,7 @@ describe('Placeholders', () => {
       memberId: '',
       groupInstanceId: fixture.instanceId,
       protocolType: 'streams-gateway',
-      protocols: [{ name: 'placeholder', metadata: Buffer.alloc(0) }],
+      protocols: [{ name: 'placeholder', metadata: Buffer.from('store') }],
       reason: null,
     });
     expect(cluster.broker(1).requests('SyncGroup')[0]?.assignments).to.deep.equal([
@@ -90,6 +90,7 @@ describe('Placeholders', () => {
     const connection = {
       versions: { ranges: new Map([[apis.JoinGroup.key, { min: 0, max: 9 }]]) },
       request: async (name: string) => {
+        if (name === 'DescribeGroups') return { groups: [{ errorCode: 0, members: [] }] };
         if (name === 'JoinGroup') joinedAtMs.push(clock.monotonicMs() - startMs);
         return { errorCode: code, generationId: 1, memberId: 'p', leader: 'p' };
       },
@@ -98,7 +99,7 @@ describe('Placeholders', () => {
       withCoordinator: <T>(_: string, work: (broker: BrokerRequester) => Promise<T>) =>
         work(connection as unknown as BrokerRequester),
     };
-    const deps = { upstream, clock, log, shardCount: 50 };
+    const deps = { upstream, clock, log, shardCount: 50, storeId: 'store' };
     const placeholders = new Placeholders({ ...deps, stateOf: () => 'Stable' });
     const startMs = clock.monotonicMs();
     for (let sweeps = 0; sweeps <= 60; sweeps++) {

@@ -4,7 +4,7 @@ import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { FakeBrokerOptions } from './fake-broker.ts';
 import { FakeBroker } from './fake-broker.ts';
 
-type ClassicMember = { memberId: string; instanceId: string | null };
+type ClassicMember = { memberId: string; instanceId: string | null; metadata?: Buffer | undefined };
 
 /** The subset of a classic group that placeholders and commits need. */
 export type ClassicGroup = {
@@ -167,7 +167,11 @@ export class FakeCluster {
     }));
     broker.on('DescribeGroups', ({ groups }) => ({
       groups: groups.map((groupId) => {
-        const members = this.groups.get(groupId)?.members.map(({ memberId }) => ({ memberId }));
+        const members = this.groups.get(groupId)?.members.map((member) => ({
+          memberId: member.memberId,
+          groupInstanceId: member.instanceId,
+          memberMetadata: member.metadata ?? Buffer.alloc(0),
+        }));
         if (members === undefined) return { groupId, groupState: 'Dead' };
         return { groupId, groupState: members.length > 0 ? 'Stable' : 'Empty', members };
       }),
@@ -220,6 +224,7 @@ export class FakeCluster {
     readonly groupId: string;
     readonly protocolType: string;
     readonly sessionTimeoutMs: number;
+    readonly protocols: readonly { readonly metadata: Buffer }[];
     readonly groupInstanceId: string | null;
   }): ResponseInput<'JoinGroup'> {
     const { groupId, protocolType, groupInstanceId: instanceId } = body;
@@ -238,11 +243,12 @@ export class FakeCluster {
     group.protocolType = protocolType;
     this.members += 1;
     const memberId = `member-${this.members}`;
+    const metadata = body.protocols[0]?.metadata;
     const existing = group.members.find((member) => member.instanceId === instanceId);
     if (existing === undefined) {
       group.generationId += 1;
-      group.members.push({ memberId, instanceId });
-    } else existing.memberId = memberId;
+      group.members.push({ memberId, instanceId, metadata });
+    } else Object.assign(existing, { memberId, metadata });
     const { generationId } = group;
     return {
       generationId,

@@ -43,6 +43,7 @@ export class ScriptedGroups {
         this.heartbeats.push({ groupId: request.groupId, memberEpoch: request.memberEpoch });
         return { ...IDLE_RESPONSE, memberId: request.memberId };
       },
+      validateFirstJoin: async () => undefined,
       extendSession: (groupId, memberId) => void this.extendedSessions.push([groupId, memberId]),
       streamsGroup: async (groupId) => ({
         error: this.shardError,
@@ -206,6 +207,7 @@ export async function openGateway(
     streamsEnabled: true,
     isValidJoin: () => true,
     shardCount: 50,
+    storeId: 'store',
     retentionCheckMs: 600_000,
     coordinator: () => deps.coordinator,
     addressBook: new StoredAddresses(),
