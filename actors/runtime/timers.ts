@@ -11,6 +11,7 @@ type Entry<T> = {
   key: string;
   payload: T;
   generation: number;
+  delayMs: number;
   deadlineMs: number;
   /** The entry's bucket. A postponed entry stays there until that bucket is processed. */
   bucket: number;
@@ -69,6 +70,12 @@ export class Timers<T> {
     return entry && Math.max(0, entry.deadlineMs - this.#clock.monotonicMs());
   }
 
+  /** Returns the time since the timer was last armed or rescheduled. */
+  elapsedMs(key: string): number | undefined {
+    const entry = this.#entries.get(key);
+    return entry && this.#clock.monotonicMs() - (entry.deadlineMs - entry.delayMs);
+  }
+
   /** Starts a timer, replacing any timer with the same key. */
   arm(key: string, delayMs: number, payload: T): void {
     const entry = this.#entries.get(key);
@@ -78,7 +85,14 @@ export class Timers<T> {
       return;
     }
     const deadlineMs = this.#clock.monotonicMs() + delayMs;
-    const created = { key, payload, generation: ++this.#generation, deadlineMs, bucket: 0 };
+    const created = {
+      key,
+      payload,
+      generation: ++this.#generation,
+      delayMs,
+      deadlineMs,
+      bucket: 0,
+    };
     this.#entries.set(key, created);
     this.#addToBucket(created);
   }
@@ -93,6 +107,7 @@ export class Timers<T> {
     const entry = this.#entries.get(key);
     if (entry === undefined) return false;
     entry.generation = ++this.#generation;
+    entry.delayMs = delayMs;
     entry.deadlineMs = this.#clock.monotonicMs() + delayMs;
     // A timer that has fired but is not yet claimed is no longer in any bucket.
     const hasFired = entry.bucket <= this.#processedBucket;

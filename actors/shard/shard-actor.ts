@@ -32,6 +32,15 @@ import { armLoadedTimers, restoreTimers } from './shard-timers.ts';
 import { commandForTimer } from './timer-expiry.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
+const TRANSITIONS_KEPT = 20;
+
+type RecordedTransition = {
+  readonly atMs: number;
+  readonly from: ShardState;
+  readonly to: ShardState;
+  readonly cause: ShardEvent['type'];
+};
+
 /**
  * The actor that owns the groups of one shard.
  *
@@ -50,6 +59,7 @@ export class ShardActor implements Schedulable {
   readonly #loadRetry: LoadRetry;
   readonly #deletedBeforeLoad = new DeletedTopics();
   #state: ShardState = 'initial';
+  #transitions: readonly RecordedTransition[] = [];
 
   constructor(shard: number, env: ShardEnvironment) {
     this.shard = shard;
@@ -96,6 +106,15 @@ export class ShardActor implements Schedulable {
 
   get state(): ShardState {
     return this.#state;
+  }
+
+  /** The latest transitions of the shard machine, oldest first. */
+  get transitions(): readonly RecordedTransition[] {
+    return this.#transitions;
+  }
+
+  get timers(): Pick<Timers<TimerPurpose>, 'elapsedMs' | 'remainingMs'> {
+    return this.#timers;
   }
 
   /** Makes one attempt to load the shard, and schedules a retry if it fails. Never rejects. */
@@ -195,6 +214,13 @@ export class ShardActor implements Schedulable {
   #transition(type: ShardEvent['type'], cause?: unknown): boolean {
     const transition = stepShard(this.#state, { type });
     if (transition === undefined) return false;
+    const recorded = {
+      atMs: this.#env.clock.nowMs(),
+      from: this.#state,
+      to: transition.to,
+      cause: type,
+    };
+    this.#transitions = [...this.#transitions, recorded].slice(-TRANSITIONS_KEPT);
     this.#state = transition.to;
     for (const action of transition.actions) this.#runAction(action, cause);
     return true;

@@ -105,7 +105,7 @@ function endRun(builder: DecisionBuilder, outcome: RunOutcome): Delay | undefine
   if (run === undefined || !isCurrentRun) return currentDelay(builder);
   builder.updateTransient({ run: undefined });
   if (outcome.kind === 'failed') {
-    builder.updateTransient({ runFailedAtMs: context.nowMs });
+    builder.updateTransient({ runFailedAtMs: context.nowMs, runFailure: outcome.reason });
     builder.explain(`Computing the target of epoch ${run.groupEpoch} failed: ${outcome.reason}`);
     return 'runFailed';
   }

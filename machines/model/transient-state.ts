@@ -81,6 +81,8 @@ export type GroupTransientState = {
   readonly nextRun: number;
   /** Wall-clock time of the last failed run. The retry waits for one interval from then. */
   readonly runFailedAtMs: number | undefined;
+  /** Why that run failed. It is meaningful only while `runFailedAtMs` is set. */
+  readonly runFailure?: string;
   /** Set if a fallback assignor computed the installed target. */
   readonly fallback: AssignorFallback | undefined;
   /** The quality of the installed target. Undefined unless this process computed it. */

@@ -45,7 +45,7 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
   server.once('listening', () => {
     checksHost ||= isLoopback((server.address() as AddressInfo).address);
   });
-  for (const route of routesFor(scope)) {
+  for (const route of routesFor(scope, options.apiRoutes)) {
     // Probes and scrapers use arbitrary host names, and their routes reveal no group data.
     const isPrivate = !monitoringRoutes.includes(route);
     for (const url of urlPatterns(route)) {

@@ -38,12 +38,22 @@ type Ownership = { readonly member: Member; readonly role: Role; readonly isRevo
 export class PendingTasks {
   readonly #group: Group;
   readonly #refinement: Pick<Refinement, 'slices' | 'moves'>;
-  readonly #owners: ReadonlyMap<string, readonly Ownership[]>;
+  readonly #owners = new Map<string, Ownership[]>();
 
-  constructor(group: Group, transient: GroupTransientState) {
+  /** @param owners The members to index now. Add the others before calling {@link forMember}. */
+  constructor(
+    group: Group,
+    transient: GroupTransientState,
+    owners: Iterable<Member> = group.members.values(),
+  ) {
     this.#group = group;
     this.#refinement = currentRefinement(group, transient);
-    this.#owners = indexOwners(group.members.values());
+    for (const member of owners) this.addOwner(member);
+  }
+
+  addOwner(member: Member): void {
+    this.#addTasks(member, member.assigned, false);
+    this.#addTasks(member, member.pendingRevocation, true);
   }
 
   /** The task moves that are waiting for a warm-up. */
@@ -69,6 +79,17 @@ export class PendingTasks {
     });
   }
 
+  #addTasks(member: Member, tasks: TasksByRole, isRevoking: boolean): void {
+    for (const role of ROLES) {
+      for (const task of taskIds(tasks[role])) {
+        const existing = this.#owners.get(task);
+        const ownership = { member, role, isRevoking };
+        if (existing === undefined) this.#owners.set(task, [ownership]);
+        else existing.push(ownership);
+      }
+    }
+  }
+
   /** Applies the rule of `isBlocked`, but returns the blocking members. */
   #findBlockers(task: string, { memberId, processId }: Member, role: Role): WaitingFor['heldBy'] {
     const blockers = (this.#owners.get(task) ?? []).filter(
@@ -92,25 +113,6 @@ export function currentRefinement(
 ): Pick<Refinement, 'slices' | 'moves'> {
   if (cachedRefinement?.targets === targets) return cachedRefinement.refinement;
   return intermediate?.assignmentEpoch === assignmentEpoch ? intermediate.refinement : UNREFINED;
-}
-
-function indexOwners(members: Iterable<Member>): ReadonlyMap<string, readonly Ownership[]> {
-  const owners = new Map<string, Ownership[]>();
-  const addTasks = (member: Member, tasks: TasksByRole, isRevoking: boolean): void => {
-    for (const role of ROLES) {
-      for (const task of taskIds(tasks[role])) {
-        const existing = owners.get(task);
-        const ownership = { member, role, isRevoking };
-        if (existing === undefined) owners.set(task, [ownership]);
-        else existing.push(ownership);
-      }
-    }
-  };
-  for (const member of members) {
-    addTasks(member, member.assigned, false);
-    addTasks(member, member.pendingRevocation, true);
-  }
-  return owners;
 }
 
 /** Flattens a task list into ids such as `0_2`, preserving the order. */

@@ -55,3 +55,16 @@ export function json(value: object): HttpResponse {
     body: `${JSON.stringify(value)}\n`,
   };
 }
+
+export function parseLimit(
+  query: URLSearchParams,
+  { defaultLimit, max }: { readonly defaultLimit: number; readonly max: number },
+): number {
+  const text = query.get('limit');
+  if (text === null) return defaultLimit;
+  const limit = /^\d{1,9}$/.test(text) ? Number(text) : 0;
+  if (limit < 1 || limit > max) {
+    throw new HttpError(400, `Invalid limit "${text}": expected an integer from 1 to ${max}`);
+  }
+  return limit;
+}

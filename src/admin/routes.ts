@@ -16,7 +16,14 @@ import { type BackupSource, openBackupStream } from './backup-stream.ts';
 import { HttpError } from './http-error.ts';
 import { describeApi } from './openapi.ts';
 import { compilePattern } from './pattern.ts';
-import { GROUP_ERRORS, json, type Route, type RouteRequest, requireGroup } from './route.ts';
+import {
+  GROUP_ERRORS,
+  json,
+  parseLimit,
+  type Route,
+  type RouteRequest,
+  requireGroup,
+} from './route.ts';
 import { topologyRoutes } from './topology-routes.ts';
 import {
   chartMarks,
@@ -142,9 +149,9 @@ const routes: readonly Route[] = [
 export type RouteScope = 'admin' | 'metrics';
 
 /** Returns the routes of a port, including the two that describe them. */
-export function routesFor(scope: RouteScope): readonly Route[] {
+export function routesFor(scope: RouteScope, apiRoutes: readonly Route[] = []): readonly Route[] {
   const served: readonly Route[] = [
-    ...(scope === 'admin' ? routes : monitoringRoutes),
+    ...(scope === 'admin' ? [...routes, ...apiRoutes] : monitoringRoutes),
     {
       path: ['openapi.json'],
       description: 'OpenAPI description',
@@ -294,17 +301,4 @@ function liveMarks(chart: Chart, groupId: string, sources: AdminSources) {
   const shardId = shardOf(groupId, Math.max(1, shards.length));
   const shard = shards.find((status) => status.shard === shardId);
   return chartMarks(chart.name, requireGroup(groupId, sources), shard);
-}
-
-function parseLimit(
-  query: URLSearchParams,
-  { defaultLimit, max }: { readonly defaultLimit: number; readonly max: number },
-): number {
-  const text = query.get('limit');
-  if (text === null) return defaultLimit;
-  const limit = /^\d{1,9}$/.test(text) ? Number(text) : 0;
-  if (limit < 1 || limit > max) {
-    throw new HttpError(400, `Invalid limit "${text}": expected an integer from 1 to ${max}`);
-  }
-  return limit;
 }

@@ -3,6 +3,7 @@ import type { AddressInfo } from 'node:net';
 import type { Log } from '../../actors/ports.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { HEADER_BYTES_MAX } from './request-limits.ts';
+import type { Route } from './route.ts';
 import type { AdminSources, RouteScope } from './routes.ts';
 
 export type AdminOptions = AdminSources & {
@@ -11,6 +12,8 @@ export type AdminOptions = AdminSources & {
   readonly log: Log;
   /** The default is `admin`. */
   readonly scope?: RouteScope;
+  /** The routes under `/api/`. Unlike the others, they hold state, which the caller owns. */
+  readonly apiRoutes?: readonly Route[];
   /** Extra names to accept in the Host header. If there are none, only loopback ports check it. */
   readonly allowedHosts?: readonly string[];
   /** A request that takes longer receives a 503 response. */

@@ -4,8 +4,14 @@ import { ClientConnection } from '../client/connection.ts';
 import { expectAccepted, ScriptedMember } from '../client/member.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { resolveConfig } from '../config/resolve.ts';
-import { errorName } from '../wire/errors.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
+import { heartbeatOrRejoin } from './demo/heartbeat-or-rejoin.ts';
+import {
+  STATEFUL_GROUP,
+  STATEFUL_GROUP_BOUNDS,
+  StatefulGroup,
+  TICK_MS,
+} from './demo/stateful-group.ts';
 import { fetchJournal, formatJournal } from './groups/why.ts';
 import { formatTable } from './output/table.ts';
 import { stopSignal } from './stop-signal.ts';
@@ -18,12 +24,11 @@ const PARTITIONS = 6;
 const ROUNDS_MAX = 50;
 const JOURNAL_LIMIT = 1_000;
 
-/** Errors after which a member has lost its tasks and must rejoin. */
-const REJOIN_ERRORS: ReadonlySet<string> = new Set(['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH']);
-
 /** Uses free ports and disables the rebalance delays, so that the demo finishes quickly. */
 const SETTINGS = {
+  ...STATEFUL_GROUP_BOUNDS,
   store: 'memory',
+  'journal.max.bytes': String(16 * 1_024 * 1_024),
   port: '0',
   'admin.port': '0',
   'log.level': 'warn',
@@ -39,7 +44,8 @@ export type DemoFlags = { readonly keep?: true };
 
 /**
  * Runs `headgate demo`: starts a coordinator, lets three scripted members join and one leave, and
- * prints the journal. With `keep`, the group stays running until the process is stopped.
+ * prints the journal. With `keep`, that group stays running until the process is stopped, beside a
+ * stateful group that keeps changing.
  *
  * @throws {ClientError} If a member receives a fatal error.
  */
@@ -55,8 +61,9 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
       const scenario = await runScenario(connection, { address, adminAddress }, io);
       if (keep !== true) return;
       const signal = stopSignal(io);
+      const stateful = await withAdmin(address, (admin) => StatefulGroup.start(connection, admin));
       io.out(formatSuggestions({ address, adminAddress }, scenario.movedTask));
-      await keepAlive(scenario.members, signal, io);
+      await keepAlive(scenario.members, stateful, signal, io);
     } finally {
       connection.close();
     }
@@ -73,7 +80,7 @@ async function runScenario(
   io: CommandIo,
 ): Promise<{ readonly members: readonly ScriptedMember[]; readonly movedTask: string }> {
   io.out(`Started an in-memory coordinator on ${formatHostPort(address)}.\n`);
-  await createSourceTopic(address);
+  await withAdmin(address, (admin) => admin.createTopic(SOURCE_TOPIC, PARTITIONS));
   io.out(
     `Topic "${SOURCE_TOPIC}" has ${PARTITIONS} partitions. Group "${GROUP}" reads it with a stateless topology.\n`,
   );
@@ -95,29 +102,22 @@ async function runScenario(
   return { members: others, movedTask };
 }
 
-/** Sends heartbeats at the coordinator's interval until the signal aborts. */
+/** Runs both groups until the signal aborts. */
 async function keepAlive(
   members: readonly ScriptedMember[],
+  stateful: StatefulGroup,
   signal: AbortSignal,
   io: CommandIo,
 ): Promise<void> {
   while (!signal.aborted) {
-    let intervalMs = 0;
-    for (const member of members) intervalMs = await heartbeatOrRejoin(member);
-    await pause(intervalMs, signal, io);
+    for (const member of members) {
+      await heartbeatOrRejoin(member);
+      if (member.assigned !== member.owned) member.applyAssignment();
+    }
+    const step = await stateful.tick();
+    if (step !== undefined) io.out(`${step}\n`);
+    await pause(TICK_MS, signal, io);
   }
-}
-
-/**
- * Sends one heartbeat and returns the heartbeat interval in milliseconds. Rejoins if the member was
- * removed, for example while the machine was suspended.
- */
-async function heartbeatOrRejoin(member: ScriptedMember): Promise<number> {
-  let response = await member.heartbeat();
-  if (REJOIN_ERRORS.has(errorName(response.errorCode))) response = await member.join();
-  expectAccepted(response, `send a heartbeat for ${member.memberId}`);
-  if (member.assigned !== member.owned) member.applyAssignment();
-  return response.heartbeatIntervalMs;
 }
 
 /** Resolves after the delay, or earlier if the signal aborts. */
@@ -143,14 +143,21 @@ function formatSuggestions({ address, adminAddress }: Addresses, task: string): 
     `  headgate groups members ${GROUP} --bootstrap ${formatHostPort(address)} ${admin}`,
     `  headgate groups why ${GROUP} --task ${task} ${admin}`,
     `  headgate assign --group ${GROUP} --add-member ${admin}`,
+    '',
+    `A stateful group, "${STATEFUL_GROUP}", now keeps scaling, crashing and warming up.`,
+    `Watch it in the console: http://${formatHostPort(adminAddress)}/console/`,
+    '',
   ];
   return lines.map((line) => `${line}\n`).join('');
 }
 
-async function createSourceTopic(address: HostPort): Promise<void> {
+async function withAdmin<T>(
+  address: HostPort,
+  work: (admin: AdminClient) => Promise<T>,
+): Promise<T> {
   const admin = await AdminClient.connect([address], { clientId: CLIENT_ID });
   try {
-    await admin.createTopic(SOURCE_TOPIC, PARTITIONS);
+    return await work(admin);
   } finally {
     admin.close();
   }

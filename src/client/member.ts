@@ -14,6 +14,12 @@ export type MemberTasks = {
   readonly warmupTasks: TaskIds;
 };
 
+/** The changelog positions of a member's stateful tasks. */
+export type OffsetReport = Pick<
+  RequestInput<'StreamsGroupHeartbeat'>,
+  'taskOffsets' | 'taskEndOffsets'
+>;
+
 export type MemberOptions = {
   readonly groupId: string;
   /** Defaults to one stateless subtopology that reads `topics`. */
@@ -89,9 +95,10 @@ export class ScriptedMember {
   }
 
   /** Sends a heartbeat, including the owned tasks if they have not been reported yet. */
-  heartbeat(): Promise<HeartbeatResponse> {
+  heartbeat(report: OffsetReport = {}): Promise<HeartbeatResponse> {
     return this.#send({
       memberEpoch: this.#memberEpoch,
+      ...report,
       ...(this.#ownedChanged ? this.#owned : {}),
     });
   }

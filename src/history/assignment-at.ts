@@ -5,6 +5,7 @@
 
 import type { JournalEntry } from '../../actors/ports.ts';
 import type { JournalEvent, MemberIdentity } from '../../machines/explain/events.ts';
+import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
 import { taskKeys } from '../../machines/model/task-list.ts';
@@ -48,6 +49,15 @@ export function assignmentAt(
   group: Group | undefined,
   epoch: number,
 ): PastAssignment | undefined {
+  return runToCompletion(reconstructAssignment(latest, group, epoch));
+}
+
+/** Like {@link assignmentAt}, but yields after each member and entry, so that it can be paused. */
+export function* reconstructAssignment(
+  latest: readonly JournalEntry[],
+  group: Group | undefined,
+  epoch: number,
+): Generator<void, PastAssignment | undefined> {
   const entries = undoableEntries(latest);
   const first = entries.findIndex(({ assignmentEpoch }) => assignmentEpoch === epoch);
   if (first < 0) return undefined;
@@ -55,20 +65,25 @@ export function assignmentAt(
     first,
     entries.findLastIndex((entry) => isStepOf(entry, epoch)),
   );
-  const holders = liveHolders(group);
+  const holders = yield* liveHolders(group);
   let isExact = entries.at(-1)?.groupEpoch === (group?.groupEpoch ?? 0);
   for (let index = entries.length - 1; index > last; index--) {
     const { events = [], groupEpoch } = entries[index] as JournalEntry;
     const bumps = events.filter(({ type }) => type === 'epochBumped').length;
     if (groupEpoch - bumps > (entries[index - 1] as JournalEntry).groupEpoch) isExact = false;
     for (const event of events.toReversed()) if (!undo(holders, event)) isExact = false;
+    yield;
   }
-  const members = Array.from(holders.values(), ({ identity, active, standby, warmup }) => ({
-    ...identity,
-    active: [...active].sort(naturalOrder),
-    standby: [...standby].sort(naturalOrder),
-    warmup: [...warmup].sort(naturalOrder),
-  }));
+  const members: PastAssignment['members'][number][] = [];
+  for (const { identity, active, standby, warmup } of holders.values()) {
+    members.push({
+      ...identity,
+      active: [...active].sort(naturalOrder),
+      standby: [...standby].sort(naturalOrder),
+      warmup: [...warmup].sort(naturalOrder),
+    });
+    yield;
+  }
   return { epoch, isExact, members: members.sort((a, b) => naturalOrder(a.name, b.name)) };
 }
 
@@ -92,15 +107,15 @@ function isStepOf({ assignmentEpoch, events = [] }: JournalEntry, epoch: number)
   );
 }
 
-function liveHolders(group: Group | undefined): Map<string, Holder> {
-  if (group === undefined) return new Map();
+function* liveHolders(group: Group | undefined): Generator<void, Map<string, Holder>> {
+  const holders = new Map<string, Holder>();
+  if (group === undefined) return holders;
   const names = memberNames(group);
-  return new Map(
-    Array.from(group.members.values(), (member) => [
-      member.memberId,
-      toHolder(names.identityOf(member), member),
-    ]),
-  );
+  for (const member of group.members.values()) {
+    holders.set(member.memberId, toHolder(names.identityOf(member), member));
+    yield;
+  }
+  return holders;
 }
 
 function toHolder(identity: MemberIdentity, member?: Member): Holder {

@@ -27,6 +27,7 @@ import { CommandError, type CommandIo } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
 import { formatQualityLine, pluralize } from '../output/quality.ts';
 import { formatJson, formatTable } from '../output/table.ts';
+import { fetchDiagnosis, formatDiagnosis } from './diagnosis.ts';
 
 export type OutputOptions = { readonly io: CommandIo; readonly json: boolean };
 
@@ -61,7 +62,7 @@ export async function listGroups(
   }
 }
 
-/** Prints state, epochs and topology. With `admin`, adds quality metrics and pending work. */
+/** Prints state, epochs and topology. With `admin`, adds a diagnosis, quality and pending work. */
 export async function describeGroup(
   client: AdminClient,
   groupId: string,
@@ -69,6 +70,7 @@ export async function describeGroup(
 ): Promise<void> {
   const { group, coordinator } = await client.describe(groupId);
   const live = admin === undefined ? undefined : await fetchGroupState(admin, groupId);
+  const diagnosis = admin === undefined ? undefined : await fetchDiagnosis(admin, groupId);
   const subtopologies = group.topology?.subtopologies ?? [];
   const internalTopics = await checkInternalTopics(subtopologies, (wanted) =>
     client.topicConfigs(wanted),
@@ -79,7 +81,7 @@ export async function describeGroup(
         ...group,
         coordinator,
         internalTopics,
-        ...(live === undefined ? {} : { live }),
+        ...(live === undefined ? {} : { live, diagnosis }),
       }),
     );
     return;
@@ -111,6 +113,7 @@ export async function describeGroup(
       ],
     ),
   );
+  if (diagnosis !== undefined) io.out(formatDiagnosis(diagnosis));
   if (live !== undefined) io.out(formatQualityLine(live) + formatPending(live));
   else if (groupState === 'NotReady') io.out(NOT_READY_HINT);
   if (subtopologies.length === 0) return;

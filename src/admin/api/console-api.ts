@@ -1,0 +1,240 @@
+import { Readable } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
+import { formatHostPort } from '../../config/host-port.ts';
+import { HttpError } from '../http-error.ts';
+import { GROUP_ERRORS, json, parseLimit, type Route, requireGroup } from '../route.ts';
+import type { AdminSources, HttpResponse } from '../routes.ts';
+import { type ApiDependencies, shardFor } from './dependencies.ts';
+import { LiveUpdates, type Subject } from './live-updates.ts';
+import { serialize } from './serialize.ts';
+import { TimeSlicer } from './time-slicer.ts';
+import type { GroupListResponse, WhatIfRequest } from './types.ts';
+import { GroupViews } from './views/groups.ts';
+import { HistoryViews } from './views/history.ts';
+import { machinesView } from './views/machines.ts';
+import { membersView } from './views/members.ts';
+import { tasksView } from './views/tasks.ts';
+import { topologyView } from './views/topology.ts';
+import { Simulator, WHAT_IF_BODY } from './what-if/simulator.ts';
+
+const GROUPS_LIMIT = { defaultLimit: 1_000, max: 10_000 };
+const BUILDS_MAX = 32;
+const CHUNK_BYTES = 64 * 1_024;
+const GROUP_QUERY = { group: 'The group id (required)' };
+
+type GroupRoute = Pick<Route, 'description' | 'query' | 'errors'> & {
+  readonly name: string;
+  readonly build: (
+    groupId: string,
+    sources: AdminSources,
+    query: URLSearchParams,
+  ) => Promise<object>;
+};
+
+/** The routes under `/api/`, and the state that their requests share. None of them changes a group. */
+export class ConsoleApi {
+  readonly #dependencies: ApiDependencies;
+  readonly #slicer: TimeSlicer;
+  readonly #groups: GroupViews;
+  readonly #history: HistoryViews;
+  readonly #simulator: Simulator;
+  readonly #live: LiveUpdates;
+  #builds = 0;
+  #isClosed = false;
+
+  constructor(dependencies: ApiDependencies) {
+    const { clock, log } = dependencies;
+    this.#dependencies = dependencies;
+    this.#slicer = new TimeSlicer(clock);
+    this.#groups = new GroupViews(dependencies);
+    this.#history = new HistoryViews(dependencies, this.#slicer);
+    this.#simulator = new Simulator(dependencies, this.#slicer);
+    const fingerprint = (subject: Subject) =>
+      this.#slicer.run(
+        subject === null ? this.#groups.listFingerprint() : this.#groups.groupFingerprint(subject),
+      );
+    this.#live = new LiveUpdates({ fingerprint, clock, log });
+  }
+
+  routes(): readonly Route[] {
+    return [
+      {
+        path: ['api', 'groups'],
+        description: 'groups with their diagnoses, those in trouble first',
+        query: {
+          search: 'Text that group ids must contain, ignoring case',
+          limit: `From 1 to ${GROUPS_LIMIT.max}; ${GROUPS_LIMIT.defaultLimit} by default`,
+        },
+        handle: ({ url, query }, sources) =>
+          this.#respond(null, url, () => this.#list(query, sources)),
+      },
+      ...this.#groupRoutes().map((route) => this.#toRoute(route)),
+      {
+        path: ['api', 'what-if'],
+        description: 'task moves after a hypothetical change to a group',
+        query: GROUP_QUERY,
+        body: WHAT_IF_BODY,
+        errors: {
+          ...GROUP_ERRORS,
+          409: 'The topology is not ready',
+          422: 'The change is impossible or too large',
+          429: 'Other what-if requests are running',
+        },
+        handle: async ({ query, body }) =>
+          toResponse(
+            await this.#build(() =>
+              this.#simulator.run(this.#groupId(query), body as WhatIfRequest),
+            ),
+          ),
+      },
+      {
+        path: ['api', 'events'],
+        description: 'server-sent events that announce changes',
+        query: { group: 'The group to follow; the group list by default' },
+        produces: ['text/event-stream'],
+        errors: { 429: 'Too many streams are open' },
+        handle: ({ query }) => ({
+          status: 200,
+          contentType: 'text/event-stream',
+          // Without this header, nginx holds events back in its buffer.
+          headers: { 'x-accel-buffering': 'no' },
+          body: this.#live.subscribe(query.get('group')),
+        }),
+      },
+    ];
+  }
+
+  /** Ends the event streams, which would otherwise hold up the server's shutdown. */
+  close(): void {
+    this.#isClosed = true;
+    this.#live.close();
+    this.#groups.close();
+    this.#history.close();
+  }
+
+  #groupRoutes(): readonly GroupRoute[] {
+    const { settings, shards } = this.#dependencies;
+    const slicer = this.#slicer;
+    const view = (groupId: string) => requireGroup(groupId, this.#dependencies);
+    return [
+      {
+        name: 'group',
+        description: 'overview and diagnosis of a group',
+        build: (id) => slicer.run(this.#groups.overview(view(id))),
+      },
+      {
+        name: 'members',
+        description: 'members and processes of a group',
+        build: (id) => slicer.run(membersView(view(id).group)),
+      },
+      {
+        name: 'tasks',
+        description: 'current and target owners of each task, with warm-up progress',
+        build: (id) => slicer.run(tasksView(view(id), settings.group(id))),
+      },
+      {
+        name: 'task-history',
+        description: 'moves of a task and their reasons',
+        query: { task: 'A task id, such as 0_3 (required)' },
+        build: (id, _, query) => this.#history.task(id, required(query, 'task')),
+      },
+      {
+        name: 'rebalances',
+        description: 'rebalance timeline and retained epochs of a group',
+        build: (id) => this.#history.rebalances(id),
+      },
+      {
+        name: 'assignment',
+        description: 'assignment at a retained epoch',
+        query: { epoch: 'An assignment epoch (required)' },
+        errors: { 404: 'The group does not exist or the epoch is not retained' },
+        build: (id, _, query) => this.#history.assignment(id, parseEpoch(query)),
+      },
+      {
+        name: 'machines',
+        description: 'current states and recent transitions of the state machines',
+        build: async (id) =>
+          machinesView(view(id).group, shardFor(id, shards), await this.#history.entries(id)),
+      },
+      {
+        name: 'topology',
+        description: 'topology graph with task owners and missing topics',
+        build: (id, sources) => topologyView(view(id), sources, slicer),
+      },
+    ];
+  }
+
+  #toRoute({ name, build, ...route }: GroupRoute): Route {
+    return {
+      path: ['api', name],
+      description: route.description,
+      query: { ...GROUP_QUERY, ...route.query },
+      errors: { ...GROUP_ERRORS, ...route.errors },
+      handle: ({ url, query }, sources) => {
+        const groupId = this.#groupId(query);
+        return this.#respond(groupId, url, () => build(groupId, sources, query));
+      },
+    };
+  }
+
+  async #list(query: URLSearchParams, { addresses }: AdminSources): Promise<GroupListResponse> {
+    const list = this.#groups.list(query.get('search') ?? '', parseLimit(query, GROUPS_LIMIT));
+    const [bootstrapAddress = ''] = addresses().map(formatHostPort);
+    return { bootstrapAddress, ...(await this.#slicer.run(list)) };
+  }
+
+  /** Rejects a group whose shard is not loaded, which must not be reported as missing. */
+  #groupId(query: URLSearchParams): string {
+    const groupId = required(query, 'group');
+    const { shard, state } = shardFor(groupId, this.#dependencies.shards);
+    if (state === 'active') return groupId;
+    throw new HttpError(
+      503,
+      `Cannot read group "${groupId}": shard ${shard} is not loaded (${state})`,
+    );
+  }
+
+  async #respond(
+    subject: Subject,
+    url: string,
+    view: () => Promise<object>,
+  ): Promise<HttpResponse> {
+    return toResponse(await this.#live.share(subject, url, () => this.#build(view)));
+  }
+
+  async #build(view: () => Promise<object>): Promise<Buffer> {
+    if (this.#isClosed) throw new HttpError(503, 'The coordinator is stopping');
+    if (this.#builds >= BUILDS_MAX)
+      throw new HttpError(503, `${BUILDS_MAX} other views are being built. Try again shortly.`);
+    this.#builds++;
+    try {
+      return await this.#slicer.run(serialize(await view()));
+    } finally {
+      this.#builds--;
+    }
+  }
+}
+
+/** Streams a large body, so that the server disconnects a client that stops reading it. */
+function toResponse(body: Buffer): HttpResponse {
+  return { ...json({}), body: body.length <= CHUNK_BYTES ? body : Readable.from(chunksOf(body)) };
+}
+
+async function* chunksOf(body: Buffer): AsyncGenerator<Buffer> {
+  for (let start = 0; start < body.length; start += CHUNK_BYTES) {
+    yield body.subarray(start, start + CHUNK_BYTES);
+    await setImmediate();
+  }
+}
+
+function required(query: URLSearchParams, name: string): string {
+  const value = query.get(name);
+  if (value === null || value === '') throw new HttpError(400, `Missing query parameter "${name}"`);
+  return value;
+}
+
+function parseEpoch(query: URLSearchParams): number {
+  const text = required(query, 'epoch');
+  if (/^\d{1,10}$/.test(text)) return Number(text);
+  throw new HttpError(400, `Invalid epoch "${text}": expected a non-negative integer`);
+}

@@ -1,0 +1,34 @@
+import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
+import type {
+  AssignorPort,
+  Clock,
+  Log,
+  SettingsPort,
+  TopicCreatorPort,
+} from '../../../actors/ports.ts';
+import type { ShardActor } from '../../../actors/shard/shard-actor.ts';
+import { shardOf } from '../../../machines/model/ids.ts';
+import type { HistoryRecorder } from '../../history/recorder.ts';
+import type { JournalReader } from '../../store/level/level-journal.ts';
+import type { LagReader } from '../../upstream/group-lag.ts';
+
+export type InspectedShard = Pick<ShardActor, 'shard' | 'state' | 'timers' | 'transitions'>;
+
+/** The components that the routes under `/api/` read. */
+export type ApiDependencies = {
+  readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'problem' | 'shards'>;
+  readonly shards: readonly InspectedShard[];
+  readonly settings: SettingsPort;
+  readonly history: Pick<HistoryRecorder, 'subscribe'>;
+  readonly journal: Pick<JournalReader, 'read'>;
+  readonly topicCreator: Pick<TopicCreatorPort, 'failures'>;
+  readonly pool: Pick<AssignorPort, 'assign' | 'forget'>;
+  /** Undefined in standalone mode, where topics hold no records. */
+  readonly readLag: LagReader | undefined;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+export function shardFor(groupId: string, shards: readonly InspectedShard[]): InspectedShard {
+  return shards[shardOf(groupId, shards.length)] as InspectedShard;
+}

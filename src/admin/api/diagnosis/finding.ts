@@ -1,0 +1,57 @@
+import type { GroupView } from '../../../../actors/group-coordinator.ts';
+import type { TopicCreatorPort } from '../../../../actors/ports.ts';
+import type { Member } from '../../../../machines/model/member.ts';
+import type { GroupSettings } from '../../../../machines/model/settings.ts';
+import type { MemberNames } from '../../../history/member-names.ts';
+import type { InspectedShard } from '../dependencies.ts';
+import type { Finding } from '../types.ts';
+
+export type DiagnosisInput = GroupView & {
+  readonly settings: GroupSettings;
+  readonly timers: InspectedShard['timers'];
+  readonly topicCreator: Pick<TopicCreatorPort, 'failures'>;
+  readonly nowMs: number;
+};
+
+export type Context = DiagnosisInput & { readonly names: MemberNames };
+
+/** A finding before its lists are shortened and its members are named. */
+export type Draft = Pick<Finding, 'kind' | 'severity' | 'text'> & {
+  readonly advice?: string | undefined;
+  readonly members?: readonly Pick<Member, 'memberId'>[];
+  readonly tasks?: readonly string[];
+  readonly remainingMs?: number | undefined;
+};
+
+export const LISTED_MAX = 20;
+
+export function toFinding(draft: Draft, { names, nowMs }: Context): Finding {
+  const { kind, severity, text, advice = null, members = [], tasks = [], remainingMs } = draft;
+  return {
+    kind,
+    severity,
+    text,
+    advice,
+    members: members.slice(0, LISTED_MAX).map(({ memberId }) => names.refOf(memberId)),
+    tasks: [...new Set(tasks.slice(0, LISTED_MAX))],
+    deadlineAtMs: remainingMs === undefined ? null : Math.round(nowMs + remainingMs),
+  };
+}
+
+/** Returns "a", "a and b" or "a and 2 other members". */
+export function who(members: readonly Pick<Member, 'memberId'>[], { names }: Context): string {
+  const first = members.slice(0, 2).map(({ memberId }) => names.nameOf(memberId));
+  return members.length <= 2
+    ? first.join(' and ')
+    : `${first[0]} and ${counted(members.length - 1, 'other member')}`;
+}
+
+export function counted(count: number, noun: string): string {
+  return `${String(count).replace(/\B(?=(\d{3})+$)/g, ',')} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+export function duration(ms: number): string {
+  const seconds = Math.max(1, Math.round(ms / 1_000));
+  if (seconds < 120) return `${seconds} s`;
+  return seconds < 7_200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3_600)} h`;
+}

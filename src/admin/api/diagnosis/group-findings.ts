@@ -1,0 +1,164 @@
+/** Findings about a group's topics, assignor and configuration. */
+
+import { initialDelayKey } from '../../../../actors/shard/shard-timers.ts';
+import { delayOf } from '../../../../machines/assignment/assignment-run.ts';
+import { fallbackText } from '../../../../machines/model/assignors.ts';
+import type { Member } from '../../../../machines/model/member.ts';
+import {
+  findMissingTags,
+  RACK_AWARE_TAGS_KEY,
+  storedTags,
+} from '../../../../machines/state/client-tags.ts';
+import { type Context, type Draft, duration, who } from './finding.ts';
+
+type Drafts = readonly (Draft | undefined)[];
+
+/** Separates what holds up the next assignment from what only makes assignments worse. */
+export function groupFindings(context: Context): { blocking: Drafts; degrading: Drafts } {
+  const members = [...context.group.members.values()];
+  const topology = topologyFinding(context);
+  return {
+    blocking: [
+      shutdown(context),
+      topology,
+      initialDelay(context) ?? (topology === undefined ? assignment(context) : undefined),
+    ],
+    degrading: [
+      fallback(context),
+      staleTopology(members, context),
+      ...missingTags(members, context),
+    ],
+  };
+}
+
+function shutdown({ transient, names }: Context): Draft | undefined {
+  const memberId = transient.shutdownRequestedBy;
+  if (memberId === undefined) return undefined;
+  return {
+    kind: 'shutdown',
+    severity: 'error',
+    text: `${names.nameOf(memberId)} requested an application shutdown`,
+    advice:
+      "Look for an uncaught exception in that member's log. Stop all instances before you restart any, because the request lasts until the group is empty.",
+    members: [{ memberId }],
+  };
+}
+
+function topologyFinding({ group, transient, topicCreator }: Context): Draft | undefined {
+  const { configured } = transient;
+  if (configured?.problem === undefined) {
+    if (group.state !== 'NotReady') return undefined;
+    return {
+      kind: 'topologyPending',
+      severity: 'info',
+      text: 'waiting for a heartbeat to check the topics again',
+    };
+  }
+  const text = toClause(configured.problem.detail);
+  switch (configured.problem.status) {
+    case 'MISSING_SOURCE_TOPICS':
+      return {
+        kind: 'missingTopics',
+        severity: 'error',
+        text,
+        advice: 'Create the topics, or correct their names in the application.',
+      };
+    case 'INCORRECTLY_PARTITIONED_TOPICS':
+      return {
+        kind: 'mispartitionedTopics',
+        severity: 'error',
+        text,
+        advice:
+          'Topics that are joined need equal partition counts. If a source topic has grown, reset the application so that its internal topics are created again.',
+      };
+    case 'MISSING_INTERNAL_TOPICS': {
+      const kind = 'missingInternalTopics';
+      const failure = topicCreator.failures(configured.missingInternalTopics);
+      if (failure === undefined)
+        return { kind, severity: 'info', text: `${text}; they are being created` };
+      return {
+        kind,
+        severity: 'error',
+        text: `${text}; ${failure}`,
+        advice:
+          "Check the application's replication factor and topic configs, and the permission to create topics.",
+      };
+    }
+  }
+}
+
+function initialDelay({ group, transient, timers }: Context): Draft | undefined {
+  if (!transient.inInitialDelay) return undefined;
+  const remainingMs = timers.remainingMs(initialDelayKey(group.groupId)) ?? 0;
+  return {
+    kind: 'initialDelay',
+    severity: 'info',
+    text: `waiting for more members to join; the initial rebalance delay ends in ${duration(remainingMs)}`,
+    remainingMs,
+  };
+}
+
+function assignment({ group, transient, settings, nowMs }: Context): Draft | undefined {
+  if (group.assignmentEpoch >= group.groupEpoch) return undefined;
+  if (transient.runFailedAtMs !== undefined) {
+    return {
+      kind: 'assignorFailed',
+      severity: 'error',
+      text: `the assignor failed (${transient.runFailure})`,
+      advice:
+        'Members keep their tasks while the assignment is retried. See the coordinator log, or select another assignor.',
+    };
+  }
+  const waiting = { kind: 'assigning', severity: 'info' } as const;
+  if (transient.run !== undefined)
+    return { ...waiting, text: `computing the assignment for epoch ${transient.run.groupEpoch}` };
+  if (delayOf(group, transient, settings, nowMs) !== 'interval')
+    return { ...waiting, text: 'waiting for a heartbeat to start the next assignment' };
+  const remainingMs = group.assignmentTimestampMs + settings.assignmentIntervalMs - nowMs;
+  return {
+    ...waiting,
+    text: `waiting for the assignment interval, which ends in ${duration(remainingMs)}`,
+    remainingMs,
+  };
+}
+
+function fallback({ transient }: Context): Draft | undefined {
+  if (transient.fallback === undefined) return undefined;
+  return {
+    kind: 'assignorFallback',
+    severity: 'warning',
+    text: toClause(fallbackText(transient.fallback)),
+    advice: 'The configured assignor is tried again at the next rebalance.',
+  };
+}
+
+function staleTopology(members: readonly Member[], context: Context): Draft | undefined {
+  const epoch = context.group.topology?.epoch ?? 0;
+  const stale = members.filter(({ topologyEpoch }) => topologyEpoch < epoch);
+  if (stale.length === 0) return undefined;
+  return {
+    kind: 'staleTopology',
+    severity: 'info',
+    text: `waiting for ${who(stale, context)} to upgrade to topology epoch ${epoch}`,
+    advice: 'Complete the rolling upgrade.',
+    members: stale,
+  };
+}
+
+function missingTags(members: readonly Member[], context: Context): readonly Draft[] {
+  const tags = storedTags(context.group.lastAssignmentConfigs);
+  return findMissingTags(members, tags).map(({ tag, memberIds }) => {
+    const lacking = memberIds.map((memberId) => ({ memberId }));
+    return {
+      kind: 'missingTags',
+      severity: 'warning',
+      text: `the client tag ${tag} is missing from ${who(lacking, context)}`,
+      advice: `Set client.tag.${tag} in the application, or remove the tag from ${RACK_AWARE_TAGS_KEY}.`,
+      members: lacking,
+    };
+  });
+}
+
+function toClause(sentence: string): string {
+  return sentence.replace(/^[A-Z](?=[a-z ])/, (letter) => letter.toLowerCase());
+}

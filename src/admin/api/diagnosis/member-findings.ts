@@ -1,0 +1,216 @@
+/** Findings about the members that a group is waiting for. Each member counts towards one. */
+
+import { rebalanceKey, sessionKey } from '../../../../actors/shard/shard-timers.ts';
+import { hasTemporarilyLeft } from '../../../../machines/membership/static-member.ts';
+import { byCodeUnits } from '../../../../machines/model/ids.ts';
+import type { Member } from '../../../../machines/model/member.ts';
+import { taskKeys } from '../../../../machines/model/task-list.ts';
+import { ROLES } from '../../../../machines/model/tasks.ts';
+import { PendingTasks } from '../../pending-tasks.ts';
+import type { Work } from '../time-slicer.ts';
+import { countAllRoles, countHeld } from '../views/members.ts';
+import { type Context, counted, type Draft, duration, LISTED_MAX, who } from './finding.ts';
+
+const REVOCATION_OVERDUE_MS = 30_000;
+const HEARTBEAT_GRACE_MIN_MS = 2_000;
+
+/** A member that is removed in `remainingMs`, unless it acts. */
+type Wait = {
+  readonly reason: 'silent' | 'away' | 'revoking';
+  readonly member: Member;
+  readonly elapsedMs: number;
+  readonly remainingMs: number;
+};
+
+export function* memberFindings(context: Context): Work<readonly (Draft | undefined)[]> {
+  const { group } = context;
+  const waits: Wait[] = [];
+  const behind: Member[] = [];
+  for (const member of group.members.values()) {
+    const wait = waitFor(member, context);
+    if (wait !== undefined) waits.push(wait);
+    else if (member.state !== 'stable' || member.memberEpoch !== group.assignmentEpoch)
+      behind.push(member);
+    yield;
+  }
+  waits.sort((a, b) => a.remainingMs - b.remainingMs);
+  behind.sort((a, b) => byCodeUnits(a.memberId, b.memberId));
+  const select = (reason: Wait['reason']) => waits.filter((wait) => wait.reason === reason);
+  return [
+    silence(select('silent'), context),
+    absence(select('away'), context),
+    revocation(select('revoking'), context),
+    ...(group.state === 'Reconciling' ? yield* handovers(behind, context) : []),
+  ];
+}
+
+function waitFor(member: Member, { group, timers, settings }: Context): Wait | undefined {
+  const session = sessionKey(group.groupId, member.memberId);
+  const elapsedMs = timers.elapsedMs(session) ?? 0;
+  const expiresInMs = timers.remainingMs(session) ?? 0;
+  if (hasTemporarilyLeft(member))
+    return { reason: 'away', member, elapsedMs, remainingMs: expiresInMs };
+  // The timer is absent only while the end of the revocation is being committed.
+  const fencedInMs =
+    member.state === 'unrevokedTasks'
+      ? timers.remainingMs(rebalanceKey(group.groupId, member.memberId))
+      : undefined;
+  if (elapsedMs > silenceThresholdMs(settings)) {
+    return {
+      reason: 'silent',
+      member,
+      elapsedMs,
+      remainingMs: Math.min(expiresInMs, fencedInMs ?? expiresInMs),
+    };
+  }
+  if (fencedInMs === undefined) return undefined;
+  return {
+    reason: 'revoking',
+    member,
+    elapsedMs: member.rebalanceTimeoutMs - fencedInMs,
+    remainingMs: fencedInMs,
+  };
+}
+
+/** A member is silent after two heartbeat intervals, or sooner if its session is that short. */
+function silenceThresholdMs({
+  heartbeatIntervalMs,
+  sessionTimeoutMs,
+}: Context['settings']): number {
+  const graceMs = Math.max(heartbeatIntervalMs, HEARTBEAT_GRACE_MIN_MS);
+  return heartbeatIntervalMs + Math.min(graceMs, (sessionTimeoutMs - heartbeatIntervalMs) / 2);
+}
+
+function silence(waits: readonly Wait[], context: Context): Draft | undefined {
+  const [first] = waits;
+  if (first === undefined) return undefined;
+  const members = waits.map(({ member }) => member);
+  const [has, holds] = waits.length === 1 ? ['has', 'holds'] : ['have', 'hold'];
+  const silentMs = waits.reduce(
+    (least, { elapsedMs }) => Math.min(least, elapsedMs),
+    first.elapsedMs,
+  );
+  return {
+    kind: 'silentMember',
+    severity: 'warning',
+    text: `${who(members, context)} ${has} sent no heartbeat for ${duration(silentMs)} and ${holds} ${activeCount(members)}; ${firstOf(waits)} is removed in ${duration(first.remainingMs)}`,
+    advice: 'Check whether the instance has crashed, is paused or cannot reach the coordinator.',
+    members,
+    tasks: activeTasks(members),
+    remainingMs: first.remainingMs,
+  };
+}
+
+function absence(waits: readonly Wait[], context: Context): Draft | undefined {
+  const [first] = waits;
+  if (first === undefined) return undefined;
+  const members = waits.map(({ member }) => member);
+  return {
+    kind: 'staticMemberAway',
+    severity: 'warning',
+    text: `waiting for ${who(members, context)} to return to ${activeCount(members)}; ${firstOf(waits)} is removed in ${duration(first.remainingMs)}`,
+    advice:
+      'A static member keeps its tasks while it is away, and no other member processes them. Restart it with the same group.instance.id.',
+    members,
+    tasks: activeTasks(members),
+    remainingMs: first.remainingMs,
+  };
+}
+
+function revocation(waits: readonly Wait[], context: Context): Draft | undefined {
+  const [first] = waits;
+  if (first === undefined) return undefined;
+  const members = waits.map(({ member }) => member);
+  const count = members.reduce((sum, member) => sum + countAllRoles(member.pendingRevocation), 0);
+  const isOverdue = waits.some(
+    ({ elapsedMs, remainingMs }) => elapsedMs >= Math.min(REVOCATION_OVERDUE_MS, remainingMs),
+  );
+  return {
+    kind: 'revocation',
+    severity: isOverdue ? 'warning' : 'info',
+    text: `waiting for ${who(members, context)} to revoke ${counted(count, 'task')}; ${firstOf(waits)} is fenced in ${duration(first.remainingMs)}`,
+    advice: isOverdue
+      ? 'Heartbeats still arrive, so the stream thread may be blocked in processing or in a commit. Take a thread dump.'
+      : undefined,
+    members,
+    tasks: members
+      .slice(0, LISTED_MAX)
+      .flatMap(({ pendingRevocation }) =>
+        ROLES.flatMap((role) => taskKeys(pendingRevocation[role], LISTED_MAX)),
+      ),
+    remainingMs: first.remainingMs,
+  };
+}
+
+/** Separates the members that wait for another member's tasks from those that only lack a heartbeat. */
+function* handovers(
+  behind: readonly Member[],
+  context: Context,
+): Work<readonly (Draft | undefined)[]> {
+  const { blocked, holderIds, tasks } = yield* findBlocked(behind, context);
+  const holders = Array.from(holderIds, (memberId) => ({ memberId }));
+  const due = behind.filter((member) => !blocked.has(member));
+  const release: Draft = {
+    kind: 'release',
+    severity: 'info',
+    text: `waiting for ${who(holders, context)} to release ${counted(tasks.size, 'task')} to ${who([...blocked], context)}`,
+    members: [...holders, ...[...blocked].filter(({ memberId }) => !holderIds.has(memberId))],
+    tasks: [...tasks],
+  };
+  const heartbeat: Draft = {
+    kind: 'heartbeat',
+    severity: 'info',
+    text: `waiting for the next heartbeat of ${who(due, context)} to deliver the assignment`,
+    members: due,
+  };
+  return [blocked.size > 0 ? release : undefined, due.length > 0 ? heartbeat : undefined];
+}
+
+function* findBlocked(
+  behind: readonly Member[],
+  { group, transient }: Context,
+): Work<{ blocked: Set<Member>; holderIds: Set<string>; tasks: Set<string> }> {
+  const found = {
+    blocked: new Set<Member>(),
+    holderIds: new Set<string>(),
+    tasks: new Set<string>(),
+  };
+  const waiting = behind.filter(({ state }) => state === 'unreleasedTasks');
+  if (waiting.length === 0) return found;
+  const pending = new PendingTasks(group, transient, []);
+  for (const member of group.members.values()) {
+    pending.addOwner(member);
+    yield;
+  }
+  for (const member of waiting) {
+    for (const { task, heldBy } of pending.forMember(member)) {
+      for (const { memberId } of heldBy) {
+        found.blocked.add(member);
+        found.holderIds.add(memberId);
+        found.tasks.add(task);
+      }
+    }
+    yield;
+  }
+  return found;
+}
+
+function firstOf(waits: readonly Wait[]): string {
+  return waits.length === 1 ? 'it' : 'the first';
+}
+
+function activeCount(members: readonly Member[]): string {
+  return counted(
+    members.reduce((sum, member) => sum + countHeld(member).active, 0),
+    'active task',
+  );
+}
+
+function activeTasks(members: readonly Member[]): readonly string[] {
+  return members
+    .slice(0, LISTED_MAX)
+    .flatMap(({ assigned, pendingRevocation }) => [
+      ...taskKeys(pendingRevocation.active, LISTED_MAX),
+      ...taskKeys(assigned.active, LISTED_MAX),
+    ]);
+}

@@ -1,0 +1,80 @@
+import type { TaskMove, WarmupStatus } from '../../../../machines/model/refinement.ts';
+import { taskKey } from '../../../../machines/model/task-list.ts';
+import { PendingTasks } from '../../pending-tasks.ts';
+import type { Work } from '../time-slicer.ts';
+import { type Context, counted, type Draft, duration, LISTED_MAX, who } from './finding.ts';
+
+/** Progress shows only in offset reports, so a stall must span several of them. */
+const STALLED_AFTER_REPORTS = 3;
+
+const WAITING_FOR: readonly (readonly [WarmupStatus, string])[] = [
+  ['noRoom', 'a warm-up slot'],
+  ['measuring', 'a changelog measurement'],
+  ['unheard', 'a heartbeat from the next owner'],
+  ['ownerGone', 'a new target, because the next owner has left'],
+];
+
+/** Describes the stateful tasks that stay on their old owner until a replica has caught up. */
+export function* warmupFinding(context: Context): Work<Draft | undefined> {
+  const { staged } = new PendingTasks(context.group, context.transient, []);
+  if (staged.length === 0) return undefined;
+  yield;
+  const restoring = staged.filter(({ warming }) => warming === 'warmup' || warming === 'standby');
+  const owners = Array.from(new Set(restoring.flatMap(({ owner }) => owner ?? [])), (memberId) => ({
+    memberId,
+  }));
+  const clauses =
+    restoring.length === 0
+      ? []
+      : [
+          `${tasksAre(restoring.length)} warming up on ${who(owners, context)} (${lagText(restoring)})`,
+        ];
+  const stall = stallText(restoring, context);
+  if (stall !== undefined) clauses.push(stall);
+  for (const [status, reason] of WAITING_FOR) {
+    const { length } = staged.filter(({ warming }) => warming === status);
+    if (length > 0) clauses.push(`${tasksAre(length)} waiting for ${reason}`);
+    yield;
+  }
+  return {
+    kind: 'warmup',
+    severity: stall === undefined ? 'info' : 'warning',
+    text: clauses.join('; '),
+    advice:
+      stall === undefined
+        ? `Each task keeps running, and moves once its lag is at most ${counted(Number(context.settings.acceptableRecoveryLag), 'record')}.`
+        : 'Check whether the instance restores faster than the changelog grows. The setting warmup.wait.max.ms limits the wait.',
+    members: owners,
+    tasks: (restoring.length > 0 ? restoring : staged)
+      .slice(0, LISTED_MAX)
+      .map(({ subtopologyId, partition }) => taskKey(subtopologyId, partition)),
+  };
+}
+
+function tasksAre(count: number): string {
+  return `${counted(count, 'task')} ${count === 1 ? 'is' : 'are'}`;
+}
+
+function lagText(moves: readonly TaskMove[]): string {
+  const lags = moves.flatMap(({ lag }) => (lag === undefined ? [] : Math.max(0, Number(lag))));
+  if (lags.length === 0) return 'no lag reported yet';
+  const total = counted(
+    lags.reduce((sum, lag) => sum + lag),
+    'record',
+  );
+  return `${lags.length < moves.length ? 'at least ' : ''}${total} behind`;
+}
+
+function stallText(
+  moves: readonly TaskMove[],
+  { transient, settings, nowMs }: Context,
+): string | undefined {
+  const waits = transient.cachedRefinement?.refinement.waits;
+  const reportIntervalMs = Math.max(settings.taskOffsetIntervalMs, settings.heartbeatIntervalMs);
+  for (const { subtopologyId, partition } of moves) {
+    const stalledMs = nowMs - (waits?.get(subtopologyId)?.[partition]?.sinceMs ?? nowMs);
+    if (stalledMs > STALLED_AFTER_REPORTS * reportIntervalMs)
+      return `${taskKey(subtopologyId, partition)} has made no progress for ${duration(stalledMs)}`;
+  }
+  return undefined;
+}

@@ -1,0 +1,124 @@
+import { Readable } from 'node:stream';
+import type { Clock, Log } from '../../../actors/ports.ts';
+import { HttpError } from '../http-error.ts';
+import { RecentCache } from './recent-cache.ts';
+import type { LiveEvent } from './types.ts';
+
+const POLL_INTERVAL_MS = 1_000;
+const POLLS_PER_PING = 5;
+/** A periodic refresh covers what fingerprints leave out, such as lag and topic metadata. */
+const POLLS_PER_REFRESH = 15;
+export const STREAMS_MAX = 32;
+/** About twenty events. They accumulate only after the socket has stopped accepting data. */
+const BACKLOG_BYTES_MAX = 1_024;
+const SHARED_RESPONSES_MAX = 16;
+
+/** A group id, or null for the group list. */
+export type Subject = string | null;
+
+/** Values that are all identical for as long as a subject is unchanged. */
+export type Fingerprint = readonly unknown[];
+
+type Watch = {
+  readonly streams: Set<Readable>;
+  readonly responses: RecentCache<Buffer>;
+  fingerprint?: Fingerprint;
+  idlePolls: number;
+  cancelPoll?: () => void;
+};
+
+type Dependencies = {
+  readonly fingerprint: (subject: Subject) => Promise<Fingerprint>;
+  readonly clock: Pick<Clock, 'nowMs' | 'after'>;
+  readonly log: Pick<Log, 'error'>;
+};
+
+/**
+ * Tells consoles when their subject has changed. Each subject is polled once for all of them, so the
+ * cost depends neither on the number of consoles nor on the rate of change.
+ */
+export class LiveUpdates {
+  readonly #dependencies: Dependencies;
+  readonly #watches = new Map<Subject, Watch>();
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Returns a stream of server-sent events. Destroy it to unsubscribe. */
+  subscribe(subject: Subject): Readable {
+    if (this.#streams().length >= STREAMS_MAX) {
+      throw new HttpError(
+        429,
+        `The limit of ${STREAMS_MAX} live consoles has been reached. Close one and try again.`,
+      );
+    }
+    const watch: Watch = this.#watches.get(subject) ?? {
+      streams: new Set(),
+      responses: new RecentCache(SHARED_RESPONSES_MAX),
+      idlePolls: 0,
+    };
+    const stream = new Readable({
+      highWaterMark: BACKLOG_BYTES_MAX,
+      read() {},
+      destroy: (error, done) => {
+        watch.streams.delete(stream);
+        if (watch.streams.size === 0) {
+          watch.cancelPoll?.();
+          this.#watches.delete(subject);
+        }
+        done(error);
+      },
+    });
+    watch.streams.add(stream);
+    if (!this.#watches.has(subject)) {
+      this.#watches.set(subject, watch);
+      void this.#poll(subject, watch);
+    } else if (watch.fingerprint !== undefined) this.#send([stream], 'changed');
+    return stream;
+  }
+
+  /** While a subject is watched, equal requests between two polls share one response. */
+  share(subject: Subject, url: string, build: () => Promise<Buffer>): Promise<Buffer> {
+    return this.#watches.get(subject)?.responses.get(url, build) ?? build();
+  }
+
+  close(): void {
+    for (const stream of this.#streams()) stream.destroy();
+  }
+
+  #streams(): readonly Readable[] {
+    return [...this.#watches.values()].flatMap(({ streams }) => [...streams]);
+  }
+
+  async #poll(subject: Subject, watch: Watch): Promise<void> {
+    const { fingerprint, clock, log } = this.#dependencies;
+    try {
+      this.#publish(watch, await fingerprint(subject));
+    } catch (err) {
+      log.error({ err, groupId: subject }, 'Live update failed');
+      for (const stream of watch.streams) stream.destroy();
+    }
+    if (watch.streams.size > 0)
+      watch.cancelPoll = clock.after(POLL_INTERVAL_MS, () => void this.#poll(subject, watch));
+  }
+
+  #publish(watch: Watch, current: Fingerprint): void {
+    const previous = watch.fingerprint;
+    const isUnchanged =
+      previous?.length === current.length &&
+      previous.every((value, index) => value === current[index]);
+    watch.fingerprint = current;
+    watch.responses.clear();
+    watch.idlePolls = isUnchanged ? (watch.idlePolls + 1) % POLLS_PER_REFRESH : 0;
+    if (watch.idlePolls === 0) this.#send(watch.streams, 'changed');
+    else if (watch.idlePolls % POLLS_PER_PING === 0) this.#send(watch.streams, 'ping');
+  }
+
+  /** Disconnects a client that has fallen behind. It loses nothing, since it refetches on connecting. */
+  #send(streams: Iterable<Readable>, name: 'changed' | 'ping'): void {
+    const event: LiveEvent = { nowMs: this.#dependencies.clock.nowMs() };
+    const text = `event: ${name}\ndata: ${JSON.stringify(event)}\n\n`;
+    for (const stream of streams) if (!stream.push(text)) stream.destroy();
+  }
+}

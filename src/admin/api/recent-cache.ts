@@ -1,0 +1,28 @@
+/** Keeps the most recently used results of an asynchronous computation. Failures are not kept. */
+export class RecentCache<T> {
+  readonly #sizeMax: number;
+  /** Ordered from least to most recently used. */
+  readonly #results = new Map<string, Promise<T>>();
+
+  constructor(sizeMax: number) {
+    this.#sizeMax = sizeMax;
+  }
+
+  get(key: string, compute: () => Promise<T>): Promise<T> {
+    return this.update(key, (cached) => cached ?? compute());
+  }
+
+  update(key: string, compute: (cached: Promise<T> | undefined) => Promise<T>): Promise<T> {
+    const result = compute(this.#results.get(key));
+    this.#results.delete(key);
+    this.#results.set(key, result);
+    const [oldest = key] = this.#results.keys();
+    if (this.#results.size > this.#sizeMax) this.#results.delete(oldest);
+    result.catch(() => this.#results.get(key) === result && this.#results.delete(key));
+    return result;
+  }
+
+  clear(): void {
+    this.#results.clear();
+  }
+}

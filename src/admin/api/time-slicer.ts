@@ -1,0 +1,53 @@
+import type { Clock } from '../../../actors/ports.ts';
+
+/** A computation that yields wherever it may be paused. */
+export type Work<T> = Generator<void, T>;
+
+/** A heartbeat takes several turns of the event loop, and waits for one slice in each. */
+const SLICE_MS = 0.2;
+
+/** Runs computations in turns, giving all of them together one slice per turn of the event loop. */
+export class TimeSlicer {
+  readonly #clock: Pick<Clock, 'monotonicMs' | 'soon'>;
+  /** Each function takes one step and returns whether its computation has ended. */
+  readonly #queue: (() => boolean)[] = [];
+
+  constructor(clock: Pick<Clock, 'monotonicMs' | 'soon'>) {
+    this.#clock = clock;
+  }
+
+  run<T>(work: Work<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      if (this.#queue.length === 0) this.#clock.soon(() => this.#runSlice());
+      this.#queue.push(() => {
+        try {
+          const { done, value } = work.next();
+          if (done === true) resolve(value);
+          return done === true;
+        } catch (error) {
+          reject(error);
+          return true;
+        }
+      });
+    });
+  }
+
+  #runSlice(): void {
+    const step = this.#queue.shift();
+    if (step === undefined) return;
+    const endMs = this.#clock.monotonicMs() + SLICE_MS;
+    let hasEnded = step();
+    while (!hasEnded && this.#clock.monotonicMs() < endMs) hasEnded = step();
+    if (!hasEnded) this.#queue.push(step);
+    if (this.#queue.length > 0) this.#clock.soon(() => this.#runSlice());
+  }
+}
+
+export function* mapInSteps<T, U>(items: Iterable<T>, convert: (item: T) => U): Work<U[]> {
+  const results: U[] = [];
+  for (const item of items) {
+    results.push(convert(item));
+    yield;
+  }
+  return results;
+}

@@ -1,0 +1,175 @@
+import { createHash } from 'node:crypto';
+import type { GroupView } from '../../../../actors/group-coordinator.ts';
+import { ASSIGNORS } from '../../../../machines/model/assignors.ts';
+import type { Group, GroupState } from '../../../../machines/model/group.ts';
+import { ROLES } from '../../../../machines/model/tasks.ts';
+import { VERSION } from '../../../lib/version.ts';
+import { type ApiDependencies, shardFor } from '../dependencies.ts';
+import { bySeverity, diagnose } from '../diagnosis/diagnose.ts';
+import type { Fingerprint } from '../live-updates.ts';
+import { mapInSteps, type Work } from '../time-slicer.ts';
+import type { Diagnosis, GroupListResponse, GroupRow, OverviewResponse } from '../types.ts';
+import { LagCache } from './lag-cache.ts';
+import { countHeld } from './members.ts';
+
+/** What the journal has recorded about a group since the coordinator started. */
+type Activity = { events: number; entered?: { readonly state: GroupState; readonly atMs: number } };
+
+/** Builds the group list and a group's overview, and detects when they change. */
+export class GroupViews {
+  readonly #dependencies: ApiDependencies;
+  readonly #activity = new Map<string, Activity>();
+  readonly #lags: LagCache | undefined;
+
+  constructor(dependencies: ApiDependencies) {
+    this.#dependencies = dependencies;
+    const { coordinator, history, readLag, clock, log } = dependencies;
+    this.#lags =
+      readLag &&
+      new LagCache({
+        measure: (groupId) => readLag(groupId, inputTopics(coordinator.view(groupId))),
+        clock,
+        log,
+      });
+    history.subscribe((event, { groupId, state, atMs }) => {
+      const activity = this.#activity.get(groupId) ?? { events: 0 };
+      activity.events++;
+      if (event.type === 'stateChanged') activity.entered = { state: event.to, atMs };
+      if (state === 'Dead') this.#activity.delete(groupId);
+      else this.#activity.set(groupId, activity);
+    });
+  }
+
+  *list(search: string, limit: number): Work<Omit<GroupListResponse, 'bootstrapAddress'>> {
+    const rows = yield* this.#rows(search.toLowerCase());
+    return {
+      nowMs: this.#dependencies.clock.nowMs(),
+      version: VERSION,
+      mode: this.#lags === undefined ? 'standalone' : 'gateway',
+      unavailableShards: this.#unavailableShards(),
+      total: rows.length,
+      groups: yield* mapInSteps(rows.sort(bySeverity).slice(0, limit), (row) => this.#withLag(row)),
+    };
+  }
+
+  *overview(view: GroupView): Work<OverviewResponse> {
+    const { coordinator, settings, clock } = this.#dependencies;
+    const { groupId, groupEpoch, assignmentEpoch, topology, members } = view.group;
+    const diagnosis = yield* this.#diagnose(view);
+    const held = { active: 0, standby: 0, warmup: 0 };
+    for (const member of members.values()) {
+      const counts = countHeld(member);
+      for (const role of ROLES) held[role] += counts[role];
+      yield;
+    }
+    return {
+      ...this.#withLag(yield* this.#row(view, diagnosis)),
+      nowMs: clock.nowMs(),
+      diagnosis,
+      groupEpoch,
+      assignmentEpoch,
+      topologyEpoch: topology?.epoch ?? null,
+      assignor: coordinator.problem(groupId)?.assignor ?? null,
+      standbyReplicas: settings.group(groupId).numStandbyReplicas,
+      assignors: ASSIGNORS,
+      held,
+    };
+  }
+
+  *listFingerprint(): Work<Fingerprint> {
+    const hash = createHash('sha256');
+    yield* mapInSteps(yield* this.#rows(''), (row) => hash.update(JSON.stringify(row)));
+    return [hash.digest('base64'), this.#lags?.revision, this.#unavailableShards()];
+  }
+
+  *groupFingerprint(groupId: string): Work<Fingerprint> {
+    const { coordinator, settings, shards } = this.#dependencies;
+    const shardState = shardFor(groupId, shards).state;
+    const view = coordinator.view(groupId);
+    if (view === undefined) return [shardState];
+    const { findings } = yield* this.#diagnose(view);
+    return [
+      shardState,
+      view.group,
+      view.transient,
+      settings.group(groupId),
+      this.#activity.get(groupId)?.events,
+      this.#lags?.get(groupId)?.records,
+      ...findings.flatMap(({ severity, text }) => [severity, text]),
+    ];
+  }
+
+  close(): void {
+    this.#lags?.close();
+  }
+
+  *#rows(search: string): Work<Omit<GroupRow, 'lag'>[]> {
+    const { coordinator } = this.#dependencies;
+    const rows: Omit<GroupRow, 'lag'>[] = [];
+    for (const groupId of coordinator.groupIds()) {
+      const view = groupId.toLowerCase().includes(search) ? coordinator.view(groupId) : undefined;
+      if (view !== undefined) rows.push(yield* this.#row(view, yield* this.#diagnose(view)));
+      yield;
+    }
+    return rows;
+  }
+
+  *#row(
+    { group, transient }: GroupView,
+    { severity, headline }: Diagnosis,
+  ): Work<Omit<GroupRow, 'lag'>> {
+    const { groupId, state, members, targetTaskCount } = group;
+    const processIds = yield* mapInSteps(members.values(), ({ processId }) => processId);
+    return {
+      groupId,
+      state,
+      stateSinceMs: this.#stateSinceMs(group),
+      severity,
+      headline,
+      members: members.size,
+      processes: new Set(processIds).size,
+      tasks:
+        transient.configured?.subtopologies.reduce((sum, { taskCount }) => sum + taskCount, 0) ??
+        targetTaskCount,
+    };
+  }
+
+  #stateSinceMs({ groupId, state }: Group): number | null {
+    const entered = this.#activity.get(groupId)?.entered;
+    if (entered === undefined) return null;
+    // The journal trails the group while an assignment is being analyzed.
+    return entered.state === state ? entered.atMs : this.#dependencies.clock.nowMs();
+  }
+
+  #withLag(row: Omit<GroupRow, 'lag'>): GroupRow {
+    return { ...row, lag: this.#lags?.get(row.groupId) ?? null };
+  }
+
+  #diagnose(view: GroupView): Work<Diagnosis> {
+    const { settings, shards, topicCreator, clock } = this.#dependencies;
+    const { groupId } = view.group;
+    return diagnose({
+      ...view,
+      settings: settings.group(groupId),
+      timers: shardFor(groupId, shards).timers,
+      topicCreator,
+      nowMs: clock.nowMs(),
+    });
+  }
+
+  #unavailableShards(): number {
+    return this.#dependencies.shards.filter(({ state }) => state !== 'active').length;
+  }
+}
+
+/** A group may have offsets for topics that it no longer reads, and they must not count as lag. */
+function inputTopics(view: GroupView | undefined): ReadonlySet<string> {
+  const named = view?.group.topology?.subtopologies.flatMap(
+    ({ sourceTopics, repartitionSourceTopics }) => [
+      ...sourceTopics,
+      ...repartitionSourceTopics.map(({ name }) => name),
+    ],
+  );
+  const matched = view?.transient.patterns.resolved?.matches.flatMap(({ topics }) => topics);
+  return new Set([...(named ?? []), ...(matched ?? [])]);
+}

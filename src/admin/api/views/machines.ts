@@ -1,0 +1,58 @@
+import type { JournalEntry } from '../../../../actors/ports.ts';
+import { type Chart, charts } from '../../../../machines/charts/index.ts';
+import type { Group } from '../../../../machines/model/group.ts';
+import { readChartModel } from '../../../charts/chart-model.ts';
+import { renderChart } from '../../../charts/render-chart.ts';
+import { recentTransitions } from '../../../history/transitions.ts';
+import type { InspectedShard } from '../dependencies.ts';
+import { counted } from '../diagnosis/finding.ts';
+import { RecentCache } from '../recent-cache.ts';
+import type { LiveMachine, MachinesResponse } from '../types.ts';
+
+const TRANSITIONS_MAX = 20;
+
+/** The drawings have no highlights, so each is laid out only once. */
+const drawings = new RecentCache<string>(charts.length);
+
+export async function machinesView(
+  group: Group,
+  shard: InspectedShard,
+  entries: readonly JournalEntry[],
+): Promise<MachinesResponse> {
+  const recent = recentTransitions(entries, TRANSITIONS_MAX);
+  const transitionsOf = (name: LiveMachine['name']) =>
+    recent.flatMap(({ machine, ...transition }) => (machine === name ? [transition] : []));
+  return {
+    machines: [
+      {
+        ...(await draw('group')),
+        current: [{ state: group.state, label: group.groupId }],
+        transitions: transitionsOf('group'),
+      },
+      {
+        ...(await draw('member')),
+        current: memberStates(group),
+        transitions: transitionsOf('member'),
+      },
+      {
+        ...(await draw('shard')),
+        current: [{ state: shard.state, label: `shard ${shard.shard}` }],
+        transitions: shard.transitions.map((transition) => ({ ...transition, member: null })),
+      },
+    ],
+  };
+}
+
+async function draw(
+  name: LiveMachine['name'],
+): Promise<Pick<LiveMachine, 'name' | 'title' | 'svg'>> {
+  const chart = charts.find((candidate) => candidate.name === name) as Chart;
+  const svg = await drawings.get(name, () => renderChart(readChartModel(chart), 'svg'));
+  return { name, title: chart.title, svg };
+}
+
+function memberStates({ members }: Group): LiveMachine['current'] {
+  const counts = new Map<string, number>();
+  for (const { state } of members.values()) counts.set(state, (counts.get(state) ?? 0) + 1);
+  return Array.from(counts, ([state, count]) => ({ state, label: counted(count, 'member') }));
+}

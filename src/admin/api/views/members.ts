@@ -1,0 +1,104 @@
+import { PersistentMap } from '../../../../machines/lib/persistent-map.ts';
+import { hasTemporarilyLeft } from '../../../../machines/membership/static-member.ts';
+import type { Group } from '../../../../machines/model/group.ts';
+import { byCodeUnits } from '../../../../machines/model/ids.ts';
+import type { Member } from '../../../../machines/model/member.ts';
+import { countTasks } from '../../../../machines/model/task-list.ts';
+import { ROLES, type Role, type TasksByRole } from '../../../../machines/model/tasks.ts';
+import { MemberNames } from '../../../history/member-names.ts';
+import { mapInSteps, type Work } from '../time-slicer.ts';
+import type { MemberRow, MembersResponse, ProcessRow } from '../types.ts';
+
+const PROCESS_ID_PREFIX_LENGTH = 8;
+const namesCache = new WeakMap<Group['members'], MemberNames>();
+
+/** Names the members one at a time. The result is shared, so callers must not update it. */
+export function* namesOf({ members }: Group): Work<MemberNames> {
+  const cached = namesCache.get(members);
+  if (cached !== undefined) return cached;
+  const names = new MemberNames();
+  let named = PersistentMap.empty<Member>();
+  for (const member of members.values()) {
+    named = named.set(member.memberId, member);
+    names.update(named);
+    yield;
+  }
+  namesCache.set(members, names);
+  return names;
+}
+
+export function* membersView(group: Group): Work<MembersResponse> {
+  const names = yield* namesOf(group);
+  const rows = yield* mapInSteps(
+    group.members.values(),
+    (member): MemberRow => ({
+      ...names.identityOf(member),
+      state: hasTemporarilyLeft(member) ? 'away' : member.state,
+      memberEpoch: member.memberEpoch,
+      rackId: member.rackId,
+      held: countHeld(member),
+      revoking: countAllRoles(member.pendingRevocation),
+    }),
+  );
+  const members = yield* sortNaturally(rows, ({ name }) => name);
+  return { processes: yield* processRows(group, members), members };
+}
+
+/** A member holds a task until it has confirmed the revocation. */
+export function countHeld({ assigned, pendingRevocation }: Member): Record<Role, number> {
+  const count = (role: Role) => countTasks(assigned[role]) + countTasks(pendingRevocation[role]);
+  return { active: count('active'), standby: count('standby'), warmup: count('warmup') };
+}
+
+export function countAllRoles(tasks: TasksByRole): number {
+  return ROLES.reduce((sum, role) => sum + countTasks(tasks[role]), 0);
+}
+
+/** Puts "app-2" before "app-10". A collator would do all of its work inside the sort, in one step. */
+export function* sortNaturally<T>(items: Iterable<T>, nameOf: (item: T) => string): Work<T[]> {
+  const keyed = yield* mapInSteps(items, (item) => ({
+    item,
+    key: nameOf(item).replace(/\d+/g, (digits) => digits.padStart(10, '0')),
+  }));
+  return keyed.sort((a, b) => byCodeUnits(a.key, b.key)).map(({ item }) => item);
+}
+
+type Threads = [MemberRow, ...MemberRow[]];
+
+function* processRows(group: Group, members: readonly MemberRow[]): Work<ProcessRow[]> {
+  const byProcess = new Map<string, Threads>();
+  for (const member of members) {
+    const threads = byProcess.get(member.processId);
+    if (threads === undefined) byProcess.set(member.processId, [member]);
+    else threads.push(member);
+  }
+  const rows = yield* mapInSteps(byProcess, ([processId, threads]): ProcessRow => {
+    const tags = group.members.get(threads[0].memberId)?.clientTags ?? [];
+    return {
+      processId,
+      name: sharedName(threads) ?? shortId(processId),
+      host: threads[0].clientHost,
+      tags: Object.fromEntries(tags.map(({ key, value }) => [key, value])),
+      members: threads.length,
+    };
+  });
+  const uses = new Map<string, number>();
+  for (const { name } of rows) uses.set(name, (uses.get(name) ?? 0) + 1);
+  const distinct = rows.map((row) =>
+    uses.get(row.name) === 1 ? row : { ...row, name: `${row.name}#${shortId(row.processId)}` },
+  );
+  return yield* sortNaturally(distinct, ({ name }) => name);
+}
+
+/** Kafka Streams appends the thread number to both the client id and the instance id. */
+function sharedName(threads: Threads): string | undefined {
+  const suffix = threads.length === 1 ? /-t\d+(#[\w-]+)?$/ : /-t?\d+(#[\w-]+)?$/;
+  const [name, ...others] = new Set(threads.map((thread) => thread.name.replace(suffix, '')));
+  return others.length === 0 && name !== '' ? name : undefined;
+}
+
+function shortId(processId: string): string {
+  return /^[0-9a-f-]{36}$/.test(processId)
+    ? processId.slice(0, PROCESS_ID_PREFIX_LENGTH)
+    : processId;
+}

@@ -1,0 +1,96 @@
+import type { GroupView } from '../../../../actors/group-coordinator.ts';
+import type { Group } from '../../../../machines/model/group.ts';
+import { topologyDot } from '../../../topology-view/render/dot.ts';
+import { renderTopology } from '../../../topology-view/render/render-topology.ts';
+import { LayoutError } from '../../../topology-view/render/svg.ts';
+import { currentTopology, type GroupTopology } from '../../../topology-view/view.ts';
+import type { AdminSources } from '../../routes.ts';
+import { RecentCache } from '../recent-cache.ts';
+import { mapInSteps, type TimeSlicer, type Work } from '../time-slicer.ts';
+import type { TopologyResponse } from '../types.ts';
+import { membersView } from './members.ts';
+
+const DRAWINGS_MAX = 8;
+/** A layout can also time out because the machine is busy, so a failure is not final. */
+const RETRY_AFTER_MS = 30_000;
+
+type Drawing = Pick<TopologyResponse, 'svg' | 'svgError'> & { readonly retryAtMs?: number };
+
+/** Keyed by the DOT text, so a graph is laid out again only if it has changed. */
+const drawings = new RecentCache<Drawing>(DRAWINGS_MAX);
+
+export async function topologyView(
+  view: GroupView,
+  { descriptions, topics }: AdminSources,
+  slicer: TimeSlicer,
+): Promise<TopologyResponse> {
+  // If the description store is down, the heartbeat's topology still shows owners and topics.
+  const history = await descriptions?.history(view.group.groupId).catch(() => undefined);
+  const stored = history?.versions.find(({ version }) => version === history.current);
+  const topology = await currentTopology(view, stored, topics);
+  const { svg, svgError } = await drawings.update(topologyDot(topology), async (cached) => {
+    const drawing = await cached;
+    const isUsable =
+      drawing !== undefined && performance.now() < (drawing.retryAtMs ?? Number.POSITIVE_INFINITY);
+    return isUsable ? drawing : draw(topology);
+  });
+  return {
+    topologyEpoch: topology.topologyEpoch,
+    isDescribed: stored !== undefined,
+    svg,
+    svgError,
+    missingTopics: topology.graph.topics.filter(({ missing }) => missing).map(({ name }) => name),
+    subtopologies: await slicer.run(subtopologyRows(view, topology)),
+  };
+}
+
+async function draw(topology: GroupTopology): Promise<Drawing> {
+  try {
+    return { svg: await renderTopology(topology, 'svg'), svgError: null };
+  } catch (error) {
+    if (!(error instanceof LayoutError)) throw error;
+    return {
+      svg: null,
+      svgError: error.message,
+      retryAtMs: performance.now() + (error.isRetriable ? 0 : RETRY_AFTER_MS),
+    };
+  }
+}
+
+function* subtopologyRows(
+  { group, transient }: GroupView,
+  { graph }: GroupTopology,
+): Work<TopologyResponse['subtopologies']> {
+  const { processes } = yield* membersView(group);
+  const counts = yield* countActiveTasks(group);
+  return yield* mapInSteps(
+    group.topology?.subtopologies ?? [],
+    ({ subtopologyId, stateChangelogTopics }) => {
+      const isSame = (other: { subtopologyId: string }) => other.subtopologyId === subtopologyId;
+      return {
+        subtopologyId,
+        nodeIds: graph.subtopologies.find(isSame)?.nodes.map(({ id }) => id) ?? [],
+        tasks: transient.configured?.subtopologies.find(isSame)?.taskCount ?? null,
+        stateful: stateChangelogTopics.length > 0,
+        owners: processes.flatMap(({ processId, name }) => {
+          const tasks = counts.get(subtopologyId)?.get(processId);
+          return tasks === undefined ? [] : [{ processId, name, tasks }];
+        }),
+      };
+    },
+  );
+}
+
+/** Counts by subtopology id, and then by process id. */
+function* countActiveTasks({ members }: Group): Work<Map<string, Map<string, number>>> {
+  const counts = new Map<string, Map<string, number>>();
+  for (const { processId, assigned, pendingRevocation } of members.values()) {
+    for (const { subtopologyId, partitions } of [...assigned.active, ...pendingRevocation.active]) {
+      const byProcess = counts.get(subtopologyId) ?? new Map<string, number>();
+      byProcess.set(processId, (byProcess.get(processId) ?? 0) + partitions.length);
+      counts.set(subtopologyId, byProcess);
+    }
+    yield;
+  }
+  return counts;
+}

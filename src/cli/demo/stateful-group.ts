@@ -1,0 +1,114 @@
+import type { AdminClient } from '../../client/admin.ts';
+import type { ClientConnection } from '../../client/connection.ts';
+import type { MemberTopology } from '../../client/member.ts';
+import { SimulatedInstance } from './simulated-instance.ts';
+
+export const STATEFUL_GROUP = 'payments';
+export const TICK_MS = 500;
+const SESSION_TIMEOUT_MS = 10_000;
+const REPORT_INTERVAL_MS = 5_000;
+/** How long the group rests between two steps. */
+const REST_TICKS = 10;
+const SOURCE_TOPIC = 'transactions';
+const REPARTITION_TOPIC = `${STATEFUL_GROUP}-by-account-repartition`;
+const PARTITIONS = 12;
+
+/** The coordinator settings that permit {@link GROUP_CONFIGS}. */
+export const STATEFUL_GROUP_BOUNDS = {
+  'group.streams.min.session.timeout.ms': String(SESSION_TIMEOUT_MS),
+  'group.streams.min.heartbeat.interval.ms': String(TICK_MS),
+  'group.streams.min.task.offset.interval.ms': String(REPORT_INTERVAL_MS),
+};
+
+const GROUP_CONFIGS = {
+  'streams.session.timeout.ms': SESSION_TIMEOUT_MS,
+  'streams.heartbeat.interval.ms': TICK_MS,
+  'streams.task.offset.interval.ms': REPORT_INTERVAL_MS,
+  'streams.initial.rebalance.delay.ms': TICK_MS,
+  'streams.assignment.interval.ms': TICK_MS,
+  'streams.num.standby.replicas': 1,
+};
+
+const TOPOLOGY: MemberTopology = {
+  epoch: 0,
+  subtopologies: [
+    {
+      subtopologyId: '0',
+      sourceTopics: [SOURCE_TOPIC],
+      repartitionSinkTopics: [REPARTITION_TOPIC],
+    },
+    {
+      subtopologyId: '1',
+      repartitionSourceTopics: [{ name: REPARTITION_TOPIC }],
+      stateChangelogTopics: [
+        {
+          name: `${STATEFUL_GROUP}-balances-changelog`,
+          topicConfigs: [{ key: 'cleanup.policy', value: 'compact' }],
+        },
+      ],
+    },
+  ],
+};
+
+/** The steps repeat, and keep the group at two or three instances. */
+const STEPS = ['start', 'crash', 'start', 'stop'] as const;
+
+/** A group that scales out, loses an instance, replaces it and scales in, over and over. */
+export class StatefulGroup {
+  readonly #connection: ClientConnection;
+  /** Oldest first. */
+  readonly #instances: SimulatedInstance[] = [];
+  #started = 0;
+  #steps = 0;
+  #ticksToNextStep = REST_TICKS;
+
+  private constructor(connection: ClientConnection) {
+    this.#connection = connection;
+  }
+
+  static async start(connection: ClientConnection, admin: AdminClient): Promise<StatefulGroup> {
+    await admin.createTopic(SOURCE_TOPIC, PARTITIONS);
+    await admin.alterGroupConfigs(
+      STATEFUL_GROUP,
+      new Map(Object.entries(GROUP_CONFIGS).map(([name, value]) => [name, String(value)])),
+    );
+    const group = new StatefulGroup(connection);
+    await group.#startInstance();
+    await group.#startInstance();
+    return group;
+  }
+
+  /** Call this every {@link TICK_MS}. Returns a description of the step that it took, if any. */
+  async tick(): Promise<string | undefined> {
+    for (const instance of this.#instances) await instance.tick();
+    const isBusy = this.#instances.some((instance) => instance.isBusy);
+    this.#ticksToNextStep = Math.max(this.#ticksToNextStep - 1, isBusy ? REST_TICKS : 0);
+    if (this.#ticksToNextStep > 0) return undefined;
+    this.#ticksToNextStep = REST_TICKS;
+    return this.#step();
+  }
+
+  async #step(): Promise<string> {
+    const step = STEPS[this.#steps++ % STEPS.length];
+    if (step === 'start')
+      return `${await this.#startInstance()} starts, and warms up its tasks before it takes them over.`;
+    const oldest = this.#instances.shift() as SimulatedInstance;
+    if (step === 'crash') {
+      this.#ticksToNextStep += SESSION_TIMEOUT_MS / TICK_MS;
+      return `${oldest.name} crashes. Standbys take over when its session expires in ${SESSION_TIMEOUT_MS / 1_000} s.`;
+    }
+    await oldest.leave();
+    return `${oldest.name} shuts down and leaves the group.`;
+  }
+
+  async #startInstance(): Promise<string> {
+    const instance = new SimulatedInstance(
+      this.#connection,
+      `${STATEFUL_GROUP}-${++this.#started}`,
+      { groupId: STATEFUL_GROUP, topology: TOPOLOGY },
+    );
+    await instance.join();
+    this.#instances.push(instance);
+    return instance.name;
+  }
+}

@@ -1,0 +1,28 @@
+import type { Diagnosis, OverviewResponse } from '../../admin/api/types.ts';
+import type { HostPort } from '../../config/host-port.ts';
+import { escapeLine } from '../../lib/escape.ts';
+import { CommandError } from '../command-io.ts';
+import { fetchAdmin } from '../fetch-admin.ts';
+
+/** Resolves to undefined if the server gives none, so that an older one can still be described. */
+export async function fetchDiagnosis(
+  admin: HostPort,
+  groupId: string,
+): Promise<Diagnosis | undefined> {
+  try {
+    const path = `/api/group?group=${encodeURIComponent(groupId)}`;
+    return (await fetchAdmin<OverviewResponse>(admin, path)).diagnosis;
+  } catch (error) {
+    if (error instanceof CommandError) return undefined;
+    throw error;
+  }
+}
+
+/** The headline already states the first finding. */
+export function formatDiagnosis({ headline, findings }: Diagnosis): string {
+  const details = findings.flatMap(({ text, advice }, index) => [
+    ...(index === 0 ? [] : [`Also: ${text}.`]),
+    ...(advice === null ? [] : [`  ${advice}`]),
+  ]);
+  return `\n${[headline, ...details].map(escapeLine).join('\n')}\n`;
+}
