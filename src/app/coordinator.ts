@@ -9,6 +9,7 @@ import { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
 import { AssignorPool } from '../../workers/pool.ts';
 import { PatternPool } from '../../workers/regex/pattern-pool.ts';
 import { loadRe2 } from '../../workers/regex/re2.ts';
+import { ConsoleApi } from '../admin/api/console-api.ts';
 import { type AdminServer, openAdminServer } from '../admin/server.ts';
 import { Catalogue } from '../cluster/catalogue.ts';
 import { InternalTopicMonitor } from '../cluster/internal-topic-monitor.ts';
@@ -160,7 +161,7 @@ async function start(
     topics: mode.topics,
     match: (expressions, names) => patternPool.match(expressions, names),
   });
-  const { shards, router, descriptions } = await startShards(
+  const { shards, router, descriptions, history, pool } = await startShards(
     { config, log, storage, settings, mode, modules, assignorThread, patterns, metrics },
     closers,
   );
@@ -198,8 +199,21 @@ async function start(
     errorCounter: metrics.server,
   });
   const listener = await listeners.open(config.listen, mode.nodeId);
-  const dependencies = { router, descriptions, storage, metrics, mode, listeners, log };
+  const api = new ConsoleApi({
+    coordinator: router,
+    shards: shards.all,
+    settings,
+    history,
+    journal: storage.journal,
+    topicCreator: mode.topicCreator,
+    pool,
+    readLag: mode.readLag,
+    clock: systemClock,
+    log,
+  });
+  const dependencies = { api, router, descriptions, storage, metrics, mode, listeners, log };
   const admin = await startAdmin(config, dependencies, closers);
+  closers.push(async () => api.close());
   // Loading a shard starts its members' session timers. Wait for the upstream cluster first, or
   // sessions could expire while heartbeats cannot be served. Meanwhile clients get retriable
   // errors.
@@ -241,9 +255,15 @@ async function startShards(
     metrics: Metrics;
   },
   closers: (() => Promise<void>)[],
-): Promise<{ shards: ShardRegistry; router: Router; descriptions?: TopologyDescriptions }> {
+): Promise<{
+  shards: ShardRegistry;
+  router: Router;
+  history: HistoryRecorder;
+  pool: AssignorPool;
+  descriptions?: TopologyDescriptions;
+}> {
   const { config, log, storage, settings, mode, patterns, metrics } = dependencies;
-  const assignor = startAssignor(dependencies, closers);
+  const { assignor, pool } = startAssignor(dependencies, closers);
   const shared = {
     behaviour: config.behaviour,
     coordinator: config.coordinator,
@@ -284,7 +304,7 @@ async function startShards(
   });
   closers.push(() => shards.close(config.stopTimeoutMs));
   const plugin = await openPlugin(config, storage.keyValues);
-  if (plugin === undefined) return { shards, router: new Router(shards, shared) };
+  if (plugin === undefined) return { shards, history, pool, router: new Router(shards, shared) };
   const router = new DescribingRouter(shards, shared, {
     ...config.descriptions,
     plugin,
@@ -294,7 +314,7 @@ async function startShards(
   });
   closers.push(() => router.close(config.stopTimeoutMs));
   if (config.upstream === undefined) router.startCleanup(config.shards.retentionCheckIntervalMs);
-  return { shards, router, descriptions: router.descriptions };
+  return { shards, history, pool, router, descriptions: router.descriptions };
 }
 
 /** Starts the assignor pool. With an on-disk store, the inputs of failed runs are saved. */
@@ -306,7 +326,7 @@ function startAssignor(
     readonly assignorThread: URL | undefined;
   },
   closers: (() => Promise<void>)[],
-): AssignorPort {
+): { assignor: AssignorPort; pool: AssignorPool } {
   const { config, log, modules, assignorThread } = dependencies;
   const { assignor, store, stopTimeoutMs } = config;
   const folder =
@@ -326,7 +346,10 @@ function startAssignor(
     ...(assignorThread !== undefined && { threadFile: assignorThread }),
   });
   closers.push(() => pool.close());
-  return new FailureRecorder({ assignor: pool, folder, clock: systemClock, log });
+  return {
+    assignor: new FailureRecorder({ assignor: pool, folder, clock: systemClock, log }),
+    pool,
+  };
 }
 
 /** Creates the broker and group resources behind DescribeConfigs and the AlterConfigs APIs. */
@@ -357,6 +380,7 @@ async function startAdmin(
   config: Config,
   dependencies: {
     router: Router;
+    api: ConsoleApi;
     descriptions: TopologyDescriptions | undefined;
     storage: Storage;
     metrics: Metrics;
@@ -393,6 +417,7 @@ async function startAdmin(
   const admin = await openAdminServer({
     ...options,
     listen: config.admin,
+    apiRoutes: dependencies.api.routes(),
     allowedHosts: config.adminAllowedHosts,
   });
   closers.push(() => admin.close());

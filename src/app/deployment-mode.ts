@@ -25,6 +25,7 @@ import type { Listener } from '../server/listener.ts';
 import type { Standalone } from '../server/standalone.ts';
 import type { StoredAddresses } from '../store/stored-addresses.ts';
 import type { ClusterStore } from '../upstream/cluster-monitor.ts';
+import type { LagReader } from '../upstream/group-lag.ts';
 
 const CREATE_TOPICS_TIMEOUT_MS = 30_000;
 
@@ -34,6 +35,7 @@ export type DeploymentMode = {
   readonly topicCreator: TopicCreatorPort;
   readonly readTopicConfigs: TopicConfigReader;
   readonly changelogs?: ChangelogsPort;
+  readonly readLag?: LagReader;
   readonly watcher: GroupWatcher;
   /** The node that the first listener represents. */
   readonly nodeId: ListenerInfo['nodeId'];
@@ -123,6 +125,7 @@ export function createGatewayMode(dependencies: {
     topicCreator: gateway.topicCreator,
     readTopicConfigs: gateway.readTopicConfigs,
     changelogs: gateway.changelogs,
+    readLag: gateway.readLag,
     watcher: gateway.groupWatcher,
     nodeId: 'bootstrap',
     handlers: ({ handlers }) => gateway.handlers(handlers),

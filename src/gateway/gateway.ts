@@ -22,6 +22,7 @@ import { ClusterMonitor, type ClusterStore } from '../upstream/cluster-monitor.t
 import type { Address } from '../upstream/connection.ts';
 import { upstreamTopicCreator } from '../upstream/create-topics.ts';
 import { allTopicsFetcher, topicFetcher } from '../upstream/fetch-metadata.ts';
+import { type LagReader, lagReader } from '../upstream/group-lag.ts';
 import { UpstreamPool } from '../upstream/pool.ts';
 import { apis } from '../wire/apis.ts';
 import { GatewayApiVersions } from './api-versions.ts';
@@ -84,6 +85,7 @@ export interface Gateway {
   readonly topicCreator: TopicCreatorPort;
   readonly readTopicConfigs: TopicConfigReader;
   readonly changelogs: ChangelogsPort;
+  readonly readLag: LagReader;
   readonly groupWatcher: GroupWatcher;
   /**
    * Builds the handlers of all advertised APIs, by API key.
@@ -230,6 +232,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     readTopicConfigs: (wanted) =>
       fetchTopicConfigs(wanted, (request) => upstream.requestAny('DescribeConfigs', request)),
     changelogs,
+    readLag: lagReader(upstream),
     groupWatcher: placeholders,
     handlers,
     versions: (listener) => apiVersions.forListener(listener).versions,
