@@ -42,6 +42,7 @@ import { maybeAdvanceWarmups } from '../warmup/intermediate.ts';
 import { concludeHeartbeat } from './conclude.ts';
 import { startInitialDelay } from './initial-delay.ts';
 import { decideLeave, recordShutdownRequest } from './leave.ts';
+import { trimReport } from './report-size.ts';
 import { updateTarget } from './target.ts';
 import { validateHeartbeat, validateOwnedTasks, validateTaskOffsets } from './validate.ts';
 
@@ -287,9 +288,11 @@ function recordTaskOffsets(
   const previous = builder.transientOf(memberId);
   const hasNoOffsets = taskOffsets === null && taskEndOffsets === null;
   if (hasNoOffsets && previous.heartbeatVersion === client.apiVersion) return;
+  const { configured } = builder.transient;
   recordReport(builder, memberId, {
-    taskOffsets: taskOffsets ?? previous.taskOffsets,
-    taskEndOffsets: taskEndOffsets ?? previous.taskEndOffsets,
+    taskOffsets: taskOffsets === null ? previous.taskOffsets : trimReport(taskOffsets, configured),
+    taskEndOffsets:
+      taskEndOffsets === null ? previous.taskEndOffsets : trimReport(taskEndOffsets, configured),
     reportedAtMs: hasNoOffsets ? previous.reportedAtMs : builder.context.nowMs,
     heartbeatVersion: client.apiVersion,
   });

@@ -10,6 +10,7 @@ import type { HeartbeatRequest } from '../state/commands.ts';
 import { rejectInvalidPatterns, rejectPatterns } from '../topology/patterns.ts';
 import { validateTopology } from '../topology/topology.ts';
 import { validateTopologySize } from '../topology/topology-size.ts';
+import { reportBytes } from './report-size.ts';
 
 /**
  * Validates the heartbeat fields that do not depend on the group. The order of the checks matters,
@@ -46,9 +47,7 @@ export function validateHeartbeat(request: HeartbeatRequest, behaviour: Behaviou
 
 /** Bounds the memory used by an offset report. Equal to the maximum number of tasks in a group. */
 export const REPORTED_OFFSETS_MAX = 100_000;
-/** Reports are kept with their subtopology ids, which need not be those of the topology. */
 const REPORT_BYTES_MAX = 4 * 1024 * 1024;
-const PARTITION_AND_OFFSET_BYTES = 12;
 
 /** Rejects an offset list that is too large or contains a task twice. */
 export function validateTaskOffsets({ taskOffsets, taskEndOffsets }: HeartbeatRequest): void {
@@ -60,8 +59,7 @@ function validateOffsetList(field: string, list: readonly TaskOffset[]): void {
   if (list.length > REPORTED_OFFSETS_MAX) {
     reject(`${field} reports ${list.length} tasks: expected at most ${REPORTED_OFFSETS_MAX}`);
   }
-  let bytes = 0;
-  for (const { subtopologyId } of list) bytes += subtopologyId.length + PARTITION_AND_OFFSET_BYTES;
+  const bytes = reportBytes(list);
   if (bytes > REPORT_BYTES_MAX) {
     reject(`${field} has about ${bytes} bytes, but the limit is ${REPORT_BYTES_MAX}`);
   }

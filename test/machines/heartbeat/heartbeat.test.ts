@@ -117,6 +117,28 @@ describe('decideHeartbeat()', () => {
     expect(errorOf(most)).to.equal('NONE');
   });
 
+  it('keeps the offsets of all known tasks, but only 64 KiB for other tasks', () => {
+    const fixture = stableGroup();
+    const known = { subtopologyId: '0', partition: 0, offset: 1n };
+    for (const [subtopologyId, keptCount] of [
+      ['0', 5_041],
+      ['gone', 4_096],
+    ] as const) {
+      const unknown = Array.from({ length: 6_000 }, (_, index) => ({
+        subtopologyId,
+        partition: 100 + index,
+        offset: 1n,
+      }));
+      const report = [...unknown, known];
+      fixture.heartbeat('A', 'silent', { with: { taskOffsets: report, taskEndOffsets: report } });
+      const kept = fixture.coordinator.entry.transient?.members.get('A');
+      for (const list of [kept?.taskOffsets, kept?.taskEndOffsets]) {
+        expect(list?.length).to.equal(keptCount + 1);
+        expect(list?.at(-1)).to.deep.equal(known);
+      }
+    }
+  });
+
   it('rejects a task reported twice in one offset list (REQ-17)', () => {
     const fixture = stableGroup();
     const offset = { subtopologyId: '0', partition: 0, offset: 1n };
