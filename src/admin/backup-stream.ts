@@ -4,7 +4,10 @@ import { HttpError } from './http-error.ts';
 
 export type BackupSource = () => AsyncIterable<Buffer>;
 
-/** A backup reads the whole store and holds a snapshot, so each store serves one at a time. */
+/**
+ * The stores that are being backed up. A backup reads the whole store and holds a snapshot, so each
+ * store serves one backup at a time.
+ */
 const running = new WeakSet<BackupSource>();
 
 /**

@@ -64,14 +64,14 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
   await app.ready();
 }
 
-/** A final `**` also matches the path without it. */
+/** Returns the Fastify URL patterns of a route. The path `a/**` matches both `/a` and `/a/...`. */
 function urlPatterns({ path }: Route): readonly string[] {
   if (path.at(-1) !== '**') return [`/${path.join('/')}`];
   const prefix = `/${path.slice(0, -1).join('/')}`;
   return [prefix, `${prefix}/*`];
 }
 
-/** Runs before the body is read. */
+/** Rejects an unknown path, a wrong method or an unexpected body before the body is read. */
 async function validateRequest(request: FastifyRequest, reply: FastifyReply): Promise<void> {
   const { method, url } = request;
   if (request.is404) {

@@ -90,7 +90,10 @@ export class PendingTasks {
     }
   }
 
-  /** Applies the rule of `isBlocked`, but returns the blocking members. */
+  /**
+   * Returns the members that must revoke a task before this member can receive it: any owner in the
+   * same process and, for an active task, its active owner. This must agree with `isBlocked`.
+   */
   #findBlockers(task: string, { memberId, processId }: Member, role: Role): WaitingFor['heldBy'] {
     const blockers = (this.#owners.get(task) ?? []).filter(
       ({ member, role: heldRole, isRevoking }) => {
@@ -106,7 +109,10 @@ export class PendingTasks {
   }
 }
 
-/** Prefers the latest refinement, whose lags are newer than the intermediate assignment's. */
+/**
+ * Returns the refinement, which is the target assignment adjusted for warm-ups. The cached one is
+ * preferred, because its lags are newer than those saved with the intermediate assignment.
+ */
 export function currentRefinement(
   { targets, assignmentEpoch }: Group,
   { cachedRefinement, intermediate }: GroupTransientState,

@@ -18,7 +18,7 @@ export type TopologyVersionsResponse = {
     readonly version: number;
     readonly topologyEpoch: number;
     readonly storedAtMs: number | null;
-    /** This count and the next exclude global stores. */
+    /** The counts of subtopologies and nodes exclude global stores. */
     readonly subtopologies: number;
     readonly nodes: number;
   }[];
@@ -26,6 +26,7 @@ export type TopologyVersionsResponse = {
 
 const PLAIN_TEXT = 'text/plain; charset=utf-8';
 
+/** The admin routes that show a group's topology, list its stored versions and compare them. */
 export const topologyRoutes: readonly Route[] = [
   {
     path: ['groups', ':groupId', 'topology'],

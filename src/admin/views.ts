@@ -62,11 +62,16 @@ export type MemberView = {
   /** Reported offsets by task id. */
   readonly taskOffsets: Readonly<Record<string, string>>;
   readonly taskEndOffsets: Readonly<Record<string, string>>;
-  /** Whether the member's last response carried `handover.heartbeat.interval.ms`. */
+  /**
+   * Whether the member was last told to heartbeat at the shorter interval that speeds up task moves
+   * (`handover.heartbeat.interval.ms`).
+   */
   readonly hurried: boolean;
 };
 
-/** A stateful task whose move is waiting for a warm-up, as of the latest refinement. */
+/**
+ * A stateful task that stays on its current member until its destination has restored the state.
+ */
 export type StagedTask = {
   readonly task: string;
   /** The member that runs the task until it moves. */
@@ -98,7 +103,7 @@ export type TopologyView = {
 export type GroupStateResponse = Omit<GroupSummary, 'members'> & {
   readonly validatedTopologyEpoch: number;
   readonly metadataHash: string;
-  /** Unix time. */
+  /** The Unix time at which the target assignment was computed. */
   readonly assignmentTimestampMs: number;
   readonly lastAssignmentConfigs: Readonly<Record<string, string>>;
   /** Set if a fallback assignor computed the target assignment instead of a custom assignor. */

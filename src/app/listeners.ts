@@ -9,6 +9,7 @@ import { ListenError, type Listener, openListener } from '../server/listener.ts'
 
 /** The server stops reading from a client that has this many response bytes pending. */
 const UNSENT_BYTES_MAX = 8 * 1024 * 1024;
+/** How long a client may take to send the rest of a request that it has started. */
 const FRAME_COMPLETION_MS = 30_000;
 const PORT_MAX = 65_535;
 
@@ -95,7 +96,11 @@ export class Listeners {
   }
 }
 
-/** @param brokerId The upstream broker that the listener represents, if any. */
+/**
+ * Returns the address that clients are told to use for a listener.
+ *
+ * @param brokerId The upstream broker that the listener represents, if any.
+ */
 function advertisedAddress(
   { listen, advertised, upstream }: Config,
   bound: HostPort,
@@ -105,7 +110,8 @@ function advertisedAddress(
   if (brokerId === undefined) return { host, port: advertised.port ?? bound.port };
   const configured = upstream?.advertisedAddresses.get(brokerId);
   if (configured !== undefined) return configured;
-  // A port mapping moves a whole range, which excludes ephemeral and individually chosen ports.
+  // If `advertised.port` differs from `port`, as behind a container's port mapping, shift the
+  // broker ports by the same amount. Ephemeral and individually configured ports are not shifted.
   const isInRange = listen.port !== 0 && !upstream?.gatewayAddresses.has(brokerId);
   const shift = isInRange && advertised.port !== undefined ? advertised.port - listen.port : 0;
   return { host, port: bound.port + shift };

@@ -37,7 +37,9 @@ type LegacyHandler = {
   readonly ways: readonly { readonly guard: string | null; readonly target: string }[];
 };
 
-/** The released names of events and guards, which {@link ChartState.on} must keep. */
+/**
+ * Maps event and guard names to the older names that {@link ChartState.on} keeps for compatibility.
+ */
 const LEGACY_NAMES: Readonly<Record<string, string>> = {
   RECORD_APPLIED: 'SETTLED',
   LEAVE: 'REMOVED',

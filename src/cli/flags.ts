@@ -27,7 +27,10 @@ export function bootstrapOption(description: string): Option {
   );
 }
 
-/** Either address flag overrides both variables, which may refer to a different coordinator. */
+/**
+ * Reads `--admin` and `--bootstrap` from environment variables. If either flag is on the command
+ * line, both variables are ignored, because they may refer to a different coordinator.
+ */
 export function applyAddressVariables(
   command: Command,
   environment: CommandIo['environment'],
@@ -46,7 +49,7 @@ export function applyAddressVariables(
   }
 }
 
-/** Also accepts the URL that the server prints at startup. */
+/** Parses `host:port`, or the admin URL that the server prints at startup. */
 export function parseAdminAddress(text: string): HostPort {
   return parseAddress(text.trim().replace(/^http:\/\/([^/]*)\/?$/i, '$1'));
 }

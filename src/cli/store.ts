@@ -10,6 +10,7 @@ import { streamAdmin } from './fetch-admin.ts';
 import { adminOption, listOption } from './flags.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
 
+/** Registers `headgate store`, whose subcommands back up, verify, restore and salvage the store. */
 export function addStoreCommand(program: Command, io: CommandIo): void {
   const store = program.command('store').description('back up, verify and recover the store');
   store

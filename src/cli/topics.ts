@@ -14,6 +14,7 @@ type CreateFlags = ClientFlags & {
   readonly ifNotExists?: true;
 };
 
+/** Registers `headgate topics list` and `headgate topics create`. */
 export function addTopicsCommand(program: Command, io: CommandIo): void {
   const topics = program.command('topics').description('list and create topics');
   addClientCommand(topics, 'list', 'list topics').action((flags: ClientFlags) =>

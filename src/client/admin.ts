@@ -52,13 +52,16 @@ type Metadata = ResponseOf<'Metadata'>;
 
 /** As a partition count or replication factor, selects the server's default. */
 export const SERVER_DEFAULT = -1;
+/** The resource type of a group in Kafka's config APIs. */
 export const GROUP_RESOURCE = 32;
 export const REPLICATION_FACTOR_MAX = 2 ** 15 - 1;
 
 const NO_MEMBER: Committer = { memberId: '', memberEpoch: -1 };
 const CREATE_TIMEOUT_MS = 20_000;
+/** The operation codes of IncrementalAlterConfigs. */
 const SET = 0;
 const DELETE = 1;
+/** The special ListOffsets timestamps that select the end and the start of a log. */
 const LATEST = -1n;
 const EARLIEST = -2n;
 /** OffsetCommit uses topic ids from version 10. */
@@ -162,9 +165,10 @@ export class AdminClient {
   }
 
   /**
-   * Commits offsets as a member, or else for an empty group.
+   * Commits offsets on behalf of a member. Without `committer`, the group must be empty.
    *
-   * @param committer Called before each attempt, because the member epoch can change between them.
+   * @param committer Called before each attempt, because the member epoch can change between
+   *   retries.
    */
   async commitOffsets(
     groupId: string,
@@ -315,7 +319,7 @@ export class AdminClient {
     });
   }
 
-  /** Null selects all topics. */
+  /** Fetches the metadata of the given topics, or of all topics if `topics` is null. */
   #metadata(topics: readonly string[] | null): Promise<Metadata> {
     return this.#cluster.requestAny('Metadata', {
       topics: topics?.map((name) => ({ name })) ?? null,

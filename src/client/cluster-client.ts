@@ -10,7 +10,7 @@ import {
 } from './connection.ts';
 
 export type ClusterOptions = Omit<ConnectionOptions, 'signal'> & {
-  /** No attempt starts later than this after the first one. */
+  /** How long a request is retried, measured from the start of its first attempt. */
   readonly retryForMs?: number;
   /** By default, only errors that a broker returns are retried. */
   readonly retryConnectionFailures?: boolean;
@@ -93,7 +93,10 @@ export class ClusterClient {
     return opening;
   }
 
-  /** Makes one attempt at a group's coordinator. After a failure, the next call looks it up again. */
+  /**
+   * Sends a request to a group's coordinator without retrying. A failure clears the cached
+   * coordinator, so that the next call looks it up again.
+   */
   async atCoordinator<T>(groupId: string, verb: string, send: CoordinatorRequest<T>): Promise<T> {
     const action = `${verb} group "${groupId}"`;
     try {

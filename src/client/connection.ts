@@ -115,7 +115,8 @@ export class ClientConnection extends Transport {
 
   #decode<N extends ApiName>(name: N, version: number, frame: Buffer): ResponseOf<N> {
     try {
-      // An ApiVersions response with UNSUPPORTED_VERSION always uses version 0 (KIP-511).
+      // An ApiVersions response with UNSUPPORTED_VERSION always uses version 0 (KIP-511). The error
+      // code follows the 4-byte correlation id.
       const isUnsupported =
         name === 'ApiVersions' && frame.readInt16BE(4) === ERROR_CODES.UNSUPPORTED_VERSION;
       const responseVersion = isUnsupported ? 0 : version;

@@ -4,7 +4,7 @@ import { errorName, type WireErrorName } from '../wire/errors.ts';
 /** Config values by topic, then by config name. */
 export type ConfigsByTopic = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
-/** A topic that does not exist appears in neither map. */
+/** The configs or the error of each topic. A topic that does not exist appears in neither map. */
 export type FetchedTopicConfigs = {
   readonly configs: ConfigsByTopic;
   readonly errors: ReadonlyMap<string, WireErrorName>;
@@ -13,7 +13,10 @@ export type FetchedTopicConfigs = {
 const TOPIC_RESOURCE = 2;
 const TOPICS_PER_REQUEST = 100;
 
-/** Reads the effective values of the configs named in `wanted`. Hidden values are left out. */
+/**
+ * Reads the effective values of the configs named in `wanted`. Values that the broker returns as
+ * null, such as sensitive ones, are omitted.
+ */
 export async function fetchTopicConfigs(
   wanted: ConfigsByTopic,
   send: (request: RequestInput<'DescribeConfigs'>) => Promise<ResponseOf<'DescribeConfigs'>>,

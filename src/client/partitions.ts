@@ -1,3 +1,5 @@
+/** Helpers for sorting topic partitions, grouping them in requests and checking their errors. */
+
 import { ERROR_CODES, errorName, type WireErrorName } from '../wire/errors.ts';
 import type { TopicPartition } from './client-api.js';
 import { throwIfError } from './client-error.ts';

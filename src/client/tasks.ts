@@ -1,3 +1,5 @@
+/** Converts between the client library's task lists and the wire format. */
+
 import type { Task } from './client-api.js';
 import { groupBy } from './partitions.ts';
 

@@ -42,9 +42,12 @@ type PendingRequest = {
 
 /** The position of the correlation id in a request frame without its length prefix. */
 export const REQUEST_CORRELATION_OFFSET = 4;
-/** Version 5 adds a check of cluster and node ids (KIP-1242), which Headgate does not send. */
+/** ApiVersions v5 adds cluster and node ids (KIP-1242), which Headgate does not send. */
 const API_VERSIONS_MAX = 4;
-/** Low enough that the first bytes of a TLS or HTTP response exceed it and are recognized. */
+/**
+ * The frame size limit during the handshake. The first bytes of a TLS or HTTP response exceed it
+ * when read as a frame length, so a wrong protocol is detected immediately.
+ */
 const HANDSHAKE_BYTES_MAX = 1 << 20;
 const KEEP_ALIVE_DELAY_MS = 30_000;
 const INT32_BYTES = 4;
@@ -272,7 +275,10 @@ export abstract class Transport {
     }
   }
 
-  /** Responses arrive in order, so one that is missing blocks the whole connection. */
+  /**
+   * Starts a timer that closes the connection, and returns a function that cancels the timer.
+   * Responses arrive in order, so a missing response blocks all later ones.
+   */
   #startDeadline(timeoutMs: number, awaited: string): () => void {
     return this.#options.clock.after(timeoutMs, () => {
       this.#fail('timeout', `timed out after ${timeoutMs} ms waiting for ${awaited}`);

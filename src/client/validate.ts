@@ -23,7 +23,7 @@ export function requireArray(name: string, value: readonly unknown[], lengthMin:
   throw invalidArgument(name, value, lengthMin === 0 ? 'an array' : 'a non-empty array');
 }
 
-/** Ignoring an option such as `ssl` would leave the caller believing that it is in effect. */
+/** Throws for an unknown option, so that a caller cannot assume that, say, `ssl` is in effect. */
 export function rejectUnknownOptions(options: object, known: readonly string[]): void {
   if (typeof options !== 'object' || options === null)
     throw invalidArgument('options', options, 'an object');

@@ -26,7 +26,10 @@ type SubtopologyTopics = Pick<
   'sourceTopics' | 'stateChangelogTopics' | 'repartitionSourceTopics'
 >;
 
-/** Ignores missing topics and configs that the broker does not report. Never rejects. */
+/**
+ * Returns the configs that differ from the topology, ignoring missing topics and configs that the
+ * broker does not report. A failure is returned in `error` instead of thrown.
+ */
 export async function checkInternalTopics(
   subtopologies: readonly SubtopologyTopics[],
   read: TopicConfigReader,
@@ -79,7 +82,7 @@ function* findMismatches(
   }
 }
 
-/** A broker reports the parsed value, which may be spelled differently from the requested one. */
+/** Returns a canonical form for comparison, because a broker may reformat a config value. */
 function normalize(config: string, value: string): string {
   const text = value.trim().toLowerCase();
   switch (topicConfigs.get(config)?.type) {

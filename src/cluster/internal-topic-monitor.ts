@@ -27,8 +27,9 @@ type LastCheck = Pick<Group, 'topology' | 'metadataHash'> & {
 };
 
 /**
- * Logs each difference between an internal topic's configuration and the topology's once
- * (KIP-1071), and logs the repair. It checks one group at a time and never affects a heartbeat.
+ * Warns when an internal topic's configuration differs from what the topology requests (KIP-1071).
+ * Each mismatch is logged once, and another message follows when all are fixed. Groups are checked
+ * one at a time in the background, so heartbeats are not affected.
  */
 export class InternalTopicMonitor {
   readonly #deps: InternalTopicMonitorDependencies;
@@ -98,7 +99,7 @@ export class InternalTopicMonitor {
     } else if (found.length === 0 && previous.size > 0) {
       log.info({ groupId }, 'Internal topics no longer differ from the topology');
     }
-    // A failed check is no evidence of a repair.
+    // Keep the previous warnings after a failed check, because the mismatches may still exist.
     const remaining =
       error !== null && found.length === 0 ? previous : found.filter((text) => previous.has(text));
     const warnings = new Set([...remaining, ...added]);

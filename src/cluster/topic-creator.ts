@@ -72,7 +72,7 @@ export class TopicCreator implements TopicCreatorPort {
     return descriptions.length === 0 ? undefined : `creation failed: ${truncateList(descriptions)}`;
   }
 
-  /** Never rejects. */
+  /** Creates the topics, then logs and caches any failures. Never rejects. */
   async #run(topics: readonly CreatableTopic[], failureTtlMs: number): Promise<void> {
     const reasons = await this.#tryCreate(topics);
     for (const { name } of topics) this.#inFlight.delete(name);

@@ -20,7 +20,7 @@ export class TopicListCache {
   private listedAtMs = Number.NEGATIVE_INFINITY;
   private requestedAtMs = Number.NEGATIVE_INFINITY;
 
-  /** @param pollMs `upstream.topic.list.poll.ms`. */
+  /** @param pollMs The interval between refreshes (`upstream.topic.list.poll.ms`). */
   constructor(pollMs: number) {
     this.pollMs = pollMs;
   }

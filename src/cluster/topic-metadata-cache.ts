@@ -10,7 +10,7 @@ export type TopicSnapshot = {
   readonly source: string;
 };
 
-/** The first report of a loss. */
+/** The first report that a topic was deleted, recreated or shrunk, kept until it is confirmed. */
 type Report = {
   readonly metadata: TopicMetadata | null;
   readonly source: string;
@@ -68,9 +68,10 @@ export class TopicMetadataCache {
   }
 
   /**
-   * Applies a report and returns whether the view changed.
+   * Applies a broker's report about a topic and returns whether the view changed.
    *
-   * @param avoided The broker that the fetch was to use only if no other responded.
+   * @param avoided The broker that the fetch tried last. If the report comes from that broker, no
+   *   other broker responded, so it may confirm its own earlier report.
    */
   apply({ name, metadata, source }: TopicSnapshot, nowMs: number, avoided?: string): boolean {
     if (metadata === 'forbidden') this.#forbidden.add(name);

@@ -21,7 +21,10 @@ type Dependencies = {
 /** Returns a partition's size, or why it is unknown. */
 type SizeLookup = (partition: TopicPartition) => ListedOffset;
 
-/** Measures changelogs in the upstream cluster, and keeps each group's result until it expires. */
+/**
+ * Measures the size of changelog partitions in the upstream cluster, so that a task with little
+ * state can move without a warm-up. Each group's result is cached until it expires.
+ */
 export class UpstreamChangelogs implements ChangelogsPort {
   readonly #deps: Dependencies;
   readonly #results = new Map<string, { sizes: ChangelogSizes; cancelExpiry: () => void }>();

@@ -8,7 +8,9 @@ import { withTimeout } from '../lib/with-timeout.ts';
 import { TopicListCache } from './topic-list-cache.ts';
 import { TopicMetadataCache, type TopicSnapshot } from './topic-metadata-cache.ts';
 
-/** Fetches one snapshot per name, if possible not from the source `avoid`. Rejects on failure. */
+/**
+ * Fetches the metadata of each topic, preferring brokers other than `avoid`. Rejects on failure.
+ */
 export type FetchTopics = (
   names: readonly string[],
   avoid?: string,
@@ -26,7 +28,7 @@ export type UpstreamTopicsDependencies = {
   readonly clock: Clock;
   readonly log: Log;
   readonly pollMs: number;
-  /** `upstream.topic.list.poll.ms`. */
+  /** The interval between listings of all topics (`upstream.topic.list.poll.ms`). */
   readonly listPollMs: number;
   /** Returns a number from 0 to 1, for jitter. */
   readonly random: () => number;
@@ -81,7 +83,7 @@ export class UpstreamTopics implements TopicsPort {
     this.listeners.push(listener);
   }
 
-  /** Whether all these topics have been fetched, so that absence from the view means missing. */
+  /** Whether all these topics have been fetched. If so, any that the view lacks do not exist. */
   isCached(names: readonly string[]): boolean {
     return names.every((name) => this.cache.has(name));
   }
@@ -117,8 +119,9 @@ export class UpstreamTopics implements TopicsPort {
   }
 
   /**
-   * Fetches the topics even if they are cached, and waits until any reported loss is confirmed or
-   * refuted. Returns whether the view became current within `FETCH_WAIT_MS`. Never rejects.
+   * Fetches the topics even if they are cached. If one appears deleted, recreated or shrunk, waits
+   * until that is confirmed or refuted. Returns whether the view became current within
+   * `FETCH_WAIT_MS`. Never rejects.
    */
   async ensureCurrent(names: readonly string[]): Promise<boolean> {
     const { clock } = this.deps;

@@ -75,7 +75,10 @@ export class SimulatedInstance {
     this.#positions = positions;
   }
 
-  /** Like Kafka Streams, reports no offsets for an active task that is running. */
+  /**
+   * Advances each standby and warm-up task, records the new `positions` and returns the offsets to
+   * report. As in Kafka Streams, the report omits active tasks that are running.
+   */
   #restore(
     { activeTasks, standbyTasks, warmupTasks }: MemberTasks,
     positions: Map<string, bigint>,

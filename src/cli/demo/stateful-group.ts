@@ -53,7 +53,10 @@ const TOPOLOGY: MemberTopology = {
 /** The steps repeat, and keep the group at two or three instances. */
 const STEPS = ['start', 'crash', 'start', 'stop'] as const;
 
-/** A group that scales out, loses an instance, replaces it and scales in, over and over. */
+/**
+ * The stateful group of `headgate demo --keep`. It repeatedly scales out, loses an instance,
+ * replaces that instance and scales in.
+ */
 export class StatefulGroup {
   readonly #connection: ClientConnection;
   /** Oldest first. */

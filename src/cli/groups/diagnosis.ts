@@ -4,7 +4,10 @@ import { escapeLine } from '../../lib/escape.ts';
 import { CommandError } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
 
-/** Resolves to undefined if the server gives none, so that an older one can still be described. */
+/**
+ * Fetches the server's diagnosis of a group's health. Resolves to undefined if the request fails,
+ * so that `groups describe` also works with older servers that lack this route.
+ */
 export async function fetchDiagnosis(
   admin: HostPort,
   groupId: string,
@@ -18,7 +21,7 @@ export async function fetchDiagnosis(
   }
 }
 
-/** The headline already states the first finding. */
+/** Formats the headline, findings and advice. The headline already states the first finding. */
 export function formatDiagnosis({ headline, findings }: Diagnosis): string {
   const details = findings.flatMap(({ text, advice }, index) => [
     ...(index === 0 ? [] : [`Also: ${text}.`]),

@@ -77,7 +77,10 @@ type ConfigEntry = {
   readonly source: Source;
 };
 
-/** `assignor` computes the group's next assignment. It is null if the group cannot be described. */
+/**
+ * Returns whether the group is missing, and which assignor will compute its next assignment. The
+ * assignor is null if the group cannot be described.
+ */
 async function inspectGroup(
   client: AdminClient,
   groupId: string,
@@ -112,7 +115,7 @@ function withAssignorInUse(
   });
 }
 
-/** Kafka accepts the deletion of an unknown key, which would hide a typing error. */
+/** Rejects unknown names. Kafka accepts the deletion of an unknown key, which would hide a typo. */
 function validateSettingNames(names: readonly string[], known: ReadonlySet<string>): void {
   const unknown = names.find((name) => !known.has(name));
   if (unknown === undefined) return;

@@ -8,6 +8,7 @@ import { parseResetRequest, type ResetFlags } from './reset-request.ts';
 
 type Flags = ClientFlags & ResetFlags & { readonly execute?: true; readonly export?: true };
 
+/** Registers `groups reset-offsets`, which previews or commits new offsets for an empty group. */
 export function addResetOffsetsCommand(groups: Command, io: CommandIo): void {
   addClientCommand(
     groups,

@@ -10,6 +10,10 @@ export type PlannedReset = TopicPartition & {
   readonly newOffset: bigint;
 };
 
+/**
+ * The known offsets of one partition. `atTime` is the first offset at or after the requested time,
+ * or -1 if the log has no such record.
+ */
 type Position = {
   readonly key: string;
   readonly start: bigint;
@@ -18,7 +22,10 @@ type Position = {
   readonly atTime: bigint | undefined;
 };
 
-/** Computes the new offsets without changing anything. Fails unless every partition has one. */
+/**
+ * Computes the new offsets for `groups reset-offsets` without committing them. Fails if the new
+ * offset of any selected partition cannot be determined.
+ */
 export async function planReset(
   client: AdminClient,
   groupId: string,
@@ -62,7 +69,10 @@ export async function planReset(
   });
 }
 
-/** Returns undefined for an unknown group, whose offsets can be set before its first start. */
+/**
+ * Describes the group and fails if it has members. Returns undefined for an unknown group, because
+ * offsets may be set before an application first starts.
+ */
 async function describeEmptyGroup(
   client: AdminClient,
   groupId: string,

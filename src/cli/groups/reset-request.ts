@@ -25,6 +25,7 @@ export type ResetFlags = {
 /** Without `partitions`, the whole topic is selected. */
 export type TopicSelection = { readonly topic: string; readonly partitions?: readonly number[] };
 
+/** The partitions to reset: all source topics, all with a committed offset, or an explicit list. */
 export type ResetScope = 'input' | 'committed' | readonly TopicSelection[];
 
 export type ResetTarget =
@@ -51,7 +52,7 @@ export function parseResetRequest(flags: ResetFlags, nowMs: number): ResetReques
       kind: 'shift',
       value: parseInt64('--shift-by', shiftBy, -OFFSET_MAX),
     },
-    // ListOffsets gives negative timestamps special meanings.
+    // Times are clamped to 0, because ListOffsets gives negative timestamps special meanings.
     '--to-datetime': toDatetime !== undefined && {
       kind: 'time',
       timeMs: Math.max(0, parseDatetime(toDatetime)),

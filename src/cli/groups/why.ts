@@ -68,7 +68,10 @@ function noEntriesMessage(group: string, { task, member }: JournalFilter): strin
     : `The journal of group "${group}" has no entries about ${filters}`;
 }
 
-/** Kafka metadata has no admin address, so try the default port and check that it is the same server. */
+/**
+ * Returns the admin address. Kafka metadata does not include it, so if only `--bootstrap` is given,
+ * this tries the default admin port on that host and checks that both belong to the same server.
+ */
 async function findAdmin(
   { admin, bootstrap = [] }: WhyOptions & ClientFlags,
   command: Command,
@@ -92,7 +95,7 @@ export async function fetchJournal(
   const response = await fetchAdmin<JournalResponse>(admin, path);
   const word = task ?? member;
   if (word === undefined || response.filter !== undefined) return response;
-  // An older server ignores both parameters and can search for only one word.
+  // An older server ignores `task` and `member`, so use its word search and filter the result here.
   const found = await fetchAdmin<JournalResponse>(
     admin,
     `${path}&${new URLSearchParams({ word })}`,

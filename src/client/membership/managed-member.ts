@@ -21,7 +21,10 @@ const REBALANCE_TIMEOUT_MS = 300_000;
 const FIRST_JOIN_TIMEOUT_MS = 60_000;
 const LEAVE_TIMEOUT_MS = 5_000;
 
-/** A group member that starts a new {@link Session} whenever one is lost. */
+/**
+ * The member that `joinGroup` returns. It rejoins with a new {@link Session} whenever it loses its
+ * membership.
+ */
 export class ManagedMember implements GroupMember {
   readonly memberId: string;
   readonly closed: Promise<void>;
@@ -74,7 +77,8 @@ export class ManagedMember implements GroupMember {
 
   async commit(offsets: readonly PartitionOffset[]): Promise<void> {
     validateOffsets(offsets);
-    // A retry must not outlive the session, even if the next one receives the same tasks.
+    // Bind the commit to the current session. A retry must fail after that session has ended, even
+    // if the next session receives the same tasks.
     const session = this.#session;
     const committer = (): Committer => {
       this.#requireOwnership(session.tasks, offsets);
@@ -150,7 +154,10 @@ export class ManagedMember implements GroupMember {
     }
   }
 
-  /** The coordinator accepts any partition from a member whose epoch is current. */
+  /**
+   * Rejects offsets of tasks that the member does not own. The coordinator does not check this: it
+   * accepts any partition from a member whose epoch is current.
+   */
   #requireOwnership(tasks: readonly Task[], offsets: readonly PartitionOffset[]): void {
     const topics = new Map(
       this.#options.subtopologies.map((entry) => [entry.subtopologyId, entry.sourceTopics]),

@@ -12,9 +12,9 @@ export type SessionOptions = TaskCallbacks & {
   readonly link: CoordinatorLink;
   /** The fields that only a join carries. */
   readonly join: RequestInput<'StreamsGroupHeartbeat'> & { readonly rebalanceTimeoutMs: number };
-  /** Undefined reads it from the coordinator. */
+  /** If undefined, the session timeout is read from the group's configuration. */
   readonly sessionTimeoutMs: number | undefined;
-  /** Undefined retries the join until the session is closed. */
+  /** If undefined, the join is retried until the session is closed. */
   readonly joinTimeoutMs: number | undefined;
   onJoined(): void;
   onShutdownRequested(): void;
@@ -24,7 +24,10 @@ export type SessionOptions = TaskCallbacks & {
 type Deadline = 'session' | 'revocation' | 'close';
 
 const JOIN_EPOCH = 0;
-/** Tasks are lost after this share of a coordinator's timeout. The rest is left for `onLost`. */
+/**
+ * The member gives up its tasks after this fraction of a session or rebalance timeout, which leaves
+ * time for `onLost` to run before the coordinator reassigns them.
+ */
 const TIMEOUT_SHARE = 0.8;
 const HEARTBEATS_PER_TIMEOUT_MIN = 3;
 const HEARTBEAT_TIMEOUT_MS = 10_000;
@@ -40,10 +43,10 @@ const DEADLINE_REASONS: Readonly<Record<Deadline, string>> = {
 };
 
 /**
- * One stay in a group, from a join until the tasks have been released or lost.
+ * One period of group membership, from a join until the tasks have been released or lost.
  *
- * The coordinator starts its timers when it receives a heartbeat. The deadlines here count from
- * when that heartbeat was sent, so they expire first however long the network takes.
+ * The coordinator starts its timers when it receives a heartbeat. The member's deadlines count from
+ * when that heartbeat was sent, so they expire before the coordinator's regardless of latency.
  */
 export class Session {
   readonly #options: SessionOptions;
@@ -139,7 +142,8 @@ export class Session {
   async #heartbeat(): Promise<number> {
     const { clock, link, join } = this.#options;
     this.#sessionTimeoutMs ??= await link.sessionTimeoutMs();
-    // A response that never arrives may have started a revocation, so both timeouts apply.
+    // A lost response may have requested a revocation, so the rebalance timeout also limits how
+    // long the member may go without a response.
     const silenceMaxMs = Math.min(this.#sessionTimeoutMs, join.rebalanceTimeoutMs);
     const isJoining = this.#memberEpoch === JOIN_EPOCH;
     const isRetry = this.#unconfirmedSinceMs !== undefined;
@@ -185,7 +189,8 @@ export class Session {
       this.#setDeadline('revocation', sentMs, join.rebalanceTimeoutMs);
     }
     this.#assigned = assigned;
-    // After a long pause of the process, the response can be too old to start tasks on.
+    // Do not start tasks if a deadline has passed, for example during a long process pause. The
+    // coordinator may have reassigned them since it sent this response.
     const isOverdue = [...this.#deadlines.values()].some(({ atMs }) => atMs <= clock.monotonicMs());
     if (this.#state === 'open' && !isOverdue) this.#tasks.setTarget(assigned);
   }

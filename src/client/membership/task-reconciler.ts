@@ -6,7 +6,7 @@ export type TaskCallbacks = Readonly<
 >;
 
 type Listener = {
-  /** `onRevoked` has finished, so the coordinator can be told. */
+  /** Called when `onRevoked` has finished, so that a heartbeat can acknowledge the revocation. */
   onReleased(): void;
   onFailure(error: unknown): void;
 };
@@ -30,8 +30,8 @@ export class TaskReconciler {
   }
 
   /**
-   * The tasks to report in a heartbeat. They include tasks that could start while it is in flight,
-   * because the coordinator may reassign an unreported task without a revocation.
+   * The tasks to report in a heartbeat. They include tasks that could start while the heartbeat is
+   * in flight, because the coordinator may reassign an unreported task without a revocation.
    */
   get claimed(): readonly Task[] {
     return [...this.#owned, ...subtractTasks(this.#target, this.#owned)];
@@ -71,7 +71,8 @@ export class TaskReconciler {
         } else return;
       }
     } catch (error) {
-      // After a loss, a running callback is expected to fail, for example in a commit.
+      // Ignore the error if the tasks were lost meanwhile. A callback that was still running is
+      // then expected to fail, for example in a commit.
       if (this.#owned.length > 0) this.#listener.onFailure(error);
     } finally {
       this.#running = undefined;
