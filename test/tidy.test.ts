@@ -10,7 +10,7 @@ function readSources(...folders: string[]): Source[] {
     .flatMap((folder) =>
       readdirSync(join(projectRoot, folder), { recursive: true, withFileTypes: true }),
     )
-    .filter((entry) => entry.isFile() && entry.name.endsWith('.ts'))
+    .filter((entry) => entry.isFile() && /\.tsx?$/.test(entry.name))
     .map((entry) => join(entry.parentPath, entry.name))
     .map((file) => ({ path: relative(projectRoot, file), text: readFileSync(file, 'utf8') }));
 }
@@ -77,6 +77,13 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
   ],
   'src/problem/': [...MODEL, 'src/lib/', 'actors/ports.ts', 'workers/pool.ts', 'node:'],
   'src/client/': ['src/wire/', 'src/lib/', 'machines/lib/', 'node:'],
+  'src/console/': [
+    'src/admin/api/types.ts',
+    'src/lib/escape.ts',
+    'src/topology-view/render/labels.ts',
+    'machines/explain/events.ts',
+    'preact',
+  ],
   'src/server/': [
     'src/lib/',
     'src/security/',

@@ -13,6 +13,7 @@ import { VERSION } from '../lib/version.ts';
 import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
 import type { TopicLookup } from '../topology-view/view.ts';
 import { type BackupSource, openBackupStream } from './backup-stream.ts';
+import { consoleAssetRoutes } from './console-assets.ts';
 import { HttpError } from './http-error.ts';
 import { describeApi } from './openapi.ts';
 import { compilePattern } from './pattern.ts';
@@ -128,6 +129,7 @@ const routes: readonly Route[] = [
     handle: handleJournal,
   },
   ...topologyRoutes,
+  ...consoleAssetRoutes,
   {
     path: ['charts', ':file'],
     description: `state machine diagram: {${charts.map(({ name }) => name).join(',')}}.{svg,json}`,

@@ -5,9 +5,13 @@
 import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 
+/** The bundler overwrites the same few files here on every build. */
+const CONSOLE_BUNDLE = join('dist', 'console');
+
 function removeStaleOutput(outputDir, sourceDir) {
   for (const entry of readdirSync(outputDir, { withFileTypes: true })) {
     const output = join(outputDir, entry.name);
+    if (output === CONSOLE_BUNDLE) continue;
     const source = join(sourceDir, entry.name);
     if (entry.isDirectory()) {
       removeStaleOutput(output, source);

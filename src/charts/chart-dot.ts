@@ -57,7 +57,7 @@ function clusterLines(frames: readonly Frame[], depth: number): readonly string[
 
 /** Graphviz orders nodes by their edges, so an arrow to an earlier state is written in reverse. */
 function arrowLine({ from, to, label: text }: Arrow, model: ChartModel): string {
-  const attributes = `label=${label(wrapLabel(text))}`;
+  const attributes = `label=${label(wrapLabel(text))}, ${transitionClasses([from], to)}`;
   return stateIndex(model, to) < stateIndex(model, from)
     ? `${quote(to)} -> ${quote(from)} [dir=back, ${attributes}, ${colored(RETURN_COLOR)}]`
     : `${quote(from)} -> ${quote(to)} [${attributes}]`;
@@ -71,10 +71,15 @@ function frameArrowLine(
 ): string {
   const first = states[0] ?? '';
   const last = states.at(-1) ?? '';
-  const attributes = `label=${label(['from any boxed state:', ...wrapLabel(text)])}, ${colored(STATE_LINE)}`;
+  const attributes = `label=${label(['from any boxed state:', ...wrapLabel(text)])}, ${colored(STATE_LINE)}, ${transitionClasses(states, to)}`;
   return stateIndex(model, to) < stateIndex(model, first)
     ? `${quote(to)} -> ${quote(first)} [dir=back, lhead=cluster_${depth}, ${attributes}]`
     : `${quote(last)} -> ${quote(to)} [ltail=cluster_${depth}, ${attributes}]`;
+}
+
+/** The console finds a transition's arrow by these SVG classes. */
+function transitionClasses(sources: readonly string[], to: string): string {
+  return `class=${quote([...sources.map((from) => `from_${from}`), `to_${to}`].join(' '))}`;
 }
 
 function stateIndex({ states }: ChartModel, state: string): number {

@@ -1,5 +1,5 @@
 import type { Config } from '../config/config.ts';
-import { formatHostPort } from '../config/host-port.ts';
+import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { VERSION } from '../lib/version.ts';
 import type { CommandIo, CoordinatorHandle } from './command-io.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
@@ -53,6 +53,10 @@ export async function serve(flags: ConfigFlags, io: CommandIo): Promise<void> {
   }
 }
 
+function consoleUrl(adminAddress: HostPort): string {
+  return `http://${formatHostPort(adminAddress)}/console/`;
+}
+
 function readyLogFields(
   { store, upstream, behaviour }: Config,
   { address, adminAddress, nodeAddresses }: CoordinatorHandle,
@@ -64,6 +68,7 @@ function readyLogFields(
     version: VERSION,
     address: formatHostPort(address),
     admin: adminAddress === undefined ? 'off' : formatHostPort(adminAddress),
+    ...(adminAddress && { console: consoleUrl(adminAddress) }),
     store: store.kind === 'memory' ? 'memory' : store.dataDir,
     upstream: upstream?.bootstrapServers.map(formatHostPort).join(',') ?? 'none',
     ...(nodes.length === 0 ? {} : { nodes: nodes.join(',') }),
@@ -81,7 +86,10 @@ function formatNextSteps(config: Config, { address, adminAddress }: CoordinatorH
     `  Group state     ${storage}`,
     ...(adminAddress === undefined
       ? []
-      : [`  Admin API       http://${formatHostPort(adminAddress)}/`]),
+      : [
+          `  Console         ${consoleUrl(adminAddress)}`,
+          `  Admin API       http://${formatHostPort(adminAddress)}/`,
+        ]),
     ...(config.upstream === undefined
       ? ['  Mode            standalone (Kafka Streams applications need --upstream HOST:PORT)']
       : []),

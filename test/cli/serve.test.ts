@@ -41,6 +41,7 @@ describe('headgate serve', () => {
     expect(io.output).to.equal('Headgate ready on 127.0.0.1:9092\n');
     expect(io.errors).to.contain('headgate groups list --bootstrap 127.0.0.1:9092');
     expect(io.errors).to.contain('http://127.0.0.1:10093/');
+    expect(io.errors).to.contain('http://127.0.0.1:10093/console/');
     io.requestStop();
     await code;
   });

@@ -1,0 +1,56 @@
+import { readFile } from 'node:fs/promises';
+import { HttpError } from './http-error.ts';
+import type { Route, RouteRequest } from './route.ts';
+import type { HttpResponse } from './routes.ts';
+
+const ASSET_FOLDER = new URL('../../console/', import.meta.url);
+
+/** Only these names are served, so a request cannot reach any other file. */
+const CONTENT_TYPES: ReadonlyMap<string, string> = new Map([
+  ['index.html', 'text/html; charset=utf-8'],
+  ['main.js', 'text/javascript; charset=utf-8'],
+  ['main.css', 'text/css; charset=utf-8'],
+  ['icon.svg', 'image/svg+xml'],
+]);
+
+const CONTENT_SECURITY_POLICY = [
+  "default-src 'none'",
+  "script-src 'self'",
+  "style-src 'self'",
+  "img-src 'self'",
+  "connect-src 'self'",
+  "base-uri 'none'",
+  "form-action 'none'",
+  "frame-ancestors 'none'",
+].join('; ');
+
+export const consoleAssetRoutes: readonly Route[] = [
+  { path: ['console'], description: 'web console', produces: ['text/html'], handle: handlePage },
+  {
+    path: ['console', ':file'],
+    description: 'static file of the web console',
+    produces: [...CONTENT_TYPES.values()],
+    errors: { 404: 'The file does not exist' },
+    handle: ({ path }) => readAsset(path[1] ?? ''),
+  },
+];
+
+/** The page uses relative URLs, so that it works under a proxy's prefix. They need the final slash. */
+async function handlePage({ url }: RouteRequest): Promise<HttpResponse> {
+  if (url.split('?')[0]?.endsWith('/')) return readAsset('index.html');
+  return { status: 302, contentType: 'text/plain', body: '', headers: { location: 'console/' } };
+}
+
+async function readAsset(name: string): Promise<HttpResponse> {
+  const contentType = CONTENT_TYPES.get(name);
+  if (contentType === undefined) throw new HttpError(404, `Unknown console file "${name}"`);
+  const body = await readFile(new URL(name, ASSET_FOLDER)).catch((cause: unknown) => {
+    throw new HttpError(503, `Cannot read console file "${name}". Run "npm run build".`, { cause });
+  });
+  return {
+    status: 200,
+    contentType,
+    body,
+    headers: { 'content-security-policy': CONTENT_SECURITY_POLICY },
+  };
+}

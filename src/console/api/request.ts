@@ -1,0 +1,54 @@
+import type * as Api from '../../admin/api/types.ts';
+import { formatUrl, type UrlParameters } from '../lib/route.ts';
+
+/** The response of each route under `/api/`. */
+export type Responses = {
+  groups: Api.GroupListResponse;
+  group: Api.OverviewResponse;
+  members: Api.MembersResponse;
+  tasks: Api.TasksResponse;
+  'task-history': Api.TaskHistoryResponse;
+  rebalances: Api.RebalancesResponse;
+  assignment: Api.AssignmentResponse;
+  machines: Api.MachinesResponse;
+  topology: Api.TopologyResponse;
+  'what-if': Api.WhatIfResponse;
+};
+
+/** `status` is undefined if no response arrived. */
+export type Result<Data> = {
+  readonly data?: Data;
+  readonly error?: string;
+  readonly status?: number;
+};
+
+const TIMEOUT_MS = 15_000;
+
+export function apiUrl(route: keyof Responses | 'events', parameters: UrlParameters): string {
+  return `..${formatUrl(['api', route], parameters)}`;
+}
+
+/** Sends a GET request, or a POST request if there is a JSON body. Never rejects. */
+export async function request<Data>(
+  url: string,
+  signal: AbortSignal,
+  body?: string,
+): Promise<Result<Data>> {
+  try {
+    const response = await fetch(url, {
+      signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
+      ...(body !== undefined && {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body,
+      }),
+    });
+    const { ok, status } = response;
+    if (ok) return { data: await response.json(), status };
+    // An error page from a proxy is not JSON.
+    const failure = await response.json().catch(() => undefined);
+    return { error: String(failure?.error ?? `The request failed with status ${status}.`), status };
+  } catch {
+    return { error: 'Cannot load this data: the coordinator did not respond.' };
+  }
+}

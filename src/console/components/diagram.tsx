@@ -1,0 +1,105 @@
+import { type ComponentChildren, h } from 'preact';
+import { useMemo, useState } from 'preact/hooks';
+import { ScrollArea } from './scroll-area.tsx';
+
+const ELEMENTS = new Set(['g', 'path', 'polygon', 'polyline', 'ellipse', 'text']);
+const ATTRIBUTES = [
+  'transform',
+  'd',
+  'points',
+  'cx',
+  'cy',
+  'rx',
+  'ry',
+  'x',
+  'y',
+  'text-anchor',
+  'font-size',
+  'stroke-dasharray',
+];
+const ZOOM_STEP = 1.5;
+const ZOOM_MAX = 30;
+/** Keeps a small diagram from being stretched to the width of the page. */
+const FIT_SCALE_MAX = 1.15;
+
+/** Returns a CSS class for the node, edge or cluster with the given Graphviz name. */
+type Classify = (name: string, element: Element) => string | undefined;
+
+type Props = {
+  readonly label: string;
+  readonly svg: string;
+  readonly classify: Classify;
+  readonly legend: ComponentChildren;
+};
+
+/** Draws Graphviz output in the console's theme, with zoom controls. */
+export function Diagram({ label, svg, classify, legend }: Props) {
+  const [zoom, setZoom] = useState(1);
+  const root = useMemo(
+    () => new DOMParser().parseFromString(svg, 'image/svg+xml').documentElement,
+    [svg],
+  );
+  const viewBox = root.getAttribute('viewBox') ?? '';
+  const widthPx = Number(viewBox.split(' ')[2]) * FIT_SCALE_MAX;
+  return (
+    <>
+      <div class="toolbar">
+        <div class="row">{legend}</div>
+        <div class="row">
+          <button
+            type="button"
+            aria-label="Zoom out"
+            disabled={zoom < 0.5}
+            onClick={() => setZoom(zoom / ZOOM_STEP)}
+          >
+            −
+          </button>
+          <button type="button" onClick={() => setZoom(1)}>
+            Fit
+          </button>
+          <button
+            type="button"
+            aria-label="Zoom in"
+            disabled={zoom > ZOOM_MAX}
+            onClick={() => setZoom(zoom * ZOOM_STEP)}
+          >
+            +
+          </button>
+        </div>
+      </div>
+      <ScrollArea label={label}>
+        <svg
+          class="diagram"
+          role="img"
+          aria-label={label}
+          viewBox={viewBox}
+          style={{ width: `calc(min(100%, ${widthPx}px) * ${zoom})` }}
+        >
+          {copyChildren(root, classify)}
+        </svg>
+      </ScrollArea>
+    </>
+  );
+}
+
+/** Copies only geometry and text, so that neither colors nor active content reach the page. */
+function copyChildren(parent: Element, classify: Classify): ComponentChildren {
+  return [...parent.children]
+    .filter(({ localName }) => ELEMENTS.has(localName))
+    .map((element) => {
+      const attributes = Object.fromEntries(
+        ATTRIBUTES.map((name) => [name, element.getAttribute(name)]),
+      );
+      const name = element.querySelector(':scope > title')?.textContent;
+      const classes = [
+        element.getAttribute('class'),
+        element.getAttribute('fill') === 'none' && 'outline',
+        name && classify(name, element),
+      ];
+      return h(
+        element.localName,
+        { ...attributes, class: classes.filter(Boolean).join(' ') },
+        element.localName === 'text' ? element.textContent : copyChildren(element, classify),
+      );
+    });
+}

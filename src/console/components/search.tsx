@@ -1,0 +1,26 @@
+import { useRef } from 'preact/hooks';
+import { setParameters, useRoute } from '../lib/route.ts';
+import { useShortcut } from '../lib/use-shortcut.ts';
+
+/** Edits the `q` parameter. */
+export function Search({ label }: { readonly label: string }) {
+  const input = useRef<HTMLInputElement>(null);
+  useShortcut('/', () => input.current?.focus());
+  return (
+    <input
+      ref={input}
+      type="search"
+      aria-label={label}
+      aria-keyshortcuts="/"
+      placeholder={label}
+      value={useRoute().parameters['q'] ?? ''}
+      onInput={({ currentTarget }) => setParameters({ q: currentTarget.value, page: undefined })}
+    />
+  );
+}
+
+/** Returns a function that tests whether any of its arguments contains the search text. */
+export function useSearch(): (...texts: readonly (string | null)[]) => boolean {
+  const query = (useRoute().parameters['q'] ?? '').trim().toLowerCase();
+  return (...texts) => query === '' || texts.some((text) => text?.toLowerCase().includes(query));
+}

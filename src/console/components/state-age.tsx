@@ -1,0 +1,19 @@
+import { useContext, useEffect, useMemo, useState } from 'preact/hooks';
+import { ConnectionStatus } from '../api/live-updates.ts';
+import { formatAge } from '../lib/format.ts';
+
+type Props = { readonly sinceMs: number | null; readonly nowMs: number };
+
+/** Counts up from the server's time, because the browser's clock may differ from it. */
+export function StateAge({ sinceMs, nowMs }: Props) {
+  const isLive = useContext(ConnectionStatus) === 'live';
+  const receivedAtMs = useMemo(Date.now, [nowMs]);
+  const [tickAtMs, setTickAtMs] = useState(0);
+  useEffect(() => {
+    if (!isLive) return;
+    const timer = setInterval(() => setTickAtMs(Date.now()), 1_000);
+    return () => clearInterval(timer);
+  }, [isLive]);
+  if (sinceMs === null) return <span class="muted">Since startup</span>;
+  return <span>{formatAge(nowMs - sinceMs + Math.max(0, tickAtMs - receivedAtMs))}</span>;
+}

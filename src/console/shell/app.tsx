@@ -1,0 +1,60 @@
+import { useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { escapeLine } from '../../lib/escape.ts';
+import { ConnectionStatus, useLiveUpdates } from '../api/live-updates.ts';
+import { EmptyState } from '../components/empty-state.tsx';
+import { Time } from '../components/time.tsx';
+import { useRoute } from '../lib/route.ts';
+import { GroupPage } from '../views/group-page.tsx';
+import { GroupsPage } from '../views/groups/groups-page.tsx';
+import { TopBar } from './top-bar.tsx';
+
+export function App() {
+  const [, groupId, view = 'overview'] = useRoute().path;
+  const [isPaused, setIsPaused] = useState(false);
+  const { connection, lastEventAtMs } = useLiveUpdates(groupId, isPaused);
+  const [error] = useErrorBoundary((cause) => reportError(cause));
+  const main = useRef<HTMLElement>(null);
+  const focusContent = () => main.current?.focus({ preventScroll: true });
+
+  useLayoutEffect(() => {
+    document.title = `${escapeLine(groupId ?? 'Groups')} · Headgate`;
+    focusContent();
+    scrollTo(0, 0);
+  }, [groupId]);
+
+  const page =
+    groupId === undefined ? (
+      <GroupsPage />
+    ) : (
+      <GroupPage key={groupId} groupId={groupId} view={view} />
+    );
+  return (
+    <ConnectionStatus.Provider value={connection}>
+      <TopBar
+        groupId={groupId}
+        connection={connection}
+        onTogglePause={() => setIsPaused(!isPaused)}
+        onSkip={focusContent}
+      />
+      {connection === 'disconnected' && (
+        <p class="connection-banner error" role="alert">
+          <strong>Cannot reach the coordinator.</strong> Reconnecting.{' '}
+          {lastEventAtMs !== undefined && (
+            <>
+              This page was last up to date at <Time atMs={lastEventAtMs} />.
+            </>
+          )}
+        </p>
+      )}
+      <main ref={main} class="stack" tabIndex={-1}>
+        {error ? (
+          <EmptyState title="Cannot display this view. Reload the page.">
+            {String(error)}
+          </EmptyState>
+        ) : (
+          page
+        )}
+      </main>
+    </ConnectionStatus.Provider>
+  );
+}

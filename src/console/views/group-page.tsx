@@ -1,0 +1,62 @@
+import { useResource } from '../api/use-resource.ts';
+import { EmptyState } from '../components/empty-state.tsx';
+import { Loaded } from '../components/loaded.tsx';
+import { StateBadge } from '../components/state-badge.tsx';
+import { Tab } from '../components/tab.tsx';
+import { Id, Text } from '../components/text.tsx';
+import { groupHref } from '../lib/route.ts';
+import { EpochsView } from './epochs/epochs-view.tsx';
+import { MachinesView } from './machines/machines-view.tsx';
+import { OverviewView } from './overview/overview-view.tsx';
+import { RebalancesView } from './rebalances/rebalances-view.tsx';
+import { TasksView } from './tasks/tasks-view.tsx';
+import { TopologyView } from './topology/topology-view.tsx';
+import { WhatIfView } from './what-if/what-if-view.tsx';
+
+const VIEWS = [
+  { name: 'overview', label: 'Overview', View: OverviewView },
+  { name: 'tasks', label: 'Tasks', View: TasksView },
+  { name: 'rebalances', label: 'Rebalances', View: RebalancesView },
+  { name: 'epochs', label: 'Epochs', View: EpochsView },
+  { name: 'machines', label: 'State machines', View: MachinesView },
+  { name: 'topology', label: 'Topology', View: TopologyView },
+  { name: 'what-if', label: 'What-if', View: WhatIfView },
+];
+
+type Props = { readonly groupId: string; readonly view: string };
+
+export function GroupPage({ groupId, view }: Props) {
+  const resource = useResource('group', { group: groupId });
+  const View = VIEWS.find(({ name }) => name === view)?.View;
+  return (
+    <>
+      <div class="row">
+        <h1>
+          <Id>{groupId}</Id>
+        </h1>
+        {resource.data && <StateBadge group={resource.data} />}
+      </div>
+      <Loaded resource={resource}>
+        {(group) => (
+          <>
+            <section class={`notice headline ${group.severity}`} aria-label="Diagnosis">
+              <Text>{group.headline}</Text>
+            </section>
+            <nav class="tabs" aria-label="Views">
+              {VIEWS.map(({ name, label }, index) => (
+                <Tab
+                  key={name}
+                  href={groupHref(groupId, name)}
+                  label={label}
+                  shortcut={String(index + 1)}
+                  isCurrent={name === view}
+                />
+              ))}
+            </nav>
+            {View ? <View group={group} /> : <EmptyState title="This view does not exist" />}
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}

@@ -1,0 +1,57 @@
+import type { GroupListResponse, GroupRow } from '../../../admin/api/types.ts';
+import { countColumn } from '../../components/count-column.ts';
+import { StateAge } from '../../components/state-age.tsx';
+import { StateBadge } from '../../components/state-badge.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { Id, Text } from '../../components/text.tsx';
+import { groupHref } from '../../lib/route.ts';
+
+export function GroupTable({
+  list: { groups, mode, nowMs },
+}: {
+  readonly list: GroupListResponse;
+}) {
+  const columns: Column<GroupRow>[] = [
+    {
+      title: 'Group',
+      class: 'prose',
+      sortKey: ({ groupId }) => groupId,
+      cell: ({ groupId, headline }) => (
+        <>
+          <a href={groupHref(groupId)}>
+            <strong>
+              <Id>{groupId}</Id>
+            </strong>
+          </a>
+          <p class="detail">
+            <Text>{headline}</Text>
+          </p>
+        </>
+      ),
+    },
+    {
+      title: 'State',
+      sortKey: ({ state }) => state,
+      cell: (group) => <StateBadge group={group} />,
+    },
+    {
+      title: 'Time in state',
+      class: 'numeric',
+      sortKey: ({ stateSinceMs }) => Math.round(nowMs - (stateSinceMs ?? 0)),
+      cell: ({ stateSinceMs }) => <StateAge sinceMs={stateSinceMs} nowMs={nowMs} />,
+    },
+    countColumn('Processes', ({ processes }) => processes),
+    countColumn('Members', ({ members }) => members),
+    countColumn('Tasks', ({ tasks }) => tasks),
+  ];
+  if (mode === 'gateway') columns.push(countColumn('Lag', ({ lag }) => lag?.records));
+  return (
+    <Table
+      label="Groups"
+      columns={columns}
+      rows={groups}
+      rowKey={({ groupId }) => groupId}
+      empty="No group matches the search"
+    />
+  );
+}

@@ -1,0 +1,61 @@
+import { useResource } from '../../api/use-resource.ts';
+import { Card } from '../../components/card.tsx';
+import { Loaded } from '../../components/loaded.tsx';
+import { Search } from '../../components/search.tsx';
+import { Stats } from '../../components/stats.tsx';
+import { formatCount, formatNumber } from '../../lib/format.ts';
+import { useRoute } from '../../lib/route.ts';
+import { GroupTable } from './group-table.tsx';
+import { NoGroups } from './no-groups.tsx';
+
+const GROUPS_MAX = 1_000;
+
+export function GroupsPage() {
+  const search = useRoute().parameters['q'];
+  const resource = useResource('groups', { search, limit: GROUPS_MAX });
+  const { data } = resource;
+  const sum = (field: 'members' | 'tasks') =>
+    data?.groups.reduce((total, group) => total + group[field], 0) ?? '–';
+  const troubled = data?.groups.filter(
+    ({ severity }) => severity === 'warning' || severity === 'error',
+  );
+  return (
+    <>
+      <div class="row">
+        <h1>Streams groups</h1>
+        {data && (
+          <span class="muted">
+            {data.bootstrapAddress} · {data.mode} mode · version {data.version}
+          </span>
+        )}
+      </div>
+      {data && data.unavailableShards > 0 && (
+        <p class="notice warning">
+          This list omits the groups of{' '}
+          {formatCount(data.unavailableShards, 'loading or failed shard')}.
+        </p>
+      )}
+      {data && data.total > data.groups.length && (
+        <p class="notice info">
+          This page covers the first {formatNumber(data.groups.length)} groups. Search to find the
+          others.
+        </p>
+      )}
+      <Stats
+        values={{
+          Groups: data?.total ?? '–',
+          'Need attention': troubled?.length ?? '–',
+          Members: sum('members'),
+          Tasks: sum('tasks'),
+        }}
+      />
+      <Card title="Groups" actions={<Search label="Search groups" />}>
+        <Loaded resource={resource}>
+          {(list) =>
+            list.total === 0 && !search ? <NoGroups list={list} /> : <GroupTable list={list} />
+          }
+        </Loaded>
+      </Card>
+    </>
+  );
+}

@@ -1,0 +1,28 @@
+import type { GroupListResponse } from '../../../admin/api/types.ts';
+import { EmptyState } from '../../components/empty-state.tsx';
+
+export function NoGroups({
+  list: { mode, bootstrapAddress },
+}: {
+  readonly list: GroupListResponse;
+}) {
+  return (
+    <EmptyState title="No groups yet">
+      <p>A group appears here when its first member joins.</p>
+      {mode === 'standalone' && (
+        <p>
+          Kafka Streams applications need a cluster, so first restart Headgate with{' '}
+          <code>--upstream HOST:PORT</code>.
+        </p>
+      )}
+      <p>
+        Start your application with <code>group.protocol=streams</code> and{' '}
+        <code>bootstrap.servers={bootstrapAddress}</code>.
+      </p>
+      <p>
+        To explore a live example instead, run <code>headgate demo --keep</code> and open the
+        address that it prints.
+      </p>
+    </EmptyState>
+  );
+}

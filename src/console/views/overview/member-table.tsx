@@ -1,0 +1,71 @@
+import type { MemberRow } from '../../../admin/api/types.ts';
+import { countColumn } from '../../components/count-column.ts';
+import { useSearch } from '../../components/search.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { Id } from '../../components/text.tsx';
+import { searchTerms } from '../../lib/member-search.ts';
+import { ROLE_LABELS, ROLES } from '../../lib/roles.ts';
+import { groupHref } from '../../lib/route.ts';
+
+const STATES: Readonly<Record<MemberRow['state'], { label: string; tone: string }>> = {
+  stable: { label: 'Stable', tone: 'ok' },
+  unrevokedTasks: { label: 'Revoking', tone: 'warning' },
+  unreleasedTasks: { label: 'Waiting for tasks', tone: 'info' },
+  away: { label: 'Temporarily left', tone: 'warning' },
+  unknown: { label: 'Unknown', tone: 'error' },
+};
+
+type Props = { readonly groupId: string; readonly members: readonly MemberRow[] };
+
+export function MemberTable({ groupId, members }: Props) {
+  const matches = useSearch();
+  const columns: Column<MemberRow>[] = [
+    {
+      title: 'Member',
+      sortKey: ({ name }) => name,
+      cell: ({ name, memberId }) => (
+        <>
+          <a href={groupHref(groupId, 'tasks', { q: memberId })}>
+            <Id>{name}</Id>
+          </a>
+          {name !== memberId && (
+            <p class="detail">
+              <Id>{memberId}</Id>
+            </p>
+          )}
+        </>
+      ),
+    },
+    {
+      title: 'State',
+      sortKey: ({ state }) => STATES[state].label,
+      cell: ({ state }) => <span class={`badge ${STATES[state].tone}`}>{STATES[state].label}</span>,
+    },
+    {
+      title: 'Host',
+      sortKey: ({ clientHost }) => clientHost,
+      cell: ({ clientHost, rackId }) => (
+        <>
+          <Id>{clientHost.replace(/^\//, '')}</Id>
+          {rackId !== null && (
+            <p class="detail">
+              Rack <Id>{rackId}</Id>
+            </p>
+          )}
+        </>
+      ),
+    },
+    countColumn('Epoch', ({ memberEpoch }) => memberEpoch),
+    ...ROLES.map((role) => countColumn<MemberRow>(ROLE_LABELS[role], ({ held }) => held[role])),
+    countColumn('Revoking', ({ revoking }) => revoking),
+  ];
+  return (
+    <Table
+      label="Members"
+      columns={columns}
+      rows={members.filter((member) => matches(...searchTerms(member)))}
+      rowKey={({ memberId }) => memberId}
+      empty={members.length === 0 ? 'The group has no members' : 'No member matches the search'}
+    />
+  );
+}

@@ -1,0 +1,41 @@
+import { useResource } from '../../api/use-resource.ts';
+import { Card } from '../../components/card.tsx';
+import { Loaded } from '../../components/loaded.tsx';
+import { Search } from '../../components/search.tsx';
+import { StateAge } from '../../components/state-age.tsx';
+import { Stats } from '../../components/stats.tsx';
+import { formatCount, formatNumber } from '../../lib/format.ts';
+import type { ViewProps } from '../view-props.ts';
+import { Findings } from './findings.tsx';
+import { MemberTable } from './member-table.tsx';
+
+export function OverviewView({ group }: ViewProps) {
+  const { groupId, held } = group;
+  const resource = useResource('members', { group: groupId });
+  return (
+    <>
+      <Stats
+        values={{
+          'Time in state': <StateAge sinceMs={group.stateSinceMs} nowMs={group.nowMs} />,
+          Processes: group.processes,
+          Members: group.members,
+          'Active tasks': `${formatNumber(held.active)} / ${formatNumber(group.tasks)}`,
+          Standbys: held.standby,
+          'Warm-ups': held.warmup,
+          Lag: group.lag?.records ?? null,
+        }}
+      />
+      <Findings group={group} />
+      <Card title="Members" actions={<Search label="Search by name, id or host" />}>
+        <Loaded resource={resource}>
+          {({ members }) => <MemberTable groupId={groupId} members={members} />}
+        </Loaded>
+      </Card>
+      <p class="detail">
+        Group epoch {group.groupEpoch} · assignment epoch {group.assignmentEpoch} · topology epoch{' '}
+        {group.topologyEpoch ?? '–'} · assignor {group.assignor ?? '–'} ·{' '}
+        {formatCount(group.standbyReplicas, 'standby replica')}
+      </p>
+    </>
+  );
+}

@@ -1,0 +1,91 @@
+import type { Rebalance } from '../../../../machines/explain/events.ts';
+import type { RebalancesResponse } from '../../../admin/api/types.ts';
+import { countColumn } from '../../components/count-column.ts';
+import { useSearch } from '../../components/search.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { Text } from '../../components/text.tsx';
+import { Time } from '../../components/time.tsx';
+import { formatCount, formatDuration } from '../../lib/format.ts';
+import { groupHref } from '../../lib/route.ts';
+import { PhaseBars } from './phase-bars.tsx';
+
+const OUTCOMES = {
+  inProgress: { label: 'In progress', tone: 'info' },
+  completed: { label: 'Completed', tone: 'ok' },
+  abandoned: { label: 'Abandoned', tone: 'neutral' },
+  interrupted: { label: 'Interrupted', tone: 'warning' },
+};
+
+const COLUMNS: readonly Column<Rebalance>[] = [
+  {
+    title: 'Started',
+    class: 'narrow',
+    sortKey: ({ startedAtMs }) => startedAtMs,
+    cell: ({ startedAtMs }) => <Time atMs={startedAtMs} />,
+  },
+  {
+    title: 'Trigger',
+    class: 'prose',
+    cell: ({ triggers, triggerCount }) => (
+      <>
+        {triggers.map(({ text }, index) => (
+          <p key={index} class={index > 0 ? 'detail' : undefined}>
+            <Text>{text}</Text>
+          </p>
+        ))}
+        {triggerCount > triggers.length && (
+          <p class="detail">and {formatCount(triggerCount - triggers.length, 'more change')}</p>
+        )}
+      </>
+    ),
+  },
+  {
+    title: 'Outcome',
+    cell: ({ outcome }) => (
+      <span class={`badge ${OUTCOMES[outcome].tone}`}>{OUTCOMES[outcome].label}</span>
+    ),
+  },
+  { title: 'Phases', class: 'narrow', cell: (rebalance) => <PhaseBars rebalance={rebalance} /> },
+  {
+    title: 'Duration',
+    class: 'numeric',
+    sortKey: ({ durationMs }) => durationMs,
+    cell: ({ durationMs }) => <strong>{formatDuration(durationMs)}</strong>,
+  },
+  countColumn('Tasks moved', ({ movedTasks }) => movedTasks),
+];
+
+type Props = { readonly groupId: string; readonly history: RebalancesResponse };
+
+export function RebalanceTable({ groupId, history: { rebalances, epochs } }: Props) {
+  const matches = useSearch();
+  const rows = rebalances.filter(({ triggers }) =>
+    matches(...triggers.flatMap(({ text, memberId }) => [text, memberId])),
+  );
+
+  function epochLink({ firstEpoch, lastEpoch }: Rebalance) {
+    const label =
+      firstEpoch === lastEpoch ? `Epoch ${lastEpoch}` : `Epochs ${firstEpoch}–${lastEpoch}`;
+    const from = epochs.findLast(({ epoch }) => epoch < firstEpoch)?.epoch;
+    const last = epochs.findLast(({ epoch }) => epoch >= firstEpoch && epoch <= lastEpoch);
+    return last ? (
+      <a href={groupHref(groupId, 'epochs', { epoch: last.epoch, from })}>{label}</a>
+    ) : (
+      label
+    );
+  }
+
+  return (
+    <Table
+      label="Rebalances"
+      columns={[...COLUMNS, { title: 'Changes', class: 'narrow', cell: epochLink }]}
+      rows={rows.toReversed()}
+      rowKey={({ startedAtMs, firstEpoch }) => `${startedAtMs} ${firstEpoch}`}
+      empty={
+        rebalances.length === 0
+          ? 'The journal has no rebalances of this group'
+          : 'No rebalance matches the search'
+      }
+    />
+  );
+}

@@ -1,0 +1,102 @@
+import { useMemo } from 'preact/hooks';
+import type { TasksResponse } from '../../../admin/api/types.ts';
+import { CappedList } from '../../components/capped-list.tsx';
+import { useSearch } from '../../components/search.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { TaskLink } from '../../components/task-link.tsx';
+import { Id } from '../../components/text.tsx';
+import { formatCount } from '../../lib/format.ts';
+import { searchTerms } from '../../lib/member-search.ts';
+import { ROLE_LABELS, ROLES, type Role } from '../../lib/roles.ts';
+import { placementsOf, STATUS_LABELS } from './placements.ts';
+
+type Row = ReturnType<typeof processRows>[number];
+
+const COLUMNS: readonly Column<Row>[] = [
+  {
+    title: 'Process',
+    class: 'narrow',
+    sortKey: ({ name }) => name,
+    cell: ({ name, host, members, tags }) => (
+      <>
+        <strong>
+          <Id>{name}</Id>
+        </strong>
+        <p class="detail">
+          <Id>
+            {[
+              host.replace(/^\//, ''),
+              formatCount(members.length, 'member'),
+              ...Object.entries(tags).map((tag) => tag.join('=')),
+            ].join(' · ')}
+          </Id>
+        </p>
+      </>
+    ),
+  },
+  ...ROLES.map(roleColumn),
+];
+
+export function ProcessTable({ assignment }: { readonly assignment: TasksResponse }) {
+  const matches = useSearch();
+  const all = useMemo(() => processRows(assignment), [assignment]);
+  const rows = all.flatMap((row) => {
+    if (matches(row.name, ...row.members.flatMap(searchTerms))) return [row];
+    const placements = row.placements.filter(({ task }) => matches(task));
+    return placements.length === 0 ? [] : [{ ...row, placements }];
+  });
+  return (
+    <>
+      <Table
+        label="Processes"
+        columns={COLUMNS}
+        rows={rows}
+        rowKey={({ processId }) => processId}
+        empty={all.length === 0 ? 'The group has no members' : 'No process matches the search'}
+      />
+      <footer>
+        <div class="chips">
+          {Object.entries(STATUS_LABELS).map(([status, label]) => (
+            <span key={status} class={`chip active ${status}`}>
+              {label}
+            </span>
+          ))}
+        </div>
+        <span class="detail">Select a task to see its history.</span>
+      </footer>
+    </>
+  );
+}
+
+function processRows({ processes, members, tasks }: TasksResponse) {
+  const placements = Map.groupBy(
+    tasks.flatMap((task) => placementsOf(task, members)),
+    ({ member }) => member.processId,
+  );
+  const membersByProcess = Map.groupBy(members, ({ processId }) => processId);
+  return processes.map((process) => ({
+    ...process,
+    members: membersByProcess.get(process.processId) ?? [],
+    placements: placements.get(process.processId) ?? [],
+  }));
+}
+
+function roleColumn(role: Role): Column<Row> {
+  const inRole = ({ placements }: Row) => placements.filter((placement) => placement.role === role);
+  return {
+    title: ROLE_LABELS[role],
+    sortKey: (row) => inRole(row).length,
+    cell: (row) => (
+      <CappedList items={inRole(row)} limit={24}>
+        {({ task, member, status }) => (
+          <TaskLink
+            key={`${task} ${member.memberId}`}
+            task={task}
+            class={`${role} ${status}`}
+            note={STATUS_LABELS[status]}
+          />
+        )}
+      </CappedList>
+    ),
+  };
+}

@@ -1,0 +1,31 @@
+import type { MemberRow, TaskRow } from '../../../admin/api/types.ts';
+import { formatNumber } from '../../lib/format.ts';
+import { isOnTarget } from './placements.ts';
+
+type Props = { readonly row: TaskRow; readonly members: readonly MemberRow[] };
+
+export function TaskStatus({ row, members }: Props) {
+  const { current, target, revoking, warmup } = row;
+  if (revoking?.active) return <span class="badge warning">Being revoked</span>;
+  if (current.active === undefined) return <span class="badge warning">Unassigned</span>;
+  if (warmup?.status === 'noRoom') return <span class="badge neutral">Queued for warm-up</span>;
+  if (warmup?.status === 'warmup' || warmup?.status === 'standby') {
+    const { lag, progress } = warmup;
+    return (
+      <div class="row">
+        <span class="badge warmup">Warming up</span>
+        {progress !== null && <progress aria-label="Restored state" value={progress} />}
+        <span class="detail">
+          {progress !== null && `${Math.floor(progress * 100)}% · `}
+          lag {lag === null ? 'not reported' : formatNumber(lag)}
+        </span>
+      </div>
+    );
+  }
+  if (isOnTarget(row, members)) return <span class="badge ok">On target</span>;
+  return (
+    <span class="badge info">
+      {current.active[0] === target.active?.[0] ? 'Standby change planned' : 'Move planned'}
+    </span>
+  );
+}

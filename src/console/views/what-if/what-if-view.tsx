@@ -1,0 +1,81 @@
+import { useEffect, useState } from 'preact/hooks';
+import type { WhatIfRequest, WhatIfResponse } from '../../../admin/api/types.ts';
+import { apiUrl, type Result, request } from '../../api/request.ts';
+import { useResource } from '../../api/use-resource.ts';
+import { Card } from '../../components/card.tsx';
+import { EmptyState } from '../../components/empty-state.tsx';
+import { Loaded } from '../../components/loaded.tsx';
+import { type Route, setParameters, type UrlParameters, useRoute } from '../../lib/route.ts';
+import type { ViewProps } from '../view-props.ts';
+import { WhatIfForm } from './what-if-form.tsx';
+import { WhatIfResult } from './what-if-result.tsx';
+
+/** A simulation occupies a worker thread, so it runs on request and not after every change. */
+export function WhatIfView({ group }: ViewProps) {
+  const { groupId } = group;
+  const members = useResource('members', { group: groupId });
+  const body = requestBody(useRoute().parameters);
+  const [result, setResult] = useState<Result<WhatIfResponse>>({});
+  const [runCount, setRunCount] = useState(0);
+
+  useEffect(() => {
+    setResult({});
+    if (body === undefined) return;
+    const controller = new AbortController();
+    void request<WhatIfResponse>(
+      apiUrl('what-if', { group: groupId }),
+      controller.signal,
+      body,
+    ).then((response) => {
+      if (!controller.signal.aborted) setResult(response);
+    });
+    return () => controller.abort();
+  }, [groupId, body, runCount]);
+
+  function simulate(fields: UrlParameters): void {
+    setParameters({ ...fields, page: undefined });
+    setRunCount(runCount + 1);
+  }
+
+  return (
+    <>
+      <Card
+        title="Simulate a change"
+        actions={<span class="muted">The group is not affected.</span>}
+      >
+        <Loaded resource={members}>
+          {({ processes }) => (
+            <WhatIfForm group={group} processes={processes} onSubmit={simulate} />
+          )}
+        </Loaded>
+      </Card>
+      {body === undefined ? (
+        <EmptyState title="See which tasks would move">
+          Describe a change, then select Simulate.
+        </EmptyState>
+      ) : (
+        <Loaded resource={result}>
+          {(data) => <WhatIfResult result={data} isStale={data.groupEpoch < group.groupEpoch} />}
+        </Loaded>
+      )}
+    </>
+  );
+}
+
+/** Returns undefined if the URL describes no simulation. */
+function requestBody({
+  add,
+  threads,
+  remove,
+  standbys,
+  assignor,
+}: Route['parameters']): string | undefined {
+  const change: WhatIfRequest = {
+    ...(add && { addInstances: Number(add) }),
+    ...(threads && { threads: Number(threads) }),
+    ...(remove && { removeProcesses: [remove] }),
+    ...(standbys && { standbys: Number(standbys) }),
+    ...(assignor && { assignor }),
+  };
+  return Object.keys(change).length === 0 ? undefined : JSON.stringify(change);
+}

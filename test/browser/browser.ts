@@ -1,0 +1,95 @@
+import { existsSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import axe from 'axe-core';
+import { expect } from 'chai';
+import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
+import { waitFor } from '../support/wait-for.ts';
+
+const EXECUTABLES = ['chromium', 'chromium-browser', 'google-chrome'];
+
+function findChromium(): string {
+  const path = (process.env['PATH'] ?? '')
+    .split(delimiter)
+    .flatMap((folder) => EXECUTABLES.map((name) => join(folder, name)))
+    .find(existsSync);
+  if (path === undefined)
+    throw new Error(`Browser tests need one of these on PATH: ${EXECUTABLES.join(', ')}`);
+  return path;
+}
+
+/**
+ * Gives each test of the enclosing suite a new page. A test fails if its page throws, violates the
+ * Content-Security-Policy or sends a request to another origin.
+ */
+export function withPage(onPage: (page: Page) => void): void {
+  let browser: Browser;
+  let page: Page;
+  let problems: string[];
+
+  before(async () => {
+    browser = await chromium.launch({
+      executablePath: findChromium(),
+      args: ['--disable-gpu', '--disable-quic'],
+    });
+  });
+
+  beforeEach(async () => {
+    problems = [];
+    page = await browser.newPage({ viewport: { width: 1360, height: 860 } });
+    page.on('pageerror', (error) => problems.push(String(error.stack)));
+    page.on('console', (message) => {
+      if (/Content.Security.Policy/.test(message.text())) problems.push(message.text());
+    });
+    let origin: string | undefined;
+    page.on('request', (request) => {
+      origin ??= new URL(request.url()).origin;
+      if (new URL(request.url()).origin !== origin) problems.push(`Requested ${request.url()}`);
+    });
+    onPage(page);
+  });
+
+  afterEach(async function () {
+    if (this.currentTest?.isFailed()) console.log(await page.locator('body').ariaSnapshot());
+    await page.close();
+    expect(problems).to.deep.equal([]);
+  });
+
+  after(() => browser?.close());
+}
+
+export function see(scope: Page | Locator, text: string | RegExp): Promise<void> {
+  return scope.getByText(text).first().waitFor();
+}
+
+export function link(scope: Page | Locator, name: string): Locator {
+  return scope.getByRole('link', { name, exact: true }).first();
+}
+
+export function rows(page: Page, table: string): Locator {
+  return page.getByRole('table', { name: table, exact: true }).locator('tbody tr');
+}
+
+export async function expectCount(locator: Locator, count: number): Promise<void> {
+  await waitFor(
+    `${count} of ${locator}`,
+    async () => (await locator.count()) === count || undefined,
+  );
+}
+
+/** Runs axe-core in both themes, and saves screenshots if `TEST_SCREENSHOTS` names a folder. */
+export async function expectAccessible(page: Page, name: string): Promise<void> {
+  await expectCount(page.locator('[aria-busy]'), 0);
+  if (await page.evaluate('!window.axe')) await page.evaluate(axe.source);
+  const folder = process.env['TEST_SCREENSHOTS'];
+  const found: string[] = [];
+  for (const colorScheme of ['dark', 'light'] as const) {
+    await page.emulateMedia({ colorScheme });
+    if (folder)
+      await page.screenshot({ path: join(folder, `${name}-${colorScheme}.png`), fullPage: true });
+    const violations = await page.evaluate<axe.Result[]>(
+      "axe.run({ resultTypes: ['violations'] }).then((result) => result.violations)",
+    );
+    found.push(...violations.map(({ id, nodes }) => `${colorScheme}: ${id}: ${nodes[0]?.html}`));
+  }
+  expect(found).to.deep.equal([]);
+}
