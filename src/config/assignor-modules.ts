@@ -11,7 +11,7 @@ export type AssignorModule = {
   readonly file: string;
 };
 
-/** Each module runs in a separate child process. */
+/** The number of modules is limited because each one runs in its own child process. */
 const MODULES_MAX = 16;
 
 export const ALLOWED_MODULES = `a comma-separated list of up to ${MODULES_MAX} name=path entries with unique names other than ${ASSIGNORS.join(', ')}`;

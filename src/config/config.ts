@@ -15,7 +15,10 @@ import {
 import type { GatewayAddresses } from './headgate-settings.ts';
 import type { HostPort } from './host-port.ts';
 
-/** Each thread costs memory, and Node.js 20 ignores a container's CPU quota when it counts cores. */
+/**
+ * Caps the default number of assignor threads. Each thread costs memory, and Node.js 20 ignores a
+ * container's CPU quota when it counts cores.
+ */
 const DEFAULT_THREADS_MAX = 4;
 const DESCRIPTION_PLUGIN = 'group.streams.topology.description.plugin.class';
 
@@ -102,14 +105,14 @@ export type ServerConfig = {
   readonly requestBytesMax: number;
 };
 
-/** See docs/limits.md. */
+/** Limits on memory use, request size and group size. See docs/limits.md. */
 export type LimitsConfig = {
   readonly bufferBytesMax: number;
   readonly request: { readonly entriesMax: number; readonly resourcesMax: number };
   readonly group: GroupLimits;
 };
 
-/** See docs/topology-descriptions.md. */
+/** How topology descriptions are stored. See docs/topology-descriptions.md. */
 export type DescriptionsConfig = {
   /** The absolute path of a custom plugin. */
   readonly pluginFile: string | undefined;

@@ -54,7 +54,10 @@ export function* environmentEntries(environment: Environment): Iterable<Entry> {
   }
 }
 
-/** Kubernetes sets these variables for every Service named `headgate` or `headgate-*`. */
+/**
+ * Whether a variable is one that Kubernetes injects for a Service named `headgate` or `headgate-*`.
+ * Such variables have the `HEADGATE_` prefix but are not settings.
+ */
 function isServiceLink(key: string, text: string): boolean {
   return (
     /_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?$/.test(key) ||

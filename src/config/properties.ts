@@ -54,7 +54,10 @@ function* logicalLines(text: string): Iterable<Omit<Property, 'value'>> {
   }
 }
 
-/** Also removes the byte order marks of concatenated files, and pasted no-break spaces. */
+/**
+ * Removes leading whitespace. Unlike in Java, that includes no-break spaces from pasted text and
+ * byte order marks from concatenated files.
+ */
 function withoutIndent(line: string | undefined): string {
   return line?.trimStart() ?? '';
 }

@@ -133,7 +133,8 @@ function parseFile(properties: ConfigInput['properties'], issues: ConfigIssue[])
 
 function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[]): ParsedEntry {
   const { key, location, text } = entry;
-  // Accepted values appear in logs and in DescribeConfigs, so hiding this one here is not enough.
+  // Reject a value that may contain a secret, even if it is valid for the setting, because accepted
+  // values appear in logs and in DescribeConfigs.
   if (containsSecret(text) || includesNextSetting(entry)) {
     const reason =
       'the value appears to contain credentials or another setting. Remove them, or check for a trailing backslash or a missing line break.';

@@ -1,6 +1,7 @@
 /**
- * Recognizes secrets in the wrong place. A missing separator or backslash turns part of a secret
- * into a key, and a stray backslash appends it to the value of the previous setting.
+ * Detects secrets that a typo in a properties file has misplaced, so that they are never printed. A
+ * missing separator or backslash turns part of a secret into a key, and a stray backslash appends
+ * the secret to the value of the previous setting.
  */
 
 const SECRET_NAME = String.raw`(?:password|passphrase|secret|license|jaas\.config|user\.info|(?:keystore|secret|master|api)\.key)`;

@@ -8,7 +8,10 @@ import { splitList } from './setting.ts';
 /** The effective entry of each Kafka setting that Headgate ignores, by name. */
 type IgnoredEntries = ReadonlyMap<string, Entry>;
 
-/** Returns the protection that an ignored setting would give a broker's clients, if any. */
+/**
+ * Returns the security feature, such as TLS, that a Kafka broker setting would enable, if any.
+ * Headgate ignores these settings, so the operator has to be told that the feature is off.
+ */
 export function requestedProtection(
   { name, text }: Entry,
   ignored: IgnoredEntries,

@@ -55,11 +55,12 @@ export function ignoredSettingWarnings(entries: readonly Entry[]): readonly stri
   return [`Ignoring Kafka settings that do not apply to Headgate: ${names.sort().join(', ')}`];
 }
 
+/** Whether a key is safe to show in a message, because it cannot be a fragment of a secret. */
 function isKeyPrintable({ key, text, source, property }: Entry): boolean {
   if (source === 'environment' || ignoredSettings.includes(key)) return true;
   if (!looksLikeSetting(key, text)) return false;
   if (property === undefined) return true;
-  // In a file, any line of text parses as a key and a value.
+  // Any line of a file parses as a key and a value, so require a closer resemblance to a setting.
   const isDottedAssignment = /^[a-z]+\.[\w.-]+\s*=/.test(property.raw);
   return isDottedAssignment || nearestName(key, settingNames) !== undefined;
 }

@@ -9,8 +9,8 @@ import type {
 } from './plugin-api.d.ts';
 
 /**
- * The default plugin, which keeps each group's latest descriptions in the coordinator's store. The
- * caller must make one change to a group at a time.
+ * The default topology description plugin (KIP-1331), which keeps each group's latest descriptions
+ * in the coordinator's store. Changes to the same group must not run concurrently.
  */
 export class BuiltInStore implements TopologyDescriptionPlugin {
   readonly #keyValues: KeyValues;

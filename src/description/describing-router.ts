@@ -23,7 +23,10 @@ export class DescribingRouter extends Router {
   readonly descriptions: TopologyDescriptions;
   readonly #shards: ShardRegistry;
   readonly #options: DescriptionOptions;
-  /** Keyed by topology, so that an entry disappears with its group. */
+  /**
+   * When a failed conversion may be retried. The key is the group's topology object, so that the
+   * entry is garbage-collected with the group.
+   */
   readonly #conversionRetryAtMs = new WeakMap<Topology, number>();
   #cancelCleanup: (() => void) | undefined;
   #isClosed = false;

@@ -1,5 +1,6 @@
 import type { TopologyVersion } from './plugin-api.d.ts';
 
+/** The stored versions of a group's topology description (KIP-1331). */
 export type DescriptionHistory = {
   /** Oldest first. A custom plugin has no history, so it yields only the current description. */
   readonly versions: readonly TopologyVersion[];

@@ -14,7 +14,10 @@ export class DescriptionPluginError extends Error {
 
 const REQUIRED_METHODS = ['setTopology', 'getTopology', 'deleteTopology'];
 
-/** Returns the configured module or the built-in store, or undefined if the feature is off. */
+/**
+ * Opens the plugin that stores topology descriptions: the configured module, or else the built-in
+ * store. Returns undefined if descriptions are disabled.
+ */
 export async function openPlugin(
   config: Config,
   keyValues: KeyValues,

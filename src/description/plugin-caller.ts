@@ -24,7 +24,7 @@ export type PluginCallerOptions = {
 /** Failure reasons are truncated, because they are copied into responses and the journal. */
 const REASON_LENGTH_MAX = 1_000;
 
-/** Calls the plugin with a deadline, and counts and logs the outcome. */
+/** Calls the topology description plugin with a deadline, and counts and logs the outcome. */
 export class PluginCaller {
   readonly #options: PluginCallerOptions;
   readonly #warnings: Pick<Log, 'warn'>;
@@ -34,7 +34,7 @@ export class PluginCaller {
     this.#warnings = rateLimitedWarnings(options.log, options.clock);
   }
 
-  /** Never rejects. */
+  /** Runs one plugin operation. An error or a timeout is returned as a result and never thrown. */
   async call<T>(
     operation: PluginOperation,
     groupId: string,

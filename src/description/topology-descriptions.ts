@@ -29,16 +29,17 @@ export type DescriptionOptions = PluginCallerOptions & {
 };
 
 /**
- * How long a push waits for a custom plugin. Responses are sent in request order, so a longer wait
- * would delay the member's heartbeats.
+ * How long a request that uploads a description waits for a custom plugin. Responses are sent in
+ * request order, so a longer wait would delay the member's heartbeats.
  */
 const PUSH_RESPONSE_WAIT_MS = 500;
 
 /**
  * Stores, reads and deletes topology descriptions (KIP-1331).
  *
- * The plugin is called outside the shards. Each change records `uncertain`, calls the plugin and
- * records the outcome, and a group has one change in progress at a time.
+ * A plugin call cannot be atomic with a change to the group. Each change therefore first sets the
+ * group's description state to `uncertain`, then calls the plugin, and then records the outcome. A
+ * group has at most one change in progress.
  */
 export class TopologyDescriptions implements DescriptionService, DescriptionReader {
   readonly #groups: Pick<Router, 'view' | 'decide'>;
@@ -118,7 +119,8 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
    * Deletes an empty group's descriptions and then calls `removeGroup`, which must fail if the
    * group has members.
    *
-   * @returns Its result, a shard error, or GROUP_DELETION_FAILED if the plugin fails.
+   * @returns The result of `removeGroup`, a shard error, or GROUP_DELETION_FAILED if the plugin
+   *   fails.
    */
   async deleteBefore(groupId: string, removeGroup: () => Promise<ErrorName>): Promise<ErrorName> {
     if (this.#changes.has(groupId)) await this.#changes.get(groupId);
@@ -187,7 +189,8 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
     await this.#decide(groupId, recordEvent('ERASED'));
     const error = await removeGroup();
     if (error !== 'NONE' && versions !== undefined) {
-      // A member that joined meanwhile pushes the current description again, but not the history.
+      // The group still exists, so restore its history. A member that joined in the meantime would
+      // upload only the current description.
       await this.#decide(groupId, recordEvent('OPERATION_BEGUN'));
       await this.#builtIn?.restore(groupId, versions);
     }
@@ -203,7 +206,8 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
   }
 
   /**
-   * Handles a call that ended after its deadline and so may have undone a later one.
+   * Handles a plugin call that finished after its deadline and may have overwritten a later change.
+   * The description is marked as uncertain, or deleted if its group no longer exists.
    *
    * @param storedEpoch The topology epoch that the call stored, or undefined for a deletion.
    */
@@ -229,7 +233,9 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
     return group !== undefined && descriptionState(group) === 'stored' ? group.topology : undefined;
   }
 
-  /** Rejects with an error that clients retry if the group has a change in progress. */
+  /**
+   * Runs `change`, or rejects with a retriable error if the group already has a change in progress.
+   */
   async #exclusively<T>(groupId: string, change: () => Promise<T>): Promise<T> {
     if (this.#changes.has(groupId))
       throw new ApiError(

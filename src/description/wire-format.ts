@@ -1,3 +1,5 @@
+/** Converts topology descriptions between the wire format (KIP-1331) and the plugin API's types. */
+
 import { ApiError } from '../../machines/model/errors.ts';
 import type { RequestOf } from '../wire/apis.ts';
 import type { TopologyDescription, TopologyNode } from './plugin-api.d.ts';

@@ -19,7 +19,7 @@ export type GatewayApiVersionsDependencies = {
   readonly streamsEnabled: boolean;
 };
 
-/** Advertised in full whatever the broker supports, because their handlers convert versions. */
+/** All versions of these APIs are advertised, because their handlers adapt to older brokers. */
 const ALWAYS_ADVERTISED: readonly number[] = [apis.ListGroups.key, apis.ListConfigResources.key];
 /** A producer needs these API versions to use transactions V2 (KIP-890). */
 const TRANSACTIONS_V2_MIN_VERSIONS: ReadonlyMap<number, number> = new Map([
@@ -29,7 +29,10 @@ const TRANSACTIONS_V2_MIN_VERSIONS: ReadonlyMap<number, number> = new Map([
 ]);
 const TRANSACTION_FEATURE = 'transaction.version';
 const STREAMS_FEATURE = { name: 'streams.version', supported: { min: 0, max: 1 } };
-/** Accepted until a broker has been reached, so that early requests are not treated as invalid. */
+/**
+ * The versions to accept until a broker has been reached, so that early requests are not treated as
+ * invalid.
+ */
 const ALL_ROUTED_VERSIONS: VersionTable = new Map(
   [...routes].map(([key, { range }]) => [key, range]),
 );
@@ -115,7 +118,7 @@ export class GatewayApiVersions {
     this.cache.clear();
   }
 
-  /** Runs on every client request, so it must stay cheap. */
+  /** Whether the cache is still valid. This runs on every client request, so it must stay cheap. */
   private isCurrent(): boolean {
     const { aliveIds, clusterId } = this.deps.clusterMap;
     if (aliveIds.length !== this.brokerVersions.length || clusterId !== this.clusterId) {

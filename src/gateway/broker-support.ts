@@ -5,7 +5,10 @@ import { UpstreamError } from '../upstream/upstream-error.ts';
 import { type ApiName, apis } from '../wire/apis.ts';
 
 const OLDEST_SUPPORTED_RELEASE = '2.8';
-/** Members must commit with version 9, whose encoding is identical to that of version 8. */
+/**
+ * Streams group members must use OffsetCommit version 9. Its encoding is identical to that of
+ * version 8, so the gateway can relabel the request for an older broker.
+ */
 const MEMBER_COMMIT_VERSION = 9;
 const EQUIVALENT_COMMIT_VERSION = 8;
 
@@ -14,7 +17,7 @@ const REQUIRED_VERSIONS: readonly (readonly [ApiName, number])[] = [
   // Topics are looked up without creating them, and created with the default replication factor.
   ['Metadata', 4],
   ['CreateTopics', 4],
-  // The placeholder is a static member (KIP-345).
+  // The gateway joins each upstream group as a static member (KIP-345), called the placeholder.
   ['JoinGroup', 5],
   ['SyncGroup', 3],
   ['Heartbeat', 3],

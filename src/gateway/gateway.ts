@@ -56,7 +56,10 @@ export type GatewayDependencies = {
   /** How long to wait for the controller to create topics. */
   readonly createTimeoutMs: number;
   readonly shardCount: number;
-  /** Marks this gateway's placeholders. It persists across restarts. */
+  /**
+   * Identifies this gateway across restarts. It marks the gateway's placeholders, which are the
+   * members that it keeps in upstream groups in order to commit offsets.
+   */
   readonly storeId: string;
   /** `gateway.placeholder.session.timeout.ms`. */
   readonly placeholderSessionTimeoutMs?: number | undefined;

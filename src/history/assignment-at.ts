@@ -1,6 +1,6 @@
 /**
- * Reconstructs past assignments by undoing events, starting from the live group. This needs no
- * snapshots, and pruning old entries does not affect the epochs that remain.
+ * Reconstructs past assignments by undoing journal events, starting from the live group. No
+ * snapshots are needed, and pruning old journal entries does not affect the epochs that remain.
  */
 
 import type { JournalEntry } from '../../actors/ports.ts';
@@ -87,7 +87,10 @@ export function* reconstructAssignment(
   return { epoch, isExact, members: members.sort((a, b) => naturalOrder(a.name, b.name)) };
 }
 
-/** Drops entries without events, and those of an earlier group with the same id. */
+/**
+ * Returns the latest unbroken run of entries that have an `events` field, excluding the entries of
+ * an earlier group with the same id.
+ */
 function undoableEntries(entries: readonly JournalEntry[]): readonly JournalEntry[] {
   const created = entries.findLastIndex(({ events }) =>
     events?.some((event) => event.type === 'stateChanged' && event.from === null),

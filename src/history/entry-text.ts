@@ -6,7 +6,7 @@ import { withNames } from './member-names.ts';
 
 const TASKS_PER_LINE = 20;
 
-/** Returns an entry's explanation with member names, and the lines that only its events provide. */
+/** Returns an entry's explanation, with names in place of member ids, plus lines for its events. */
 export function entryLines({ because, events = [], names }: JournalEntry): string[] {
   const cause = events.find((event) => event.type === 'targetPlanned')?.cause;
   return [

@@ -12,7 +12,10 @@ import { describeRemoval, findTrigger, isWarmupStep } from './triggers.ts';
 
 const NO_MEMBERS = PersistentMap.empty<Member>();
 
-/** Derives the events of one group. The cost of an entry is proportional to what it changed. */
+/**
+ * Derives journal events, such as joins, task moves and rebalances, by comparing a group's state
+ * before and after each decision. The cost is proportional to the size of the change.
+ */
 export class GroupHistory {
   readonly #settings: SettingsPort;
   readonly #names = new MemberNames();
@@ -151,7 +154,7 @@ function heldOnlyBy(member: Member | undefined, other: Member | undefined): Task
   return ids;
 }
 
-/** A member holds a task until it confirms the revocation. */
+/** Returns a member's tasks in one role, including those whose revocation it has yet to confirm. */
 export function heldTasks(member: Member | undefined, role: Role): TaskList {
   return member ? unionTasks(member.assigned[role], member.pendingRevocation[role]) : NO_TASKS;
 }

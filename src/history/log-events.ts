@@ -6,8 +6,9 @@ const WINDOW_MS = 10_000;
 const LINES_PER_WINDOW = 100;
 
 /**
- * Logs joins, removals and completed rebalances. Each message has its own rate limit, so that a burst
- * of joins cannot hide a removal. The next line after a gap counts the suppressed ones.
+ * Logs joins, removals and completed rebalances. Each kind of message has its own rate limit, so
+ * that a burst of joins cannot hide a removal. The number of suppressed lines is reported in the
+ * next line of that kind.
  */
 export function logEvents(
   log: Pick<Log, 'info'>,

@@ -12,13 +12,13 @@ const ID_PREFIX_LENGTH = 6;
 
 type Nameable = Pick<Member, 'memberId' | 'instanceId' | 'clientId'>;
 
-/** Gives the members of a group short names that differ from each other. */
+/** Derives short, unique display names for a group's members from their instance or client ids. */
 export class MemberNames {
   #members = PersistentMap.empty<Nameable>();
   /** The number of members with each base name. */
   readonly #counts = new Map<string, number>();
 
-  /** Follows a change of membership, at a cost proportional to the change. */
+  /** Updates the names for a new set of members, in time proportional to the difference. */
   update(members: PersistentMap<Nameable>): this {
     this.#members.forEachChange(members, (_, before, after) => {
       if (before?.clientId === after?.clientId && before?.instanceId === after?.instanceId) return;
@@ -29,7 +29,7 @@ export class MemberNames {
     return this;
   }
 
-  /** Returns the id itself for an unknown member. */
+  /** Returns a member's display name, or its id if the member is unknown. */
   nameOf(memberId: string): string {
     const member = this.#members.get(memberId);
     if (member === undefined) return memberId;
@@ -75,7 +75,10 @@ export function generatedIdsIn(text: string): readonly string[] {
   return text.match(GENERATED_ID) ?? [];
 }
 
-/** Replaces generated member ids only, because an id such as "1" may also be an ordinary word. */
+/**
+ * Replaces member ids in a text with display names. Only UUIDs are replaced, because an id such as
+ * "1" may also be an ordinary word.
+ */
 export function withNames(text: string, members: readonly MemberRef[] = []): string {
   return text.replace(
     GENERATED_ID,
@@ -92,6 +95,6 @@ function baseName({ memberId, instanceId, clientId }: Nameable): string {
   if (source === '') return memberId;
   const name = source.replace(STREAM_THREAD, '-t$1').replace(UUID, '$1');
   if (name.length <= NAME_LENGTH_MAX) return name;
-  // Instances of one application differ at the end of their names.
+  // Shorten the middle, because instances of one application differ at the end of their names.
   return `${name.slice(0, NAME_LENGTH_MAX / 3)}…${name.slice(-NAME_LENGTH_MAX / 2)}`;
 }

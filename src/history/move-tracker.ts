@@ -9,7 +9,7 @@ type Plan = {
   readonly before: Group['targets'];
   readonly after: Group['targets'];
   readonly cause: string | null;
-  /** The trigger text of each member that joined for this target. */
+  /** The description of each join that led to this target assignment, by member id. */
   readonly joins: ReadonlyMap<string | null, string>;
 };
 
@@ -23,7 +23,7 @@ const CAUSES_SHOWN = 3;
 
 /** Pairs the release of an active task with its next assignment, and finds the cause of the move. */
 export class MoveTracker {
-  /** The triggers that are still waiting for a target assignment. */
+  /** The reasons for the group epoch bumps that no target assignment covers yet. */
   #triggers: { readonly groupEpoch: number; readonly trigger: Trigger }[] = [];
   #plans: Plan[] = [];
   readonly #releases = new Map<string, Release>();
@@ -32,7 +32,10 @@ export class MoveTracker {
     if (this.#triggers.length < TRIGGERS_MAX) this.#triggers.push({ groupEpoch, trigger });
   }
 
-  /** Records a new target and returns its cause. Triggers after its epoch belong to the next one. */
+  /**
+   * Records a new target assignment and returns its cause. Triggers with a later group epoch are
+   * kept for the next target assignment.
+   */
   plan(before: Group, after: Group): string | null {
     const covered = this.#triggers.filter(({ groupEpoch }) => groupEpoch <= after.assignmentEpoch);
     this.#triggers = this.#triggers.slice(covered.length);
@@ -48,7 +51,10 @@ export class MoveTracker {
     return cause;
   }
 
-  /** Returns the moves that the events of one entry complete. */
+  /**
+   * Processes the events of one journal entry, and returns a `tasksMoved` event for each finished
+   * move.
+   */
   complete(events: readonly JournalEvent[]): JournalEvent[] {
     const removal = events.find((event) => event.type === 'memberRemoved');
     return events.flatMap((event) => {
@@ -96,7 +102,8 @@ export class MoveTracker {
     ];
     const owns = (targets: Group['targets'], { memberId }: MemberRef) =>
       hasTask(targets.get(memberId)?.active ?? NO_TASKS, subtopologyId, partition);
-    // An interim owner appears in no target, so fall back to the plan that took the task away.
+    // A member can run a task temporarily without being its target owner. In that case, use the
+    // plan that took the task from its previous owner.
     const plan =
       this.#plans.findLast(({ before, after }) => owns(after, to) && !owns(before, to)) ??
       this.#plans.findLast(({ before, after }) => owns(before, from) && !owns(after, from));

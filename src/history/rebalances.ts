@@ -2,14 +2,15 @@ import type { JournalEntry } from '../../actors/ports.ts';
 import type { Rebalance } from '../../machines/explain/events.ts';
 import type { GroupState } from '../../machines/model/group.ts';
 
-/** A rebalance up to its latest entry, and the group's state since then. */
+/** A rebalance in progress, and the group's state, as of the latest journal entry. */
 export type OpenRebalance = { readonly rebalance: Rebalance; readonly state: GroupState };
 
 const TRIGGERS_MAX = 10;
 
 /**
- * Lists the rebalances in a group's entries, oldest first. One that is still in progress is measured
- * up to `nowMs`, and from its first epoch bump in `entries` if its start is not among them.
+ * Lists the rebalances in a group's journal entries, oldest first. A rebalance in progress is
+ * measured up to `nowMs`. If it began before the first entry, it is measured from the first epoch
+ * bump in `entries`.
  */
 export function rebalanceTimeline(entries: readonly JournalEntry[], nowMs: number): Rebalance[] {
   const timeline: Rebalance[] = [];
@@ -34,7 +35,7 @@ export function rebalanceTimeline(entries: readonly JournalEntry[], nowMs: numbe
   return open === undefined ? timeline : [...timeline, extendTo(open, nowMs)];
 }
 
-/** Adds an entry to a rebalance, or starts one with it. */
+/** Applies a journal entry to the open rebalance, or starts a rebalance if none is open. */
 export function advanceRebalance(
   open: OpenRebalance | undefined,
   entry: JournalEntry,
@@ -71,6 +72,10 @@ function startAt({ groupEpoch, atMs }: JournalEntry): Rebalance {
   };
 }
 
+/**
+ * Adds the time up to `atMs` to the phase that corresponds to the group's state. A group that is
+ * Stable during a rebalance is waiting for warm-ups.
+ */
 function extendTo({ rebalance, state }: OpenRebalance, atMs: number): Rebalance {
   // The wall clock can go backwards.
   const elapsedMs = Math.max(0, atMs - rebalance.startedAtMs - rebalance.durationMs);

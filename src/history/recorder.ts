@@ -34,7 +34,7 @@ export class HistoryRecorder implements JournalPort {
     this.#listeners.push(listener);
   }
 
-  /** Never throws, because the shard has yet to send the responses of the commit. */
+  /** Writes an entry. Never throws, because the shard calls this before it responds to clients. */
   write({ change, ...draft }: JournalDraft): void {
     const { journal, settings, log } = this.#dependencies;
     const { groupId } = draft;

@@ -12,7 +12,11 @@ export type JournalFilter = {
   readonly member?: string | undefined;
 };
 
-/** @param group The live group, which identifies members whose join is no longer in `entries`. */
+/**
+ * Returns the journal entries that concern the filter's member and task.
+ *
+ * @param group The live group, which identifies members whose join is no longer in `entries`.
+ */
 export function searchJournal(
   entries: readonly JournalEntry[],
   { task, member }: JournalFilter,

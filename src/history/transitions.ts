@@ -10,7 +10,10 @@ export type Transition = {
   readonly cause: DecisionCause;
 };
 
-/** Returns the latest `limit` transitions of each state machine, oldest first. */
+/**
+ * Extracts the latest `limit` group state changes and the latest `limit` member state changes from
+ * journal entries, oldest first.
+ */
 export function recentTransitions(entries: readonly JournalEntry[], limit: number): Transition[] {
   const transitions: Transition[] = [];
   const counts = { group: 0, member: 0 };

@@ -1,3 +1,5 @@
+/** Describes, for the journal, why a member was removed and why the group epoch was bumped. */
+
 import type { DecisionCause, GroupChange, JournalEntry } from '../../actors/ports.ts';
 import type { RemovalReason, Trigger } from '../../machines/explain/events.ts';
 import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
@@ -32,14 +34,20 @@ export function describeRemoval(
   }
 }
 
-/** Whether the epoch was bumped to advance warm-ups. Any other bump requires a new target. */
+/**
+ * Whether the epoch was bumped only to advance warm-ups. Any other bump requires a new target
+ * assignment, so it cannot leave the group in the state Reconciling or Stable.
+ */
 export function isWarmupStep({ after, epochReasons }: GroupChange): boolean {
   return (
     epochReasons !== undefined && (after?.state === 'Reconciling' || after?.state === 'Stable')
   );
 }
 
-/** Returns why the group epoch was bumped, if it was. The entry must have its member events. */
+/**
+ * Returns why the group epoch was bumped, or undefined if it was not. `entry.events` must already
+ * contain the join and removal events.
+ */
 export function findTrigger(entry: JournalEntry, change: GroupChange): Trigger | undefined {
   const { memberId, events = [], names } = entry;
   if (change.epochReasons === undefined) return undefined;

@@ -16,7 +16,10 @@ export function decodeText(bytes: Buffer): string {
   return text;
 }
 
-/** Without a byte order mark, UTF-16 is recognized by the zero byte of a leading ASCII character. */
+/**
+ * Detects the encoding from the byte order mark. Without a mark, UTF-16 is recognized by the zero
+ * byte of a leading ASCII character.
+ */
 function detectEncoding(bytes: Buffer) {
   const start = bytes.toString('hex', 0, 3);
   if (start.startsWith('fffe') || bytes[1] === 0) return 'utf-16le';

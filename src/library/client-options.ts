@@ -3,7 +3,11 @@ import type { ClusterOptions } from '../client/cluster-client.ts';
 import { invalidArgument, rejectUnknownOptions, requireText } from '../client/validate.ts';
 import { type HostPort, parseHostPort } from '../config/host-port.ts';
 
-/** @param otherNames The options that the caller accepts besides {@link ClientOptions}. */
+/**
+ * Validates the connection options that `connectAdmin` and `joinGroup` share.
+ *
+ * @param otherNames The options that the caller accepts besides {@link ClientOptions}.
+ */
 export function parseClientOptions(
   options: ClientOptions,
   otherNames: readonly string[] = [],

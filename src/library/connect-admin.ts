@@ -17,6 +17,7 @@ import {
 import { errorCode } from '../wire/errors.ts';
 import { parseClientOptions } from './client-options.ts';
 
+/** Creates the public admin client, which validates its arguments and calls {@link AdminClient}. */
 export const connectAdmin: typeof api.connectAdmin = async (options) => {
   const { addresses, cluster } = parseClientOptions(options);
   const client = await AdminClient.connect(addresses, cluster);

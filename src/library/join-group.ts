@@ -21,6 +21,7 @@ const TIMEOUT_MIN_MS = 1_000;
 /** Short enough to try several bootstrap addresses within one session timeout. */
 const LOOKUP_TIMEOUT_MS = 5_000;
 
+/** Validates the options and joins a streams group. src/client/client-api.d.ts has the contract. */
 export const joinGroup: typeof api.joinGroup = async (options) => {
   const { addresses, cluster } = parseClientOptions(options, OPTION_NAMES);
   validateMemberOptions(options);

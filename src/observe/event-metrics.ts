@@ -9,7 +9,9 @@ const REMOVAL_REASONS: readonly RemovalReason[] = [
   'replaced',
 ];
 const PHASES = ['assignment', 'revocation', 'warmup'] as const;
-/** Warm-ups of large stores can take hours. */
+/**
+ * The buckets of rebalance durations. They reach four hours, because large stores warm up slowly.
+ */
 const BOUNDS_SECONDS = [0.1, 0.5, 1, 2.5, 5, 10, 20, 30, 60, 120, 300, 600, 1_800, 3_600, 14_400];
 
 /** Registers the metrics that are derived from committed journal events, and returns their recorder. */
@@ -58,7 +60,10 @@ export function eventMetrics(registry: Registry): (event: JournalEvent) => void 
   };
 }
 
-/** Journal times come from the wall clock, which can move backwards. */
+/**
+ * Clamps a negative duration to 0, because journal times use the wall clock, which can go
+ * backwards.
+ */
 function toSeconds(ms: number): number {
   return Math.max(0, ms) / 1_000;
 }

@@ -114,7 +114,7 @@ export class GroupMetrics implements GroupWatcher {
   #countWarmups(): Partial<Record<WarmupStatus, number>> {
     const counts: Partial<Record<WarmupStatus, number>> = {};
     for (const [{ state }, { group, transient }] of this.#loadedGroups()) {
-      // Only heartbeats replace a refinement, so an empty group may still have its last one.
+      // Only heartbeats update the warm-up plan, so an empty group may still have an outdated one.
       if (state === 'Empty') continue;
       for (const move of currentRefinement(group, transient).moves) {
         if (move.kind === 'staged') counts[move.warming] = (counts[move.warming] ?? 0) + 1;

@@ -1,4 +1,7 @@
-/** The unprefixed names that `metrics.legacy.names` keeps. New metrics do not get one. */
+/**
+ * Maps metric names to the older names under which they are also exported if `metrics.legacy.names`
+ * is true. Do not add new metrics here.
+ */
 export const LEGACY_NAMES: Readonly<Record<string, string>> = {
   headgate_build_info: 'build_info',
   headgate_groups: 'group_count',
@@ -32,7 +35,10 @@ export const LEGACY_NAMES: Readonly<Record<string, string>> = {
   headgate_stateful_task_spread: 'streams_group_stateful_task_spread',
 };
 
-/** Gauges of prom-client that are named like counters. Each is the sum of another gauge. */
+/**
+ * Default gauges of prom-client that are exported only with `metrics.legacy.names`. Their `_total`
+ * suffix wrongly suggests a counter, and each is just the sum of another gauge.
+ */
 export const LEGACY_PROCESS_METRICS = [
   'nodejs_active_handles_total',
   'nodejs_active_requests_total',

@@ -15,7 +15,10 @@ type DiskUsage = { readonly usedBytes: number; readonly availableBytes: number }
 
 const DISK_TIMEOUT_MS = 2_000;
 
-/** Registers the size gauges. If the disk fails or hangs, a scrape succeeds without its samples. */
+/**
+ * Registers gauges for the journal size, the store size and the free disk space. If the disk fails
+ * or hangs, a scrape omits the last two and still succeeds.
+ */
 export function addStoreMetrics(registry: Registry, { folder, journal }: StoreSource): void {
   addGauge(
     registry,

@@ -146,7 +146,8 @@ export class ConfigHandlers {
     const local = subRequest(localConfigKeys);
     const upstream = subRequest(upstreamConfigKeys);
     const { forwarder } = this.deps;
-    // The local part goes first, so that a request beyond a limit never reaches the cluster.
+    // Describe the local configs first, so that a request that exceeds Headgate's limits is
+    // rejected before it reaches the cluster.
     const { results: localResults } = await respondLocally(
       this.localHandler(name),
       name,
@@ -287,8 +288,8 @@ function mergeResults(
 }
 
 /**
- * Applies an AlterConfigs request, which replaces all overrides of a resource. A side for which the
- * request has no configs gets an empty list, which clears its overrides.
+ * Applies an AlterConfigs request, which replaces all overrides of a resource. If the request has
+ * only local configs, the upstream overrides are cleared with an empty list, and vice versa.
  */
 async function replaceBoth<C extends Change>(
   body: AlterBody<C>,
@@ -309,7 +310,10 @@ async function replaceBoth<C extends Change>(
   });
 }
 
-/** Uses a separate dry run, because an unknown resource type can fail a whole request. */
+/**
+ * Checks with a dry run whether the resource's type is supported. The check is a separate request,
+ * because an unknown resource type can fail a whole request.
+ */
 async function supportsResource<C extends Change>(
   alter: Alter<C>,
   resource: Resource,

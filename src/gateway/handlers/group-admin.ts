@@ -39,6 +39,7 @@ type ItemOf<L> = L extends readonly (infer I)[] ? I : never;
 
 const STREAMS_TYPE = 'streams';
 const CLASSIC_TYPE = 'classic';
+/** The first ListGroups versions that can filter by group type and by group state. */
 const TYPES_SINCE = 5;
 const STATES_SINCE = 4;
 const DELETED_CODES: readonly number[] = [ERROR_CODES.NONE, ERROR_CODES.GROUP_ID_NOT_FOUND];
@@ -74,7 +75,10 @@ export class GroupAdminHandlers {
     ]);
   }
 
-  /** Also true while the shard is unavailable, so that the local handler returns its error. */
+  /**
+   * Whether the id names a streams group. Also returns true while the group's shard is unavailable,
+   * so that the local handler responds with the shard's error.
+   */
   private async isStreamsGroup(groupId: string): Promise<boolean> {
     const { error, state } = await this.deps.coordinator().streamsGroup(groupId);
     return error !== 'NONE' || state !== undefined;
@@ -147,8 +151,9 @@ export class GroupAdminHandlers {
   }
 
   /**
-   * Clients query every broker, so streams groups are listed only on the bootstrap listener and on
-   * the live broker with the lowest id. Their placeholder groups are always hidden.
+   * Merges the local and upstream group lists. Clients query every broker, so to avoid duplicates,
+   * streams groups are listed only on the bootstrap listener and on the live broker with the lowest
+   * id. The upstream classic groups that hold their offsets are always hidden.
    */
   private async listGroups(
     request: IncomingRequest,

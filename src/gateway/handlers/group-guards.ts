@@ -24,7 +24,10 @@ export type GroupGuardDependencies = {
 type GuardAction = 'forward' | 'reject' | 'close' | { readonly response: HandlerResult };
 
 const REBALANCE_TIMEOUT_SINCE = 1;
-/** Bounds the conversion of an empty group, which may be queued behind a placeholder join. */
+/**
+ * The time limit for converting an empty group. The conversion may have to wait while the gateway's
+ * own member joins the upstream group (see docs/gateway.md#placeholders).
+ */
 const CONVERSION_TIMEOUT_MS = 10_000;
 
 /**

@@ -54,10 +54,11 @@ const PLACEHOLDER_ERRORS: Readonly<Record<Exclude<PlaceholderStatus, 'joined'>, 
 /**
  * Defers a StreamsGroupHeartbeat until the upstream state that it depends on is ready.
  *
- * A join waits for the placeholder and for current topic metadata. After a restart, a stored group's
- * heartbeats wait for its topic metadata, because unfetched topics would appear to be missing.
- * Other heartbeats go straight to the coordinator, even if the cluster is unreachable. All
- * heartbeats are rejected for a group that another gateway has taken over.
+ * A join waits for current topic metadata, and until the gateway's own member, the placeholder, has
+ * joined the upstream group. After a restart, a stored group's heartbeats wait for its topic
+ * metadata, because unfetched topics would appear to be missing. Other heartbeats go straight to
+ * the coordinator, even if the cluster is unreachable. All heartbeats are rejected for a group that
+ * another gateway has taken over.
  */
 export class HeartbeatGuard {
   private readonly deps: HeartbeatGuardDependencies;
@@ -90,8 +91,9 @@ export class HeartbeatGuard {
     const { clock } = this.deps;
     const isJoin = memberId === undefined;
     const ready = isJoin ? this.prepareJoin(request, groupId) : this.loadStoredTopics(groupId);
-    // Later requests wait only for the dispatch. Wrapping the response in an object keeps this
-    // promise from waiting for it too.
+    // Later requests on the connection wait until this heartbeat is dispatched, not until it is
+    // answered. The response promise is wrapped in an object so that `dispatched` does not await
+    // it.
     const dispatched = withTimeout(clock, UPSTREAM_TIMEOUT_MS, ready).then((outcome = WAITING) => {
       if (outcome === 'ready') {
         const waitedMs = this.deps.placeholders.joinDurationMs(groupId);
@@ -107,7 +109,7 @@ export class HeartbeatGuard {
 
   private async prepareJoin(request: IncomingRequest, groupId: string): Promise<Outcome> {
     const join = decodeBody('StreamsGroupHeartbeat', request);
-    // An invalid join must get its own error and must not create a group upstream.
+    // Let the local handler reject an invalid join, without creating a group upstream.
     if (!this.deps.isValidJoin(join)) return 'ready';
     const topics = await this.refreshTopics(groupId, topicsOf(join.topology));
     if (topics === WAITING) return WAITING;
@@ -122,7 +124,10 @@ export class HeartbeatGuard {
     return status === 'joined' ? topics : PLACEHOLDER_ERRORS[status];
   }
 
-  /** Refetches cached topics too: a status from outdated metadata can be fatal to a new member. */
+  /**
+   * Fetches the topics of a join, even those that are cached. Outdated metadata could produce a
+   * status, such as MISSING_SOURCE_TOPICS, that is fatal to the new member.
+   */
   private async refreshTopics(groupId: string, requested: readonly string[]): Promise<Outcome> {
     const { coordinator, topics } = this.deps;
     const view = coordinator().view(groupId);

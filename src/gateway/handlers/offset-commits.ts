@@ -52,8 +52,8 @@ export function partitionKey(topic: string, partition: number): string {
 
 /**
  * Handles OffsetCommit and TxnOffsetCommit. A streams group's commit is validated locally, then
- * sent with the placeholder's identity over the client's upstream connection. Commits of other
- * groups are forwarded unchanged.
+ * sent over the client's upstream connection with the identity of the placeholder, which is the
+ * gateway's own member in the upstream group. Commits of other groups are forwarded unchanged.
  *
  * A commit locks its partitions. This serializes commits and lets OffsetFetch detect unstable
  * offsets. If the upstream connection fails during a commit, the outcome is unknown, so the
@@ -75,7 +75,10 @@ export class OffsetCommits {
       );
   }
 
-  /** A version that the codec lacks cannot be validated, so it must not affect a running group. */
+  /**
+   * Forwards a commit whose version is too old to decode. Such a commit cannot be validated, so the
+   * connection is closed instead if it is for a streams group that has members.
+   */
   private async forwardOldVersion(
     request: IncomingRequest,
     releaseNext: () => void,
@@ -170,7 +173,8 @@ export class OffsetCommits {
         ),
       }))
       .filter((topic) => topic.partitions.length > 0);
-    // The version is raised only if necessary, because later versions have no retention time.
+    // Keep the client's version unless the instance id requires a later one, because later versions
+    // drop the request's retention time field.
     const version = Math.max(
       request.apiVersion,
       identity === undefined ? 0 : INSTANCE_ID_SINCE[name],

@@ -25,8 +25,9 @@ const LOADING = ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS;
 
 /**
  * Handles OffsetDelete. For a streams group, partitions that pass local validation are deleted
- * upstream. The placeholder leaves meanwhile, because a broker refuses to delete offsets of a
- * non-empty group whose protocol type is not `consumer`.
+ * upstream. The gateway's own member (the placeholder) leaves the upstream group during the
+ * request, because a broker refuses to delete offsets of a non-empty group whose protocol type is
+ * not `consumer`.
  */
 export function offsetDeleteHandler(deps: OffsetDeleteDependencies): Handler {
   const { forwarder, coordinator } = deps;

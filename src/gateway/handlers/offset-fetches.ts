@@ -100,7 +100,9 @@ async function validateGroup(
     memberEpoch,
     topics: topics ?? null,
   });
-  // Older versions carry no member id, but consumers always require stable offsets.
+  // Members, unlike admin clients, must wait until the gateway has joined the upstream group (see
+  // docs/gateway.md#placeholders). Older versions carry no member id, so members are also
+  // recognized by `requireStable`, which consumers always set.
   const needsPlaceholder = memberError === 'NONE' && (memberId !== null || requireStable);
   const validation = needsPlaceholder ? placeholders.checkOffsetAccess(groupId) : memberError;
   const lockedPartitions = requireStable ? locks.lockedKeys(groupId) : NO_PARTITIONS;
@@ -165,8 +167,8 @@ function buildGroupResponse(
 }
 
 /**
- * Builds a group-level error without partitions, which a client could mistake for partitions that
- * have no offset. Older versions lack a group-level error and report it per partition.
+ * Builds a group-level error. Partitions are omitted, because a client could conclude that they
+ * have no committed offset. Older versions lack a group-level error and report it per partition.
  */
 function groupErrorResponse(
   { groupId, topics }: Group,

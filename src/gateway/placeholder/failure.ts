@@ -1,3 +1,5 @@
+/** Classifies the errors of a placeholder, the gateway's own member in an upstream group. */
+
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';

@@ -15,8 +15,8 @@ const INTERVAL_MAX_MS = 30_000;
 const RETRY_FIRST_MS = 500;
 
 /**
- * Sends a placeholder's heartbeats until the broker rejects one. Connection failures and
- * coordinator errors are retried.
+ * Sends heartbeats for a placeholder, the gateway's own member in an upstream group, until the
+ * broker rejects one. Connection failures and coordinator errors are retried.
  *
  * @returns A function that stops the heartbeats.
  */

@@ -25,9 +25,10 @@ export type PlaceholderJoinerDependencies = {
 type Attempt = { readonly outcome: JoinOutcome; readonly isFinal: boolean };
 
 /**
- * A broker does not say whether a session timeout is too long or too short. The list descends from
- * Kafka's default maximum to its default minimum, then covers clusters with a high minimum. Every
- * join starts at the top, because the bounds can change and can differ between brokers.
+ * The session timeouts to try, in order, because a broker does not say whether a rejected timeout
+ * is too long or too short. The list descends from Kafka's default maximum to its default minimum,
+ * then covers clusters with a high minimum. Every join starts with the first value, because the
+ * bounds can change and can differ between brokers.
  */
 const SESSION_TIMEOUTS_MS = [
   1_800_000, 300_000, 120_000, 60_000, 45_000, 30_000, 20_000, 10_000, 6_000, 600_000, 3_600_000,
@@ -46,11 +47,14 @@ const CONFLICT_ERRORS: readonly number[] = [
   ERROR_CODES.GROUP_MAX_SIZE_REACHED,
 ];
 
-/** Joins placeholders to their upstream groups, with bounded concurrency and retries. */
+/**
+ * Joins placeholders to their upstream groups, with bounded concurrency and retries. A placeholder
+ * is the member through which the gateway commits offsets (see docs/gateway.md#placeholders).
+ */
 export class PlaceholderJoiner {
   private readonly deps: PlaceholderJoinerDependencies;
   private readonly sessionTimeoutsMs: readonly number[];
-  /** Has at most one entry per group. */
+  /** The joins that are waiting for a permit, at most one per group. */
   private readonly waiting: (() => void)[] = [];
   private activeJoins = 0;
   private isClosed = false;
@@ -76,7 +80,10 @@ export class PlaceholderJoiner {
     }
   }
 
-  /** The instance id depends only on the shard, so a new gateway fences the previous one. */
+  /**
+   * Returns the ids of a group's placeholder. Every gateway derives the same instance id from the
+   * group's shard, so a new gateway's join fences the previous gateway.
+   */
   owner(groupId: string): PlaceholderOwner {
     const { shardCount, storeId } = this.deps;
     return { groupId, instanceId: `headgate-shard-${shardOf(groupId, shardCount)}`, storeId };

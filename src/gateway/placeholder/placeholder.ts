@@ -24,27 +24,38 @@ export type PlaceholderDependencies = {
   readonly joinInBackground: (groupId: string) => void;
 };
 
-/** A request from a client does not wait for the back-off, whereas a background attempt does. */
+/**
+ * What caused a join or leave. Background attempts wait for the back-off; clients usually skip it.
+ */
 export type Trigger = 'client' | 'background';
 
 const BACK_OFF_FIRST_MS = 1_000;
-/** Outages tend to end sooner than rejections. */
+/**
+ * The back-off is shorter for an outage, which tends to end sooner than a rejection by the cluster.
+ */
 const OUTAGE_BACK_OFF_MAX_MS = 5_000;
 const REJECTION_BACK_OFF_MAX_MS = 60_000;
+/** The back-off after another gateway has taken over the group. It doubles with each takeover. */
 const FENCE_FIRST_MS = 60_000;
 const FENCE_MAX_MS = 900_000;
-/** Fewer consecutive failures are normal while a coordinator moves. */
+/**
+ * An outage is logged as a warning after this many consecutive failures. Fewer are normal while the
+ * upstream coordinator moves to another broker.
+ */
 const OUTAGE_FAILURES_TO_WARN = 3;
 
 /**
- * Runs the placeholder state machine for one group and executes its actions. Calls to {@link join}
- * and {@link leave} must not overlap, and never reject.
+ * The member that the gateway keeps in one upstream group in order to commit offsets (see
+ * docs/gateway.md#placeholders). This class runs its state machine and executes the actions. Calls
+ * to {@link join} and {@link leave} must not overlap, and never reject.
  */
 export class Placeholder {
   readonly #groupId: string;
   readonly #deps: PlaceholderDependencies;
   #state: PlaceholderState = 'unknown';
-  /** The result of the latest join. It outlives `joined`, because a leave needs the member id. */
+  /**
+   * The result of the latest join. It is kept in later states, because a leave needs the member id.
+   */
   #membership: Joined | undefined;
   #joinDurationMs = 0;
   #request: Promise<void> | undefined;
@@ -82,7 +93,8 @@ export class Placeholder {
   }
 
   async join(trigger: Trigger): Promise<void> {
-    // Members retry quickly, and each attempt against an incompatible cluster takes many requests.
+    // Even clients wait for the back-off if the cluster is incompatible, because they retry quickly
+    // and each attempt then takes many requests.
     const skipsBackOff = trigger === 'client' && this.#failure?.kind !== 'incompatible';
     this.#send({ type: 'JOIN', mayRetry: skipsBackOff || this.#isBackOffOver() });
     await this.#request;
@@ -93,7 +105,10 @@ export class Placeholder {
     await this.#request;
   }
 
-  /** Lifts the fence if it has run out, and returns whether the placeholder is still fenced. */
+  /**
+   * Returns whether the placeholder is still fenced after a takeover by another gateway. The fence
+   * is lifted once the back-off has ended and the local group is empty.
+   */
   checkFence(): boolean {
     if (this.#state !== 'fenced') return false;
     const hasMembers = this.#deps.hasMembers(this.#groupId);
@@ -169,10 +184,11 @@ export class Placeholder {
   async #sendJoin(): Promise<void> {
     const { joiner, clock, log } = this.#deps;
     const groupId = this.#groupId;
-    // Even a failed join may replace the member id, if only the response is lost.
+    // Forget the member id now: the broker may replace it even if the join response is lost.
     this.#membership = undefined;
     const startMs = clock.monotonicMs();
-    // If another gateway has served the group since these members joined, their tasks are outdated.
+    // Take over from another gateway only if the local group is empty. Existing members would hold
+    // outdated tasks, because the other gateway has coordinated the group since they joined.
     const outcome = await joiner.join(groupId, { mayTakeOver: !this.#deps.hasMembers(groupId) });
     if (outcome.kind === 'fenced') {
       this.#send({ type: 'FENCED' });

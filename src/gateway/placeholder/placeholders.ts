@@ -74,15 +74,19 @@ export class Placeholders implements GroupWatcher {
     return counts;
   }
 
-  /** Joins for an arriving member. Concurrent calls share one join. Never rejects. */
+  /**
+   * Joins the placeholder before a streams member is admitted to the group. Concurrent calls share
+   * one join. Never rejects.
+   */
   ensureJoined(groupId: string): Promise<PlaceholderStatus> {
     this.entry(groupId).neededUntilMs = this.deps.clock.monotonicMs() + PENDING_MEMBER_GRACE_MS;
     return this.join(groupId, 'client');
   }
 
   /**
-   * Decides whether the group's members may commit and fetch offsets. Until the placeholder has
-   * joined, a previous gateway can still change them. Starts a join if one is needed.
+   * Decides whether the group's members may commit and fetch offsets. They must wait for the
+   * placeholder to join, because until then a previous gateway can still commit. Starts a join if
+   * one is needed.
    */
   checkOffsetAccess(groupId: string): WireErrorName {
     if (this.identity(groupId) !== undefined || !this.hasMembers(groupId)) return 'NONE';
@@ -157,7 +161,7 @@ export class Placeholders implements GroupWatcher {
     const { placeholder, neededUntilMs } = this.entry(groupId);
     if (this.deps.clock.monotonicMs() < neededUntilMs) return;
     const isIdle = placeholder.state === 'idle';
-    // A leave may never be authorized, so it is retried only while the streams group exists.
+    // The cluster's ACLs may deny the leave forever, so stop retrying once the group is deleted.
     const mayForget = isIdle || placeholder.status === 'forbidden';
     if (mayForget && this.deps.stateOf(groupId) === undefined) this.byGroup.delete(groupId);
     else if (!isIdle) this.leaveInBackground(groupId);
@@ -180,7 +184,8 @@ export class Placeholders implements GroupWatcher {
   }
 
   private leaveInBackground(groupId: string): void {
-    // A member may be waiting for the pending join. If none is, a later sweep leaves.
+    // A member may be waiting for the pending join. Otherwise, a later sweep removes the
+    // placeholder.
     if (this.entry(groupId).pendingJoin !== undefined) return;
     void this.withLock(groupId, async (placeholder) => {
       // A member may have joined while this call waited for the lock.

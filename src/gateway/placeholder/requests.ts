@@ -1,4 +1,7 @@
-/** The classic group protocol requests that a placeholder sends to the upstream cluster. */
+/**
+ * The classic group protocol requests of a placeholder, which is the member that the gateway keeps
+ * in an upstream group in order to commit offsets. See docs/gateway.md#placeholders.
+ */
 
 import { type BrokerRequester, COORDINATOR_ERRORS } from '../../upstream/client.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
@@ -35,7 +38,10 @@ export type JoinOptions = PlaceholderOwner & {
   readonly sessionTimeoutsMs: readonly number[];
 };
 
-/** With a type other than `consumer`, consumers cannot join and a live group keeps its offsets. */
+/**
+ * The protocol type is not `consumer`, so consumers cannot join the upstream group and the broker
+ * does not expire its offsets while the placeholder is a member.
+ */
 export const PROTOCOL_TYPE = 'streams-gateway';
 /** Constant, so that one placeholder can replace another without a rebalance. */
 const PROTOCOL_NAME = 'placeholder';

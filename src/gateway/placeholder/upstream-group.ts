@@ -33,7 +33,9 @@ export async function describeUpstreamGroup(
   };
 }
 
-/** Identifies a gateway's placeholder in one group. */
+/**
+ * Identifies a placeholder: the member that a gateway keeps in an upstream group to commit offsets.
+ */
 export type PlaceholderOwner = {
   readonly groupId: string;
   readonly instanceId: string;
@@ -42,8 +44,9 @@ export type PlaceholderOwner = {
 };
 
 /**
- * Finds the group's current placeholder. One without metadata counts as this gateway's: an earlier
- * version created it, or its join did not complete.
+ * Finds the group's current placeholder, and reports in `isForeign` whether another gateway owns
+ * it. A placeholder without metadata counts as this gateway's, because it comes from an earlier
+ * Headgate release or from an incomplete join.
  *
  * @throws UpstreamError
  */

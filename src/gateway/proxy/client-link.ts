@@ -164,14 +164,15 @@ export class ClientLink {
       if (upstream === undefined) return;
       upstream.end();
       const cancel = this.clock.after(LINGER_MS, () => {
-        // A commit keeps its own deadline, because giving up on it unlocks its partitions.
+        // Let rebuilt requests, such as commits, run until their own deadline. Abandoning a commit
+        // would unlock its partitions while the broker may still apply it.
         if (this.rebuiltInFlight === 0) upstream.close();
       });
       upstream.onClose(cancel);
     });
   }
 
-  /** Returns `response` unchanged. */
+  /** Pauses the client if it has too many requests in flight. Returns `response` unchanged. */
   private pauseClientIfFull<T>(response: Promise<T>): Promise<T> {
     const inFlight = this.forwardedInFlight + this.rebuiltInFlight;
     if (inFlight >= PAUSE_AT_IN_FLIGHT) this.client.holdUntil(response);

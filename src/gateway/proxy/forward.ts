@@ -23,7 +23,10 @@ const BROKER_ENDPOINT = 1;
 const CONTROLLER_ENDPOINT = 2;
 const GROUP_KEY_TYPE = 0;
 const COORDINATOR_KEYS_SINCE = 4;
-/** Well below the default session timeout (45 s), since a member cannot heartbeat meanwhile. */
+/**
+ * A member cannot heartbeat while it looks for its coordinator, so this timeout is well below the
+ * default session timeout (45 s).
+ */
 const FIND_COORDINATOR_TIMEOUT_MS = 3_000;
 const PRODUCE_FLEXIBLE_SINCE = 9;
 const PRODUCE_TRANSACTIONAL_SINCE = 3;

@@ -26,7 +26,7 @@ type Rewriters = {
 
 /** The first Produce version whose response contains broker addresses (KIP-951). */
 const PRODUCE_ENDPOINTS_SINCE = 10;
-/** Earlier Metadata versions would erase the known racks and controller. */
+/** Metadata version 0 has no racks or controller id, so it must not overwrite the known ones. */
 const METADATA_RACKS_SINCE = 1;
 
 /**
