@@ -220,7 +220,9 @@ export class AssignorPool implements AssignorPort {
   }
 
   /**
-   * Runs `work`, or rejects with `full` if the limit for `module` has been reached; see `#runs`.
+   * Runs `work`, or rejects with `full` if too many runs are already running or queued.
+   *
+   * @param module The custom assignor whose fallback is to run, or undefined for an ordinary run.
    */
   async #withRunLimit<T>(module: string | undefined, work: () => Promise<T>): Promise<T> {
     const running = this.#runs.get(module) ?? 0;

@@ -5,20 +5,20 @@ import { decodeCustomAssignorReason, decodeReason } from './reason-codes.ts';
 
 type ReasonLookup = (partition: number) => MoveReason | undefined;
 
-/** The reason codes of one run. The arrays must not be modified afterwards. */
+/** The reason codes of one run (see reason-codes.ts). The arrays must not be modified later. */
 type Codes = {
   readonly numbering: TaskNumbering;
   readonly memberIds: readonly string[];
   readonly standbys: EncodedLists;
   /** Indexed by task. */
   readonly activeCodes: Uint8Array;
-  /** Parallel to `standbys.tasks`. */
+  /** The code for each entry of `standbys.tasks`, at the same index. */
   readonly standbyCodes: Uint8Array;
   /** Whether a custom assignor produced the assignment. */
   readonly isByModule: boolean;
 };
 
-/** The move reasons of one run, decoded on demand. */
+/** Looks up why an assignor run moved a task, decoding the reason only when it is requested. */
 export class EncodedReasons implements MoveReasons {
   readonly #codes: Codes;
   readonly #decode: typeof decodeReason;

@@ -11,9 +11,13 @@ import { computeShareReasons, exceedsShare, type ShareReasons } from './share-re
 import type { Tally } from './tally.ts';
 
 /**
- * Writes a reason code to `activeReason` or `standbyReason` for each task that is new to its
- * member. Reasons are inferred from the input and the result alone, so they apply to any assignor.
- * `DEPARTURE_REASONS` and `PLACEMENT_REASONS` define their meanings.
+ * Explains each task that an assignment gives to a new member, by writing a reason code to
+ * `activeReason` or `standbyReason`. Reasons are inferred from the input and the result alone, so
+ * they apply to any assignor.
+ *
+ * A reason code is the sum of a departure code (why the task left its previous member) and a
+ * placement code (why it went to the new one). machines/model/assignment-analysis.ts describes each
+ * reason, and workers/buffer/layout.ts defines the workspace arrays and the terms used here.
  */
 export function explainMoves(workspace: InputAndResult, tally: Tally): void {
   const shareReasons = computeShareReasons(workspace, tally);
@@ -83,7 +87,10 @@ function explainStandbys(workspace: InputAndResult, shareReasons: ShareReasons):
   }
 }
 
-/** Returns the placement code for the state that the member or its process had, or 0 if none. */
+/**
+ * Returns the placement code that says how the member or its process already had the task's state,
+ * or 0 if neither had it.
+ */
 function localStateReason(
   workspace: WorkspaceInput,
   task: number,

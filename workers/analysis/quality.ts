@@ -9,7 +9,11 @@ const INDEX = Object.fromEntries(QUALITY_METRICS.map((name, index) => [name, ind
   Record<MetricName, number>
 >;
 
-/** Computes the metrics described in docs/assignors.md and writes them to `workspace.quality`. */
+/**
+ * Computes the quality metrics of an assignment and writes them to `workspace.quality`.
+ * docs/assignors.md defines the metrics, whose names are public JSON keys. workers/buffer/layout.ts
+ * defines the workspace arrays and the terms used here.
+ */
 export function computeQualityMetrics(workspace: InputAndResult, tally: Tally): void {
   const { quality, size, activeStart } = workspace;
   quality.fill(0);
@@ -45,6 +49,7 @@ export function readQualityMetrics(
   };
 }
 
+/** Returns the largest count minus the smallest. */
 function spreadOf(counts: ArrayLike<number>): number {
   let min = Infinity;
   let max = -Infinity;
@@ -92,8 +97,9 @@ function minimumMoves(held: Int32Array, taskCount: number): number {
 }
 
 /**
- * Counts the replicas built, held and retained, and the on-disk states reused. The per-process
- * arrays are stamped with the current task number, so they need no clearing between tasks.
+ * Counts the replicas that processes must build, had before and keep, and the states on disk that
+ * are used again. A per-process array flags a process by storing the current task's number, so the
+ * arrays need no clearing between tasks.
  */
 function countReplicas(workspace: InputAndResult): void {
   const { quality, size, subtopologyStart, stateful, active, standby, processOf, prevActive } =
@@ -167,7 +173,10 @@ function countReplicas(workspace: InputAndResult): void {
   quality[INDEX.statesReused] = statesReused;
 }
 
-/** Computes the diversity of each tag key, or NaN without stateful tasks or a second tag value. */
+/**
+ * For each tag key, computes the average fraction of the attainable tag values that a stateful
+ * task's replicas cover. The result is NaN if no task is stateful or the key has under two values.
+ */
 function computeTagDiversity(workspace: InputAndResult, statefulTasks: number): void {
   const { quality, size, subtopologyStart, stateful } = workspace;
   for (let k = 0; k < size.tagKeys; k++) {

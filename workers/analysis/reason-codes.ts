@@ -1,6 +1,9 @@
 /**
- * Encodes a move reason in one byte. The high four bits say why the task left its owner, and the
- * low four why it went to the new one. Both are numbered from 1, so 0 means that it did not move.
+ * Encodes the reason for a task move in one byte. The high four bits (the departure) say why the
+ * task left its owner, and the low four (the placement) say why it went to the new one. Both are
+ * numbered from 1, so the code 0 means that the task did not move.
+ *
+ * machines/model/assignment-analysis.ts describes each reason.
  */
 
 import {
@@ -22,7 +25,7 @@ function numberReasons<K extends string>(
   return Object.fromEntries(names.map((name, i) => [name, (i + 1) * unit])) as Record<K, number>;
 }
 
-/** Indexed by code. */
+/** The reason for each code. `leaving` is the departure and `landing` is the placement. */
 const REASONS: readonly (MoveReason | undefined)[] = Array.from(
   { length: RADIX * RADIX },
   (_, code) => {
@@ -41,7 +44,7 @@ const OBSERVABLE_DEPARTURES: ReadonlySet<MoveReason['leaving']> = new Set([
   'copyPromoted',
 ]);
 
-/** Indexed by code. */
+/** The result of {@link decodeCustomAssignorReason} for each code. */
 const CUSTOM_ASSIGNOR_REASONS: readonly (MoveReason | undefined)[] = REASONS.map((reason) => {
   if (reason === undefined) return undefined;
   const leaving = OBSERVABLE_DEPARTURES.has(reason.leaving) ? reason.leaving : 'assignor';

@@ -15,7 +15,10 @@ export class ReplicaTags {
     return false;
   }
 
-  /** Whether the member adds a new value for a tag key for which the former holder would not. */
+  /**
+   * Whether moving a standby from the member `former` to `member` improved rack diversity: for some
+   * tag key, `member` has a value that the task's other replicas lack, and `former` does not.
+   */
   improvesDiversity(task: number, member: number, former: number): boolean {
     const { tagKeys } = this.#workspace.size;
     for (let k = 0; k < tagKeys; k++) {

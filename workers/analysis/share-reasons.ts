@@ -3,8 +3,9 @@ import { DEPARTURE, PLACEMENT } from './reason-codes.ts';
 import type { Tally } from './tally.ts';
 
 /**
- * Per member: the departure and placement codes that follow from comparing its task counts with an
- * even share. An entry is 0 if the counts explain nothing.
+ * The reasons for task moves that follow from comparing each member's task counts with an even
+ * share. Each array is indexed by member and holds a departure or placement code (see
+ * reason-codes.ts), or 0 if the counts explain nothing.
  */
 export type ShareReasons = {
   /** Why a stateful active task would leave the member. */
@@ -15,7 +16,10 @@ export type ShareReasons = {
   readonly ownerFull: Uint8Array;
   /** Set if one more task would exceed the member's share of active and standby tasks. */
   readonly holderFull: Uint8Array;
-  /** These three are set if the member would be below the respective share with one task fewer. */
+  /**
+   * Why the member would receive a stateful, stateless or standby task. Each code is set if the
+   * member would be below its share without that task.
+   */
   readonly statefulPlacement: Uint8Array;
   readonly statelessPlacement: Uint8Array;
   readonly standbyPlacement: Uint8Array;
@@ -84,7 +88,7 @@ export function computeShareReasons(workspace: InputAndResult, tally: Tally): Sh
   return reasons;
 }
 
-/** A single task never counts as excess, even if the share is less than one. */
+/** Whether a task count is above a share. One task never is, even if the share is less than one. */
 export function exceedsShare(held: number, share: number): boolean {
   return held > Math.max(1, share);
 }

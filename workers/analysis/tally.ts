@@ -3,13 +3,16 @@ import { at, type InputAndResult, isSet } from '../buffer/layout.ts';
 /** Task counts before and after an assignment, shared by the move reasons and quality metrics. */
 export type Tally = {
   readonly statefulTasks: number;
-  /** The active tasks that had an owner. */
+  /** The number of active tasks that had an owner before the assignment. */
   readonly held: number;
-  /** The active tasks that are no longer assigned to their previous owner. */
+  /** The number of active tasks that are no longer assigned to their previous owner. */
   readonly moved: number;
   readonly statefulHeld: number;
   readonly statefulMoved: number;
-  /** The eligible members, plus the stale members that are assigned an active task. */
+  /**
+   * The number of members among which the tasks are divided: all members with the current topology,
+   * plus those with a stale topology that keep an active task.
+   */
   readonly participants: number;
   /** Per member: its active tasks before the assignment. */
   readonly heldActive: Int32Array;

@@ -1,18 +1,27 @@
 /**
- * The memory layout of an assignor run. Input, result and scratch are typed arrays in a single
- * SharedArrayBuffer, so a worker thread can use them without copying.
+ * The memory layout of an assignor run. Its input, result and working memory, together called the
+ * workspace, are typed arrays in one SharedArrayBuffer, so a worker thread needs no copy of them.
  *
  * Tasks are numbered by (subtopology id, partition), and members and processes by id, in UTF-16
  * code unit order. For `kafka_sticky`, members and processes follow Java's HashMap order instead.
- * Lists of lists use compressed sparse row (CSR) form: row `i` is the range [start[i], start[i +
- * 1]) of a second array.
+ * The loop variables `t`, `s`, `m`, `p`, `c` and `k` are the number of a task, subtopology, member,
+ * process, candidate and tag key. The number -1 means "none".
+ *
+ * Lists of lists use compressed sparse row (CSR) form: one array holds all lists back to back, and
+ * list `i` extends from `start[i]` up to, but not including, `start[i + 1]`.
  *
  * The assignors use these terms:
- * - A member is eligible for new tasks unless its topology epoch is stale. A process (`proc`) is
- *   eligible if one of its members is.
+ * - A member is stale if its topology epoch is lower than the group's. Any other member is eligible
+ *   for new tasks. A process is eligible if one of its members is.
  * - Siblings are members of the same process. They share its state directory.
- * - A candidate (`cand`) for a task is a member, other than its active owner, that holds a replica
- *   of the task or has its state on disk.
+ * - A candidate for a task is a member, other than its active owner, that has the task's state. A
+ *   replica candidate currently runs a replica; a disk candidate only has the state on disk.
+ * - A quota limits each member to an even share of the tasks. Its floor is that share rounded down.
+ * - The load of a process is its number of tasks divided by its number of members.
+ * - A tag group is a set of processes whose rack-aware tags all have the same values.
+ * - A slot is one of the `standbysPerTask` entries that each task has in the `standby` array.
+ * - A process is marked with a task when its entry in `marks` is that task's number. A search for a
+ *   place for the task skips marked processes.
  * - A tentative placement is written to the result but not yet counted, and may be reverted.
  */
 
@@ -132,9 +141,9 @@ export type WorkspaceResult = {
 
 /** Working memory. It is not cleared between runs, so a pass must initialize what it reads. */
 export type WorkspaceScratch = {
-  /** Per member: its tasks in both roles, excluding tentative ones. See also `STALE_OFFSET`. */
+  /** Per member: its active and standby tasks, excluding tentative ones. See `STALE_OFFSET`. */
   readonly count: Int32Array;
-  /** Per process: its tasks in both roles, excluding tentative ones. */
+  /** Per process: its active and standby tasks, excluding tentative ones. */
   readonly processTaskCount: Int32Array;
   /** Per process: its active tasks. */
   readonly processActive: Int32Array;
@@ -179,7 +188,7 @@ export type WorkspaceScratch = {
   readonly processBelowFloor: Uint8Array;
   /** Per process: its tasks minus its share. A negative value is a deficit. */
   readonly processSurplus: Int32Array;
-  /** Per process: how many moved tasks it could keep as standbys. */
+  /** Per process: how many tasks with a new active owner it could keep as standbys. */
   readonly processMovedTasks: Int32Array;
   /** Per process: where in `processMember` the search for a member below the floor resumes. */
   readonly processMemberCursor: Int32Array;
@@ -218,6 +227,7 @@ export type InputAndResult = WorkspaceInput & WorkspaceResult;
 /** All arrays of one assignor run, as views into one shared buffer. */
 export type Workspace = InputAndResult & WorkspaceScratch & { readonly buffer: SharedArrayBuffer };
 
+/** Identifies a workspace buffer. The digits spell "HGA1" in ASCII. */
 const MAGIC = 0x48474131;
 // The header holds MAGIC, then the fields of these two objects in declaration order.
 const EMPTY_SIZES: ProblemSizes = {

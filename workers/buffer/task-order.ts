@@ -1,6 +1,7 @@
 /**
- * Selects and orders encoded tasks. Ascending task numbers are in (subtopology, partition) order;
- * many passes need (partition, subtopology) order instead, which interleaves the subtopologies.
+ * Selects and orders the tasks of an assignor's workspace (see layout.ts). Ascending task numbers
+ * are in (subtopology, partition) order: 0_0, 0_1, 1_0, 1_1. Many passes need (partition,
+ * subtopology) order instead, which interleaves the subtopologies: 0_0, 1_0, 0_1, 1_1.
  */
 
 import { at, type InputAndResult, isSet, type Workspace, type WorkspaceInput } from './layout.ts';
@@ -114,8 +115,10 @@ export function orderTasks(workspace: WorkspaceInput, kind: TaskKind, into: Int3
 const INT32_MAX = 2 ** 31 - 1;
 
 /**
- * Appends a task to `selected` unless it is already present, and returns the new length. This is a
- * sparse set that uses `unplaced` as its index, so it overwrites that array.
+ * Appends a task to `selected` unless it is already present, and returns the new length.
+ *
+ * To detect duplicates in constant time, the function stores each task's position in `unplaced`.
+ * The previous contents of `unplaced` are lost.
  */
 export function selectTask(
   { selected, unplaced }: Workspace,

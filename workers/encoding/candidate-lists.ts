@@ -13,8 +13,9 @@ export type CandidateLists = Pick<
   | 'candidateCaughtUp'
 > & {
   /**
-   * The offset sum, rounded above 2^53. It is -1 if unreported and Infinity if restoration has not
-   * started. The lists are ranked by the exact sums.
+   * Per candidate: the sum of its changelog offsets for the task. The value is -1 if unreported and
+   * Infinity if restoration has not started. Sums above 2^53 lose precision here, but candidates
+   * are ranked by their exact sums.
    */
   readonly candidateOffset: Float64Array;
 };

@@ -30,6 +30,7 @@ export type EncodedProblem = BufferLease & {
   readonly numbering: TaskNumbering;
   /** Indexed by member number. */
   readonly memberIds: readonly string[];
+  /** Each member's current target assignment, indexed by member number. */
   readonly installed: GroupResult['installed'];
   /** The rack-aware tag keys, in the order used in the buffer. */
   readonly tags: readonly string[];
@@ -138,8 +139,8 @@ export function listResult(problem: AssignmentProblem, result: GroupResult): Ass
 }
 
 /**
- * Returns the index in {@link ALGORITHMS}, or that of `sticky` for an unknown name. Only `sticky`
- * has a variant that reproduces Kafka's placement.
+ * Returns the index in {@link ALGORITHMS} of the requested assignor. An unknown name selects
+ * `sticky`, which is also the only assignor with a variant that reproduces Kafka's placement.
  */
 function algorithmOf({ assignor, placeAsKafka }: AssignmentRequest): number {
   const name = placeAsKafka === true && assignor === 'sticky' ? 'kafka_sticky' : assignor;

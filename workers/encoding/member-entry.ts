@@ -2,7 +2,7 @@ import type { AssignableMember, TaskReports } from '../../machines/model/assignm
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { MemberTasks } from './member-tasks.ts';
 
-/** The encoder's cached state for one member. */
+/** What `EncodedGroup` caches about one member between assignor runs. */
 export type MemberEntry = {
   readonly id: string;
   member: AssignableMember;
@@ -10,9 +10,9 @@ export type MemberEntry = {
   /** Undefined if the member has changed and must be read again. */
   tasks: MemberTasks | undefined;
   process: ProcessEntry;
-  /** The member's number as of the last index update, or -1 if it is not indexed. */
+  /** The member's number when `EncodedGroup` last updated its task index, or -1 if it had none. */
   number: number;
-  /** The value of `tasks` as of the last index update. */
+  /** The value that `tasks` had when the task index was last updated. */
   indexedTasks: MemberTasks | undefined;
   /** The member's current target assignment. */
   target: TasksByRole | undefined;

@@ -18,11 +18,14 @@ export type MemberTasks = {
    */
   readonly tasks: readonly number[];
   readonly roles: readonly number[];
-  /** Offset sums, rounded above 2^53: -1 if unreported, Infinity if restoration has not started. */
+  /**
+   * The sum of the member's changelog offsets for each task: -1 if unreported, and Infinity if
+   * restoration has not started. Sums above 2^53 lose precision.
+   */
   readonly sums: readonly number[];
   /** 1 if the exact lag is within `acceptable.recovery.lag`, otherwise 0. */
   readonly caughtUp: readonly number[];
-  /** The exact sums, by task, of those that are too large for a double. */
+  /** The exact value, by task, of each sum that lost precision in `sums`. */
   readonly exactSums: ReadonlyMap<number, bigint>;
   /** The number of leading `tasks` that are replicas. The rest are only on disk. */
   readonly replicaCount: number;
@@ -57,7 +60,10 @@ export class MemberReader {
   readonly #seenStamps: Int32Array;
   readonly #offsets: StampedSums;
   readonly #endOffsets: StampedSums;
-  /** Incremented for each member. Entries with an older stamp are ignored instead of cleared. */
+  /**
+   * Identifies the member being read. A scratch entry is valid only if it carries the current
+   * stamp, so the arrays need no clearing between members.
+   */
   #stamp = 0;
 
   constructor(numbers: TaskNumbers) {
@@ -69,8 +75,8 @@ export class MemberReader {
   }
 
   /**
-   * Reads a member for Headgate's assignors. It is a candidate for its standby and warm-up tasks
-   * and for tasks with a reported offset, but never for its own active tasks.
+   * Reads a member for Headgate's assignors. The member is a candidate for its standby and warm-up
+   * tasks and for tasks with a reported offset, but never for its own active tasks.
    */
   read(
     { assigned }: AssignableMember,
@@ -111,9 +117,9 @@ export class MemberReader {
   }
 
   /**
-   * Reads a member as Kafka's sticky assignor does. It is a candidate for its standby tasks and for
-   * every task with a reported offset, including its own active tasks. A warm-up task counts only
-   * if it has an offset.
+   * Reads a member as Kafka's sticky assignor does. The member is a candidate for its standby tasks
+   * and for every task with a reported offset, including its own active tasks. A warm-up task
+   * counts only if it has an offset.
    */
   readAsKafka({ assigned }: AssignableMember, { taskOffsets }: TaskReports): MemberTasks {
     const list = newCandidates();
@@ -135,8 +141,8 @@ export class MemberReader {
   }
 
   /**
-   * Makes the member a candidate for `tasks`: those of its active tasks that another member also
-   * claims and is considered to own.
+   * When two members claim the same active task, only one is treated as its owner. This method
+   * returns `memberTasks` with the member added as a candidate for the `tasks` that it lost.
    */
   withLostClaims(
     memberTasks: MemberTasks,

@@ -13,8 +13,9 @@ export type Order = <T extends Identified>(
 ) => readonly T[];
 
 /**
- * The encoding rules that differ between assignors: the numbering of members and processes, which
- * breaks ties, and which members are candidates for a task.
+ * The encoding rules that differ between assignors. They determine how members and processes are
+ * numbered, which matters because assignors break ties by number. They also determine which members
+ * are candidates for a task, meaning that they are considered to have its state.
  */
 export type ProblemView = {
   /** The order in which members are numbered. */

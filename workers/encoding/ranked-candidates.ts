@@ -12,9 +12,9 @@ import type { MemberChange, MemberTasks } from './member-tasks.ts';
 const INSERTION_SORT_MAX = 16;
 
 /**
- * The candidates of each task, best first. Members that run a replica precede members that only
- * have state on disk. Within each class, the order is by descending exact offset sum and then by
- * member number.
+ * The candidates of each task (the members that have its state), best first. Members that run a
+ * replica precede members that only have state on disk. Within each of these two classes, the
+ * member with the higher sum of changelog offsets comes first, and then the lower member number.
  */
 export class RankedCandidates {
   readonly #taskCount: number;

@@ -23,8 +23,8 @@ export type StateRules = {
 const PATCH_FRACTION_MAX = 1 / 8;
 
 /**
- * An index of where each task's state is: its active owner and its ranked candidates, plus the
- * inverse lists by member.
+ * An index of where each task's state is. For each task, it holds the active owner and the
+ * candidates (the other members that have the state). It also lists the same tasks by member.
  *
  * Small changes are patched in and large ones trigger a rebuild. Both give identical results.
  */

@@ -1,3 +1,8 @@
+/**
+ * Encodes a group's processes and their rack-aware tags for an assignor run.
+ * workers/buffer/layout.ts describes the arrays.
+ */
+
 import type { KeyValue } from '../../machines/model/topology.ts';
 import { at, type Workspace } from '../buffer/layout.ts';
 import type { MemberEntry, ProcessEntry } from './member-entry.ts';
@@ -62,7 +67,10 @@ type EncodedTags = {
   readonly groupCount: number;
 };
 
-/** Encodes each process's tags, taken from its first member. Its members are expected to agree. */
+/**
+ * Encodes the tags of each process. All members of a process are expected to have the same tags, so
+ * only the first member is read.
+ */
 export function encodeTags(
   members: readonly MemberEntry[],
   processes: readonly ProcessEntry[],

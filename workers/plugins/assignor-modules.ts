@@ -46,7 +46,10 @@ export class AssignorModuleError extends Error {
 const WAITING_MAX = 1_000;
 /** The number of failing groups tracked per module. The least recent failure is evicted first. */
 const FAILING_GROUPS_MAX = 1_000;
-/** The minimum interval between warnings about idle exits. The next warning includes the count. */
+/**
+ * The minimum interval between warnings that a module's process exited while idle. The log field
+ * `ends` gives the number of exits since the previous warning.
+ */
 const IDLE_EXIT_LOG_INTERVAL_MS = 60_000;
 
 /**

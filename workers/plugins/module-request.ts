@@ -5,7 +5,10 @@ import type { KeyValue } from '../../machines/model/topology.ts';
 import { workspaceBytes } from '../buffer/layout.ts';
 import type { EncodedProblem } from '../encoding/encode.ts';
 
-/** A request to a module's process: the encoded problem and the ids that its numbers stand for. */
+/**
+ * A request to the process that runs a custom assignor. It holds the encoded problem (see
+ * workers/buffer/layout.ts) and the ids that the problem's numbers stand for.
+ */
 export type ModuleRequest = {
   /** A copy of the problem's buffer, so the module cannot corrupt the original. */
   readonly workspaceCopy: Uint8Array;

@@ -2,8 +2,9 @@ import { MODULE_FAULTS, type ModuleFaultName } from '../../machines/model/assign
 import type { Placement } from '../validation/placement.ts';
 
 /**
- * A message from a module's process to the coordinator. It is encoded as one byte for the kind,
- * followed by either the placement's int32 arrays or a fault code and UTF-8 text.
+ * A message to the coordinator from the process that runs a custom assignor. It is encoded as one
+ * byte for the kind, followed by either the placement's int32 arrays or a fault code and UTF-8
+ * text.
  */
 export type ModuleResponse =
   | { readonly kind: 'ready' }

@@ -17,7 +17,7 @@ const QUEUE_MAX = 100;
 const IDLE_MS = 60_000;
 
 export type PatternPoolOptions = {
-  /** `source.topic.regex.topics.max`. */
+  /** The maximum number of topics that one pattern may match (`source.topic.regex.topics.max`). */
   readonly matchesMax: number;
   readonly budgetMs?: number;
   readonly log?: Pick<Log, 'warn'>;

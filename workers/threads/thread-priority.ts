@@ -4,7 +4,8 @@ import { isMainThread } from 'node:worker_threads';
 const NICENESS_MAX = constants.priority.PRIORITY_LOW;
 
 /**
- * Added to the nice value. Under contention, a worker gets a third of the main thread's CPU time.
+ * The amount added to a worker's nice value. When they compete for a CPU, the worker gets about a
+ * third as much time as the main thread.
  */
 export const THREAD_NICENESS = 5;
 

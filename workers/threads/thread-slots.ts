@@ -1,6 +1,7 @@
 /**
- * A first-in, first-out semaphore for a pool's threads. Piscina does not report when a job starts,
- * so jobs wait here, where time in the queue can be told from time on a thread.
+ * A first-in, first-out semaphore with one slot per thread of a worker pool. Piscina does not
+ * report when a queued job starts. Jobs therefore wait here instead, so that waiting and running
+ * can have separate deadlines.
  */
 export class ThreadSlots {
   #free: number;

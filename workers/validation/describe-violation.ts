@@ -1,3 +1,8 @@
+/**
+ * Produces the error message for an invalid assignment. workers/buffer/layout.ts defines the
+ * workspace arrays and the terms used here.
+ */
+
 import {
   at,
   CANDIDATE,
@@ -103,7 +108,10 @@ function readStandbys(
   return undefined;
 }
 
-/** Checks that the lists match `active`, and that all tasks are owned if a member is eligible. */
+/**
+ * Checks that the per-member lists agree with `active`, and that every task has an owner unless all
+ * members are stale.
+ */
 function checkOwners(workspace: InputAndResult, owner: Int32Array): string | undefined {
   const anyEligible = workspace.isStale.includes(0);
   for (let t = 0; t < workspace.size.tasks; t++) {

@@ -10,10 +10,11 @@ export type Placement = {
 };
 
 /**
- * Copies an untrusted placement into the result arrays. It checks only what is needed to build the
- * per-member lists, so the caller must then run `findViolation`.
+ * Copies a custom assignor's untrusted output into the result arrays. Only what is needed to build
+ * the per-member lists is checked here, so the caller must then run `findViolation`.
  *
- * @returns A description of the violation, or undefined if the result was written.
+ * @returns Undefined if the result was written. Otherwise, a description that begins with the key
+ *   of the violated invariant, such as H2 (see docs/assignors.md).
  */
 export function applyPlacement(
   workspace: InputAndResult,

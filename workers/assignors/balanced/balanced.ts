@@ -24,7 +24,10 @@ import { NO_NEW_VALUE, pickForDiversity } from '../standby/racks.ts';
 import { TagIndex } from '../standby/tag-index.ts';
 import { levelStandbys } from './level-standbys.ts';
 
-/** Runs the assignor and fills the result arrays. */
+/**
+ * Runs the assignor and fills the result arrays. workers/buffer/layout.ts defines the workspace
+ * arrays and the terms used here.
+ */
 export function assignBalanced(workspace: Workspace): void {
   const run = startRun(workspace);
   workspace.taskProcess.fill(-1);
@@ -56,7 +59,10 @@ function distributeActives(run: RunContext, kind: TaskKind): void {
   });
 }
 
-/** Keeps the standbys of stale members, then places for rack diversity, then by total load. */
+/**
+ * Chooses a process for each standby. Stale members first keep their standbys. The others go to
+ * processes that add rack diversity and, failing that, to the least loaded processes.
+ */
 function placeStandbys(run: RunContext): void {
   const { workspace, members } = run;
   const { size, stats, processTaskCount, groupLimit, standbyCount } = workspace;
@@ -97,7 +103,7 @@ function placeStandbys(run: RunContext): void {
   });
 }
 
-/** Exceeds every task count, even one that includes `STALE_OFFSET`. */
+/** A limit that exceeds every task count, even one that includes `STALE_OFFSET`. */
 const NO_LIMIT = 2 ** 30;
 
 function placeStandbyOnProcess(workspace: Workspace, task: number, process: number): void {

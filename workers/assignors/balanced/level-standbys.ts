@@ -1,3 +1,8 @@
+/**
+ * The step of the `balanced` assignor that evens out standbys between processes.
+ * workers/buffer/layout.ts defines the workspace arrays and the terms used here.
+ */
+
 import {
   at,
   type InputAndResult,
@@ -18,7 +23,8 @@ import { decodeProcess, encodeProcess } from '../common/replicas.ts';
  */
 export function levelStandbys(run: RunContext): void {
   const { workspace } = run;
-  // A process that cannot donate to the lightest receiver cannot donate to any other.
+  // If moving a standby to the least loaded process would not improve the balance, moving it to any
+  // other process would not either.
   const lightest = findLightestReceiver(run);
   if (lightest === -1) return;
   for (let changed = true; changed; ) {

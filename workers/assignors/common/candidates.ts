@@ -1,4 +1,7 @@
-/** Places tasks on their candidates: the members that already have state for them. */
+/**
+ * Places tasks on their candidates: the members that already have state for them.
+ * workers/buffer/layout.ts defines the workspace arrays and the terms used here.
+ */
 
 import { at, type Workspace, type WorkspaceInput } from '../../buffer/layout.ts';
 import { countTasks, orderTasks, sortSelected, type TaskKind } from '../../buffer/task-order.ts';
@@ -67,8 +70,9 @@ export function isLessLoaded(
  * Returns the best member for a task among its candidates of one kind, or -1.
  *
  * The highest-ranked candidate below the quota wins, unless a later one is at least as caught up,
- * has fewer tasks and is in a less loaded process. State belongs to the process, so the least
- * loaded sibling substitutes for a full candidate. Processes marked with the task are skipped.
+ * has fewer tasks and is in a less loaded process. If a candidate has reached the quota, the least
+ * loaded member of its process is considered instead, because they share a state directory.
+ * Processes marked with the task are skipped.
  */
 export function findBestCandidate(
   run: RunContext,
@@ -107,7 +111,8 @@ export function findBestCandidate(
 
 /**
  * Assigns unplaced tasks to their best candidates, in (partition, subtopology) order. The first
- * pass considers only the candidates themselves. The second offers the rest to their siblings.
+ * pass considers only the candidates themselves. The second pass offers the remaining tasks to the
+ * other members of the candidates' processes.
  */
 export function placeActivesOnCandidates(
   run: RunContext,

@@ -1,3 +1,8 @@
+/**
+ * Sets up an assignor run and maintains its task counts and quotas. workers/buffer/layout.ts
+ * defines the workspace arrays and the terms used here.
+ */
+
 import { at, type InputAndResult, isSet, type Workspace } from '../../buffer/layout.ts';
 import { countTasks, orderTasks, type TaskKind } from '../../buffer/task-order.ts';
 import { LeastLoaded, type LeastLoadedItems, type LeastLoadedScratch } from './least-loaded.ts';
@@ -23,8 +28,8 @@ export type RunContext = {
 };
 
 /**
- * Added to the `count` of each stale member. It exceeds every quota, so a quota check also excludes
- * stale members.
+ * This offset is added to `workspace.count` for each stale member. The member then appears to
+ * exceed every quota, so it receives no new tasks and needs no separate check.
  */
 export const STALE_OFFSET = 2 ** 29;
 
@@ -179,8 +184,9 @@ function processesByLoad(
       processGroup[p] = !isEligible ? -1 : group === undefined ? 0 : at(group, p);
     }
   }
-  // The tie-break key must stay constant while stateless tasks are placed. At equal totals, fewer
-  // stateless tasks means more stateful ones, and that number does not change.
+  // Ties go to the process with fewer stateless tasks, but the queue needs a key that stays
+  // constant while stateless tasks are placed. Preferring the process with more stateful tasks
+  // gives the same order, and the number of stateful tasks does not change.
   for (let p = 0; kind === 'stateless' && p < size.processes; p++) {
     processOrder[p] = size.tasks - (at(processTaskCount, p) - at(processStateless, p));
   }
@@ -202,6 +208,7 @@ function keepEligibleActives({ active, prevActive, isStale }: InputAndResult): v
   }
 }
 
+/** Counts the stale members that run an active task, using `count` as temporary storage. */
 function countStaleHolders({ prevActive, isStale, count, size }: Workspace): number {
   let holders = 0;
   for (let task = 0; task < size.tasks; task++) {
@@ -214,6 +221,7 @@ function countStaleHolders({ prevActive, isStale, count, size }: Workspace): num
   return holders;
 }
 
+/** Lets each stale member keep active tasks until it has `limit`. Returns the number kept. */
 function keepStaleActives(workspace: Workspace, kind: TaskKind, limit: number): number {
   const {
     worklist,

@@ -1,6 +1,9 @@
 import { at } from '../../buffer/layout.ts';
 
-/** `spare` needs one entry per item, and `buckets` must be longer than the range of the keys. */
+/**
+ * Working memory for {@link sortByKey}. `spare` needs one entry per item, and `buckets` needs at
+ * least `maxKey - minKey + 2` entries.
+ */
 export type SortScratch = { readonly spare: Int32Array; readonly buckets: Int32Array };
 
 /**

@@ -100,7 +100,10 @@ type FanOutSpec = {
   readonly subtopologyLimits: Int32Array | undefined;
 };
 
-/** Subtopology limits are ignored for a process whose table of counts would exceed this size. */
+/**
+ * The maximum number of (member, subtopology) pairs for which a process counts tasks. A process
+ * with more pairs ignores the subtopology limits, which bounds memory usage.
+ */
 const MAX_TABLE_SIZE = 1 << 22;
 
 /**
@@ -193,7 +196,10 @@ class FanOut {
     }
   }
 
-  /** At this point, fewer entries remain than there are members at the level. */
+  /**
+   * Gives each remaining entry to a different member at the level. There are always enough such
+   * members, because the level is the mean task count rounded down.
+   */
   #assignRemainder(): void {
     const { entry } = this.#workspace;
     while (this.#nextEntry < this.#entriesEnd) {
@@ -206,8 +212,9 @@ class FanOut {
   }
 
   /**
-   * Searches circularly from `from` for a member whose load is accepted, preferring one within the
-   * subtopology limit. At least one member must be accepted. Returns an index into `processMember`.
+   * Returns the `processMember` index of a member whose task count satisfies `accepts`; such a
+   * member must exist. The search starts at `from`, wraps around, and prefers a member that is
+   * within the subtopology limit.
    */
   #findReceiver(entry: number, from: number, accepts: (load: number) => boolean): number {
     const { count, processMember } = this.#workspace;

@@ -9,10 +9,16 @@ export type LeastLoadedItems = {
   /** The group, or -1 to exclude the item. By default all items are in group 0. */
   readonly group?: Int32Array | undefined;
   readonly groupCount: number;
-  /** The load is `count / capacity`, and `tie / capacity` breaks ties. The default is 1. */
+  /**
+   * An item's load is `count / capacity`. If two loads are equal, the item with the lower `tie /
+   * capacity` comes first. Every capacity is 1 by default.
+   */
   readonly capacity?: Int32Array | undefined;
   readonly tie: Int32Array;
-  /** A constant, non-negative key that orders items of equal capacity and count as `tie` does. */
+  /**
+   * A non-negative key that stands in for `tie` among items of equal capacity and count. It must
+   * put those items in the same order as `tie`, but unlike `tie` it must never change.
+   */
   readonly order: Int32Array;
 };
 
@@ -87,9 +93,9 @@ export class LeastLoaded {
   }
 
   /**
-   * Exposes the next least loaded items, in order, as the range [roundFrom, roundTo) of `round`.
-   * The caller must increment or drop each of them before the next call, and must not mix rounds
-   * with other queries.
+   * Finds the next round: a run of least loaded items that can each receive one task, in order. The
+   * items are the range [roundFrom, roundTo) of `round`. Before the next call, the caller must
+   * increment the count of each item or drop it. Rounds must not be mixed with other queries.
    *
    * @returns False if no items remain.
    */

@@ -73,8 +73,9 @@ export class LoadQueue {
   }
 
   /**
-   * Exposes the items at the lowest level as the range [head, end) of the window. The caller must
-   * increment or drop each of them before the next call, and must not use marks.
+   * Exposes the items with the lowest count as the range [head, end) of the window. Before the next
+   * call, the caller must increment the count of each item or drop it. This method must not be
+   * combined with {@link firstUnmarked}.
    *
    * @returns False if no items remain.
    */
@@ -188,7 +189,8 @@ export class LoadQueue {
         continue;
       }
       isSkipped[item] = 0;
-      // This drop is already included in #dropsSeen, so the item would never be removed again.
+      // Do not reinsert a dropped item. #dropsSeen already counts it, so nothing would trigger its
+      // removal from the window.
       if (isSet(this.#dropped, item)) continue;
       let index = this.end++;
       for (; index > this.#from; index--) {

@@ -1,4 +1,7 @@
-/** Inverts the per-task result into an ascending task list per member, using a counting sort. */
+/**
+ * Converts an assignor's result from a member per task into an ascending task list per member,
+ * using a counting sort. workers/buffer/layout.ts describes the arrays.
+ */
 
 import { at, type InputAndResult, isSet } from '../../buffer/layout.ts';
 
@@ -78,6 +81,7 @@ function countInto(count: Int32Array, memberOf: Int32Array): void {
   }
 }
 
+/** Restores the start offsets after they have been advanced as write cursors. */
 function shiftStarts(start: Int32Array): void {
   for (let m = start.length - 1; m > 0; m--) start[m] = start[m - 1] as number;
   start[0] = 0;

@@ -38,7 +38,10 @@ export class ProcessMembers {
     this.#outsideMin.fill(0);
   }
 
-  /** Returns the member with the fewest tasks, which is stale only if all its siblings are. */
+  /**
+   * Returns the member of the process with the fewest tasks. A member with a stale topology is
+   * returned only if all members of the process are stale.
+   */
   leastLoaded(process: number): number {
     if (this.#oneMemberPerProcess) return this.#member[process] as number;
     const head = this.#head;

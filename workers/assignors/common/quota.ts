@@ -6,7 +6,7 @@
  * and the limit then becomes 2.
  */
 export class Quota {
-  /** A member with fewer tasks may receive another. The limit is 0 once all members are full. */
+  /** A member may receive a task while it has fewer than this. It is 0 once all are full. */
   limit = 0;
   /** The share of each member that is not yet full, rounded down. */
   floor: number;
@@ -29,7 +29,7 @@ export class Quota {
     this.#updateLimit();
   }
 
-  /** Removes a task that was assigned to a member outside the quota. */
+  /** Deducts a task that went to a member to which the quota does not apply. */
   removeTask(): void {
     if (this.#members === 0) return;
     if (this.remainder > 0) {
@@ -51,8 +51,9 @@ export class Quota {
 }
 
 /**
- * Returns the task count that every member can reach, whichever member is served first. This is
- * the ceiling if all tentative tasks fit the quota together, and otherwise the floor.
+ * Returns the task count that any member can reach without exceeding the quota, regardless of the
+ * order in which members receive their tasks. The count is `floor + 1` if all the additional tasks
+ * fit the quota together, and otherwise `floor`.
  *
  * @param counted The tasks already counted for each member.
  * @param tentative The additional tasks that each member would receive.

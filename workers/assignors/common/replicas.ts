@@ -1,4 +1,7 @@
-/** Reads and writes the standby slots of a task. */
+/**
+ * Reads and writes the standby slots of a task. workers/buffer/layout.ts defines the workspace
+ * arrays and the terms used here.
+ */
 
 import { at, CANDIDATE, isSet, type Workspace } from '../../buffer/layout.ts';
 import { forEachTask } from '../../buffer/task-order.ts';
@@ -17,7 +20,7 @@ export function decodeProcess(slotValue: number): number {
   return slotValue < -1 ? -2 - slotValue : -1;
 }
 
-/** Writes the processes already assigned the task to `holders` and returns their number. */
+/** Lists in `holders` the processes to which the task is assigned so far. Returns their number. */
 export function listHolders(workspace: Workspace, task: number): number {
   const { size, active, processOf, holders, standby, standbyCount } = workspace;
   let holderCount = 0;
@@ -31,7 +34,7 @@ export function listHolders(workspace: Workspace, task: number): number {
   return holderCount;
 }
 
-/** Marks the processes already assigned the task, so that searches for the task skip them. */
+/** Marks the processes to which the task is assigned so far, so that searches skip them. */
 export function markHolders(workspace: Workspace, task: number): void {
   const holderCount = listHolders(workspace, task);
   for (let i = 0; i < holderCount; i++) workspace.marks[at(workspace.holders, i)] = task;

@@ -1,3 +1,9 @@
+/**
+ * Detects processes that have probably restarted, so that an assignor can give them back the tasks
+ * whose state is still on their disks. workers/buffer/layout.ts defines the workspace arrays and
+ * the terms used here.
+ */
+
 import { at, isSet, type Workspace } from '../../buffer/layout.ts';
 import { selectTask } from '../../buffer/task-order.ts';
 import { hasCandidates } from './candidates.ts';
@@ -5,8 +11,8 @@ import type { RunContext } from './context.ts';
 
 /**
  * Sets `processRestarted` for each process that may have restarted: one with no stateful active
- * task and no stale member. If one of them has state on disk, also sets `run.hasRestartedProcess`.
- * The flags are meaningful only in that case.
+ * task and no stale member. If such a process has state on disk, `run.hasRestartedProcess` becomes
+ * true. Otherwise the contents of `processRestarted` must not be used.
  *
  * @param held The stateful active tasks that each process currently runs.
  */
@@ -35,7 +41,10 @@ function hasStateOnRestartedDisk({ processOf, processRestarted, diskStart }: Wor
   return false;
 }
 
-/** Writes the tasks to `selected`, unordered, and returns their number. */
+/**
+ * Lists in `selected`, in no particular order, the tasks whose state is on the disk of a restarted
+ * process. Returns their number.
+ */
 export function selectTasksOnRestartedDisks(workspace: Workspace): number {
   const { processOf, processRestarted, diskStart, candidateTask } = workspace;
   let length = 0;

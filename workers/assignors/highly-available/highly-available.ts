@@ -32,7 +32,10 @@ import { placeStandbys } from '../standby/standbys.ts';
 import { apportionTasks, computeShares, type Shares } from './shares.ts';
 import { Spread } from './spread.ts';
 
-/** Runs the assignor and fills the result arrays. */
+/**
+ * Runs the assignor and fills the result arrays. workers/buffer/layout.ts defines the workspace
+ * arrays and the terms used here.
+ */
 export function assignHighlyAvailable(workspace: Workspace): void {
   const run = startRun(workspace);
   const shares = computeShares(workspace);
@@ -206,7 +209,8 @@ function placeRemaining(
   for (let p = 0; p < size.processes; p++) if (at(spare, p) <= 0) processes.drop(p);
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isOfKind(workspace, s, kind)) continue;
-    // Marks processes that are full for this subtopology. The value is not a valid task number.
+    // This mark excludes the processes that have their full share of the subtopology. Other marks
+    // are task numbers, so the value is chosen to be above all of them.
     const fullMark = size.tasks + s;
     let isStarted = false;
     let nextBelowFloor = 0;

@@ -2,7 +2,7 @@ import { at, isSet, type WorkspaceInput } from '../../buffer/layout.ts';
 
 /** The weights by which tasks are divided among processes. */
 export type Shares = {
-  /** Per process: its number of eligible members. */
+  /** Per process: the number of its members that may receive new tasks. */
   readonly members: Int32Array;
   readonly memberCount: number;
 };

@@ -28,13 +28,17 @@ type KafkaRun = {
   readonly order: readonly number[];
   readonly activeQuota: Quota;
   readonly totalQuota: Quota;
-  /** Per process: a lazily built heap of its members, discarded when a placement bypasses it. */
+  /**
+   * Per process: its members in a heap ordered by task count. The heap is built on first use, and
+   * discarded when a member receives a task without having been taken from the heap.
+   */
   readonly members: (PriorityHeap | undefined)[];
 };
 
 /**
  * Runs the assignor and fills the result arrays. The encoder must have numbered members and
  * processes in the iteration order of Kafka's collections (see java-collections.ts).
+ * workers/buffer/layout.ts defines the workspace arrays and the terms used here.
  */
 export function assignAsKafka(workspace: Workspace): void {
   const { size } = workspace;

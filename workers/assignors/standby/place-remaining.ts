@@ -1,3 +1,8 @@
+/**
+ * The last pass of standby placement (see standbys.ts). workers/buffer/layout.ts defines the
+ * workspace arrays and the terms used here.
+ */
+
 import { at, isSet, type Workspace } from '../../buffer/layout.ts';
 import { leastLoadedProcesses, type RunContext } from '../common/context.ts';
 

@@ -1,7 +1,9 @@
 /**
  * Places standbys in bulk where there is no choice to make, which is the case for most tasks of a
- * stable group. A task is contested if it has more candidates than free slots, or if one of its
- * candidates may exceed the quota. Only contested tasks need to be sorted and placed one by one.
+ * stable group. A task is contested if more members have its state than it needs standbys, or if
+ * one of those members may exceed the quota. Only contested tasks are sorted and placed one by one.
+ *
+ * workers/buffer/layout.ts defines the workspace arrays and the terms used here.
  */
 
 import { at, isSet, type Workspace } from '../../buffer/layout.ts';
@@ -90,11 +92,12 @@ export function revertTentative(
 }
 
 /**
- * Reverts every task that has a tentative standby on a member that may exceed the quota, and
- * appends it to `worklist`. Adds the remaining tentative standbys to the task counts.
+ * Confirms the tentative standbys by adding them to the task counts. The exception is a task with a
+ * tentative standby on a member that may exceed the quota: that task loses its tentative standbys
+ * and is appended to `worklist`.
  *
  * @param length The current length of `worklist`.
- * @returns Its new length.
+ * @returns The new length of `worklist`.
  */
 export function confirmTentative(run: RunContext, kind: CandidateKind, length: number): number {
   const { workspace, totalQuota } = run;

@@ -8,12 +8,13 @@ import {
 import { isOfKind } from '../../buffer/task-order.ts';
 
 /**
- * Computes `groupLimit`: how many tasks a member of each tag group may hold for rack diversity.
- * Call it after the active tasks are placed.
+ * Computes `groupLimit`: how many tasks a member may hold for the sake of rack diversity. There is
+ * one limit per tag group (a set of processes with identical tags). The active tasks must already
+ * be placed.
  *
  * If there are no more racks than replicas per task, every rack needs a replica of every task. The
- * members of a small rack must then exceed the quota, because diversity takes precedence over
- * balance. A group without tag values gets 0, so only the quota applies to it.
+ * members of a small rack must then exceed their even share, because diversity takes precedence
+ * over balance. A tag group without tag values gets the limit 0, so the even share applies to it.
  */
 export function computeRackLimits(workspace: Workspace): void {
   const { size, tagGroup, tagValue, groupLimit, processTaskCount } = workspace;

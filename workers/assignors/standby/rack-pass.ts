@@ -1,3 +1,8 @@
+/**
+ * The checks that racks.ts and tag-index.ts share for rack-aware standby placement.
+ * workers/buffer/layout.ts defines the workspace arrays and the terms used here.
+ */
+
 import { at, type Workspace } from '../../buffer/layout.ts';
 import type { LeastLoaded } from '../common/least-loaded.ts';
 import type { ProcessMembers } from '../common/process-members.ts';
@@ -6,7 +11,10 @@ import type { ProcessMembers } from '../common/process-members.ts';
 export type RackPass = {
   readonly workspace: Workspace;
   readonly task: number;
-  /** The length of `workspace.holders`. Those processes must also be marked with the task. */
+  /**
+   * The number of processes listed in `workspace.holders`, to which the task is already assigned.
+   * The caller must also have marked them with `markHolders`.
+   */
   readonly holderCount: number;
   /** The task limit per member. `workspace.groupLimit` may raise it for a tag group. */
   readonly limit: number;
@@ -25,7 +33,7 @@ export function hasCapacity(pass: RackPass, process: number): boolean {
   return at(count, pass.members.leastLoaded(process)) < limitOf(pass, at(tagGroup, process));
 }
 
-/** Whether the process has a value for the tag key that no holder of the task has. */
+/** Whether the process has a value for the tag key that none of the task's replicas has yet. */
 export function isNewValue(
   { workspace, holderCount }: RackPass,
   process: number,

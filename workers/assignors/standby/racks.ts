@@ -1,6 +1,7 @@
 /**
  * Rack-aware standby placement. A process "adds a new value" for a tag key, such as `zone`, if no
- * replica of the task is in that process's zone yet.
+ * replica of the task is in that process's zone yet. workers/buffer/layout.ts defines the workspace
+ * arrays and the terms used here.
  */
 
 import { at } from '../../buffer/layout.ts';
@@ -120,6 +121,10 @@ function findPreviousHolder(pass: DiversityPass, key: number, requireCapacity: b
 
 const FULL_SCAN = -1;
 
+/**
+ * Chooses who receives the standby in the process of `member`: that member if it is below the
+ * limit, and otherwise the least loaded one. Returns -1 if the process does not qualify.
+ */
 function findReceiverInProcess(
   pass: DiversityPass,
   member: number,

@@ -1,3 +1,8 @@
+/**
+ * The pass of standby placement that serves restarted processes (see standbys.ts).
+ * workers/buffer/layout.ts defines the workspace arrays and the terms used here.
+ */
+
 import { invariant } from '../../../machines/model/errors.ts';
 import { at, type Workspace } from '../../buffer/layout.ts';
 import { type RunContext, STALE_OFFSET } from '../common/context.ts';
@@ -7,11 +12,12 @@ import { removeTentative } from './place-uncontested.ts';
 
 /**
  * Gives restarted processes standbys for the tasks on their disks, up to their share, so that they
- * do not have to restore other tasks instead. It runs after `planUncontested`.
+ * do not have to restore other tasks instead. Call this function after `planUncontested`.
  *
- * Another process gives up a tentative standby only if it is above its share, or can replace the
- * standby with one for a moved task (a task whose active owner changed). The standbys of moved
- * tasks then go to the previous holders with the largest deficit.
+ * To make room, another process may lose a tentative standby. That process must either be above its
+ * share, or be able to take a standby of a moved task (one whose active owner changed) in exchange.
+ * Each standby of a moved task then goes to a process that had the task, preferring the one that is
+ * furthest below its share.
  *
  * @param movedCount The length of `selected`, which lists the moved tasks that need standbys.
  * @returns The number of standbys placed.
@@ -157,8 +163,8 @@ function distributeMovedTasks(run: RunContext, movedCount: number): number {
 }
 
 /**
- * Considers the previous active owner and the replica candidates, except in processes that are
- * already assigned the task. Returns -1 if none of their processes has a deficit.
+ * Among the members that ran the task in any role, returns the one whose process is furthest below
+ * its share, or -1 if none is below. Processes to which the task is already assigned are skipped.
  */
 function findHolderWithLargestDeficit(workspace: Workspace, task: number): number {
   const {
@@ -193,7 +199,9 @@ function resetMemberCursors({ size, processMemberCursor, processStart }: Workspa
   processMemberCursor.set(processStart.subarray(0, size.processes));
 }
 
-/** Returns the member if it is below the floor, and otherwise its first sibling that is. */
+/**
+ * Returns the member if it is below the quota floor, or else the first such member of its process.
+ */
 function findReceiverInProcess(workspace: Workspace, member: number, floor: number): number {
   const { processOf, processMember, processMemberCursor, processStart } = workspace;
   if (isBelowFloor(workspace, member, floor)) return member;

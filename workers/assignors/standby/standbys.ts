@@ -1,3 +1,7 @@
+/**
+ * Standby placement. workers/buffer/layout.ts defines the workspace arrays and the terms used here.
+ */
+
 import { at, isSet, type Workspace } from '../../buffer/layout.ts';
 import { hasMoved, orderTasks, sortSelected } from '../../buffer/task-order.ts';
 import {

@@ -1,12 +1,17 @@
+/**
+ * Speeds up rack-aware standby placement (see racks.ts) when there are many tag groups, which are
+ * sets of processes with identical tags.
+ */
+
 import { at, type Workspace } from '../../buffer/layout.ts';
 import { type RunContext, STALE_OFFSET } from '../common/context.ts';
 import type { LeastLoaded, LeastLoadedScratch } from '../common/least-loaded.ts';
 import { hasCapacity, isNewValue, type RackPass } from './rack-pass.ts';
 
 /**
- * The index is used above `groupThreshold` tag groups. It has at most `maxBuckets` buckets and
- * examines at most `maxProbes` processes in each. The limits affect only speed, and tests vary them
- * to verify that.
+ * The index is used if there are more than `groupThreshold` tag groups. It has at most `maxBuckets`
+ * buckets and examines at most `maxProbes` processes in each. The limits affect speed but never the
+ * assignment, which tests verify by varying them.
  */
 export const TAG_INDEX_LIMITS = { groupThreshold: 128, maxProbes: 16, maxBuckets: 64 };
 
@@ -151,7 +156,7 @@ export class TagIndex {
     return match;
   }
 
-  /** Whether the process fails on a tag value that its whole bucket shares. */
+  /** Whether a tag value that the whole bucket shares rules out the process, and so the bucket. */
   #isBucketExcluded(pass: RackPass, key: number, process: number): boolean {
     for (let k = key; k < this.#isRequired.length; k++) {
       if (this.#isRequired[k] === 0 || this.#isBucketKey[k] === 0) continue;
@@ -160,7 +165,10 @@ export class TagIndex {
     return false;
   }
 
-  /** Buckets the processes by every key that fits `maxBuckets`. Returns the number of buckets. */
+  /**
+   * Groups the processes into buckets by their tag values, skipping any key that would result in
+   * more than `maxBuckets` buckets. Returns the number of buckets.
+   */
   #assignBuckets({ size, tagValue }: Workspace, bucket: Int32Array): number {
     let bucketCount = 1;
     for (let key = 0; key < size.tagKeys; key++) {
@@ -183,7 +191,7 @@ export class TagIndex {
 /** No process adds all the required values. */
 const NO_MATCH = -2;
 
-/** The index needs its own queue storage because the tag group queues occupy the workspace's. */
+/** Allocates the index's queues. The workspace's queue arrays are in use for the tag groups. */
 function allocateScratch({ size, marks, buckets }: Workspace): LeastLoadedScratch {
   const perProcess = (): Int32Array => new Int32Array(size.processes);
   return {

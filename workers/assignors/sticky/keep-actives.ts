@@ -1,3 +1,8 @@
+/**
+ * The first step of the `sticky` assignor. workers/buffer/layout.ts defines the workspace arrays
+ * and the terms used here.
+ */
+
 import { isSet, type Workspace } from '../../buffer/layout.ts';
 import {
   isTaskOfKind,
@@ -12,9 +17,9 @@ import { shedActives } from './shed-actives.ts';
 /**
  * Keeps active tasks on their current owners as far as the quota allows.
  *
- * A member within its guaranteed share keeps all its tasks. The other members first shed the tasks
- * whose state an underloaded process has, and then keep the rest in (partition, subtopology) order
- * until they reach the quota.
+ * A member that has no more than its {@link guaranteedShare} keeps all its tasks. Any other member
+ * first gives up tasks to underloaded processes that already have their state. It then keeps its
+ * remaining tasks, in (partition, subtopology) order, until it reaches the quota.
  *
  * @returns The number of tasks left without an owner. They are written to `unplaced`, ascending.
  */

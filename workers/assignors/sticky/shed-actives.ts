@@ -1,3 +1,8 @@
+/**
+ * Chooses which active tasks an overloaded member gives up (sheds) in the `sticky` assignor.
+ * workers/buffer/layout.ts defines the workspace arrays and the terms used here.
+ */
+
 import { at, isSet, type Workspace } from '../../buffer/layout.ts';
 import { isTaskOfKind, selectTask, sortSelected } from '../../buffer/task-order.ts';
 import {
@@ -84,7 +89,10 @@ function detectRestarts(run: RunContext): void {
 type ShedState = {
   readonly run: RunContext;
   readonly floor: number;
-  /** How many more donors must go down to the floor, because too few may stay at `floor + 1`. */
+  /**
+   * The quota lets only some members keep `floor + 1` tasks. This is the number of donors that must
+   * still go down to `floor`.
+   */
   excessAtCeiling: number;
   hasShed: boolean;
 };
@@ -107,9 +115,9 @@ function shedToCandidates(state: ShedState, kind: CandidateKind): void {
 }
 
 /**
- * Handles donors that have no task whose state a receiver has. A sibling of the donor gives one of
- * its own tasks to a restarted process and takes one of the donor's in exchange. The second move is
- * within a process, so it needs no state restoration.
+ * Handles a donor when no receiver has the state of any of its tasks. Another member of the donor's
+ * process gives one of its own tasks to a restarted process, and takes one of the donor's tasks in
+ * exchange. The second move is within a process, so it needs no state restoration.
  */
 function shedViaSiblings(state: ShedState): void {
   const { run, floor } = state;
@@ -137,7 +145,7 @@ function shedViaSiblings(state: ShedState): void {
     if (receiver === -1) continue;
     const siblingTask = at(entry, next - 1);
     const sibling = at(prevActive, siblingTask);
-    // The exchange leaves the count of an already confirmed sibling unchanged.
+    // A sibling without tentative tasks is already counted, and swapping a task keeps its count.
     if (at(tentativeActives, sibling) === 0) active[task] = sibling;
     else {
       placeActive(run, task, sibling, 'stateful');
@@ -176,7 +184,10 @@ function currentLoad({ tentativeActives, count }: Workspace, member: number): nu
   return at(count, member) + at(tentativeActives, member);
 }
 
-/** Groups the tasks on the disks of restarted processes into `entry`, by their current process. */
+/**
+ * Lists in `entry` the tasks whose state is on the disk of a restarted process, grouped by the
+ * process that currently runs them.
+ */
 function listRestartedTasksByOwner(workspace: Workspace): void {
   const { prevActive, count, selected, processOf } = workspace;
   const length = selectTasksOnRestartedDisks(workspace);
@@ -208,8 +219,8 @@ function selectDonorTasks(workspace: Workspace, floor: number): number {
 }
 
 /**
- * Writes the donors' tasks whose state a receiver's process has to `selected`. Returns their
- * number.
+ * Lists in `selected` each task that a donor runs and for which a receiver's process has state.
+ * Returns the number of tasks.
  */
 function selectSheddableTasks(workspace: Workspace, floor: number, kind: CandidateKind): number {
   const { processOf, processBelowFloor, candidateTask } = workspace;
@@ -237,7 +248,7 @@ function isOnDonor(workspace: Workspace, task: number, floor: number): boolean {
   );
 }
 
-/** Returns a receiver in the process of the highest-ranked candidate that has one, or -1. */
+/** Returns the first receiver found in the processes of the task's candidates, or -1. */
 function findReceiver(
   workspace: Workspace,
   task: number,
@@ -253,7 +264,9 @@ function findReceiver(
   return -1;
 }
 
-/** Returns the member if it is below the floor, otherwise its first sibling that is, or -1. */
+/**
+ * Returns the member if it is below the floor, or else the first such member of its process, or -1.
+ */
 function findReceiverInProcess(workspace: Workspace, member: number, floor: number): number {
   const { processOf, processStart, processMember, processMemberCursor } = workspace;
   const process = processOf[member] as number;
@@ -278,7 +291,10 @@ function findRestartedReceiver(workspace: Workspace, task: number, floor: number
   return -1;
 }
 
-/** A member with tentative tasks is never below the floor, although its `count` may be. */
+/**
+ * Whether the member is a receiver. A member that still has tentative tasks is not, even though its
+ * `count`, which excludes those tasks, may be below the floor.
+ */
 function isBelowFloor(
   { tentativeActives, count }: Workspace,
   member: number,

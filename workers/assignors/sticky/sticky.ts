@@ -31,7 +31,10 @@ import { listActives, listStandbys } from '../common/member-lists.ts';
 import { placeStandbys } from '../standby/standbys.ts';
 import { keepActives } from './keep-actives.ts';
 
-/** Runs the assignor and fills the result arrays. */
+/**
+ * Runs the assignor and fills the result arrays. workers/buffer/layout.ts defines the workspace
+ * arrays and the terms used here.
+ */
 export function assignSticky(workspace: Workspace): void {
   const run = startRun(workspace, { keepCurrent: true });
   for (const kind of ['stateful', 'stateless'] as const) {
@@ -65,7 +68,8 @@ function placeOnLocalState(run: RunContext, kind: TaskKind, unplacedCount: numbe
 function placeOnLeastLoaded(run: RunContext, kind: TaskKind, unplacedCount: number): void {
   if (unplacedCount === 0) return;
   const processes = leastLoadedProcesses(run, kind);
-  // There is no round if all members are stale.
+  // Each round lists the currently least loaded processes. If all members are stale, there are no
+  // such processes and the tasks stay unassigned.
   for (let next = 0; next < unplacedCount && processes.nextRound(0); ) {
     next = placeRound(run, kind, processes, { next, unplacedCount });
   }
