@@ -6,7 +6,8 @@ import { endGroup } from './end-group.ts';
 import { offsetTombstones } from './offsets.ts';
 
 /**
- * Deletes a group and its committed offsets in one batch. A simple group has only offsets.
+ * Deletes a group and its committed offsets in one batch. This also covers a simple group, which is
+ * a group id that has committed offsets but no streams group.
  *
  * @throws ApiError GROUP_ID_NOT_FOUND or NON_EMPTY_GROUP, both without a message.
  */
@@ -32,7 +33,10 @@ export function decideDelete(entry: GroupEntry | undefined): GroupDecision<undef
   };
 }
 
-/** Deletes an expired group. Throws NON_EMPTY_GROUP if it has gained members or offsets since. */
+/**
+ * Deletes a group whose offsets have all expired. Throws NON_EMPTY_GROUP if the group has gained
+ * members or offsets since the caller checked it.
+ */
 export function decideExpiredWithoutOffsets(
   entry: GroupEntry | undefined,
 ): GroupDecision<undefined> {

@@ -3,7 +3,7 @@ import type { GroupEntry } from '../model/group.ts';
 import type { GroupDecision } from '../state/decision.ts';
 import { groupTombstones } from '../state/tombstones.ts';
 
-/** The incarnation of an entry that has no group. */
+/** Incarnation numbers distinguish groups that reuse an id. Zero means that there is no group. */
 const NO_INCARNATION = 0;
 
 /**

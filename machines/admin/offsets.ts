@@ -67,7 +67,7 @@ export function validateCommit(
 
 /**
  * Stores the offsets that {@link validateCommit} accepts, including negative ones. A commit with a
- * negative epoch to an unknown group id creates a simple group.
+ * negative epoch to an unknown group id creates a simple group: one with offsets but no members.
  */
 export function decideCommit(
   entry: GroupEntry | undefined,
@@ -207,10 +207,11 @@ export function decideOffsetDelete(
 }
 
 /**
- * Deletes a group's expired offsets, except for topics that its members still read. An empty group
- * with no offsets left is deleted too, unless offsets are stored upstream, in which case the
- * gateway asks the cluster and uses `decideExpiredUpstream`. A group with a topology description
- * stays until the plugin has deleted it.
+ * Deletes a group's expired offsets, except for topics that its members still read.
+ *
+ * An empty group with no offsets left is deleted too, with two exceptions. If offsets are stored
+ * upstream, the gateway asks the cluster and then uses `decideExpiredUpstream`. If the group may
+ * have a stored topology description, the group stays until that description has been deleted.
  *
  * @returns A decision whose response is the number of expired offsets, or undefined if nothing
  *   changes.

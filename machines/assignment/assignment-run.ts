@@ -14,7 +14,7 @@ export type Delay = 'initialDelay' | 'interval' | 'runInFlight' | 'runFailed';
 
 /**
  * Returns the first reason why the assignor cannot run now. If the wall clock has moved backwards,
- * the interval counts as elapsed, so that the wait stays bounded.
+ * the assignment interval counts as elapsed, so that the wait stays bounded.
  */
 export function delayOf(
   group: Group,

@@ -5,8 +5,9 @@ import type { GroupSettings } from '../model/settings.ts';
 export type AssignorChoice = Pick<GroupSettings, 'assignorName' | 'assignorSelected'>;
 
 /**
- * Returns the name of the assignor for the group's next run. An explicit selection wins. Otherwise,
- * if the profile allows it, the choice depends on whether the topology is stateful.
+ * Returns the name of the assignor for the group's next run. An explicitly configured assignor
+ * takes precedence. Otherwise, if `defaultAssignorByTopology` is set, the choice depends on whether
+ * the topology is stateful.
  *
  * @param subtopologies Empty if the group has no topology yet.
  */

@@ -4,11 +4,11 @@ import { hasTask, taskKey } from '../model/task-list.ts';
 import type { Role } from '../model/tasks.ts';
 
 /**
- * Whether a member must wait for a task to be released before it can have it in the given role.
+ * Returns whether a member must wait for a task to be released before receiving it in `role`.
  *
- * A task has one active owner in the group and at most one replica per process. A member's own
- * assigned replica does not block a role change, except from active to warm-up. A task that the
- * member is revoking blocks until the record that drops it is applied.
+ * A task has one active owner in the group and at most one replica per process. A member that is
+ * already assigned the task can change its role without waiting, except from active to warm-up. A
+ * member that is revoking the task must wait until that revocation has been recorded.
  */
 export function isBlocked(
   holders: Holders,

@@ -1,3 +1,5 @@
+/** Installs a new target assignment: writes its records and advances the assignment epoch. */
+
 import { explainTargetChanges } from '../explain/explain-moves.ts';
 import { runToCompletion } from '../lib/run-to-completion.ts';
 import type { TargetChange } from '../model/assignment-analysis.ts';
@@ -35,8 +37,8 @@ export function installEmptyTarget(builder: DecisionBuilder): void {
  * Installs the result of an assignor run as the group's target assignment.
  *
  * Membership may have changed during the run. Members that left are skipped, new members get an
- * empty target, and the replacement of a static member inherits its target. A prepared target is
- * reused, and its records are rebuilt only if members or their targets have changed.
+ * empty target, and a member that replaced a static member inherits that member's target. Records
+ * that `prepareTarget` built in advance are reused unless members or their targets have changed.
  */
 export function installResult(
   builder: DecisionBuilder,

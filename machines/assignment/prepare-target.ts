@@ -76,8 +76,8 @@ export function toTargetRecords(
 }
 
 /**
- * Encoded targets share the arrays of their run. If only some of them are installed, each takes its
- * own copy, so that it does not keep the whole result in memory.
+ * The encoded targets of one assignor run are views of the same typed arrays. If only some targets
+ * are installed, each gets its own copy, so that the full arrays can be garbage collected.
  */
 function detachFromRun(changes: readonly TargetChange[], memberCount: number): void {
   if (changes.length >= memberCount) return;

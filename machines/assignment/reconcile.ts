@@ -1,3 +1,5 @@
+/** Computes which tasks a member must revoke, may run or has to wait for on each heartbeat. */
+
 import { heartbeatTransition, type MemberAction, NO_ACTIONS } from '../charts/member-machine.ts';
 import type { Holders } from '../model/group.ts';
 import type { CurrentAssignment, Member } from '../model/member.ts';
@@ -26,7 +28,7 @@ export type ReconcileInput = {
   readonly member: Member;
   /** The epoch of the installed target. */
   readonly assignmentEpoch: number;
-  /** The member's tasks in the intermediate assignment. */
+  /** The tasks that the member should have: its target assignment, adjusted for warm-ups. */
   readonly target: TasksByRole;
   /** The tasks that the member reports. Undefined unless the heartbeat carried all three lists. */
   readonly owned: TasksByRole | undefined;
@@ -39,7 +41,7 @@ export type ReconcileResult = {
   readonly member: Member;
   /** Target tasks that have not been released yet. */
   readonly waitingFor: TasksByRole;
-  /** The actions of the transition. The caller must execute the timer actions among them. */
+  /** The member machine's actions for this step. The caller must execute the timer actions. */
   readonly actions: readonly MemberAction[];
 };
 
@@ -50,7 +52,7 @@ type TaskDiff = {
   readonly blocked: TasksByRole;
   /** What the member may run until it has revoked `revoke`: retained tasks and role changes. */
   readonly duringRevocation: HeldTasks;
-  /** What the member may run afterwards, which includes all free target tasks. */
+  /** What the member may run after the revocation, including all unblocked target tasks. */
   readonly afterRevocation: HeldTasks;
 };
 
@@ -90,8 +92,8 @@ export function reconcile(input: ReconcileInput): ReconcileResult {
         memberEpoch = assignmentEpoch;
         break;
       case 'incrementEpoch':
-        // The member may already be at the assignment epoch: a load recomputes the intermediate
-        // assignment, which can revoke more tasks without a new epoch.
+        // The member may already be at the assignment epoch. Warm-ups are planned again after the
+        // group is loaded from the log, which can revoke more tasks without a new epoch.
         memberEpoch = Math.min(memberEpoch + 1, assignmentEpoch);
         break;
     }

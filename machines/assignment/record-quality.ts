@@ -8,8 +8,8 @@ export type QualityUpdate = Pick<PendingExplanation, 'incarnation' | 'group'> & 
 };
 
 /**
- * Stores quality metrics in the transient state. The target is identified by its timestamp, because
- * warm-up progress advances its epoch.
+ * Stores the quality metrics of a target assignment in the group's transient state. The target is
+ * identified by its timestamp, because the assignment epoch also advances as warm-ups progress.
  *
  * @returns Undefined if the target has been replaced in the meantime.
  */

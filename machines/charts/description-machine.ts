@@ -1,3 +1,8 @@
+/**
+ * The state machine for a group's topology description (KIP-1331). When a heartbeat response asks
+ * for the description, the client sends ("pushes") it, and the coordinator stores it in a plugin.
+ */
+
 import { setup } from 'xstate';
 
 export type DescriptionState = 'none' | 'uncertain' | 'stored' | 'refused';
@@ -12,7 +17,7 @@ export type DescriptionEvent = {
     | 'ERASED'
     | 'TOO_LARGE'
     | 'INVALIDATED';
-  /** Whether a push has been requested and has not concluded. */
+  /** Whether the coordinator wants a push and has not yet stored or refused one. */
   readonly isPushPending?: boolean;
 };
 
@@ -38,9 +43,9 @@ const TOO_LARGE = {
 } as const;
 
 /**
- * Tracks whether the plugin holds a description of a group's current topology (KIP-1331). Every
- * plugin operation passes through `uncertain`, so that one interrupted by a crash is repeated. A
- * heartbeat solicits a push if the state handles HEARTBEAT.
+ * Tracks whether the plugin holds a description of a group's current topology. The group is
+ * `uncertain` while a description is being stored or deleted, so that the operation is repeated
+ * after a crash. A heartbeat response asks for a push if the current state handles HEARTBEAT.
  */
 export const descriptionMachine = setup({
   types: { events: {} as DescriptionEvent },
@@ -69,7 +74,7 @@ export const descriptionMachine = setup({
           description: 'deletion succeeds',
         },
         FAILED: { actions: 'extendBackoff', description: 'transient failure' },
-        // The record may still name an earlier topology epoch.
+        // The group metadata record may still name an earlier topology epoch as stored.
         OPERATION_BEGUN: { actions: 'markUncertain' },
         HEARTBEAT: SOLICIT,
         TOO_LARGE,

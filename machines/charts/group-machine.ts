@@ -26,8 +26,8 @@ const STATE_RULES = [
 /**
  * Returns the state rules, labelled for diagrams.
  *
- * @param causes The cause of each state change that a complete command can make, by new state.
- * Other changes occur only between the records of one batch or during replay, and are not drawn.
+ * @param causes The label of the arrow to each new state. Transitions without a label are not
+ *   drawn, because they occur only between the records of one batch or during log replay.
  */
 function stateRules(causes: Partial<Record<GroupState, string>>) {
   return STATE_RULES.map((rule) => {

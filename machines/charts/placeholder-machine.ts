@@ -1,3 +1,8 @@
+/**
+ * The state machine for a placeholder: the classic-protocol member that a gateway keeps in a group
+ * on the upstream cluster, so that it can commit offsets there. See docs/gateway.md.
+ */
+
 import { setup } from 'xstate';
 import { stepWithActions, type Transition } from './step.ts';
 
@@ -42,9 +47,9 @@ const FENCED = { target: 'fenced', description: 'replaced by another gateway' } 
 /**
  * The lifecycle of a gateway's placeholder in one upstream group.
  *
- * `idle` and `fenced` ignore LEAVE, because any placeholder in the group then belongs to another
- * gateway. A fence lasts until the group is empty, so that later members start from the offsets
- * that the other gateway committed.
+ * `idle` and `fenced` ignore LEAVE, because any placeholder in the upstream group then belongs to
+ * another gateway. A placeholder stays fenced until this gateway's streams group is empty, so that
+ * later members start from the offsets that the other gateway committed.
  */
 export const placeholderMachine = setup({
   types: {} as { events: PlaceholderEvent },

@@ -22,8 +22,9 @@ export type ShardAction =
 const CLOSE = { target: 'closed', description: 'shutdown' } as const;
 
 /**
- * The lifecycle of a shard. It serves requests only while it is active. A failed load is retried
- * until it succeeds or the shard is closed.
+ * The lifecycle of a shard, which is the equivalent of a `__consumer_offsets` partition. A shard
+ * serves requests only while it is active. A failed load is retried until it succeeds or the shard
+ * is closed.
  */
 export const shardMachine = createMachine({
   types: {} as { events: ShardEvent; actions: { type: ShardAction } },

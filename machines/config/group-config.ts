@@ -28,7 +28,7 @@ export type BrokerGroupSettings = {
   readonly rackAwareAssignmentTags: readonly string[];
   /** The names of the registered assignors. There is at least one, and the first is the default. */
   readonly assignors: readonly string[];
-  /** `group.streams.assignors` was set explicitly, so its first entry counts as selected. */
+  /** Whether `group.streams.assignors` was set. If so, the topology does not affect the default. */
   readonly assignorsExplicit: boolean;
 };
 
@@ -38,7 +38,7 @@ export type GroupConfigType = 'boolean' | 'int' | 'long' | 'string' | 'list';
 export type GroupConfig = {
   readonly name: string;
   readonly type: GroupConfigType;
-  /** The broker config that this overrides. If there is none, its own name, as in Kafka. */
+  /** The broker config that supplies the default. As in Kafka, it is `name` if there is none. */
   readonly brokerConfig: string;
   /** Returns the broker-level value as a string. */
   readonly brokerValue: (broker: BrokerGroupSettings) => string;

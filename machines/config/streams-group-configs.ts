@@ -1,3 +1,5 @@
+/** The names, bounds and definitions of the `streams.*` group configs. */
+
 import {
   type Bounds,
   type BrokerGroupSettings,

@@ -1,4 +1,8 @@
-/** Runs the description machine, whose state is stored as two epochs in the group record. */
+/**
+ * Runs `descriptionMachine`, which tracks whether a group's topology description is stored
+ * (KIP-1331). Its state is derived from two fields of the group metadata record: the topology epoch
+ * whose description was stored, and the topology epoch whose description was refused.
+ */
 
 import {
   type DescriptionAction,
@@ -13,12 +17,16 @@ import { shardOf } from '../model/ids.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 
 const NO_EPOCH = -1;
+/** The stored epoch while it is unknown whether the storage plugin holds a description. */
 const UNCERTAIN_EPOCH = -2;
 const BACKOFF_INITIAL_MS = 30_000;
 const BACKOFF_MAX_MS = 3_600_000;
 const JITTER_PERCENT = 20;
 
-/** A description of an earlier topology epoch counts as `uncertain`: it must be replaced. */
+/**
+ * Derives the machine's state. If the stored description belongs to an earlier topology epoch, the
+ * state is `uncertain`, because that description must be replaced.
+ */
 export function descriptionState(group: Group): DescriptionState {
   const epoch = group.topology?.epoch ?? NO_EPOCH;
   if (epoch >= 0 && group.storedDescriptionTopologyEpoch === epoch) return 'stored';
@@ -26,7 +34,7 @@ export function descriptionState(group: Group): DescriptionState {
   return mayHaveDescription(group) ? 'uncertain' : 'none';
 }
 
-/** Whether the plugin may hold data, which must then be deleted before the group is. */
+/** Whether the plugin may hold a description. If so, it must be deleted before the group. */
 export function mayHaveDescription(group: Group): boolean {
   return group.storedDescriptionTopologyEpoch !== NO_EPOCH;
 }
@@ -95,7 +103,10 @@ function writeEpochs(builder: DecisionBuilder, stored: number, failed: number): 
   });
 }
 
-/** The jitter is a hash of the group id, which spreads groups out and keeps decisions pure. */
+/**
+ * Doubles the wait before a member is asked for the description again. The jitter comes from a hash
+ * of the group id, so that groups retry at different times and decisions stay deterministic.
+ */
 function extendBackoff(builder: DecisionBuilder): void {
   const attempts = builder.transient.pendingPush?.attempts ?? 0;
   const percent = 100 - JITTER_PERCENT + shardOf(builder.group.groupId, 2 * JITTER_PERCENT + 1);

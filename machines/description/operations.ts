@@ -1,4 +1,7 @@
-/** The decisions that are recorded before and after each call to the description plugin. */
+/**
+ * The decisions made before and after each call to the plugin that stores topology descriptions
+ * (KIP-1331). A push is a request in which a client sends its description.
+ */
 
 import type { DescriptionEvent } from '../charts/description-machine.ts';
 import { canDeleteGroup } from '../charts/group-machine.ts';
@@ -9,13 +12,13 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { mayHaveDescription, sendDescriptionEvent } from './description-state.ts';
 
-/** Throws GROUP_ID_NOT_FOUND if the entry has no streams group. */
+/** A decision about a group's description. Throws GROUP_ID_NOT_FOUND without a streams group. */
 export type DescriptionCommand<T> = (
   entry: GroupEntry | undefined,
   context: DecisionContext,
 ) => GroupDecision<T>;
 
-/** Responds with the topology that the push describes. */
+/** Checks the sender and topology epoch of a push. The result is the group's topology. */
 export function validatePush(
   memberId: string,
   topologyEpoch: number,
@@ -37,17 +40,21 @@ export function validatePush(
   });
 }
 
-/** Responds with whether the plugin must be called. Throws NON_EMPTY_GROUP. */
+/**
+ * Starts deleting a description. The result tells whether the plugin may have one to delete.
+ *
+ * @throws ApiError NON_EMPTY_GROUP if the group has members.
+ */
 export const beginDeletion: DescriptionCommand<boolean> = command((builder) => {
   if (!canDeleteGroup(builder.group.state)) throw new ApiError('NON_EMPTY_GROUP', null);
   return mayHaveDescription(builder.group) && sendDescriptionEvent(builder, 'OPERATION_BEGUN');
 });
 
 /**
- * Sends an event to the description machine, and responds with whether it was handled.
+ * Sends an event to the description machine. The result tells whether the event was handled.
  *
- * @param options.topology The event is dropped if the group has replaced this topology. It is
- *   compared by identity, because an empty group can change its topology under the same epoch.
+ * @param options.topology The event is dropped if the group has replaced this topology. Topologies
+ *   are compared by identity, because an empty group can change its topology under the same epoch.
  */
 export function recordEvent(
   type: DescriptionEvent['type'],

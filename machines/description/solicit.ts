@@ -1,3 +1,5 @@
+/** Decides when to ask a member to send ("push") its topology description (KIP-1331). */
+
 import type { Member } from '../model/member.ts';
 import type { Client } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
@@ -20,18 +22,18 @@ export function solicitPush(builder: DecisionBuilder, member: Member, client: Cl
 }
 
 /**
- * Makes a push due at once if the application may have changed.
+ * Arranges for a new description to be requested immediately if the application may have changed.
  *
- * The heartbeat's topology lists only topics, so a release that changes only processors looks the
- * same. The first member of an empty group is therefore asked too, while the stored description
- * stays available.
+ * The topology in a heartbeat lists only topics, so it does not reveal a release that changes only
+ * processors. The first member to join an empty group is therefore asked even if its topology is
+ * unchanged. The stored description stays available in the meantime.
  */
 export function renewDescription(
   builder: DecisionBuilder,
   { topologyChanged, wasEmpty }: { readonly topologyChanged: boolean; readonly wasEmpty: boolean },
 ): void {
   const { behaviour, coordinator } = builder.context;
-  // This also applies without a plugin, in case one is configured again later.
+  // Invalidate the description even if storage is disabled, because it may be enabled again later.
   if (topologyChanged) sendDescriptionEvent(builder, 'INVALIDATED');
   if (coordinator.storesDescriptions !== true) return;
   if (topologyChanged || (wasEmpty && behaviour.topologyUpdates)) {

@@ -16,7 +16,7 @@ export type MemberIdentity = MemberRef & {
   readonly processId: string;
 };
 
-/** `replaced` means that a static member restarted under a new member id. */
+/** Why a member was removed. `replaced` means that a static member restarted under a new id. */
 export type RemovalReason = 'left' | 'sessionTimeout' | 'rebalanceTimeout' | 'fenced' | 'replaced';
 
 /** What made a new assignment necessary. */
@@ -82,7 +82,7 @@ export type JournalEvent =
       readonly to: MemberRef;
       readonly cause: string | null;
     }
-  /** `from` is null for a new group. */
+  /** The group's state changed. `from` is null for a new group. */
   | { readonly type: 'stateChanged'; readonly from: GroupState | null; readonly to: GroupState }
   | {
       readonly type: 'memberStateChanged';

@@ -1,8 +1,9 @@
 /**
- * Writes the journal lines and the report for a new target assignment.
+ * Explains a new target assignment in the journal, the history that `headgate groups why` shows.
  *
- * `src/history/task-history.ts` parses the prefixes "Target of epoch N: " and "standby(s) of ", including in
- * stored entries. Journal searches need task ids and member ids to appear as whole words.
+ * Take care when changing the wording. `src/history/task-history.ts` parses the prefixes "Target of
+ * epoch N: " and "standby(s) of ", including in stored entries. Journal searches need task ids and
+ * member ids to appear as whole words.
  */
 
 import { runToCompletion } from '../lib/run-to-completion.ts';
@@ -106,7 +107,10 @@ export type JournalLine = {
   readonly phrase: (isSingular: boolean) => readonly [string, string];
 };
 
-/** Looks up the run's reason for a task, falling back to `held` if the member already has it. */
+/**
+ * Returns a lookup for the reason why a member was given a task. If the analysis has no reason and
+ * the member already has the task, the lookup returns `held`.
+ */
 function reasonLookupFor(
   { group }: Pick<DecisionBuilder, 'group'>,
   run: AnalyzedRun | undefined,

@@ -1,3 +1,8 @@
+/**
+ * Explains warm-up decisions in the journal. A move is "granted" if the task goes to its target
+ * owner now, and "staged" if it must wait. `machines/warmup/refine.ts` defines the other terms.
+ */
+
 import type { GrantReason, TaskMove, WarmupStatus } from '../model/refinement.ts';
 import { appendTask, type MutableTaskList } from '../model/task-list.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
@@ -100,7 +105,10 @@ function showsLag(move: TaskMove): boolean {
   return OUTCOMES_WITH_LAG.has(move.kind === 'granted' ? move.reason : move.warming);
 }
 
-/** Clamps the lag at 0. Clients report the last record as the end, so a restored replica has -1. */
+/**
+ * Returns the lag, but at least 0. Clients report the offset of the last record as the end offset,
+ * so the raw lag of a fully restored replica is -1.
+ */
 function displayedLag({ lag }: TaskMove): bigint | undefined {
   return lag !== undefined && lag < 0n ? 0n : lag;
 }

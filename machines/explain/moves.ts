@@ -1,3 +1,8 @@
+/**
+ * Finds the tasks that move between two target assignments, and groups them for the journal. The
+ * input is a list of changes, each of which holds the old and the new target of one member.
+ */
+
 import type { MoveReason, TargetChange } from '../model/assignment-analysis.ts';
 import {
   appendTask,
@@ -28,7 +33,10 @@ export type ReasonLookup = (
   subtopologyId: string,
 ) => (partition: number) => GroupReason;
 
-/** Collection stops at the first member boundary at which both counts have been reached. */
+/**
+ * Limits the moves that are listed. Once both counts have been reached, the current member's moves
+ * are still listed, and those of later members are only counted.
+ */
 export type MoveLimits = { readonly groups: number; readonly tasks: number };
 
 const CHANGES_PER_YIELD = 100;
@@ -90,7 +98,10 @@ function* traverseTasks(
   }
 }
 
-/** Maps tasks to indexes into `changes`. Caches the last subtopology, since lookups are grouped. */
+/**
+ * Maps each task to an index in the list of changes. The most recently used subtopology is cached,
+ * because consecutive lookups usually refer to the same one.
+ */
 class ChangeIndexByTask {
   readonly #bySubtopology = new Map<string, (number | undefined)[]>();
   #lastId: string | undefined;
@@ -121,7 +132,7 @@ class ChangeIndexByTask {
   };
 }
 
-/** Maps each active task to the change of its owner in the previous target. */
+/** Maps each active task to its previous owner, given as an index in `changes`. */
 function* indexPreviousOwners(
   changes: readonly TargetChange[],
 ): Generator<void, ChangeIndexByTask> {
@@ -136,7 +147,7 @@ function* indexPreviousOwners(
   return owners;
 }
 
-/** Replaces a task's previous owner once the task has been found in the new target. */
+/** Marks a task in the index of previous owners as also having an owner in the new target. */
 const OWNED = -1;
 
 function* findNewOwners(
@@ -340,7 +351,10 @@ class MoveCollector {
 
 const noReason = (): GroupReason => undefined;
 
-/** Assumes the same member and role. Reasons are interned, so identity comparison is enough. */
+/**
+ * Compares two move groups of the same member and role. Equal reasons are always the same object,
+ * so they can be compared by identity.
+ */
 function isSameGroup(a: Omit<MoveGroup, 'tasks'>, b: Omit<MoveGroup, 'tasks'>): boolean {
   return a.from === b.from && a.reason === b.reason;
 }

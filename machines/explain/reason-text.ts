@@ -1,3 +1,5 @@
+/** Turns move reasons into text. `machines/model/assignment-analysis.ts` defines each reason. */
+
 import type {
   DEPARTURE_REASONS,
   MoveReason,

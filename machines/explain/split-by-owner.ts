@@ -8,8 +8,8 @@ export type OwnedMoveGroup = MoveGroup & { readonly owner?: string | undefined }
 const MEMBERS_PER_YIELD = 100;
 
 /**
- * Splits moves by the member that runs their tasks. It differs from the owner in the previous target
- * if that target was replaced before its moves were completed.
+ * Splits each group of moves by the member that currently runs the tasks. That member can differ
+ * from the owner in the previous target, if that target was replaced before its moves completed.
  */
 export function* splitByOwner(
   moveGroups: readonly MoveGroup[],

@@ -35,10 +35,10 @@ export type AcceptedHeartbeat = Omit<DeferredHeartbeat, 'run'> & {
 };
 
 /**
- * Completes a heartbeat, immediately or after a deferral: reconciles the member, restarts its
- * session timer and builds the response.
+ * Completes a heartbeat, either immediately or after it has waited for an assignor run. Reconciles
+ * the member, restarts its session timer and builds the response.
  *
- * @param delay Why the target for the current group epoch is not available, if it is not.
+ * @param delay Why the target for the current group epoch is not ready. Undefined if it is ready.
  */
 export function concludeHeartbeat(
   builder: DecisionBuilder,
@@ -60,8 +60,8 @@ export function concludeHeartbeat(
     tasksChanged && after.userEndpoint !== null && !heartbeat.endpointEpochRaised;
   const endpointEpoch = transient.endpointEpoch + (bumpsEndpointEpoch ? 1 : 0);
   const keepsBump = !heartbeat.created || context.behaviour.countEndpointsOfCreatingJoin;
-  // Kafka discards the bump made by the join that creates the group, but still uses it to decide
-  // whether that member is sent the endpoint map.
+  // Kafka does not store an endpoint epoch bump made by the join that creates the group. It still
+  // uses the bumped epoch to decide whether to send that member the endpoint map.
   const raisedEpoch = endpointEpoch + Number(!keepsBump && heartbeat.endpointEpochRaised);
 
   const statuses = statusesOf({
@@ -121,7 +121,7 @@ function reconcileMember(
   owned: TasksByRole | undefined,
 ): Member {
   const { group } = builder;
-  // Idle heartbeats return here.
+  // Fast path: in a stable group, the member has nothing to reconcile.
   if (isReconciledTo(before, group.assignmentEpoch) && isIntermediateKnown(builder)) return before;
   const {
     member: after,
@@ -150,7 +150,10 @@ function reconcileMember(
   return after;
 }
 
-/** Remembers what the response tells the member. Allocates nothing if that is unchanged. */
+/**
+ * Stores whether the member has acknowledged its tasks and whether it was given the short heartbeat
+ * interval. Allocates nothing if both are unchanged.
+ */
 function recordResponse(
   builder: DecisionBuilder,
   memberId: string,

@@ -46,7 +46,7 @@ export function endpointMap(input: {
 
 const NO_ENDPOINTS: readonly EndpointToPartitions[] = [];
 
-/** The member map is immutable, so its identity is a valid cache key. */
+/** Caches endpoint maps. A group's member map is immutable, so its identity is a valid key. */
 const mapCache = new WeakMap<
   Group['members'],
   {
@@ -162,7 +162,10 @@ const inputCache = new WeakMap<
   { readonly topics: TopicsView; readonly inputs: InputTopics }
 >();
 
-/** Returns the previous object if only unrelated topics changed, which keeps the caches valid. */
+/**
+ * Returns the input topics of each subtopology. If only unrelated topics have changed, the result
+ * is the same object as before, which keeps `partitionCache` valid.
+ */
 function inputsOf(configured: ConfiguredTopology, topics: TopicsView): InputTopics {
   const cached = inputCache.get(configured);
   if (cached?.topics === topics) return cached.inputs;

@@ -200,8 +200,8 @@ function processHeartbeat(
     const deferred = { run: target.run, request, client, joined, created, endpointEpochRaised };
     return builder.build({ kind: 'deferred', deferred });
   }
-  // The fields are listed because extending a spread gives each object a new shape in V8, which
-  // deoptimizes the code that reads it.
+  // List the fields instead of using an object spread. A spread with extra fields gives each object
+  // a new hidden class in V8, which deoptimizes the code that reads the object.
   const heartbeat = { request, client, joined, created, endpointEpochRaised, resumed };
   return builder.build({
     kind: 'response',
@@ -230,7 +230,10 @@ function updateTopology(
   return metadataHash;
 }
 
-/** Kafka discards the bump made by the join that creates the group, as does the kafka profile. */
+/**
+ * Increments the endpoint epoch. Under the `kafka` profile, as in Apache Kafka, the join that
+ * creates the group leaves the epoch unchanged.
+ */
 function bumpEndpointEpoch(builder: DecisionBuilder, createdGroup: boolean): void {
   if (createdGroup && !builder.context.behaviour.countEndpointsOfCreatingJoin) return;
   builder.updateTransient({ endpointEpoch: builder.transient.endpointEpoch + 1 });

@@ -1,17 +1,19 @@
 /**
- * The delay before a group's first assignment. Behind a gateway, the first members have already
- * waited for the placeholder to join, and that time counts towards the delay.
+ * Implements the delay before a group's first assignment.
+ *
+ * A gateway holds the first joins until its placeholder member has joined the upstream group (see
+ * docs/gateway.md). That time, the request's `waitedMs`, counts towards the delay.
  */
 
 import type { HeartbeatRequest, Status } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 
-/** Lets the members that waited for the same placeholder share the first assignment. */
+/** Some delay always remains, so that all members that were held get into the first assignment. */
 const REMAINING_DELAY_MIN_MS = 500;
-/** Leaves time for the remaining delay and the assignor. */
+/** The lower bound of a shortened interval leaves time for the remaining delay and the assignor. */
 const FIRST_INTERVAL_MIN_MS = 1_000;
 
-/** Starts the delay for the first member of an empty group, unless it is still running. */
+/** Starts the delay when a member joins an empty group, unless a delay is already running. */
 export function startInitialDelay(
   builder: DecisionBuilder,
   { waitedMs = 0 }: HeartbeatRequest,
@@ -25,8 +27,8 @@ export function startInitialDelay(
 }
 
 /**
- * Returns the group's heartbeat interval, less the wait of a member that joins during the delay.
- * Such a member receives its tasks only at its next heartbeat.
+ * Returns the heartbeat interval for a response. A member that joins during the delay receives its
+ * tasks only at its next heartbeat, so the time that it has already waited is subtracted.
  */
 export function remainingIntervalMs(
   { context, transient }: DecisionBuilder,
@@ -44,6 +46,7 @@ export function remainingIntervalMs(
     : heartbeatIntervalMs;
 }
 
+/** Subtracts `waitedMs`, stopping at `minMs`. A duration below `minMs` is returned unchanged. */
 function deduct(durationMs: number, waitedMs: number, minMs: number): number {
   return Math.max(durationMs - waitedMs, Math.min(durationMs, minMs));
 }

@@ -142,17 +142,18 @@ export function deniedTopics(client: Client, topics: readonly CreatableTopic[]):
 const NO_TOPICS: readonly string[] = [];
 const NO_TAGS: readonly string[] = [];
 
-/** MISSING_CLIENT_TAGS exists only in version 1 and later. */
+/** Returns the tags for the MISSING_CLIENT_TAGS status, which heartbeat version 0 lacks. */
 function missingTagsOf({ member, client, context }: StatusInput): readonly string[] {
   const { rackAwareAssignmentTags } = context.settings;
   return client.apiVersion < 1 ? NO_TAGS : tagsMissingFrom(member, rackAwareAssignmentTags);
 }
 
 /**
- * Whether a member qualifies for the short heartbeat interval. It must be revoking tasks or waiting
- * for tasks, a promotion or an assignor run, and have no status that prevents progress.
+ * Whether a member qualifies for the short heartbeat interval (`handover.heartbeat.interval.ms`),
+ * which speeds up task handovers. The member must be revoking tasks, waiting for tasks or waiting
+ * for an assignor run. It must also have no status that prevents progress.
  *
- * @param expectsTasks Whether the refiner is about to give the member an active or warm-up task.
+ * @param expectsTasks Whether the warm-up plan will soon give the member an active or warm-up task.
  */
 export function isInHandover(
   member: Member,

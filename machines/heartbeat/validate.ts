@@ -45,7 +45,7 @@ export function validateHeartbeat(request: HeartbeatRequest, behaviour: Behaviou
   }
 }
 
-/** Bounds the memory used by an offset report. Equal to the maximum number of tasks in a group. */
+/** The maximum number of tasks in one offset list, which bounds the memory that the list uses. */
 export const REPORTED_OFFSETS_MAX = 100_000;
 const REPORT_BYTES_MAX = 4 * 1024 * 1024;
 

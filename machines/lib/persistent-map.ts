@@ -3,8 +3,8 @@
  *
  * Each level of the trie consumes five bits of the key's 32-bit hash. `get`, `set` and `delete`
  * take O(log32 n) time. An update copies only the path to the changed leaf and shares the rest, so
- * a snapshot or rollback of a group needs only a reference to the old map. The incremental problem
- * encoder relies on {@link forEachChange}, which skips shared subtrees.
+ * a snapshot or rollback of a group needs only a reference to the old map. Comparing two versions
+ * with {@link forEachChange} is cheap, because shared subtrees are skipped.
  *
  * Iteration order depends only on the keys, not on the history of updates. It is otherwise
  * arbitrary, so sort any output that users see. Values must not be `undefined`.
@@ -154,12 +154,14 @@ function computeHash(key: string): number {
   let hash = 0;
   for (let index = 0; index < key.length; index++)
     hash = (Math.imul(hash, 31) + key.charCodeAt(index)) | 0;
-  // The low bits select the first branch, and Java's string hash distributes them poorly.
+  // Mix the bits. The low bits select the first branch, and the loop above (Java's string hash)
+  // distributes them poorly.
   hash ^= hash >>> 16;
   hash = Math.imul(hash, 0x45d9f3b);
   return (hash ^ (hash >>> 16)) | 0;
 }
 
+/** Counts the set bits of a 32-bit integer by summing them in parallel. */
 function popcount(bits: number): number {
   let count = bits - ((bits >>> 1) & 0x55555555);
   count = (count & 0x33333333) + ((count >>> 2) & 0x33333333);
@@ -223,10 +225,16 @@ function sortInTrieOrder<V>(leaves: readonly Leaf<V>[]): Leaf<V>[] {
   return leaves.map((_, index) => leaves[(ranks[index] as number) % BATCH_MAX] as Leaf<V>);
 }
 
-/** A 32-bit rank and a 21-bit index fit exactly into the 53-bit precision of a double. */
+/**
+ * The maximum number of leaves in one sort. `sortInTrieOrder` packs a 32-bit rank and a leaf's
+ * index into the 53-bit precision of a double, which leaves 21 bits for the index.
+ */
 const BATCH_MAX = 2 ** 21;
 
-/** Reverses the hash's five-bit digits, so that numeric order equals traversal order. */
+/**
+ * Reverses the hash's five-bit digits, so that numeric order equals traversal order. The last digit
+ * has only two bits, hence the multiplication by 4.
+ */
 function rankOf(hash: number): number {
   let rank = 0;
   let shift = 0;

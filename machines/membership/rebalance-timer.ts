@@ -3,8 +3,9 @@ import type { Member } from '../model/member.ts';
 import type { Effect } from '../state/decision.ts';
 
 /**
- * Converts the timer action of a member transition, if it has one, into an effect. The timer
- * carries the member's epoch after the transition, so that it cannot expire a later revocation.
+ * Returns the effect that starts or cancels a member's rebalance timer, if `actions` calls for one.
+ * The timer carries the member's current epoch, so that a timer left over from one revocation is
+ * ignored during a later one.
  */
 export function rebalanceTimerEffect(
   { memberId, memberEpoch, rebalanceTimeoutMs }: Member,

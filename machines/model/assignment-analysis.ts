@@ -167,7 +167,7 @@ export type QualityMetrics = {
   readonly statefulSpread: number;
   /** The spread of active tasks per member. */
   readonly activeSpread: number;
-  /** The spread of process load, which is a process's tasks in all roles per member. */
+  /** The spread of process load: a process's tasks in all roles, divided by its member count. */
   readonly loadSpread: number;
   /** Active tasks that had an owner in the group before the run. */
   readonly held: number;

@@ -53,8 +53,8 @@ export type AssignmentProblem = AssignmentRequest & {
 };
 
 /**
- * The same snapshot, referencing the group's persistent maps. Taking it is O(1), and structural
- * sharing makes it cheap to diff two snapshots.
+ * The same data as an {@link AssignmentProblem}, held as references to the group's immutable maps.
+ * Taking such a snapshot is O(1), and structural sharing makes it cheap to diff two snapshots.
  */
 export type GroupProblem = AssignmentRequest & {
   readonly members: PersistentMap<AssignableMember>;

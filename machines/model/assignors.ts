@@ -21,7 +21,7 @@ export const MODULE_FAULTS = [
   'memory',
   /** The returned value is not a well-formed assignment for the problem. */
   'invalid',
-  /** The assignment violates a hard invariant. */
+  /** The assignment violates one of the invariants that every assignment must satisfy. */
   'broken',
   /** Too many groups are waiting for the assignor. */
   'busy',

@@ -1,3 +1,5 @@
+/** Types for measuring changelog topics, so that tasks with little state can skip their warm-up. */
+
 /** The result of a {@link ChangelogQuery}. */
 export type ChangelogSizes = {
   /** Wall-clock time at which the measurement began. */
@@ -21,8 +23,8 @@ export type ChangelogQuery = {
 };
 
 /**
- * A task is `small` if a fresh measurement puts its changelogs within the acceptable recovery lag.
- * A failed measurement counts as `large`.
+ * A task is `small` if a recent measurement shows that the total size of its changelogs is at most
+ * the acceptable recovery lag. A task whose measurement failed counts as `large`.
  */
 export type TaskSize = 'small' | 'large' | 'unmeasured';
 

@@ -219,7 +219,8 @@ function maxLength(ids: readonly string[]): number {
   return ids.reduce((max, { length }) => Math.max(max, length), 0);
 }
 
-// Class getters are not enumerable. These are, so that `for...in` sees them like plain fields.
+// Define the `active`, `standby` and `warmup` getters here, because getters declared in a class are
+// not enumerable and `for...in` must see these like plain fields.
 for (const role of ROLES) {
   Object.defineProperty(EncodedTasks.prototype, role, {
     enumerable: true,

@@ -1,4 +1,7 @@
-/** Limits on the size and number of groups. They stop growth and never reject stored state. */
+/**
+ * Limits on the size and number of groups. They apply only to growth, so state that is already
+ * stored remains valid when a limit is lowered.
+ */
 
 import { ApiError } from './errors.ts';
 import type { Member } from './member.ts';
@@ -13,13 +16,13 @@ export type GroupLimits = {
   readonly memberBytesMax: number;
 };
 
-/** The limits, with the usage that a decision cannot derive from its own group. */
+/** The limits and the current number of groups, which a decision cannot count by itself. */
 export type LimitsView = GroupLimits & {
   /** Counts the groups of all shards, including those that only hold offsets. */
   readonly groupCount: () => number;
 };
 
-/** Makes short tags count for roughly the memory that they occupy. */
+/** The estimated memory that a client tag occupies in addition to its key and value. */
 const TAG_OVERHEAD_BYTES = 32;
 
 /** @throws ApiError GROUP_MAX_SIZE_REACHED if there is no room for another group. */
@@ -49,7 +52,7 @@ export function validateMemberSize(
   );
 }
 
-/** Counts one byte per UTF-16 code unit. */
+/** Estimates the size of a member's metadata, counting one byte per UTF-16 code unit. */
 function metadataBytes(member: Member): number {
   const { memberId, instanceId, rackId, clientId, processId, userEndpoint, clientTags } = member;
   let bytes = 0;
@@ -61,10 +64,11 @@ function metadataBytes(member: Member): number {
 }
 
 /**
- * Marks a topology with too many tasks as not ready, so that it gets no tasks or internal topics.
+ * Enforces `group.tasks.max`. A stored topology with too many tasks is marked as not ready, so that
+ * it gets no tasks or internal topics. A new topology with too many tasks is rejected.
  *
  * @param isNew Whether the current request supplied the topology.
- * @throws ApiError STREAMS_INVALID_TOPOLOGY instead, if the topology is new.
+ * @throws ApiError STREAMS_INVALID_TOPOLOGY if a new topology exceeds the limit.
  */
 export function limitTasks(
   configured: ConfiguredTopology,

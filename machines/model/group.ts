@@ -14,7 +14,7 @@ export type GroupState = 'Empty' | 'NotReady' | 'Assigning' | 'Reconciling' | 'S
 export type Holders = {
   /** The process with the active task. If two records claim the task, the later one wins. */
   readonly active: PersistentMap<string>;
-  /** Process id to the number of its members that hold the task in this role. */
+  /** For each task, maps a process id to the number of its members with the task in this role. */
   readonly standby: PersistentMap<ReadonlyMap<string, number>>;
   readonly warmup: PersistentMap<ReadonlyMap<string, number>>;
 };
@@ -45,7 +45,10 @@ export type Group = {
   readonly offTarget: PersistentMap<true>;
   /** The total number of active tasks in the targets of current members. */
   readonly targetTaskCount: number;
-  /** The number of stable members per member epoch (a decimal key), to derive `state` in O(1). */
+  /**
+   * The number of stable members at each member epoch, keyed by the epoch as a string. These counts
+   * allow `state` to be derived without scanning the members.
+   */
   readonly stableMembersByEpoch: PersistentMap<number>;
   /** Derived after every record and never set directly. */
   readonly state: GroupState;

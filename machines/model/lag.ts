@@ -3,12 +3,16 @@
 import { taskKey } from './task-list.ts';
 import type { TaskOffset } from './tasks.ts';
 
-/** Reported as the offset before restoration starts, and as the end offset if that is unknown. */
+/**
+ * Java's `Long.MAX_VALUE`. Clients report it as a task's offset before restoration starts, and as
+ * the task's end offset while the end offset is unknown.
+ */
 export const NOT_STARTED = 2n ** 63n - 1n;
 
 /**
  * Returns how far a task's state is behind its changelog, or undefined if either offset is unknown.
- * A fully restored task can have lag -1, because clients report the last record as the end.
+ * A fully restored task can have lag -1, because clients report the offset of the last record as
+ * the end offset.
  */
 export function lagBetween(
   offset: bigint | undefined,

@@ -18,7 +18,8 @@ export type RefinerMember = {
   /** Wall-clock time at which either offset list last arrived, if any has. */
   readonly reportedAtMs: number | undefined;
   /**
-   * Whether the client reports replica offsets. `unknown` until its first heartbeat after a load.
+   * Whether the client reports replica offsets. After the group is loaded from the log, the value
+   * is `unknown` until the member's first heartbeat.
    */
   readonly reportsOffsets: 'yes' | 'no' | 'unknown';
 };
@@ -50,7 +51,7 @@ export type MembersByMovement = {
   readonly members: Int32Array;
 };
 
-/** The current standbys and warm-ups of moving tasks. A replica is identified by its entry. */
+/** The current standbys and warm-ups of moving tasks. A replica's number is its entry index. */
 export type Replicas = MembersByMovement & {
   /** Entries below this index are standbys; the rest are warm-ups. */
   readonly standbyCount: number;
@@ -72,10 +73,10 @@ export type Processes = {
 
 /**
  * The current and target placement of every movement: a stateful task that is not active on its
- * target owner. Placements do not depend on reported offsets, so the index outlives new reports.
+ * target owner. Placements do not depend on offsets, so they stay valid when new offsets arrive.
  *
- * Members, processes, tasks, movements and replicas are zero-based indexes. Using objects would
- * allocate tens of thousands of them for each refinement of a large group.
+ * Members, processes, tasks, movements and replicas are identified by zero-based indexes. This
+ * avoids allocating tens of thousands of objects for each refinement of a large group.
  */
 export type MovementIndex = {
   readonly taskIndex: TaskIndex;

@@ -38,7 +38,7 @@ export type SearchOutcome = {
   readonly search: PatternSearch;
 };
 
-/** The result of the latest conclusive search for a topology's patterns. */
+/** The latest search result for a topology's patterns. Temporary failures do not replace it. */
 export type ResolvedPatterns = {
   readonly topologyEpoch: number;
   readonly topicsVersion: number;
@@ -47,7 +47,7 @@ export type ResolvedPatterns = {
   readonly fault: string | undefined;
   /** The topology with the matched topics added as sources, as of the last metadata refresh. */
   readonly topology: Topology;
-  /** Set if the patterns of two subtopologies match the same topic. */
+  /** The name of a topic that the patterns of two subtopologies both match, if there is one. */
   readonly conflict: string | undefined;
 };
 

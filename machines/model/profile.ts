@@ -1,4 +1,7 @@
-/** `kip` follows KIP-1071. `kafka` matches Apache Kafka 4.4.0, except for its evident bugs. */
+/**
+ * Selects the behaviour where KIP-1071 and Apache Kafka differ. `kip` follows the KIP. `kafka`
+ * matches Apache Kafka 4.4.0, except for its evident bugs.
+ */
 export type Profile = 'kip' | 'kafka';
 
 /**
@@ -51,12 +54,16 @@ export type Behaviour = {
   /** Ignore ShutdownApplication in a leave request that is rejected. */
   readonly shutdownNeedsAcceptedLeave: boolean;
   /**
-   * Choose the default assignor by whether the topology is stateful, instead of using the first.
+   * Choose the default assignor by whether the topology is stateful. If false, the default is the
+   * first registered assignor.
    */
   readonly defaultAssignorByTopology: boolean;
   /** Let the join that creates a group bump the endpoint epoch. If false, the epoch stays 0. */
   readonly countEndpointsOfCreatingJoin: boolean;
-  /** Include the selected assignor's name in the assignment configs, and compare them by key. */
+  /**
+   * Store the selected assignor's name in the assignment configs, so that changing it causes a
+   * rebalance. When comparing configs, ignore unknown keys and treat absent keys as defaults.
+   */
   readonly assignorNameIsConfig: boolean;
   /** Accept `NotReady` as well as `not_ready` in the ListGroups state filter. */
   readonly bothStateSpellings: boolean;
@@ -70,7 +77,7 @@ export type Behaviour = {
   readonly processIdDefaultsToMemberId: boolean;
   /** List every broker and group config key. If false, some keys appear only when they are set. */
   readonly listAllConfigs: boolean;
-  /** Let the refiner assign warm-up tasks. */
+  /** Use warm-up tasks to restore state on the new owner before a stateful task moves. */
   readonly warmups: boolean;
 };
 

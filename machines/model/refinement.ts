@@ -1,4 +1,7 @@
-/** The refiner's results and cached state. `machines/warmup/refine.ts` defines the terms. */
+/**
+ * The results and cached state of the refiner, which adjusts a target assignment for warm-ups.
+ * `machines/warmup/refine.ts` defines the terms used here, such as staged, slot and runner.
+ */
 
 import type { TaskSize } from './changelog-sizes.ts';
 import type { MovementIndex } from './movement-index.ts';
@@ -14,7 +17,10 @@ export type WarmupStatus =
   | 'noRoom'
   /** The task's changelogs are being measured, because it may not need a warm-up. */
   | 'measuring'
-  /** The target owner has sent no heartbeat since the load, so it may not report offsets. */
+  /**
+   * The target owner has sent no heartbeat since the group was loaded, so it is not yet known
+   * whether that member reports offsets.
+   */
   | 'unheard'
   /** The target owner has left the group. */
   | 'ownerGone';
@@ -62,7 +68,10 @@ export type WarmupWait = {
   readonly sinceMs: number;
   /** The replica's lag when it last made progress, or undefined if it has never been known. */
   readonly minLag: bigint | undefined;
-  /** The target owner's lowest restoring lag so far, updated in steps above the acceptable lag. */
+  /**
+   * The target owner's lowest restoring lag so far. The value is updated only when that lag has
+   * fallen by more than the acceptable recovery lag.
+   */
   readonly restoringLag: bigint;
   /**
    * The point from which progress is measured while the end offset is unknown. `atMs` is undefined
@@ -94,13 +103,16 @@ export type MovementPlan = {
   readonly warming: Exclude<WarmupStatus, 'warmup'>;
   /** The standby replica that warms the task up if it gets no slot, or `NONE`. */
   readonly standby: number;
-  /** The warm-up that needs a slot. `started` is an existing one that has begun restoring. */
+  /**
+   * The kind of warm-up for which the task needs a slot: a `new` one, an `existing` one that has
+   * not begun restoring, or one that has `started` restoring.
+   */
   readonly claim: 'none' | 'new' | 'existing' | 'started';
 };
 
 /**
- * The intermediate assignment of each member for which it differs from the target, by member id. A
- * `Map` satisfies this type.
+ * Maps member ids to their tasks in the intermediate assignment. Members whose tasks equal their
+ * target are omitted. A `Map` satisfies this type.
  */
 export type Slices = Iterable<[string, TasksByRole]> & {
   has(memberId: string): boolean;
@@ -113,7 +125,10 @@ export type Refinement = {
   /** Sorted by task. */
   readonly moves: readonly TaskMove[];
   readonly waits: WarmupWaits;
-  /** The ids of the members that get the slots of warm-ups that are being promoted or revoked. */
+  /**
+   * The ids of the members that get a slot as soon as the warm-up that occupies it has been
+   * promoted or revoked.
+   */
   readonly nextInLine: ReadonlySet<string>;
   /** Wall-clock time at which the first plan expires. Infinity if none does. */
   readonly expiresAtMs: number;

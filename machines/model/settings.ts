@@ -24,7 +24,9 @@ export type CoordinatorSettings = {
   readonly maxGroupSize: number;
   /** `assignor.answer.wait.ms`. At 0, a response never waits for an assignor run. */
   readonly assignorResponseWaitMs: number;
-  /** `handover.heartbeat.interval.ms`. 0 disables the short interval. */
+  /**
+   * `handover.heartbeat.interval.ms`, the shorter interval used while tasks move. 0 disables it.
+   */
   readonly handoverHeartbeatIntervalMs: number;
   /** `warmup.wait.max.ms`. 0 means no limit. */
   readonly warmupWaitMaxMs: number;

@@ -1,3 +1,5 @@
+/** Types for a topology, both as clients send it and after its partition counts are resolved. */
+
 /**
  * An internal topic. If `partitions` is 0, the coordinator derives the count. If
  * `replicationFactor` is 0, the broker's default applies.
@@ -11,7 +13,10 @@ export type TopicInfo = {
 
 export type KeyValue = { readonly key: string; readonly value: string };
 
-/** Indexes into the arrays of the same name in the same subtopology. */
+/**
+ * Topics that must have the same partition count. Each field holds indexes into the subtopology's
+ * array of the same name.
+ */
 export type CopartitionGroup = {
   readonly sourceTopics: readonly number[];
   readonly sourceTopicRegex: readonly number[];

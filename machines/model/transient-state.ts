@@ -1,3 +1,8 @@
+/**
+ * Group and member state that is kept only in memory. `machines/warmup/refine.ts` defines the terms
+ * related to warm-ups.
+ */
+
 import type { PersistentMap } from '../lib/persistent-map.ts';
 import type { QualityMetrics } from './assignment-analysis.ts';
 import type { AssignorFallback } from './assignors.ts';
@@ -34,8 +39,8 @@ export type RunInFlight = {
 };
 
 /**
- * The latest refinement and its inputs. Inputs are compared by identity, so an idle heartbeat
- * validates the cache in O(1).
+ * The latest refinement (warm-up plan) and its inputs. Inputs are compared by identity, so a
+ * heartbeat can check in O(1) whether the cached result is still valid.
  */
 export type CachedRefinement = {
   readonly refinement: Refinement;
@@ -47,7 +52,7 @@ export type CachedRefinement = {
   readonly limits: RefinerLimits;
   readonly changelogSizes: ChangelogSizes | undefined;
   readonly hasFreshSizes: boolean;
-  /** The measurement that the refinement needs, if any. */
+  /** The changelog sizes that the refinement still needs, if any. */
   readonly query: ChangelogQuery | undefined;
 };
 
@@ -55,9 +60,9 @@ export type CachedRefinement = {
 export type IntermediateAssignment = {
   readonly assignmentEpoch: number;
   readonly refinement: Pick<Refinement, 'slices' | 'moves' | 'nextInLine'>;
-  /** The ids of the target owners whose warm-ups are held back for a measurement. */
+  /** The ids of the target owners whose warm-ups wait until their changelogs are measured. */
   readonly awaitingSizes: ReadonlySet<string>;
-  /** The measurement that the assignment is based on. */
+  /** The changelog sizes that the assignment is based on. */
   readonly changelogSizes: ChangelogSizes | undefined;
 };
 
@@ -79,7 +84,7 @@ export type GroupTransientState = {
   readonly run: RunInFlight | undefined;
   /** The number of the next assignor run. It never decreases within an incarnation. */
   readonly nextRun: number;
-  /** Wall-clock time of the last failed run. The retry waits for one interval from then. */
+  /** Wall-clock time of the last failed run. The retry waits one assignment interval from then. */
   readonly runFailedAtMs: number | undefined;
   /** Why that run failed. It is meaningful only while `runFailedAtMs` is set. */
   readonly runFailure?: string;
@@ -87,12 +92,15 @@ export type GroupTransientState = {
   readonly fallback: AssignorFallback | undefined;
   /** The quality of the installed target. Undefined unless this process computed it. */
   readonly targetQuality: QualityMetrics | undefined;
-  /** The ids of members that have sent a relevant report since the refinement was cached. */
+  /** The ids of members whose newly reported offsets may change the cached refinement. */
   readonly changedReporters: PersistentMap<true>;
   readonly cachedRefinement: CachedRefinement | undefined;
   readonly intermediate: IntermediateAssignment | undefined;
   /** The number of members on the short heartbeat interval. */
   readonly shortIntervalMembers: number;
-  /** The back-off of a topology description push that is wanted and has not concluded. */
+  /**
+   * Set while the coordinator wants a member to send the topology description. It holds the number
+   * of attempts so far and the earliest time at which to ask again.
+   */
   readonly pendingPush: { readonly attempts: number; readonly solicitAtMs: number } | undefined;
 };

@@ -182,7 +182,10 @@ function countEndpoints(member: Member | undefined): number {
   return member === undefined || member.userEndpoint === null ? 0 : 1;
 }
 
-/** Only the current holder frees an instance id, because another member may have taken it over. */
+/**
+ * Updates the map from instance id to member id. An entry is removed only if it still names this
+ * member, because another member may have taken over the instance id.
+ */
 function updateStaticMembers(
   map: PersistentMap<string>,
   before: Member | undefined,

@@ -37,7 +37,10 @@ export type HeartbeatRequest = {
   readonly shutdownApplication: boolean;
   /** The topics that match the topology's source patterns, if it has any. Added by the server. */
   readonly patternSearch?: PatternSearch | undefined;
-  /** How long the group waited for its placeholder before this join. Added by the gateway. */
+  /**
+   * How long the group waited before this join for the gateway's placeholder member to join the
+   * upstream group. The gateway adds this field; it is not on the wire.
+   */
   readonly waitedMs?: number;
 };
 

@@ -1,3 +1,8 @@
+/**
+ * The contract between the pure decision functions in `machines/` and the shard actor that calls
+ * them: what a decision may read, and what it returns.
+ */
+
 import type { GroupProblem, GroupResult, RunProblem } from '../model/assignment.ts';
 import type { PendingExplanation } from '../model/assignment-analysis.ts';
 import type { ChangelogQuery, ChangelogSizes } from '../model/changelog-sizes.ts';
@@ -26,7 +31,7 @@ export type Decision<TRecord, TTransient, TReply, TEffect> = {
    * creation cannot be undone, so it waits for the commit.
    */
   readonly effects: readonly TEffect[];
-  /** Lines for the journal, which exposes them under the same key. Empty for routine commands. */
+  /** The explanation for the journal, one line per element. Empty for routine commands. */
   readonly because: readonly string[];
   /** Why the group epoch was bumped, if it was. */
   readonly epochReasons?: readonly string[] | undefined;
@@ -62,7 +67,7 @@ export type DecisionContext = {
   readonly limits?: LimitsView | undefined;
   readonly behaviour: Behaviour;
   readonly topics: TopicsView;
-  /** The group's latest measurement. Absent if the deployment cannot measure changelogs. */
+  /** The group's latest changelog sizes. Absent if the deployment cannot measure changelogs. */
   readonly changelogSizes?: ChangelogSizes | undefined;
   /** The incarnation number to use if this decision creates a group. */
   readonly freshIncarnation: number;

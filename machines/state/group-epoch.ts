@@ -12,7 +12,10 @@ import { sameKeyValues } from './member-fields.ts';
 const STANDBY_KEY = 'num.standby.replicas';
 const ASSIGNOR_KEY = 'assignor.name';
 
-/** A settings object is replaced only when a value changes, so idle heartbeats hit this cache. */
+/**
+ * Caches {@link assignmentConfigs} by settings object and `assignorNameIsConfig`. A settings object
+ * is replaced only when a value changes, so almost every heartbeat hits the cache.
+ */
 const configCache = new WeakMap<GroupSettings, Map<boolean, readonly KeyValue[]>>();
 
 /** Returns the effective assignment configs in their stored form, sorted by key. */

@@ -12,7 +12,10 @@ export type NewTarget = {
   readonly targetState: TargetState;
 };
 
-/** A target that can be installed as is if the group has not changed since its run started. */
+/**
+ * A target whose records were built in advance. It can be installed without adjustment if the group
+ * has not changed since the assignor run started.
+ */
 export type PreparedTarget = NewTarget & {
   /** The group when the run started. */
   readonly group: Group;

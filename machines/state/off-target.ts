@@ -11,8 +11,9 @@ export type OffTarget = Pick<Group, 'offTarget' | 'targetTaskCount'>;
 export type TargetState = Pick<Group, 'targets'> & OffTarget;
 
 /**
- * Updates the tracking after a member's assigned tasks change, in time linear in those tasks.
- * Undefined means an absent member.
+ * Updates `offTarget` and `targetTaskCount` after a member's assigned tasks change. `before` is
+ * undefined if the member is being added, and `after` if it is being removed. The cost is linear in
+ * the member's tasks.
  */
 export function trackAssignmentChange(
   group: TargetState,
@@ -33,8 +34,8 @@ export function trackAssignmentChange(
 }
 
 /**
- * Updates the tracking after targets change, at most once per member. A null value deletes the
- * target. Targets of absent members are not counted.
+ * Updates `offTarget` and `targetTaskCount` after targets change. `changes` must have at most one
+ * entry per member, and a null value deletes the target. Targets of absent members are not counted.
  */
 export function trackTargetChanges(
   group: TargetState & Pick<Group, 'members'>,

@@ -5,7 +5,7 @@ import { copartitionedTopics } from './topology.ts';
 /** Clients choose the names and values, so their length in a message must be limited. */
 const DIFFERENCE_LENGTH_MAX = 500;
 
-/** The parts of a topology, by label. A part is a value or has parts of its own. */
+/** A topology as a labelled tree. Each label maps to either a value or a subtree. */
 type Parts = ReadonlyMap<string, Parts | string>;
 type Part = readonly [label: string, content: Parts | string];
 

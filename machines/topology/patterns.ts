@@ -1,6 +1,7 @@
 /**
  * Decides when to search for the topics that match a group's source topic patterns, and applies the
- * results. Searches run asynchronously, and a join with patterns arrives with its own result.
+ * results. Searches run asynchronously. For a join with patterns, the server searches first and
+ * attaches the result to the request.
  */
 
 import { truncateList } from '../lib/truncate-list.ts';
@@ -59,9 +60,10 @@ export function rejectInvalidPatterns({ patternSearch }: HeartbeatRequest): void
 }
 
 /**
- * Makes the client retry while the patterns of its join, or those of a newly loaded group, are
- * unresolved. Treating them as missing source topics would revoke all of the group's tasks. The
- * member's session is extended so that it cannot expire during a slow search.
+ * Makes the client retry while source topic patterns are unresolved. These are either the patterns
+ * in its join request or those of a group that has just been loaded. Treating them as missing
+ * source topics would revoke all of the group's tasks. The member's session is extended so that it
+ * cannot expire during a slow search.
  *
  * @param builder Must have no records yet. Unless the request is a join, the sender must be a
  *   member.
@@ -79,7 +81,7 @@ export function awaitPatterns(
   const joinTopology =
     request.memberEpoch === JOIN_EPOCH && topology !== null ? topology : undefined;
   const hasResult = isConclusive(patternSearch);
-  // The matches of a topology that this join replaces are neither needed nor usable.
+  // If this join replaces the group's topology, the matches of the old topology do not apply.
   const isReplaced = joinTopology !== undefined && differsFromEmptyGroup(builder, joinTopology);
   const resolvedEpoch = isReplaced ? undefined : transient.patterns.resolved?.topologyEpoch;
   const isJoinUnresolved =
@@ -106,6 +108,7 @@ export function awaitPatterns(
   });
 }
 
+/** Whether the group is empty and stores a different topology under the same topology epoch. */
 function differsFromEmptyGroup({ group, context }: DecisionBuilder, topology: Topology): boolean {
   if (group.members.size > 0 || group.topology?.epoch !== topology.epoch) return false;
   return !sameTopology(group.topology, topology, context.behaviour);
@@ -180,7 +183,10 @@ export function decideSearchFinished(
 /** A search result that does not need a retry. */
 type ConclusiveSearch = Extract<PatternSearch, { kind: 'found' | 'unusable' }>;
 
-/** A rejection counts as a temporary failure here, because the patterns were valid at the join. */
+/**
+ * Whether a search needs no retry. A `refused` result counts as a temporary failure, because the
+ * patterns were already validated when the member joined.
+ */
 function isConclusive(search: PatternSearch | undefined): search is ConclusiveSearch {
   return search?.kind === 'found' || search?.kind === 'unusable';
 }

@@ -4,11 +4,15 @@ import type { TopicInfo, Topology } from '../model/topology.ts';
 /** Kafka's default `message.max.bytes`. Records must fit in a Kafka topic with default settings. */
 export const RECORD_BYTES_MAX = 1_048_588;
 
-/** Far above the size of real applications. It bounds work that is superlinear in this count. */
+/**
+ * This limit is far above the size of real applications. It bounds the steps whose cost grows
+ * faster than the number of subtopologies.
+ */
 export const SUBTOPOLOGIES_MAX = 2_000;
 
 /** The estimated size of the length prefix or tagged fields of a string, list or struct. */
 const OVERHEAD_BYTES = 3;
+/** An int32 partition count and an int16 replication factor. */
 const TOPIC_NUMERIC_FIELDS_BYTES = 6;
 const INDEX_BYTES = 2;
 
@@ -34,7 +38,10 @@ export function validateTopologySize(topology: Topology): void {
   );
 }
 
-/** Estimates the size of the topology record, counting one byte per UTF-16 code unit. */
+/**
+ * Estimates the size of the topology record, counting one byte per UTF-16 code unit. The multiples
+ * of {@link OVERHEAD_BYTES} approximate the number of lists and tagged field sections in a struct.
+ */
 function topologyBytes(topology: Topology): number {
   let bytes = 0;
   for (const subtopology of topology.subtopologies) {

@@ -65,7 +65,10 @@ export function requiredTopics(topology: Topology): readonly string[] {
   return required;
 }
 
-/** Every topic change looks up the required topics of every group. Topologies are immutable. */
+/**
+ * The result is cached because every topic change looks up the required topics of every group.
+ * Topologies are immutable, so entries never become stale.
+ */
 const requiredTopicsCache = new WeakMap<Topology, readonly string[]>();
 
 /**

@@ -1,3 +1,5 @@
+/** Narrows warm-up planning to the members that it can affect. `refine.ts` defines the terms. */
+
 import type { Group } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import { forEachTask, subtractTasks, taskKey } from '../model/task-list.ts';
@@ -16,8 +18,8 @@ const NO_MEMBERS: AffectedMembers = { members: [], isSubset: true };
 
 /**
  * Selects the members that a refinement depends on, so that a few movements in a large group are
- * cheap. These are the members of every process that has an off-target member, a replica of a
- * moving task, or a warm-up.
+ * cheap. A member is selected if its process has a warm-up, a replica of a moving task, or an
+ * off-target member (one whose assigned tasks differ from its target).
  *
  * Selects all members if most are off target, or if some task does not have exactly one target
  * owner, since only a full scan can locate such a task.

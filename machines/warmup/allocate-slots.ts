@@ -1,3 +1,8 @@
+/**
+ * Chooses which waiting tasks get a warm-up. A group may run `num.warmup.replicas` warm-ups at a
+ * time, and each occupies one "slot". `refine.ts` defines the other terms.
+ */
+
 import { type MovementIndex, NONE } from '../model/movement-index.ts';
 import type { MovementPlan } from '../model/refinement.ts';
 import { processOf, replicasOn } from './find-movements.ts';
@@ -24,7 +29,7 @@ export function allocateSlots(
   const loads = new ProcessLoads(index);
   const mustRestore = applyGrants(index, plans, loads);
   const ranks = rankClaims(index, reports, plans, mustRestore);
-  // A warm-up that is being promoted or revoked occupies its slot until the member has done so.
+  // A warm-up keeps its slot until its promotion or revocation is complete.
   let freeSlots = warmupsMax - index.warmupCount;
   let remaining = warmupsMax;
   for (let rank = 1; rank <= RANKS; rank++) {
@@ -57,7 +62,7 @@ class ProcessLoads {
     this.#loads = this.#taskCounts.map((count, process) => count / (memberCounts[process] ?? 1));
   }
 
-  /** Returns the load of the member's process: stateful tasks in all roles, per member. */
+  /** Returns the load of the member's process: its stateful tasks divided by its member count. */
   loadOf(member: number): number {
     return this.#loads[this.#processByMember[member] ?? NONE] ?? 0;
   }

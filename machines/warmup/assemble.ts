@@ -1,4 +1,7 @@
-/** Turns movement plans and allocated slots into member slices. `refine.ts` defines the terms. */
+/**
+ * Builds each member's slice: its target assignment, adjusted for the tasks that are not yet ready
+ * to move (staged tasks). `refine.ts` defines the other terms.
+ */
 
 import {
   ACTIVE,

@@ -112,8 +112,8 @@ function limitsOf({ context }: DecisionBuilder): RefinerLimits {
 }
 
 /**
- * Whether members, targets, topology, sizes and settings are unchanged and the clock has not gone
- * back.
+ * Whether the members, targets, topology, changelog sizes and settings are unchanged since the
+ * refinement was cached, and the clock has not moved backward.
  */
 function hasSameInputs(
   { group, transient, context }: DecisionBuilder,

@@ -1,3 +1,8 @@
+/**
+ * Builds and queries the index of moving tasks that warm-up planning uses. `refine.ts` defines the
+ * terms, and `machines/model/movement-index.ts` describes the data layout.
+ */
+
 import {
   ACTIVE,
   type MembersByMovement,

@@ -30,7 +30,8 @@ export function intermediateTarget(builder: DecisionBuilder, memberId: string): 
     frozenAssignment(builder)?.refinement ?? freeze(builder, currentRefinement(builder));
   const slice = refinement.slices.get(memberId);
   if (slice !== undefined) return slice;
-  // For an on-target member, return its own lists so that later comparisons succeed by identity.
+  // If the member's assigned tasks equal its target, return the assigned tasks object, so that
+  // later comparisons can succeed by identity.
   return group.offTarget.has(memberId) ? target : builder.member(memberId).assigned;
 }
 
@@ -60,16 +61,18 @@ export function maybeAdvanceWarmups(builder: DecisionBuilder, memberId: string):
 }
 
 /**
- * Returns why a new epoch is due, if it is. Most heartbeats of a reconciling group invalidate the
- * cached refinement, so such a group is refined only after a cheap test has passed.
+ * Returns the reason to start a new epoch, or undefined if there is none. While a group is
+ * reconciling, most heartbeats invalidate the cached refinement. Cheap checks therefore come first,
+ * to avoid recomputing the refinement on each heartbeat.
  */
 function reasonToAdvance(builder: DecisionBuilder, memberId: string): string | undefined {
   if (haveSizesArrived(builder)) return 'The changelogs of the moving tasks were measured';
   if (builder.group.state === 'Stable') {
     return hasSliceChanged(builder, memberId) ? 'The warm-up plan changed' : undefined;
   }
-  // Members that reconciled before a load would ignore a new intermediate assignment in the same
-  // epoch, and members waiting for their tasks would wait forever.
+  // The intermediate assignment is not persisted, so it is recomputed after the group is loaded.
+  // Without a new epoch, members that have already reconciled would ignore the result, and might
+  // never release tasks that other members are waiting for.
   if (isIntermediateLost(builder) && currentRefinement(builder).moves.length > 0) {
     return 'Warm-ups were replanned after the group was loaded';
   }
@@ -167,7 +170,7 @@ export function renameInIntermediate(
 
 /**
  * Makes a refinement the intermediate assignment of the current epoch and journals the changes.
- * Only staged moves are retained, because a target can grant every task of a large group.
+ * Granted moves are dropped to save memory, because there can be one for every task in the group.
  */
 function freeze(builder: DecisionBuilder, refinement: Refinement): Refinement {
   const before = builder.transient.intermediate?.refinement.moves ?? [];

@@ -1,3 +1,8 @@
+/**
+ * Decides for one moving task whether it goes to its target owner now ("granted") or keeps running
+ * elsewhere while the owner warms up ("staged"). `refine.ts` defines the other terms.
+ */
+
 import type { TaskSize } from '../model/changelog-sizes.ts';
 import { invariant } from '../model/errors.ts';
 import { isLagAcceptable } from '../model/lag.ts';
@@ -39,11 +44,10 @@ const COLD = basicPlan('cold');
 const NEVER_REPORTS = basicPlan('neverReports');
 
 /**
- * Decides whether a moving task is granted to its target owner or staged. For a staged task, it
- * also chooses the runner and determines whether a warm-up slot is needed. `refine.ts` defines the
- * terms.
+ * Returns the plan for one movement. For a staged task, the plan also determines which member runs
+ * it in the meantime and whether it needs a warm-up slot.
  *
- * @param before The movement's wait from the previous refinement.
+ * @param before The warm-up progress that the previous refinement recorded for this task.
  */
 export function planMovement(
   index: MovementIndex,
@@ -74,7 +78,8 @@ export function planMovement(
 }
 
 /**
- * Grants a staged task that is small, and holds back a new warm-up until the task is measured.
+ * Adjusts a staged task's plan for the size of its changelogs. A small task is granted without a
+ * warm-up. If the size has not been measured yet, a new warm-up is postponed until it has.
  *
  * @param size Undefined if changelogs cannot be measured.
  */
@@ -104,7 +109,10 @@ function decideWithoutReplica(
   return holderIsRunning ? plan : basicPlan('staged', { ...plan, interimReplica });
 }
 
-/** Handles a target process that has a replica: the task is staged while waiting is useful. */
+/**
+ * Handles a target process that has a replica. The task is staged until that replica catches up,
+ * unless waiting cannot help or has timed out.
+ */
 function decideWithReplicas(
   index: MovementIndex,
   reports: Reports,
@@ -291,7 +299,10 @@ function pauseBaseline(baseline: WarmupWait['baseline']): WarmupWait['baseline']
   return baseline.atMs === undefined ? baseline : { offset: baseline.offset, atMs: undefined };
 }
 
-/** Moves the baseline if the replica advanced beyond `threshold`, or restarts a paused timer. */
+/**
+ * Updates the baseline, the offset and time from which a replica's idleness is measured. The sample
+ * becomes the baseline if it is more than `threshold` ahead. Otherwise, a paused timer restarts.
+ */
 function advanceBaseline(
   baseline: WarmupWait['baseline'],
   sample: OffsetSample | undefined,

@@ -70,9 +70,12 @@ export type RefinerInput = RefinerLimits & {
   readonly subtopologies: Subtopologies;
   /** In any order. */
   readonly members: readonly RefinerMember[];
-  /** Whether `members` omits unaffected members. Tasks that appear nowhere are then not moving. */
+  /**
+   * Whether `members` omits unaffected members. If so, a task that no listed member holds or has in
+   * its target is treated as not moving.
+   */
   readonly isSubset: boolean;
-  /** The waits of the previous refinement. */
+  /** The warm-up progress recorded by the previous refinement, used to detect stalled warm-ups. */
   readonly waits: WarmupWaits;
   /** Absent if changelogs cannot be measured. */
   readonly sizeOf?: TaskSizeLookup | undefined;
@@ -169,7 +172,7 @@ function findExpiredMovements({ plans }: RefinerState, nowMs: number): Set<numbe
   return expired;
 }
 
-/** Marks the movements in a member's old or new report, and those it is the target owner of. */
+/** Marks for replanning every moving task in the member's old report, new report or target. */
 function markStale(
   stale: Set<number>,
   index: MovementIndex,

@@ -1,3 +1,8 @@
+/**
+ * Detects offset reports that cannot change a group's refinement (its warm-up plan), so that the
+ * cached one can be kept. `refine.ts` defines the terms.
+ */
+
 import { isLagAcceptable, lagBetween } from '../model/lag.ts';
 import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
 import { movementOf } from './find-movements.ts';
@@ -35,7 +40,7 @@ export function isReportRelevant(
   const current = reportsOf(index, after);
   return differ(previous, current) || differ(current, previous);
 
-  /** Whether any task in `reports` is moving to this process or is classified differently. */
+  /** Whether a task in `reports` is moving to this process or has another status in `others`. */
   function differ(reports: Reports, others: Reports): boolean {
     for (const [movement, report] of reports) {
       if (ownerProcessOf(index, movement) === after.processId) return true;

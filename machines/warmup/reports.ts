@@ -15,10 +15,10 @@ export class Reports {
   /** The restoring lag of each member, computed on demand. */
   readonly restoringLags: Offsets;
   readonly #index: MovementIndex;
-  /** Flags, indexed by member. */
+  /** For each member, 1 if its report has been indexed. */
   readonly #isIndexed: Uint8Array;
   readonly #mayRestore: Uint8Array;
-  /** Flags, indexed by process. */
+  /** For each process, 1 if the reports of all its members have been indexed. */
   readonly #isProcessIndexed: Uint8Array;
   /** The holder's offsets, keyed by movement. Holders report none for most tasks. */
   readonly #holderOffsets = new Map<number, bigint>();
@@ -92,8 +92,9 @@ export class Reports {
   /**
    * Whether the task has a holder that is processing it or has nearly finished restoring it.
    *
-   * Clients omit a running task from both lists. They resend end offsets at once, but offsets only
-   * after the task offset interval, so an offset without an end offset is stale.
+   * Once a task is running, clients omit it from both TaskOffsets and TaskEndOffsets. They update
+   * TaskEndOffsets immediately, but TaskOffsets only after the task offset interval. An offset
+   * without an end offset is therefore out of date, and the task counts as running.
    */
   isHolderRunning(movement: number): boolean {
     const holder = this.#index.holders[movement] ?? NONE;

@@ -3,8 +3,8 @@ import type { TasksByRole } from '../model/tasks.ts';
 import { buildSlice, hasSlice } from './assemble.ts';
 
 /**
- * Builds each member's slice on first access. Each heartbeat needs only one slice, so this spreads
- * the work of a large group over many requests.
+ * Builds each member's slice (its target assignment adjusted for warm-ups) on first access. Each
+ * heartbeat needs only one slice, so the work for a large group is spread over many requests.
  */
 export class LazySlices implements Slices {
   readonly #state: RefinerState;
@@ -38,7 +38,8 @@ export class LazySlices implements Slices {
   }
 
   /**
-   * Returns the slices for a later state with the same members, invalidating those in `affected`.
+   * Returns the slices for a later refiner state with the same members. Cached slices are carried
+   * over, except for the members whose indexes are in `affected`.
    */
   with(nextState: RefinerState, affected: Iterable<number>): LazySlices {
     const cache = new Map(this.#cache);

@@ -1,4 +1,7 @@
-/** Classifies moving tasks by the size of their changelogs, and decides when to measure them. */
+/**
+ * Classifies moving tasks by the size of their changelogs, and decides when to measure them. A
+ * small task restores quickly, so it moves without a warm-up. `refine.ts` defines the terms.
+ */
 
 import type { ChangelogQuery, TaskSizeLookup } from '../model/changelog-sizes.ts';
 import type { GroupSettings } from '../model/settings.ts';
@@ -24,7 +27,7 @@ export function hasFreshSizes({ changelogSizes, nowMs, settings }: DecisionConte
   return ageMs >= 0 && ageMs <= maxAgeMs(settings);
 }
 
-/** Returns undefined if the deployment cannot measure changelogs. */
+/** Returns a function that classifies a task, or undefined if changelogs cannot be measured. */
 export function taskSizeLookup(
   configured: ConfiguredTopology,
   context: DecisionContext,
