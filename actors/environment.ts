@@ -19,7 +19,7 @@ import type {
 } from './ports.ts';
 import type { Scheduler } from './runtime/scheduler.ts';
 
-/** The ports and process-wide settings that the shards depend on. */
+/** The external services (see `ports.ts`) and process-wide settings that the shards depend on. */
 export type ShardOptions = {
   readonly clock: Clock;
   readonly recordLog: RecordLog;
@@ -27,7 +27,7 @@ export type ShardOptions = {
   readonly topics: TopicsPort;
   readonly patterns: PatternsPort;
   readonly topicCreator: TopicCreatorPort;
-  /** Absent in standalone mode, which has no access to records. */
+  /** Absent in standalone mode, which has no topic data to measure. */
   readonly changelogs?: ChangelogsPort | undefined;
   readonly settings: SettingsPort;
   readonly journal: JournalPort;
@@ -59,8 +59,8 @@ export type ShardEnvironment = ShardOptions & {
   /** The number of members on the short heartbeat interval, across all shards. */
   readonly shortIntervalMembers: { count: number };
   /**
-   * Returns a process-wide unique number. Background jobs carry their group's incarnation, so that
-   * their results can be dropped after the group is recreated or rolled back.
+   * Returns a new incarnation number, unique within the process. A group gets a new one when it is
+   * recreated or rolled back. Background jobs carry the number, so stale results can be dropped.
    */
   readonly nextIncarnation: () => number;
   readonly creationFailures: (topics: readonly CreatableTopic[]) => string | undefined;

@@ -49,8 +49,9 @@ export type GroupView = { readonly group: Group; readonly transient: GroupTransi
 export interface GroupCoordinator {
   heartbeat(request: HeartbeatRequest, client: Client): Promise<HeartbeatResponse>;
   /**
-   * Returns the error that a join of a group without members would get now, and changes nothing.
-   * Returns undefined if the group has members or the result depends on unresolved topic patterns.
+   * Performs a dry run of a join to a new or empty group, and returns the error that it would get.
+   * Returns undefined if the join would succeed, if the group has members, or if the result depends
+   * on unresolved topic patterns.
    */
   validateFirstJoin(request: HeartbeatRequest, client: Client): Promise<ApiError | undefined>;
   /** Extends the session of a member whose heartbeat cannot be processed yet. */
@@ -84,7 +85,9 @@ export interface GroupCoordinator {
    * forwards a commit. It reads uncommitted state and resolves once that state is durable.
    */
   validateCommit(request: CommitRequest): Promise<CommitResponse>;
-  /** With `stable`, the fetch includes pending writes and resolves once they are durable. */
+  /**
+   * Fetches offsets. With `stable`, it includes pending writes and waits until they are durable.
+   */
   fetchOffsets(
     request: OffsetFetchRequest,
     options: { readonly stable: boolean },

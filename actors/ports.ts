@@ -56,8 +56,8 @@ export class LogError extends Error {
 }
 
 /**
- * Durable storage for the shards' records. The log may be compacted, but a load always delivers the
- * latest value of each key last.
+ * Durable storage for the shards' records. The log may be compacted. If a load delivers several
+ * values for one key, the most recent value comes last.
  */
 export interface RecordLog {
   /**
@@ -101,7 +101,7 @@ export type PendingAnalysis = Promise<AssignmentAnalysis | undefined>;
 export interface AssignorPort {
   /** Rejects if the assignor fails, returns an invalid assignment or misses the deadline. */
   assign(problem: GroupProblem, options: { readonly deadlineMs: number }): Promise<AssignedRun>;
-  /** Encodes the changes since the previous problem, ahead of an expected run. */
+  /** Encodes the assignor's input ahead of an expected run, so that the run starts sooner. */
   prepare(problem: GroupProblem): void;
   /** Drops all cached state of a deleted group. */
   forget(groupId: string): void;
@@ -128,8 +128,8 @@ export interface TopicsPort {
    */
   ensureKnown(names: readonly string[]): Promise<boolean>;
   /**
-   * Lists every topic. While this is called periodically, {@link onChange} covers all topics.
-   * Rejects if the cluster does not respond within a few seconds.
+   * Lists every topic. As long as this method is called periodically, {@link onChange} reports
+   * changes to all topics. Rejects if the cluster does not respond within a few seconds.
    */
   listAll(): Promise<TopicList>;
 }
@@ -155,7 +155,10 @@ export interface TopicCreatorPort {
 export interface ChangelogsPort {
   /** Returns a group's latest result. The object stays the same until it is replaced or expires. */
   sizesOf(groupId: string): ChangelogSizes;
-  /** Starts a measurement unless the group has one in progress. Even a failure yields a result. */
+  /**
+   * Starts a measurement unless the group has one in progress. If the measurement fails,
+   * {@link sizesOf} reports the sizes as unknown.
+   */
   measure(groupId: string, query: ChangelogQuery): void;
 }
 
@@ -203,7 +206,7 @@ export type JournalEntry = {
   readonly because: readonly string[];
   /** The task movements and quality metrics of a new target assignment. */
   readonly report?: TargetReport;
-  /** Absent from entries that earlier versions stored, as is `names`. */
+  /** The decision as structured events. Entries from earlier versions lack `events` and `names`. */
   readonly events?: readonly JournalEvent[];
   /** The display names of the members that the entry mentions, where they differ from the id. */
   readonly names?: readonly MemberRef[];
@@ -225,7 +228,10 @@ export interface JournalPort {
   write(draft: JournalDraft): void;
 }
 
-/** Receives group states after each commit or load. The gateway uses it for its placeholders. */
+/**
+ * Receives group states after each commit or load. The gateway uses them to decide when its
+ * placeholder member joins or leaves the upstream group (see docs/gateway.md).
+ */
 export interface GroupWatcher {
   groupChanged(groupId: string, state: GroupState): void;
 }

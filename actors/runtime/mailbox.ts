@@ -30,7 +30,7 @@ type GroupQueue<T> = { readonly key: string | symbol; readonly messages: Fifo<T>
 export class Mailbox<T> {
   readonly #options: MailboxOptions<T>;
   readonly #queues = new Map<string | symbol, GroupQueue<T>>();
-  /** The round-robin order. Each queue appears once, under the cost of its first message. */
+  /** The queues in round-robin order. Each is listed once, under the cost of its next message. */
   readonly #ready: Readonly<Record<MessageCost, Fifo<GroupQueue<T>>>> = {
     short: new Fifo(),
     long: new Fifo(),

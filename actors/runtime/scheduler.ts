@@ -17,9 +17,10 @@ export const TICK_BUDGET_MS: Readonly<Record<MessageCost, number>> = { short: 1,
 /**
  * Shares the event loop among all shards.
  *
- * A tick has two phases: short messages, then long messages. Each phase serves the shards
- * round-robin until its time budget is spent, and processes at least one message so that neither
- * kind starves. Sockets are read between ticks.
+ * Work is done in rounds called ticks. A tick has two phases: short messages, then long messages
+ * (see {@link MessageCost}). Each phase serves the shards round-robin until its time budget is
+ * spent, and processes at least one message so that neither kind starves. Sockets are read between
+ * ticks.
  *
  * A short message therefore waits only for the current tick and for earlier short messages, however
  * many long messages other groups have queued.

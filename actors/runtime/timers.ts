@@ -29,8 +29,8 @@ const BUCKETS_AHEAD = 6000;
  * The keyed timers of one shard, grouped into time buckets that share one clock timer. Postponing a
  * timer, as every heartbeat does, costs one map lookup.
  *
- * An expired timer goes through the mailbox and may be re-armed or cancelled while it waits there.
- * The generation number detects this.
+ * An expired timer is queued in the shard's mailbox and may be re-armed or cancelled while it waits
+ * there. Re-arming changes the timer's generation number, so {@link claim} can detect both cases.
  */
 export class Timers<T> {
   readonly #clock: Clock;

@@ -56,7 +56,8 @@ export class DecisionExecutor {
     const { records, nextEntry, transient, effects, because, pendingExplanation } = decision;
     const before = this.#log.get(groupId);
     if (records.length > 0 || before?.transient !== transient) {
-      // Admit first, so that an unwritable batch cannot fail the other batches of this tick.
+      // Validate the batch before applying it. Batches are appended together, so one that cannot be
+      // written would fail the others.
       const batch = records.length > 0 ? this.#log.admit(records) : undefined;
       let entry = nextEntry ?? records.reduce(apply, before ?? emptyGroupEntry(groupId));
       if (entry.transient !== transient) entry = { ...entry, transient };
@@ -93,7 +94,10 @@ export class DecisionExecutor {
     });
   }
 
-  /** Updates the process-wide count of short-interval members when a group entry is replaced. */
+  /**
+   * Updates the process-wide count of members that use the short heartbeat interval
+   * (`handover.heartbeat.interval.ms`) when a group entry is replaced.
+   */
   countShortIntervalMembers(before: GroupEntry | undefined, after: GroupEntry | undefined): void {
     this.#env.shortIntervalMembers.count +=
       (after?.transient.shortIntervalMembers ?? 0) - (before?.transient.shortIntervalMembers ?? 0);

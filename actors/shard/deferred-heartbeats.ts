@@ -19,7 +19,7 @@ type Reply = (response: HeartbeatResponse) => void;
 type Deferral = {
   readonly groupId: string;
   readonly heartbeat: DeferredHeartbeat;
-  /** One callback per request. A member that retries gets the same response to each. */
+  /** One callback for the original request and one for each retry. All get the same response. */
   readonly replies: readonly Reply[];
 };
 

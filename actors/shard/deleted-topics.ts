@@ -1,15 +1,18 @@
 type DeletedTopic = { readonly name: string; readonly topicId: string };
 
-/** Further deletions are not remembered, so those topics' offsets remain until they expire. */
+/** The maximum number of topics remembered. Offsets of further topics remain until they expire. */
 const TOPICS_MAX = 100_000;
 
-/** The topics that were deleted before a shard finished loading. */
+/**
+ * Remembers the topics that are deleted while a shard is loading, so that their committed offsets
+ * can be removed once the load has finished.
+ */
 export class DeletedTopics {
   readonly #byName = new Map<string, DeletedTopic>();
 
   /**
-   * Keeps the first deletion of each name. A loading shard accepts no commits, so it has no offsets
-   * for a topic that was recreated after that deletion.
+   * Records deleted topics. If a name is deleted twice, only the first deletion matters: a loading
+   * shard accepts no commits, so it cannot have offsets for the recreated topic.
    */
   add(topics: readonly DeletedTopic[]): void {
     for (const topic of topics) {

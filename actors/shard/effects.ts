@@ -85,7 +85,10 @@ export class Effects {
     }
   }
 
-  /** Reports exactly one outcome, tagged so that the group can recognize a stale result. */
+  /**
+   * Searches for the topics that match the patterns and reports exactly one outcome. The outcome
+   * repeats the query's incarnation and topology epoch, so that a stale result can be dropped.
+   */
   #search(groupId: string, { incarnation, topologyEpoch, patterns }: PatternQuery): void {
     const finish = (search: PatternSearch) =>
       this.#onSearchFinished(groupId, { incarnation, topologyEpoch, search });

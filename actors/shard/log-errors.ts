@@ -5,8 +5,8 @@ import { LogError } from '../ports.ts';
 /**
  * Maps a failed write to a retriable error for the client.
  *
- * The result is never UNKNOWN_SERVER_ERROR, in either profile. That error is fatal to a Kafka
- * Streams client, and a failed write is not the client's fault.
+ * The result is never UNKNOWN_SERVER_ERROR, even under the `kafka` compatibility profile. That
+ * error is fatal to a Kafka Streams client, and a failed write is not the client's fault.
  */
 export function toClientError(cause: unknown): ErrorName {
   if (!(cause instanceof LogError)) return 'COORDINATOR_NOT_AVAILABLE';

@@ -1,3 +1,5 @@
+/** The messages that a shard processes, and how its mailbox orders and prioritizes them. */
+
 import type { QualityUpdate } from '../../machines/assignment/record-quality.ts';
 import type { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type { ErrorName } from '../../machines/model/errors.ts';
@@ -68,7 +70,10 @@ export type Message =
       readonly topics: readonly { readonly name: string; readonly topicId: string }[];
     };
 
-/** Queue keys for shard-wide messages. Topic changes have their own, to bypass slow queries. */
+/**
+ * The queue keys for messages that concern the whole shard. Topic changes have a separate queue, so
+ * that they do not wait behind slow queries.
+ */
 const ALL_GROUPS = Symbol('all groups');
 const TOPIC_CHANGES = Symbol('topic changes');
 

@@ -42,11 +42,11 @@ type RecordedTransition = {
 };
 
 /**
- * The actor that owns the groups of one shard.
+ * The actor that owns the groups of one shard, the equivalent of a `__consumer_offsets` partition.
  *
  * It processes one message at a time and never awaits between reading a group and updating it.
- * Decisions are applied in memory immediately. The records of one tick are appended to the log
- * together, and the responses are sent once that write is durable.
+ * Decisions are applied in memory immediately. The records of one tick (a round of the scheduler)
+ * are appended to the log together, and the responses are sent once that write is durable.
  */
 export class ShardActor implements Schedulable {
   readonly shard: number;
@@ -160,7 +160,10 @@ export class ShardActor implements Schedulable {
     );
   }
 
-  /** Queues a topic change, even if the mailbox is full. An inactive shard keeps only deletions. */
+  /**
+   * Queues a topic change, even if the mailbox is full. A shard that is not active saves topic
+   * deletions until it has loaded, and ignores other changes.
+   */
   notify(message: Extract<Message, { kind: 'topicsChanged' | 'topicsDeleted' }>): void {
     if (this.#state !== 'active' && message.kind === 'topicsDeleted') {
       this.#deletedBeforeLoad.add(message.topics);
@@ -196,7 +199,7 @@ export class ShardActor implements Schedulable {
     return this.#log.committed;
   }
 
-  /** Includes groups whose first write is still in flight. */
+  /** The number of groups, including those whose first write is still in flight. */
   get groupCount(): number {
     return this.#log.entries.size;
   }
@@ -435,7 +438,7 @@ export class ShardActor implements Schedulable {
     this.#scheduleSweep();
   }
 
-  /** Brings the state kept outside the group entries in line with the rolled-back groups. */
+  /** Updates timers, counters and deferred heartbeats to match the groups after a rollback. */
   #onRollback(discarded: ReadonlyMap<string, GroupEntry | undefined>, cause: unknown): void {
     for (const [groupId, discardedEntry] of discarded) {
       const entry = this.#log.get(groupId);

@@ -9,7 +9,7 @@ import type { PendingEntry } from './ordered-journal.ts';
 /** A response that waits for a write. `fail` is called if the write fails or times out. */
 export type PendingReply = { readonly send: () => void; readonly fail: (cause: unknown) => void };
 
-/** The changes of one tick, which are appended, committed or rolled back as a unit. */
+/** The changes of one scheduler tick, which are appended, committed or rolled back as a unit. */
 export type PendingWrite = {
   after: GroupEntries;
   readonly batches: RecordBatch[];
@@ -78,7 +78,10 @@ export class ShardGroups {
     this.committed = this.inFlight.length === 0 ? this.entries : write.after;
   }
 
-  /** Publishes changes to transient state, which need no write, unless a write is in flight. */
+  /**
+   * Makes the applied state the committed state if no write is in flight. Changes that affect only
+   * in-memory state have no write of their own, and become visible to readers in this way.
+   */
   commitIfIdle(): void {
     if (this.inFlight.length === 0) this.committed = this.entries;
   }

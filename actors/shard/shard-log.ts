@@ -38,8 +38,9 @@ type ShardLogDependencies = {
 };
 
 /**
- * The write path of a shard. It appends each tick's records to the log together, holds responses
- * until they are durable, and rolls the groups back if the append fails.
+ * The write path of a shard. It appends the records of each tick (a round of the scheduler) to the
+ * log together, holds responses until the records are durable, and rolls the groups back if the
+ * append fails.
  */
 export class ShardLog {
   readonly #dependencies: ShardLogDependencies;
@@ -96,7 +97,8 @@ export class ShardLog {
   }
 
   /**
-   * Adds a batch that is already admitted and applied to the current tick's write.
+   * Adds a batch to the current tick's write. The batch must come from {@link admit}, and its
+   * records must already have been applied to the group.
    *
    * @param before the group's entry before the batch was applied, for rollback.
    */
@@ -106,7 +108,7 @@ export class ShardLog {
     if (!this.#openWrite.touched.has(groupId)) this.#openWrite.touched.set(groupId, before);
   }
 
-  /** Journals an entry when the current tick's write commits, or immediately if there is none. */
+  /** Writes a journal entry when this tick's write commits, or now if the tick has no write yet. */
   addJournalEntry(entry: JournalDraft | PendingEntry): void {
     if (this.#openWrite === undefined) this.#journal.write(entry);
     else this.#openWrite.journal.push(entry);
@@ -186,7 +188,7 @@ export class ShardLog {
     const { env, shard, onRollback } = this.#dependencies;
     const discarded = this.#groups.entries;
     const failedWrites = this.#groups.rollBack(env.nextIncarnation);
-    // `turns` is the established log field for the number of writes rolled back.
+    // `turns` is the number of writes rolled back. The field keeps its name for log compatibility.
     this.#logFailure({ err: cause, shard, turns: failedWrites.length }, 'Failed to write records');
     const groupIds = new Set(failedWrites.flatMap((failed) => [...failed.touched.keys()]));
     onRollback(new Map([...groupIds].map((groupId) => [groupId, discarded.get(groupId)])), cause);

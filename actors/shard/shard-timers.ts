@@ -7,7 +7,8 @@ import type { Timers } from '../runtime/timers.ts';
 import type { GroupEntries } from './messages.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
-// The length prefix keeps ("ab", "c") and ("a", "bc") from sharing a key.
+// The first letter of a key identifies the kind of timer. Member keys include the length of the
+// group id, so that the ids ("ab", "c") and ("a", "bc") produce different keys.
 export function sessionKey(groupId: string, memberId: string): string {
   return `s${groupId.length}:${groupId}${memberId}`;
 }
