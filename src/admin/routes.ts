@@ -1,3 +1,5 @@
+/** The route table of the admin API and most of its handlers. */
+
 import type { Readable } from 'node:stream';
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
@@ -150,7 +152,7 @@ const routes: readonly Route[] = [
 /** The admin port serves every route, and the metrics port only metrics and health checks. */
 export type RouteScope = 'admin' | 'metrics';
 
-/** Returns the routes of a port, including the two that describe them. */
+/** Returns the routes that a port serves, plus the index at `/` and `/openapi.json`. */
 export function routesFor(scope: RouteScope, apiRoutes: readonly Route[] = []): readonly Route[] {
   const served: readonly Route[] = [
     ...(scope === 'admin' ? [...routes, ...apiRoutes] : monitoringRoutes),
@@ -272,7 +274,10 @@ async function handleJournal(
   return json(response);
 }
 
-/** Includes the report's moves, because the explanation may mention only some of the tasks. */
+/**
+ * Returns the texts of an entry that a search examines. They include the task moves in its report,
+ * because the explanation may mention only some of the tasks.
+ */
 function searchableTexts({ cause, memberId, because, report }: JournalEntry): readonly string[] {
   const moves = report?.moves.flatMap(({ said, tasks }) => [said, ...tasks]) ?? [];
   return [cause, memberId ?? '', ...because, ...moves];

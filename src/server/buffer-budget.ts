@@ -7,7 +7,7 @@ export interface BufferHolder {
   readonly clientHost: string;
 }
 
-/** The bytes that one holder buffers. Only the budget changes an account. */
+/** The bytes that one connection buffers, and the time at which it last made progress. */
 type Account = { bytes: number; sinceMs: number };
 
 /**
@@ -34,7 +34,10 @@ export class BufferBudget {
     return this.#bytes;
   }
 
-  /** True if connections should stop pipelining, so that a slow broker causes no evictions. */
+  /**
+   * Whether more than half of the budget is used. Connections then stop pipelining, so that a slow
+   * upstream broker does not fill the budget and cause evictions.
+   */
   get isUnderPressure(): boolean {
     return this.#bytes > this.#bytesMax / 2;
   }

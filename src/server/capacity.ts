@@ -4,14 +4,16 @@ import { BufferBudget } from './buffer-budget.ts';
 
 const DEFAULT_BUFFER_BYTES_MAX = 512 * 1024 * 1024;
 
-/** The request budget that connections with a backlog share equally. */
+/** The number of in-flight requests that is divided equally among connections with a backlog. */
 const SHARED_REQUESTS = 1_024;
-/** A Kafka producer pipelines up to five requests by default. */
+/**
+ * The smallest share of a connection. A Kafka producer pipelines up to five requests by default.
+ */
 const SHARE_MIN = 5;
 /** Large requests wait while the estimated heap use of requests in flight is over this limit. */
 const HEAP_BYTES_MAX = 96 * 1024 * 1024;
 
-/** The resources that the connections of all listeners share. */
+/** Tracks what all listeners share: the connection count, buffer space, request slots and heap. */
 export class Capacity {
   readonly buffers: BufferBudget;
   openConnections = 0;
@@ -24,7 +26,9 @@ export class Capacity {
     this.buffers = new BufferBudget(bufferBytesMax, clock, rateLimitedWarnings(log, clock));
   }
 
-  /** The requests that one connection may have in flight, or dispatch without yielding. */
+  /**
+   * How many requests a connection may have in flight, or dispatch in one turn of the event loop.
+   */
   get requestShare(): number {
     return Math.max(SHARE_MIN, SHARED_REQUESTS / Math.max(1, this.backloggedConnections));
   }

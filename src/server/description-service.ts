@@ -10,6 +10,8 @@ export type DescriptionLookup =
 export interface DescriptionService {
   /** Resolves once the description is stored. Rejects with `ApiError`. */
   push(request: DescriptionPush): Promise<void>;
-  /** Never rejects. */
+  /**
+   * Returns the description of a topology epoch. A failure is reported as ERROR and never thrown.
+   */
   lookUp(groupId: string, topologyEpoch: number): Promise<DescriptionLookup>;
 }

@@ -54,7 +54,10 @@ export type IncomingRequest = {
   readonly bodyOffset: number;
   readonly connection: ClientConnection;
   readonly errorCounter: ErrorCounter;
-  /** Set by the gateway on a streams group join: how long the group's placeholder took to join. */
+  /**
+   * Set by the gateway on a streams group join: how long the gateway took to join the upstream
+   * group (see docs/gateway.md#placeholders).
+   */
   readonly waitedMs?: number;
   readonly limits: RequestLimits;
 };

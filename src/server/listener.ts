@@ -8,7 +8,10 @@ import type { Dispatch, ListenerInfo } from './dispatch.ts';
 import type { ServerMetrics } from './ports.ts';
 
 export type ListenerLimits = ConnectionLimits & {
-  /** Further connections are closed immediately. Listeners that share a capacity count together. */
+  /**
+   * Connections beyond this limit are closed immediately. The limit applies to the total of all
+   * listeners that share a {@link Capacity}.
+   */
   readonly connectionsMax: number;
 };
 

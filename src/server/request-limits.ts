@@ -113,7 +113,10 @@ type GroupPartitions = {
   readonly topics: readonly { readonly name: string; readonly partitions: readonly unknown[] }[];
 };
 
-/** A request states a group id or topic name once, but each partition's key repeats both. */
+/**
+ * Limits the total size of the offset keys that a request expands to. The request contains each
+ * group id and topic name once, but the key of every partition repeats both.
+ */
 function checkKeyBytes(groups: readonly GroupPartitions[]): void {
   let bytes = 0;
   for (const { groupId, topics } of groups) {

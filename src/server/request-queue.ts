@@ -1,7 +1,10 @@
 import type { Clock } from '../../actors/ports.ts';
 import type { Capacity } from './capacity.ts';
 
-/** The approximate size of a Buffer object, which exceeds that of a small frame. */
+/**
+ * The approximate size of a Buffer object. It is counted because it can exceed a small frame's
+ * size.
+ */
 const FRAME_OVERHEAD_BYTES = 100;
 /** A connection yields to the event loop after dispatching for this long. */
 const TURN_MS = 2;
@@ -10,9 +13,9 @@ const SMALL_FRAME_BYTES = 4_096;
 const NO_FRAMES: readonly Buffer[] = [];
 
 /**
- * The frames of one connection that await dispatch. The queue releases them no faster than the
- * connection's share of the {@link Capacity} allows. It is bounded because the connection stops
- * reading until it is empty.
+ * The request frames of one connection that await dispatch. They are released no faster than the
+ * connection's share of the {@link Capacity} allows. The queue needs no limit of its own, because
+ * the connection does not read from its socket while frames are queued.
  */
 export class RequestQueue {
   readonly #capacity: Capacity;

@@ -13,7 +13,7 @@ export type Identity = {
   readonly mode: Mode;
 };
 
-/** A stored format. `upstream` is the id of the cluster that a gateway's store is bound to. */
+/** The identity as stored in JSON. `upstream` is the id of the cluster that a gateway serves. */
 type IdentityRecord = Partial<Identity & { readonly upstream: string; readonly storeId: string }>;
 
 const DEFAULT_NODE_ID = 1;

@@ -2,7 +2,7 @@ import { bindToCluster } from './identity.ts';
 import type { KeyValues } from './key-values.ts';
 import { keyOf, prefixes, toJson } from './layout.ts';
 
-/** The upstream cluster as last seen. A stored format. */
+/** The stored JSON format of the upstream cluster's id and last known brokers. */
 export type ClusterRecord = {
   readonly clusterId: string;
   readonly brokers: readonly { readonly host: string; readonly port: number }[];
@@ -24,7 +24,9 @@ export class StoredCluster {
     return value && JSON.parse(value.toString('utf8'));
   }
 
-  /** Binds the store to the cluster and saves its brokers. Rejects if it is bound to another. */
+  /**
+   * Saves the cluster's id and brokers. Rejects if the store already belongs to another cluster.
+   */
   async save({ clusterId, brokers }: ClusterRecord): Promise<void> {
     await bindToCluster(this.#keyValues, { clusterId, dataDir: this.#dataDir });
     const key = keyOf(prefixes.upstreamBrokers);

@@ -5,7 +5,7 @@ import type { TopologyDescription } from '../description/plugin-api.d.ts';
 import { GraphBuilder, type GraphNode, type TopologyGraph } from './graph.ts';
 import { type LinkedNode, linkDescription } from './link-description.ts';
 
-/** What the coordinator knows about a topology without its description. */
+/** The part of a topology that members send in heartbeats: its topics, but not its processors. */
 export type HeartbeatTopology = {
   readonly groupId: string;
   readonly subtopologies: readonly Subtopology[];
@@ -54,7 +54,10 @@ export function descriptionGraph(
   return graph.build(built);
 }
 
-/** Returns nothing if there are more pattern sources than allowed patterns, to bound the edges. */
+/**
+ * Returns each subtopology's source topic patterns. Each source node without topics gets an edge
+ * from every pattern, so the map is left empty if there are more than `PATTERNS_MAX` such nodes.
+ */
 function patternsBySubtopology(
   description: TopologyDescription,
   subtopologies: readonly Subtopology[],
@@ -71,7 +74,11 @@ function patternsBySubtopology(
   );
 }
 
-/** @param changelogs Changelog topics, by their names without the application id. */
+/**
+ * Adds a subtopology's nodes, stores and edges to the graph, and returns the nodes and stores.
+ *
+ * @param changelogs The full names of changelog topics, keyed by name without the application id.
+ */
 function addNodes(
   graph: GraphBuilder,
   linked: readonly LinkedNode[],

@@ -35,7 +35,7 @@ const SUBTOPOLOGY_ID_LENGTH_MAX = 100;
 type Fields = Map<Field, Set<string>>;
 type Elements = Record<TopologyChange['kind'], Map<string, Fields>>;
 
-/** Matches stores, topics and nodes by name. The order of lists is not significant. */
+/** Compares two topology versions, matching stores, topics and nodes by name and ignoring order. */
 export function diffVersions(from: TopologyVersion, to: TopologyVersion): TopologyDiff {
   const before = indexElements(from.description);
   const after = indexElements(to.description);

@@ -65,7 +65,10 @@ function linkNodes(nodes: readonly TopologyNode[]): readonly LinkedNode[] {
   return linked.sort(largestFirst);
 }
 
-/** Counts the paths from each node, leaves first. A node that reaches a cycle gets no entry. */
+/**
+ * Computes each node's size as 1 plus the sizes of its successors, starting from the leaves. A node
+ * that can reach a cycle gets no entry.
+ */
 function subtreeSizes(nodes: readonly LinkedNode[]): ReadonlyMap<LinkedNode, number> {
   const sizes = new Map<LinkedNode, number>();
   const sizedSuccessors = new Map<LinkedNode, number>();

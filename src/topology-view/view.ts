@@ -17,7 +17,10 @@ export type GroupTopology = {
 
 export type TopicLookup = Pick<TopicsPort, 'view' | 'ensureKnown'>;
 
-/** A description can name any number of topics, and a gateway polls those that it looks up. */
+/**
+ * Limits the topics that are checked for existence. A description can name any number of topics,
+ * and a gateway keeps polling each topic that it has looked up.
+ */
 const TOPIC_LOOKUPS_MAX = 1_000;
 
 /** Builds the view of the topology that a group runs now, with missing topics marked. */
@@ -43,7 +46,10 @@ export async function currentTopology(
   };
 }
 
-/** Builds the view of an earlier version. Its heartbeat is not stored, so no topic is marked. */
+/**
+ * Builds the view of an earlier version from its description alone, so it shows no changelogs,
+ * patterns or missing topics.
+ */
 export function pastTopology(
   groupId: string,
   { version, topologyEpoch, description }: TopologyVersion,

@@ -70,10 +70,10 @@ export class UpstreamClient {
 
   /**
    * Runs idempotent `work` against a group's coordinator. After a failure or a coordinator error,
-   * it runs once more if the coordinator has moved.
+   * `work` is retried once if the coordinator has moved.
    *
-   * @param options.dedicated Use a separate connection. A broker handles a connection's requests one
-   *   at a time, so a request that it holds back, such as JoinGroup, must not share one.
+   * @param options.dedicated Use a separate connection. A broker handles a connection's requests
+   *   one at a time, so a slow request such as JoinGroup would block the shared connection.
    * @throws UpstreamError (`forbidden` if Headgate may not describe the group).
    */
   async withCoordinator<T>(
@@ -141,7 +141,8 @@ export class UpstreamClient {
     body: RequestInput<N>,
   ): Promise<ResponseOf<N>> {
     const send = async (): Promise<ResponseOf<N>> => {
-      // In a KRaft cluster, the reported controller is a random broker, and any other will do.
+      // A KRaft cluster reports a random broker as the controller, so any broker is a valid
+      // fallback.
       const connection = await this.#pool.openPreferring(this.#clusterMap.controllerId);
       return connection.request(name, body).finally(() => connection.close());
     };
@@ -216,7 +217,9 @@ export class UpstreamClient {
   }
 }
 
-/** Wraps a connection so that failures are noticed even if the caller handles them. */
+/**
+ * Wraps a connection to call `onError` on a failure or coordinator error, even one that is handled.
+ */
 function watchForCoordinatorErrors(
   connection: UpstreamConnection,
   onError: () => void,

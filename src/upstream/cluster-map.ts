@@ -6,7 +6,7 @@ import { UpstreamError } from './upstream-error.ts';
 /** A broker as reported in upstream metadata. */
 export type UpstreamNode = Address & { readonly nodeId: number; readonly rack: string | null };
 
-/** A broker listener's position in the port sequence and its bound port. A stored format. */
+/** The stored form of a broker listener: its position in the port sequence and its bound port. */
 export type StoredAddress = {
   readonly nodeId: number;
   readonly index: number;
@@ -160,7 +160,7 @@ export class ClusterMap {
   }
 
   private async openAll(nodeIds: readonly number[]): Promise<void> {
-    // Brokers list each other in no fixed order.
+    // Sort the ids so that port numbers do not depend on the order of brokers in a response.
     for (const nodeId of [...nodeIds].sort((a, b) => a - b)) {
       if (!this.gatewayAddresses.has(nodeId)) await this.open(nodeId);
     }

@@ -46,7 +46,7 @@ export class ClusterMonitor {
   /**
    * Waits until the cluster responds. Returns false if the monitor was closed first.
    *
-   * @throws if the cluster is not the store's, and on any failure with `failFast`.
+   * @throws If the store belongs to another cluster, or on any failure if `failFast` is set.
    */
   async connect(failFast: boolean): Promise<boolean> {
     const { pool, store } = this.#deps;

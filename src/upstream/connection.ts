@@ -19,8 +19,8 @@ export type ConnectionOptions = Omit<TransportOptions, 'responseBytesMax'> & {
   /** Applies to the gateway's own requests. Forwarded requests have no timeout by default. */
   readonly requestTimeoutMs: number;
   /**
-   * Hold requests for the throttle time of the last response (KIP-219). A client's connection does
-   * not, because the client receives the throttle time and waits by itself.
+   * Whether to delay requests by the throttle time of the last response (KIP-219). This is off for
+   * forwarded traffic, because the client receives the throttle time and waits by itself.
    */
   readonly waitsWhenThrottled?: boolean;
 };

@@ -10,7 +10,7 @@ export type EndpointDependencies = {
   readonly log: Log;
   /** Aborted when the gateway closes. */
   readonly signal: AbortSignal;
-  /** Null accepts any cluster. */
+  /** Returns the cluster id that the broker must report, or null to accept any. */
   readonly expectedClusterId: () => string | null;
 };
 
@@ -22,7 +22,10 @@ const OWN_OPTIONS = {
   inFlightMax: 1_000,
   waitsWhenThrottled: true,
 };
-/** `requests.in.flight.max` is expected to be lower. */
+/**
+ * A safety limit for a client's upstream connection. `requests.in.flight.max` normally applies
+ * first.
+ */
 const CLIENT_IN_FLIGHT_MAX = 10_000;
 const BACK_OFF_FIRST_MS = 100;
 const BACK_OFF_MAX_MS = 5_000;
@@ -32,9 +35,9 @@ const SASL_HINT =
 /**
  * The connections to one upstream address, and that address's health.
  *
- * The shared connection verifies the cluster id when it opens, and other connections are opened
- * only while it is open. Replacing a broker breaks the shared connection, so nothing is sent to the
- * replacement until it has been verified.
+ * Headgate's own requests share one connection, which verifies the cluster id when it opens. Other
+ * connections are opened only while the shared one is open. If a different broker takes over the
+ * address, the shared connection breaks, so that broker is verified before it receives any traffic.
  */
 export class Endpoint {
   readonly address: Address;

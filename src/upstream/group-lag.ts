@@ -3,7 +3,7 @@ import type { UpstreamClient } from './client.ts';
 import { LATEST, listOffsets } from './list-offsets.ts';
 import { formatErrorCode } from './upstream-error.ts';
 
-/** Every supported broker has this version, which is the last one that names a single group. */
+/** The last OffsetFetch version that takes a single group. Every supported broker accepts it. */
 const OFFSET_FETCH_VERSION = 7;
 
 /**

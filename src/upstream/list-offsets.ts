@@ -38,7 +38,7 @@ export async function listOffsets(
     offsets.get(`${topic}:${partition}`) ?? { reason: 'no leader returned an offset' };
 }
 
-/** Also removes duplicates, which brokers reject. */
+/** Groups partitions by topic and removes duplicates, which brokers reject. */
 function groupByTopic(partitions: readonly TopicPartition[]): Map<string, Set<number>> {
   const byTopic = new Map<string, Set<number>>();
   for (const { topic, partition } of partitions) {

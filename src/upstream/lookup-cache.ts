@@ -4,7 +4,7 @@ import type { Clock } from '../../actors/ports.ts';
 const MAX_AGE_MS = 300_000;
 const ENTRIES_MAX = 100_000;
 
-/** Caches the results of cluster lookups. A full cache is cleared, which only repeats lookups. */
+/** Caches coordinator and leader lookups for a limited time. A full cache is simply cleared. */
 export class LookupCache<T> {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #entries = new Map<string, { readonly value: T; readonly expiresAtMs: number }>();

@@ -69,7 +69,7 @@ export class UpstreamPool {
     return connection;
   }
 
-  /** Runs read-only `work` on any broker's shared connection. It may run on several at once. */
+  /** Runs read-only `work` on any broker. If that broker is slow, `work` also starts on another. */
   withAny<T>(work: (connection: UpstreamConnection) => Promise<T>): Promise<T> {
     return this.#firstToSucceed(this.#candidates(), async (endpoint) =>
       work(await endpoint.shared()),
@@ -84,8 +84,8 @@ export class UpstreamPool {
    */
   async metadata(names: readonly string[] | null, avoid?: string): Promise<MetadataResult> {
     const topics = names?.map((name) => ({ name })) ?? null;
-    // Before version 4 only `true` can be encoded. It is harmless without topics, and lets startup
-    // reach the check that rejects such old brokers.
+    // Metadata before version 4 cannot disable auto-creation. Allowing it is harmless for an empty
+    // topic list, and lets startup get far enough to report that such a broker is too old.
     const body = { topics, allowAutoTopicCreation: topics?.length === 0 };
     const candidates = moveToEnd(
       this.#candidates(),
@@ -188,7 +188,9 @@ export class UpstreamPool {
     const existing = this.#endpoints.get(key);
     if (existing !== undefined) return existing;
     const { bootstrap, clusterMap, clock, log } = this.#deps;
-    // A configured address that leads to another cluster must fail startup instead of being skipped.
+    // At startup, a bootstrap address is not checked against the stored cluster id here. If it
+    // leads to another cluster, the store must fail the startup; the address must not just be
+    // skipped.
     const isConfigured = bootstrap.some((configured) => formatAddress(configured) === key);
     const endpoint = new Endpoint(address, {
       clock,
@@ -267,8 +269,8 @@ export class UpstreamPool {
   }
 
   /**
-   * Fails the requests that wait for an unresponsive broker that the cluster has dropped, so that
-   * they can be retried before their deadline. Forgets addresses that are no longer used.
+   * Closes the connections to unresponsive brokers that are no longer in the cluster's metadata, so
+   * that pending requests fail early and can be retried. Also forgets unused addresses.
    */
   #releaseDepartedBrokers(): void {
     const live = new Set(this.#liveEndpoints());

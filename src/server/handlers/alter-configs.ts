@@ -161,7 +161,10 @@ function resolveChanges(
   return changes;
 }
 
-/** Matches Kafka, where brokers reject an unknown operation and the controller fails on it. */
+/**
+ * Returns Kafka's error for an unknown operation: INVALID_REQUEST for a broker resource, and
+ * UNKNOWN_SERVER_ERROR for the resources that Kafka's controller handles.
+ */
 function unknownOperation(kind: ConfigKind, operation: number): Outcome {
   return kind === 'broker'
     ? invalidRequest(`unknown operation ${operation}, expected ${SET} to ${SUBTRACT}`)

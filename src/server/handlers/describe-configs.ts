@@ -21,7 +21,7 @@ type RequestResource = Request['resources'][number];
 type ResponseResource = NonNullable<ResponseInput<'DescribeConfigs'>['results']>[number];
 type ResponseConfig = NonNullable<ResponseResource['configs']>[number];
 
-/** An estimate for a resource with a few dozen configs and their synonyms. */
+/** The estimated heap use of one result with a few dozen configs and their synonyms. */
 const RESULT_HEAP_BYTES = 10_000;
 /** A large request yields to the event loop after this many resources. */
 const RESOURCES_PER_TURN = 100;

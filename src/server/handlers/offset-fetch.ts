@@ -108,7 +108,10 @@ async function fetchGroup(
     return { name, error: isAllowed ? 'NONE' : 'TOPIC_AUTHORIZATION_FAILED' };
   }
 
-  /** Filters a fetch of all offsets: omits a topic that is unauthorized or lacks a required id. */
+  /**
+   * Converts one topic of a request for all offsets. The topic is omitted if the client may not
+   * describe it, or if the response needs a topic id and the topic no longer exists.
+   */
   function toVisibleTopic(fetched: FetchedTopic): readonly ResponseTopic[] {
     const { name } = fetched;
     const topicId = catalogue.byName(name)?.topicId ?? ZERO_UUID;

@@ -61,7 +61,13 @@ export function isZeroFilled(bytes: Buffer): boolean {
   return bytes.every((byte) => byte === 0);
 }
 
-/** Decompresses a raw Snappy block. The caller must have verified its checksum. */
+/**
+ * Decompresses a raw Snappy block. The caller must have verified its checksum.
+ *
+ * Each element starts with a tag byte. Its low two bits are 0 for a literal, or 1, 2 or 3 for a
+ * copy of earlier output whose distance has 11, 16 or 32 bits. The other bits encode the length.
+ * For a literal, the values 60 to 63 mean that the length follows in 1 to 4 bytes.
+ */
 export function uncompress(compressed: Buffer): Buffer {
   const input = new Cursor(compressed);
   const output = Buffer.alloc(input.varint());

@@ -1,3 +1,5 @@
+/** The names of the files in a data directory: LevelDB's numbered files and Headgate's own two. */
+
 /** Records how much of the write-ahead log was acknowledged. */
 export const WATERMARK_FILE = 'WATERMARK';
 /** Exists while a restore or salvage is filling the folder. */

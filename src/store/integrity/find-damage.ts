@@ -15,7 +15,8 @@ const MISSING = 'the file is missing';
 
 /** Whether a folder with these files has ever held data. */
 export function holdsStore(names: readonly string[]): boolean {
-  // The first manifest is written before CURRENT, so a crash during creation can leave it alone.
+  // MANIFEST-000001 does not count. LevelDB writes it before CURRENT, so it can be the only such
+  // file after a crash during creation.
   const pattern = /^(CURRENT|MANIFEST-(?!000001$)\d+|\d{6,}\.(log|ldb))$/;
   return names.some((name) => name === WATERMARK_FILE || pattern.test(name));
 }
@@ -34,7 +35,10 @@ export async function findDamage(folder: string): Promise<readonly string[]> {
   return inspection.damage;
 }
 
-/** Describes the damaged tables of an open store, in which compaction may delete any table. */
+/**
+ * Describes the damaged tables of an open store. Missing tables are ignored, because a compaction
+ * may have just deleted them.
+ */
 export async function findTableDamage(folder: string): Promise<readonly string[]> {
   const inspection = new Inspection(folder);
   const manifest = await inspection.readManifest();
@@ -68,7 +72,10 @@ class Inspection {
     }
   }
 
-  /** This also detects a truncated manifest, which names a log that LevelDB has since deleted. */
+  /**
+   * Checks that each write-ahead log is intact and has at least its last synced length. This also
+   * detects a truncated manifest, which would name a log that LevelDB has since deleted.
+   */
   async checkLogs({ logNumber }: Manifest, names: readonly string[]): Promise<void> {
     const synced = names.includes(WATERMARK_FILE)
       ? await this.#check(WATERMARK_FILE, readWatermark)

@@ -69,14 +69,18 @@ function isIntact(file: Buffer, at: number, end = fragmentEnd(file, at)): boolea
   return maskedCrc(file, at + TYPE_OFFSET, end) === file.readUInt32LE(at);
 }
 
-/** A crash leaves a fragment that is cut short, or whose last sectors were never written. */
+/**
+ * Whether an invalid fragment is the result of a crash during the last write. Such a fragment is
+ * cut short, or ends in zero-filled sectors that were never written.
+ */
 function isTornWrite(file: Buffer, at: number): boolean {
   const end = fragmentEnd(file, at);
   if (end <= file.length) {
     const lastSector = Math.floor((end - 1) / SECTOR_BYTES) * SECTOR_BYTES;
     return isZeroFilled(file.subarray(Math.max(at, lastSector)));
   }
-  // A damaged length also points past the end, but the fragment is complete or others follow it.
+  // The fragment extends past the end of the file, which a corrupt length field could also cause.
+  // It is corruption if the checksum matches the remaining bytes or an intact fragment follows.
   if (isIntact(file, at, file.length)) return false;
   for (let next = at + HEADER_BYTES; next + HEADER_BYTES <= file.length; next++) {
     if (isIntact(file, next)) return false;

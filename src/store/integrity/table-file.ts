@@ -59,6 +59,10 @@ function verifyBlock(file: Buffer, block: Block): void {
   if (!isIntact(file, block)) throw new RangeError(`invalid block at byte ${block.start}`);
 }
 
+/**
+ * Yields a block's entries. Each key is stored as the length of the prefix that it shares with the
+ * previous key, plus the rest. The uint32 restart offsets and their count at the end are skipped.
+ */
 function* readBlock(file: Buffer, { start, end }: Block): Generator<Entry> {
   const stored = file.subarray(start, end);
   const contents = file[end] === 0 ? stored : uncompress(stored);

@@ -14,11 +14,13 @@ const CRC_OFFSET = 4 * FIELD_BYTES;
 const FILE_BYTES = CRC_OFFSET + 4;
 
 /**
- * Records the synced length of the write-ahead logs, of which LevelDB needs at most two. Without
- * it, a log that lost acknowledged writes to truncation would look like a torn last write.
+ * Records the synced length of LevelDB's write-ahead logs, of which at most two are in use. Without
+ * this record, a truncated log that has lost acknowledged writes would look like the harmless
+ * result of a crash during the last write.
  *
- * The file is a lower bound, so it is synced only on close. Updates use blocking calls because they
- * touch only cached data, and each asynchronous call would delay a commit by an event loop turn.
+ * An outdated watermark is still a valid lower bound, so the file is synced only on close. Updates
+ * use blocking calls because they touch only cached data, and each asynchronous call would delay a
+ * commit by an event loop turn.
  */
 export class Watermark {
   readonly #folder: string;

@@ -1,7 +1,10 @@
 /** Sizes in one bucket differ by less than 10%. */
 const BUCKETS_PER_DOUBLING = 8;
 
-/** A bucket queue that finds one of the largest groups without visiting all groups. */
+/**
+ * Tracks how much of the journal each group uses. A bucket queue finds one of the largest groups
+ * without visiting all of them.
+ */
 export class GroupSizes {
   readonly #sizes = new Map<string, number>();
   readonly #buckets: (Set<string> | undefined)[] = [];
@@ -20,7 +23,7 @@ export class GroupSizes {
     } else this.#sizes.delete(groupId);
   }
 
-  /** Among groups of similar size, returns the one that has been unchanged for the longest. */
+  /** Returns the group in the highest bucket whose size has been unchanged for the longest time. */
   largest(): string | undefined {
     return this.#buckets
       .findLast((bucket) => bucket?.size)

@@ -9,7 +9,7 @@ type IndexValue = {
   readonly groupId: string;
   readonly atMs: number;
   readonly bytes: number;
-  /** Marks the entries that pruning treats specially. */
+  /** Set if the entry records a target assignment or a group deletion. Both affect pruning. */
   readonly kind?: 'assignment' | 'deletion';
 };
 

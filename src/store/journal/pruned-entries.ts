@@ -16,7 +16,9 @@ export async function readPruned(
   return stored && JSON.parse(stored.toString('utf8'));
 }
 
-/** Counts lost entries by group, to be added to the stored counts. */
+/**
+ * Counts each group's pruned or dropped journal entries until they are added to the stored counts.
+ */
 export class PrunedEntries {
   /**
    * Null means that the stored count must be removed, because the last entry of a deleted group was

@@ -20,7 +20,7 @@ const READ_AHEAD_ENTRIES = 50;
 
 /**
  * Chooses what to prune from a full journal: the oldest entries of the largest groups. A group's
- * latest target assignment goes last, because it explains where the tasks are now.
+ * latest target assignment is pruned last, because it explains where the tasks are now.
  */
 export class SizePruner {
   readonly #keyValues: KeyValues;

@@ -3,7 +3,10 @@ import { GroupSizes } from './group-sizes.ts';
 
 const ENTRIES_MAX = 10_000;
 
-/** Buffers entries until they are stored. When full, it drops one from the largest group. */
+/**
+ * Buffers journal entries until they are stored. When the buffer is full, it drops the newest entry
+ * of a group that has the most entries, or close to the most.
+ */
 export class WriteBuffer {
   readonly #entries: JournalEntry[] = [];
   readonly #counts = new GroupSizes();

@@ -20,7 +20,10 @@ import {
 } from './open-level.ts';
 import { WorkBudget } from './work-budget.ts';
 
-/** The caller processes a chunk synchronously. Decoding 100 records takes well under 1 ms. */
+/**
+ * Limits a scan's chunks, which callers process synchronously. Decoding 100 records takes well
+ * under 1 ms.
+ */
 const CHUNK_ENTRIES = 100;
 const CHUNK_BYTES = 1024 * 1024;
 
@@ -239,7 +242,10 @@ export class LevelKeyValues implements KeyValues {
   }
 }
 
-/** A failed write never reaches LevelDB's memtable, so reads still return the previous values. */
+/**
+ * Returns the changes that undo a failed write. A failed write never reaches LevelDB's memtable, so
+ * reads still return the previous values.
+ */
 async function readUndoChanges(level: Level, changes: readonly Change[]): Promise<Change[]> {
   const keys = changes.map((change) => change.key);
   const values = await level.getMany(keys, encodings);

@@ -41,7 +41,10 @@ class AdmittedBatch implements RecordBatch {
   /** The encoded size, using an upper bound for records that are not yet encoded. */
   readonly bytes: number;
 
-  /** Encodes all records except targets beyond the budget. Throws {@link LogError} on failure. */
+  /**
+   * Encodes the records, but defers the target assignment records that exceed
+   * {@link TARGET_ENCODING_BUDGET}. Throws {@link LogError} on failure.
+   */
   constructor({ shard, timestampMs, records }: RecordBatch) {
     this.shard = shard;
     this.timestampMs = timestampMs;

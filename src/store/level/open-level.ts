@@ -28,7 +28,9 @@ export async function openChecked({ folder, shardCount }: CheckedOptions): Promi
   }
 }
 
-/** Rejects a damaged store. No data file changes, so every later attempt is rejected too. */
+/**
+ * Throws if the store is damaged. The check modifies no data file, so a restart cannot hide damage.
+ */
 export async function requireIntact(folder: string): Promise<void> {
   const damage = await findDamage(folder);
   if (damage.length === 0) return;
@@ -44,7 +46,10 @@ export async function requireStoppedStore(folder: string): Promise<void> {
   await requireUnlocked(folder);
 }
 
-/** With these options, LevelDB takes its lock and then always fails before it starts recovery. */
+/**
+ * Throws if another process has the store open. The contradictory options make LevelDB try its lock
+ * and then fail before recovery, which would modify the files.
+ */
 async function requireUnlocked(folder: string): Promise<void> {
   await openLevel(folder, { createIfMissing: false, errorIfExists: true }).catch(
     (error: StoreError) => {

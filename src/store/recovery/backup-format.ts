@@ -37,7 +37,7 @@ function encodeEntry([key, value]: Entry): Buffer[] {
   return [lengths, key, value];
 }
 
-/** Streams the entries of a backup. They are verified only once the iteration has finished. */
+/** Streams the entries of a backup. The checksum is not verified until after the last entry. */
 export async function* readBackup(path: string): AsyncGenerator<Entry> {
   const invalid = (reason: string) =>
     new StoreError('damaged', `Invalid backup ${path}: ${reason}`);

@@ -31,7 +31,7 @@ export async function saveBackup(path: string, bytes: AsyncIterable<Buffer>): Pr
   }
 }
 
-/** Creates a store from a backup, unless that is invalid. Returns the number of entries. */
+/** Verifies a backup and creates a store from it. Returns the number of entries. */
 export async function restoreBackup(path: string, folder: string): Promise<number> {
   const count = await verifyBackup(path);
   await createStore(folder, readBackup(path));

@@ -40,7 +40,8 @@ export async function createStore(
   } finally {
     await level.close();
   }
-  // Reopening moves the log into a table, whose truncation is detected without a watermark.
+  // Reopening makes LevelDB move its write-ahead log into a table. The manifest records each
+  // table's size, so truncation is detectable even though this store has no WATERMARK file yet.
   await (await openLevel(folder, { createIfMissing: false })).close();
   await rm(marker);
   await syncFolder(folder);

@@ -21,7 +21,8 @@ const RECORD_TYPE_OFFSET = 3;
 const OFFSET_COMMIT_TYPE = 1;
 
 /**
- * Copies the latest intact version of each self-contained entry into a new store.
+ * Copies the latest intact offsets, topics, config overrides, gateway addresses and identity from a
+ * damaged store into a new one.
  *
  * Members and assignments are left out, because an incomplete set of their records could give a
  * task two owners. They are rebuilt when applications rejoin.

@@ -11,7 +11,11 @@ export type TopologyFormat = (typeof TOPOLOGY_FORMATS)[number];
 /** Shared, so that the process runs one layout at a time. It holds no thread while idle. */
 const svgRenderer = new SvgRenderer(systemClock);
 
-/** @throws {LayoutError} If an SVG cannot be drawn. */
+/**
+ * Renders a group's topology as text or as a diagram.
+ *
+ * @throws {LayoutError} If an SVG cannot be drawn.
+ */
 export async function renderTopology(
   view: GroupTopology,
   format: Exclude<TopologyFormat, 'json'>,

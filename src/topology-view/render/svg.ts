@@ -29,8 +29,8 @@ export class LayoutError extends Error {
 }
 
 /**
- * Runs Graphviz on one graph at a time. Each graph gets a new thread, because a layout can only be
- * interrupted by terminating it, and WebAssembly memory never shrinks.
+ * Draws topologies as SVG, running Graphviz on one graph at a time. Each graph gets a new thread,
+ * because only terminating the thread can interrupt a layout, and WebAssembly memory never shrinks.
  */
 export class SvgRenderer {
   readonly #clock: Pick<Clock, 'after'>;
