@@ -73,7 +73,10 @@ ${CASE_LEGEND}
 See docs/assignors.md for the tables and the JSON keys.
 `;
 
-/** Scripts that read JSON rely on `gate-sticky`, and Kafka has only the `sticky` assignor. */
+/**
+ * Chooses the grid (the list of cases) to run. The default is `quick`, but `gate-sticky` is used
+ * with `--json`, because scripts expect its cases, and with Kafka, which has only `sticky`.
+ */
 export function selectGrid(
   flags: Pick<AssignFlags, 'grid' | 'json' | 'against-kafka' | 'start'>,
 ): Grid {

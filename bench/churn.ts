@@ -147,7 +147,7 @@ const OPTIONS = {
   json: JSON_OPTION,
 };
 
-/** Memory use grows with these products of options. */
+/** Limits on the products of options, such as groups times members, which determine memory use. */
 const PRODUCT_LIMITS = [
   { factors: ['groups', 'members'], max: 100_000 },
   { factors: ['groups', 'tasks'], max: 2_000_000 },

@@ -1,5 +1,6 @@
 /**
- * Measures the decision logic for an idle heartbeat, without networking or storage.
+ * Measures how long the state machine takes to handle a heartbeat that changes nothing, without
+ * networking or storage.
  * Usage: node dist/bench/heartbeat-decision.js
  */
 
@@ -34,6 +35,7 @@ export function measureHeartbeatDecision(
   const context = idleContext(members);
   const entry = sendFirstHeartbeats(createStableGroup(members), context);
   const requests = Array.from({ length: Math.min(members, MEMBERS_VISITED) }, (_, index) =>
+    // Multiplying by a prime scatters the visited members across the group.
     idleRequest(`member-${(index * 7919) % members}`),
   );
   let check = 0;
@@ -49,7 +51,10 @@ export function measureHeartbeatDecision(
   return { members, nanoseconds, check };
 }
 
-/** A member's first heartbeat is not idle: it records the API version and resolves the topology. */
+/**
+ * Sends one heartbeat per member before timing starts. A member's first heartbeat does extra work:
+ * it records the API version and resolves the topology.
+ */
 function sendFirstHeartbeats(entry: GroupEntry, context: DecisionContext): GroupEntry {
   let updated = entry;
   for (const memberId of entry.group?.members.keys() ?? []) {

@@ -1,4 +1,5 @@
-// Measures fairness under pipelined load, and how time and memory grow with the size of the input.
+// Measures whether the server stays responsive while other clients flood it with requests, and how
+// its CPU time and memory grow when the input becomes ten times larger.
 
 import type { ChildProcess } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
@@ -100,7 +101,10 @@ async function sampleLatency(members: readonly ScriptedMember[]) {
   };
 }
 
-/** The flooding member shares a group with the bystanders, so they also share a mailbox queue. */
+/**
+ * Measures the heartbeat latency of ordinary members (bystanders) before and during a flood of
+ * heartbeats. The flooding member is in their group, so all requests wait in the same queue.
+ */
 async function measureFairness(_server: ChildProcess, address: BrokerAddress) {
   const client = await LoadClient.connect(address, BYSTANDERS);
   await client.createSourceTopic(PARTITIONS);

@@ -63,7 +63,8 @@ export async function benchRefine(
   const entry = createGroup(benchCase, context);
   const heartbeat = (state: GroupEntry, memberId: string) =>
     decideHeartbeat(state, idleRequest(memberId), CLIENT, context);
-  // Task 0 moves from member 0 to member 2, which gets a warm-up. The bystander gets none.
+  // Task 0 moves from member 0 to member 2, which therefore gets a warm-up task. The bystander is a
+  // member that gets no warm-up task.
   const [destination, bystander] = [formatMemberId(2), formatMemberId(benchCase.members - 3)];
   const cached = { ...entry, transient: heartbeat(entry, bystander).transient };
   const uncached = { ...cached, transient: { ...cached.transient, cachedRefinement: undefined } };

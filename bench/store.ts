@@ -17,7 +17,10 @@ import { describeMachine } from './lib/output.ts';
 
 const SHARDS = 50;
 
-/** A batch holds either a member's target with the target metadata, or its current assignment. */
+/**
+ * What each appended batch contains: either one member's target assignment plus the target
+ * assignment metadata, or one member's current assignment.
+ */
 export type RecordKind = 'target' | 'currentAssignment';
 
 export type StoreLoad = {
@@ -55,7 +58,7 @@ export async function benchStore(load: StoreLoad): Promise<StoreResult> {
       for (let epoch = 1; epoch <= appendsEach; epoch++) {
         const startMs = performance.now();
         const records = RECORD_FACTORIES[appended](writer, epoch);
-        // A shard also admits each batch before appending it.
+        // The coordinator calls `admit` before every append, so the measurement includes its cost.
         const batch = log.admit({ shard: writer % SHARDS, timestampMs: 0, records });
         await log.append([batch]);
         latenciesMs.push(performance.now() - startMs);

@@ -133,7 +133,10 @@ async function withInitialAssignment(problem: ProblemFile, assign: Assign): Prom
   return { ...withAssignment(problem, requireAssignment(initial, fallback)), previousBy: 'sticky' };
 }
 
-/** Two members that are adjacent in id order report each stateful task, a million records apart. */
+/**
+ * Adds offset reports. Each stateful task is reported by two members that are adjacent in id order,
+ * one of which is a million records behind the other.
+ */
 function withOffsets(problem: ProblemFile): ProblemFile {
   const memberIds = problem.members.map(({ id }) => id).sort(byCodeUnits);
   const offsetsByMember = new Map<string, MutableOffsets>();

@@ -1,4 +1,4 @@
-// A grid is a named list of benchmark cases.
+// Defines the grids of `headgate bench assign --grid`. A grid is a named list of benchmark cases.
 
 import type { ProblemFile } from '../../src/problem/problem-file.ts';
 import { type Assign, type CaseShape, createCase } from './cases.ts';

@@ -11,7 +11,10 @@ const JAVA_TIMEOUT_MS = 20_000;
 
 export const KAFKA_UNTIMED: Command = [ORACLE, 'assign', '--once'];
 
-/** The JVM needs a longer warm-up than V8. It ends early once the times stop falling. */
+/**
+ * Warms up for at most 8 s, because the JVM needs longer than V8, and then measures for 2 s. The
+ * warm-up ends early once the times stop falling.
+ */
 export const KAFKA_TIMED: Command = [
   ORACLE,
   'assign',

@@ -1,3 +1,5 @@
+/** Generates the rolling bounce cases of the assignor benchmark. */
+
 import type { Partitions, ProblemFile, ProblemMember } from '../../src/problem/problem-file.ts';
 import {
   type Assign,

@@ -43,11 +43,11 @@ export type CaseResult = AssignorOutput & {
   readonly cell: string;
   readonly implementation: string;
   readonly assignor: string;
-  /** The assignor alone, from encoded input to encoded output. */
+  /** The time of the assignor alone, from encoded input to encoded output. */
   readonly timing?: Timing;
   /** End to end: encoding, transfer to a worker thread, assignment, validation and decoding. */
   readonly wholeTiming?: Timing;
-  /** Comparing the result with the current target assignment and creating the records. */
+  /** The time to compare the result with the current target assignment and create the records. */
   readonly installTiming?: Timing;
   /** How long a rebalance blocks the event loop at a time. */
   readonly loopHoldsMs?: LoopBlocking;

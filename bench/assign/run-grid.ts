@@ -1,3 +1,5 @@
+/** Runs a grid (a named list of assignor benchmark cases). report.ts explains the result keys. */
+
 import { createHash } from 'node:crypto';
 import type { ProblemFile } from '../../src/problem/problem-file.ts';
 import type { Assign } from './cases.ts';

@@ -1,6 +1,6 @@
 /**
- * Compares the time to derive and serialize journal entries with the time that the shards need for
- * the same rebalances. It uses the shard test harness, so it needs a checkout.
+ * Measures the CPU cost of the journal (the stored history of rebalances), relative to the cost of
+ * the rebalances themselves. The benchmark uses test code, so it needs a clone of the repository.
  */
 
 import type { JournalEntry } from '../../actors/ports.ts';
@@ -43,6 +43,10 @@ async function cpuMs(action: () => unknown): Promise<number> {
   return Math.round((user + system) / 1000);
 }
 
+/**
+ * Sends rounds of heartbeats from the first `count` members. With the option `told`, a member
+ * reports that it runs the tasks that it was last assigned.
+ */
 async function sendHeartbeats(count: number): Promise<void> {
   for (let round = 0; round < ROUNDS; round++) {
     const responses = members.slice(0, count).map(async (member, i) => {
@@ -54,6 +58,7 @@ async function sendHeartbeats(count: number): Promise<void> {
   }
 }
 
+/** The number of members that send heartbeats in each phase. */
 const phases = { start: MEMBERS / 2, double: MEMBERS, idle: MEMBERS, 'one crash': MEMBERS - 1 };
 for (const [phase, count] of Object.entries(phases)) {
   const shardMs = await cpuMs(() => sendHeartbeats(count));

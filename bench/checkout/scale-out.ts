@@ -1,8 +1,10 @@
 /**
- * Times a real Kafka Streams application that scales from one instance to three, with Kafka's
- * coordinator and with a gateway in front of the same broker. All settings are defaults.
+ * Times a real Kafka Streams application that scales from one instance to three, once with Kafka's
+ * coordinator and once with a Headgate gateway in front of the same broker. All settings are
+ * defaults.
  *
- * It uses the test oracle, so it needs a checkout, Java 17 and Maven.
+ * Kafka runs through test/oracle, so the benchmark needs a clone of the repository, Java 17 and
+ * Maven.
  */
 
 import { formatHostPort } from '../../src/config/host-port.ts';
@@ -25,7 +27,8 @@ async function timeScaleOut(bootstrap: string, name: string, records: number): P
     await app.produce(records / KEYS);
     app.start('a', 'count', out);
     await app.balanced(TASK_COUNT);
-    // Counts reach the changelog and the output together, at the first commit.
+    // Wait until there is state to restore. The application writes its counts to the changelog and
+    // to the output topic in the same commit.
     if (records > 0) await app.finalCounts(out, records / KEYS);
     const startedMs = performance.now();
     for (const instance of ['b', 'c']) app.start(instance, 'count', out);

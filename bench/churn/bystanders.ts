@@ -14,10 +14,10 @@ export type BystanderLoad = {
 const GROUP_SIZE = 10;
 
 /**
- * Members of stable groups whose heartbeat latency is measured.
+ * Members of stable groups whose heartbeat latency is measured while other groups rebalance.
  *
- * They have their own thread and connections. Otherwise the churning groups would delay their
- * timers, and also their responses, which the server sends in order on each connection.
+ * Bystanders have their own thread, so that the rebalancing members cannot delay their timers. They
+ * also have their own connections, because the server responds in order on each connection.
  */
 export class Bystanders {
   readonly #worker: Worker;

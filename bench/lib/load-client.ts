@@ -5,7 +5,7 @@ import { expectAccepted, type MemberOptions, ScriptedMember } from '../../src/cl
 export const MAX_CONNECTIONS = 20;
 /** A `ClientConnection` allows 1,000 requests in flight. */
 export const MAX_IN_FLIGHT = MAX_CONNECTIONS * 1_000;
-/** All members send their join requests at once. */
+/** All members send their join requests at once, so each needs one in-flight request. */
 export const MAX_MEMBERS = MAX_IN_FLIGHT;
 export const SOURCE_TOPIC = 'in';
 

@@ -20,7 +20,7 @@ const STARTUP_TIMEOUT_MS = 30_000;
 const REPORT_TIMEOUT_MS = 10_000;
 /** USER_HZ, the unit of CPU times in /proc. */
 const TICKS_PER_SECOND = 100;
-/** No member must expire while thousands of others are still joining. */
+/** The timeout is long so that no member expires while thousands of others are still joining. */
 const SESSION_TIMEOUT_MS = 3_600_000;
 
 /** The IPC messages that report-loop-delay.ts handles inside the server. */
@@ -61,7 +61,8 @@ export async function measureServerLoop<T>(
 export async function readCpuSeconds({ pid }: ChildProcess): Promise<number | undefined> {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined);
   if (stat === undefined) return undefined;
-  // Skip the pid and the command name, which is in parentheses and may contain spaces.
+  // Skip the pid and the command name, which is in parentheses and may contain spaces. Among the
+  // remaining fields, utime and stime are at indexes 11 and 12.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const [userTicks, systemTicks] = fields.slice(11, 13);
   return (Number(userTicks) + Number(systemTicks)) / TICKS_PER_SECOND;

@@ -3,7 +3,8 @@ import { readProblemFile } from './read-problem-file.ts';
 import { ProblemFileError } from './validators.ts';
 
 /**
- * Hypothetical changes to a problem for `headgate assign`, applied in the order of these fields.
+ * Hypothetical changes that `headgate assign` makes to a saved assignor input (see
+ * docs/problem-files.md). They are applied in the order of these fields.
  */
 export type ProblemEdits = {
   readonly assignor?: string | undefined;

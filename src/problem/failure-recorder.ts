@@ -7,7 +7,10 @@ import { VERSION } from '../lib/version.ts';
 import type { ProblemFolder } from './problem-folder.ts';
 import { serializeGroupProblem } from './write-problem-file.ts';
 
-/** Failures of built-in assignors that a problem file helps to diagnose, unlike a full queue. */
+/**
+ * The failures of built-in assignors that are worth saving. The others, such as a full queue,
+ * cannot be diagnosed from the assignor's input.
+ */
 const BUILT_IN_FAULTS: ReadonlySet<AssignorErrorName> = new Set([
   'broken',
   'failed',
@@ -42,9 +45,9 @@ const SAVE_INTERVAL_MS = 600_000;
 const RECENT_FAILURES_MAX = 1_000;
 
 /**
- * Wraps an assignor and saves a problem file when it fails, or when a custom assignor needs its
- * fallback. The file's path is logged and appended to the failure reason, which appears in the
- * group's journal. Saving does not change or delay the assignment.
+ * Wraps an assignor and saves its input as a problem file (docs/problem-files.md) whenever a run
+ * fails, even if a fallback assignor then succeeds. The file's path is logged and appended to the
+ * failure reason, which `headgate groups why` shows. Saving never changes or delays the assignment.
  */
 export class FailureRecorder implements AssignorPort {
   readonly #assignor: AssignorPort;

@@ -10,7 +10,10 @@ import type { TaskList, TaskOffset } from '../../machines/model/tasks.ts';
 /** Distinct partitions by subtopology id. */
 export type Partitions = Readonly<Record<string, readonly number[]>>;
 
-/** Offset sums by subtopology id and partition. Values of 2^53 and above are decimal strings. */
+/**
+ * The sum of each task's changelog offsets, by subtopology id and partition. Values of 2^53 and
+ * above are decimal strings.
+ */
 export type Offsets = Readonly<Record<string, Readonly<Record<string, number | string>>>>;
 
 /** A member with its current tasks and reported offsets. */
@@ -36,7 +39,7 @@ export type ProblemMember = {
  * public format, which the benchmark cases also use.
  */
 export type ProblemFile = {
-  /** The name of the problem. */
+  /** The name of the problem: a group id, or the name of a case (a cell) in a benchmark grid. */
   readonly cell: string;
   /** Defaults to `sticky`. */
   readonly assignor?: string;

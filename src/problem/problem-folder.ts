@@ -26,8 +26,9 @@ const LABEL_MAX = 60;
 type Job = { readonly file: string; readonly chunks: Iterable<string> };
 
 /**
- * A folder of problem files, bounded in count and size by deleting the oldest. Files are written in
- * the background, one at a time, and appear atomically. A failed write only logs a warning.
+ * A folder of saved assignor inputs (docs/problem-files.md). The oldest files are deleted to limit
+ * their number and total size. Files are written in the background, one at a time, and appear
+ * atomically. A failed write only logs a warning.
  */
 export class ProblemFolder {
   readonly #folder: string;

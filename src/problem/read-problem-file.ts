@@ -1,3 +1,5 @@
+/** Parses and validates problem files, which hold an assignor's input (docs/problem-files.md). */
+
 import type { Offsets, Partitions, ProblemFile, ProblemMember } from './problem-file.ts';
 import {
   anyString,
@@ -16,8 +18,8 @@ import {
 } from './validators.ts';
 
 /**
- * Larger input is rejected before parsing. A group with 10,000 members and 100,000 tasks needs
- * about a tenth of this.
+ * The maximum size of a problem file, checked before parsing. A group with 10,000 members and
+ * 100,000 tasks needs about a tenth of this size.
  */
 export const PROBLEM_BYTES_MAX = 64 * 1_024 * 1_024;
 export const PROBLEM_MEMBERS_MAX = 100_000;

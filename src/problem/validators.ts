@@ -1,6 +1,9 @@
 /** Composable validators for parsed JSON, from which the problem file schema is built. */
 
-/** An invalid problem. The one-line message gives the location and value, but not the file name. */
+/**
+ * Reports an invalid problem file. The one-line message gives the JSON path and the value found
+ * there, but not the file name.
+ */
 export class ProblemFileError extends Error {
   override readonly name = 'ProblemFileError';
 }

@@ -1,3 +1,5 @@
+/** Serializes an assignor's input as a problem file (docs/problem-files.md). */
+
 import {
   type AssignmentMember,
   type AssignmentProblem,

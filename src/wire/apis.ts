@@ -1,3 +1,5 @@
+/** The table of Kafka APIs that have a schema, and the functions that encode and decode them. */
+
 import { Codecs } from './codecs.ts';
 import { addOffsetsToTxnRequest, addOffsetsToTxnResponse } from './messages/add-offsets-to-txn.ts';
 import {
@@ -262,6 +264,7 @@ const FORWARDED_FLEXIBLE_SINCE = new Map<number, number>([
   [48, 1], // DescribeClientQuotas
   [49, 1], // AlterClientQuotas
 ]);
+/** APIs without a schema from this key upwards are treated as flexible in every version. */
 const FIRST_ALWAYS_FLEXIBLE_KEY = 50;
 
 /** Returns whether an API version uses tagged fields. Also covers client APIs without a schema. */

@@ -35,7 +35,10 @@ function findErrorPaths(fields: Fields): ErrorPaths | undefined {
   return hasErrorCode || children.length > 0 ? { hasErrorCode, children } : undefined;
 }
 
-/** Allocates the set only when an error is found, because most responses have none. */
+/**
+ * Adds the error codes in `body` to `accumulator` and returns it. The set is allocated only when
+ * the first error is found, because most responses have none.
+ */
 function collect(
   { hasErrorCode, children }: ErrorPaths,
   body: Body,

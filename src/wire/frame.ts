@@ -15,7 +15,8 @@ const NO_BYTES = Buffer.alloc(0);
  * Splits a byte stream into frames and strips their four-byte length prefixes.
  *
  * A frame within a single chunk is returned as a view of that chunk. Other frames are assembled in
- * a buffer that doubles as data arrives, so declaring a large length does not allocate it.
+ * a buffer that doubles as data arrives, so a peer cannot force a large allocation merely by
+ * declaring a large length.
  *
  * The stream cannot be resynchronized after an error, so the caller must close the connection.
  */

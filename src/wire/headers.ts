@@ -22,15 +22,24 @@ export type ResponseHeader = {
 
 const API_VERSIONS_KEY = apis.ApiVersions.key;
 const LENGTH_BYTES = 4;
-/** A frame above this size takes over the scratch buffer instead of being copied out of it. */
+/**
+ * Frames are encoded in a shared scratch buffer and then copied out. For a frame above this size,
+ * the caller receives the buffer itself and a new scratch buffer is allocated.
+ */
 const SCRATCH_BYTES_MAX = 1 << 20;
 
-/** Returns 2 for a flexible API version, including future versions of ApiVersions, and else 1. */
+/**
+ * Returns the request header version: 2 if the API version is flexible, and otherwise 1. Future
+ * versions of ApiVersions count as flexible.
+ */
 export function requestHeaderVersion(apiKey: number, apiVersion: number): 1 | 2 {
   return isFlexibleApi(apiKey, apiVersion) ? 2 : 1;
 }
 
-/** Returns 1 for a flexible API version and else 0. ApiVersions always uses version 0. */
+/**
+ * Returns the response header version: 1 if the API version is flexible, and otherwise 0. An
+ * ApiVersions response always has header version 0.
+ */
 export function responseHeaderVersion(apiKey: number, apiVersion: number): 0 | 1 {
   return apiKey !== API_VERSIONS_KEY && isFlexibleApi(apiKey, apiVersion) ? 1 : 0;
 }

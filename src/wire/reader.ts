@@ -189,7 +189,10 @@ export class Reader {
     return text;
   }
 
-  /** Rechecks the length after decoding, because replacing invalid bytes can triple it. */
+  /**
+   * Decodes a string and checks its length again, because each invalid byte becomes a three-byte
+   * replacement character.
+   */
   private longText(position: number, length: number): string {
     const text = utf8(this.buffer, position, position + length);
     if (length * REPLACEMENT_BYTES <= STRING_BYTES_MAX) return text;

@@ -1,3 +1,5 @@
+/** Encodes and decodes Kafka record batches (message format v2). */
+
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { crc32c } from './crc32c.ts';
 import { Reader } from './reader.ts';
@@ -28,7 +30,7 @@ export type RecordBatch = {
   readonly control: boolean;
   /** If true, `baseTimestamp` is the time after which compaction may remove tombstones. */
   readonly deleteHorizon: boolean;
-  /** Refers to the original last record, which compaction may since have removed. */
+  /** The offset of the last record relative to `baseOffset`, even if compaction has removed it. */
   readonly lastOffsetDelta: number;
   readonly baseTimestamp: bigint;
   readonly maxTimestamp: bigint;
@@ -54,6 +56,7 @@ const MAGIC = 2;
 const PREFIX_BYTES = 12;
 /** The size of the header fields from the leader epoch through the record count. */
 const FIXED_BYTES = 49;
+/** The position in a batch of the attributes field, where the checksummed bytes begin. */
 const CRC_START_OFFSET = 21;
 const NO_ID = -1;
 /** The limit per batch, which guards against decompression bombs. */
@@ -177,6 +180,7 @@ function decodeRecord(reader: Reader, batch: Omit<RecordBatch, 'records'>): LogR
     throw reader.error(`A record declares ${length} bytes, ${reader.remaining} are left`);
   }
   const end = reader.offset + length;
+  // Skip the record attributes, which Kafka does not use.
   reader.i8();
   const timestampDelta = reader.varlong();
   const offsetDelta = reader.varint();
@@ -295,6 +299,7 @@ function encodeRecords(batch: RecordBatch): Buffer {
   const body = new Writer();
   for (const record of batch.records) {
     body.reset();
+    // The record attributes are unused and always zero.
     body.i8(0);
     body.varlong(record.timestamp - batch.baseTimestamp);
     body.varint(Number(record.offset - batch.baseOffset));

@@ -87,7 +87,10 @@ export class Field<out T> {
     return this.with({ tag });
   }
 
-  /** Lets a version that lacks the field drop a non-default value instead of rejecting it. */
+  /**
+   * Makes the encoder omit the field silently in versions that lack it. Otherwise, setting the
+   * field to a non-default value in such a version is an error.
+   */
   ignorable(): Field<T> {
     return this.with({ ignorable: true });
   }

@@ -4,7 +4,10 @@ import { buildGroup } from './group.ts';
 import { checkInvariants, type ReportViolation, recordAssignment } from './invariants.ts';
 import { type Metrics, measureDiversity, measureQuality, minimumSpread } from './quality.ts';
 
-/** The property names are JSON keys in the output of `cells.mjs grade --json`. */
+/**
+ * The validity and quality of one assignment. The property names are JSON keys in the output of
+ * `test/oracle/cells.mjs grade --json`.
+ */
 export type Grade = {
   /**
    * `absent`: the implementation lacks the assignor. `refused`: it correctly rejected a group
@@ -15,7 +18,7 @@ export type Grade = {
   readonly rules: Readonly<Record<string, number>>;
   /** The first violation of each invariant. */
   readonly examples: Readonly<Record<string, string>>;
-  /** The quality metrics. */
+  /** The quality metrics, under keys such as Q1 that docs/assignors.md defines. */
   readonly q: Metrics;
   /** The best possible values of the balance metrics. */
   readonly best?: Metrics;

@@ -107,7 +107,10 @@ function activeRetention(tasks: readonly Task[]): Retention {
   return retention;
 }
 
-/** A promoted standby counts as retained. Standbys beyond the replica limit are not counted. */
+/**
+ * Counts the standbys that stay in place, including those promoted to active. Standbys that had to
+ * be dropped because the task has too many replicas are left out of the total.
+ */
 function standbyRetention(group: Group): Retention {
   const maxReplicas = Math.min(group.standbysPerTask + 1, group.processes.length);
   const retention = { total: 0, onMember: 0, onProcess: 0 };
@@ -127,7 +130,10 @@ function standbyRetention(group: Group): Retention {
   return retention;
 }
 
-/** A replica is built when a process gains it. It also moves if another process loses one. */
+/**
+ * Counts a replica as built if it is new to its process, and also as moved if another process loses
+ * a replica of the same task.
+ */
 function countReplicaChanges({ statefulTasks }: Group): { moved: number; built: number } {
   const changes = { moved: 0, built: 0 };
   for (const task of statefulTasks) {
@@ -140,7 +146,10 @@ function countReplicaChanges({ statefulTasks }: Group): { moved: number; built: 
   return changes;
 }
 
-/** Counts the active task moves beyond those that balance requires. Can be negative. */
+/**
+ * Counts the active task moves beyond those that balance requires. The result can be negative for
+ * an unbalanced assignment.
+ */
 function countExcessMoves({ members }: Group, tasks: readonly Task[]): number | null {
   if (members.length === 0) return null;
   const quota = Math.floor(tasks.length / members.length);
@@ -177,7 +186,8 @@ function countAvoidableColdStarts(group: Group): number {
   const caughtUp = new Map<Task, Process[]>(group.statefulTasks.map((task) => [task, []]));
   for (const member of group.members) {
     const lags = reportedLags(group, member);
-    // A member reports an active task only while restoring it.
+    // A member reports offsets for an active task only while restoring it, so an active task
+    // without a report is caught up.
     for (const task of findTasks(group, member.active)) {
       if (!lags.has(task)) lags.set(task, 0);
     }

@@ -48,6 +48,7 @@ export const consumerGroupDescribeResponse = message(
             memberType: i8.since(1).default(-1).ignorable(),
           }),
         ),
+        // INT32_MIN means that the authorized operations were not requested.
         authorizedOperations: i32.default(-2147483648),
       }),
     ),

@@ -5,6 +5,7 @@ export const describeClusterRequest = message(
   { versions: [0, 2], flexibleSince: 0 },
   {
     includeClusterAuthorizedOperations: bool,
+    // Type 1 stands for brokers and type 2 for controllers.
     endpointType: i8.since(1).default(1),
     includeFencedBrokers: bool.since(2),
   },
@@ -29,6 +30,7 @@ export const describeClusterResponse = message(
         isFenced: bool.since(2),
       }),
     ),
+    // INT32_MIN means that the authorized operations were not requested.
     clusterAuthorizedOperations: i32.default(-2147483648),
   },
 );

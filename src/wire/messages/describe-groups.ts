@@ -32,6 +32,7 @@ export const describeGroupsResponse = message(
             memberAssignment: bytes,
           }),
         ),
+        // INT32_MIN means that the authorized operations were not requested.
         authorizedOperations: i32.since(3).default(-2147483648),
       }),
     ),

@@ -41,6 +41,7 @@ export const describeTopicPartitionsResponse = message(
             offlineReplicas: array(i32),
           }),
         ),
+        // INT32_MIN means that the authorized operations were not requested.
         topicAuthorizedOperations: i32.default(-2147483648),
       }),
     ),

@@ -17,6 +17,7 @@ export const listConfigResourcesResponse = message(
     configResources: array(
       struct({
         resourceName: str,
+        // Type 16 is CLIENT_METRICS, the only resource type that version 0 lists.
         resourceType: i8.since(1).default(16).ignorable(),
       }),
     ),

@@ -48,6 +48,7 @@ export const metadataResponse = message(
             offlineReplicas: array(i32).since(5).ignorable(),
           }),
         ),
+        // INT32_MIN means that the authorized operations were not requested.
         topicAuthorizedOperations: i32.since(8).default(-2147483648),
       }),
     ),

@@ -42,6 +42,7 @@ export const shareGroupDescribeResponse = message(
             }),
           }),
         ),
+        // INT32_MIN means that the authorized operations were not requested.
         authorizedOperations: i32.default(-2147483648),
       }),
     ),

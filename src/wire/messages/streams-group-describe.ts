@@ -89,6 +89,7 @@ export const streamsGroupDescribeResponse = message(
             isClassic: bool,
           }),
         ),
+        // INT32_MIN means that the authorized operations were not requested.
         authorizedOperations: i32.default(-2147483648),
         topologyDescription: topologyDescription.nullable().since(1),
         topologyDescriptionStatus: i8.since(1),

@@ -28,7 +28,7 @@ import {
 /** A serialized record. A null value is a tombstone. */
 export type EncodedRecord = { readonly key: Buffer; readonly value: Buffer | null };
 
-/** A record of another group type. It shows that the group id is in use. */
+/** A record of a classic, consumer or share group. It shows that the group id is in use. */
 export type ForeignRecord = {
   readonly type: 'foreign';
   readonly groupType: 'classic' | 'consumer' | 'share';
@@ -43,7 +43,9 @@ export type UnknownRecord = { readonly type: 'unknown'; readonly recordType: num
 
 const VALUE_VERSION = 0;
 const OFFSET_VERSION = 4;
-/** The only version with an expiry timestamp. It has no leader epoch or topic id. */
+/**
+ * The only OffsetCommit value version with an expiry timestamp. It has no leader epoch or topic id.
+ */
 const EXPIRING_OFFSET_VERSION = 1;
 const NEVER_EXPIRES = -1;
 
@@ -315,7 +317,10 @@ function toTaskIds({ subtopologyId, partitions }: TaskIds): TaskIds {
   return { subtopologyId, partitions: [...partitions].sort((a, b) => a - b) };
 }
 
-/** Uses the member epoch for every task unless there is exactly one assignment epoch per task. */
+/**
+ * Sorts active tasks together with their assignment epochs. If the record does not have exactly one
+ * epoch per task, every task gets the member epoch.
+ */
 function toActiveTaskIds(stored: StoredTasks, memberEpoch: number): ActiveTaskIds {
   const { subtopologyId, partitions, assignmentEpochs } = stored;
   const epochs = assignmentEpochs?.length === partitions.length ? assignmentEpochs : undefined;

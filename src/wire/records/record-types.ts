@@ -1,3 +1,5 @@
+/** The table of record types in `__consumer_offsets`, with codecs for their keys and values. */
+
 import { Codecs } from '../codecs.ts';
 import { Reader } from '../reader.ts';
 import type { AnyMessage, InputOf, Message } from '../schema.ts';
@@ -184,7 +186,7 @@ export function encodeRecordValue<N extends RecordName>(
 /** A scratch buffer that grows beyond this size is released after use. */
 const SCRATCH_BYTES_MAX = 64 * 1024;
 
-/** Shared by all records, because allocating a writer costs more than encoding a typical one. */
+/** All records share one writer, because allocating a writer costs more than encoding a record. */
 let scratch = new Writer();
 
 function copyOfScratch(): Buffer {

@@ -71,8 +71,8 @@ export const streamsGroupTargetAssignmentMemberValue = message(
 );
 
 /**
- * Kafka's schema gives `assignmentEpochs` a null default, but its generated code uses an empty
- * array. This follows the generated code, so that the bytes match.
+ * Kafka's JSON schema gives `assignmentEpochs` a null default, but Kafka's generated code uses an
+ * empty array. Headgate follows the generated code, so that both write the same bytes.
  */
 const ownedTaskIds = struct({
   subtopologyId: str,

@@ -3,7 +3,10 @@ import type { TargetMemberRecord } from '../../../machines/state/records.ts';
 
 /** The maximum UTF-8 length of one UTF-16 code unit. */
 const CHARACTER_BYTES_MAX = 3;
-/** Overhead per subtopology: the id length, the partition count and the tagged field count. */
+/**
+ * The overhead per subtopology: the id length and the partition count, which are varints of up to
+ * five bytes, and one byte for the tagged field count.
+ */
 const ENTRY_BYTES_MAX = 5 + 5 + 1;
 /** A task is stored as an int32 partition number. */
 const TASK_BYTES = 4;
