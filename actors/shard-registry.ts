@@ -4,6 +4,7 @@ import { ShardActor } from './shard/shard-actor.ts';
 
 /** A load alternates between disk reads and decoding, so a few concurrent loads keep both busy. */
 const LOAD_CONCURRENCY = 4;
+const IDLE_POLL_INTERVAL_MS = 5;
 
 /** Creates, loads and closes the shards of the process, and notifies them of topic changes. */
 export class ShardRegistry {
@@ -53,7 +54,7 @@ export class ShardRegistry {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + graceMs;
     while (!this.idle && clock.monotonicMs() < deadlineMs) {
-      await new Promise<void>((resolve) => clock.after(5, resolve));
+      await new Promise<void>((resolve) => clock.after(IDLE_POLL_INTERVAL_MS, resolve));
     }
     for (const shard of this.all) shard.close();
   }

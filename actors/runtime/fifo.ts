@@ -1,3 +1,6 @@
+/** The array is compacted once this many items, and at least half of all, have been taken. */
+const COMPACTION_MIN_ITEMS = 4096;
+
 /** An unbounded FIFO queue with amortized O(1) removal. The caller enforces any size limit. */
 export class Fifo<T> {
   #items: (T | undefined)[] = [];
@@ -22,7 +25,7 @@ export class Fifo<T> {
     if (this.#head === this.#items.length) {
       this.#items.length = 0;
       this.#head = 0;
-    } else if (this.#head >= 4096 && this.#head * 2 >= this.#items.length) {
+    } else if (this.#head >= COMPACTION_MIN_ITEMS && this.#head * 2 >= this.#items.length) {
       this.#items = this.#items.slice(this.#head);
       this.#head = 0;
     }

@@ -58,9 +58,9 @@ export class Jobs {
       const { analysis, ...result } = await this.#assignor.assign(problem, {
         deadlineMs: this.#deadlineMs,
       });
-      const ms = this.#clock.monotonicMs() - startedMs;
+      const durationMs = this.#clock.monotonicMs() - startedMs;
       const prepared = await runCooperatively(prepareTarget(problem.group, result), this.#clock);
-      this.#metrics.assignmentRun('assigned', ms, result.threadMs);
+      this.#metrics.assignmentRun('assigned', durationMs, result.threadMs);
       if (result.fallback !== undefined) this.#metrics.fallbackUsed(result.fallback);
       const hasPendingAnalysis = analysis !== undefined;
       const assigned = { groupEpoch, problem, result, prepared, hasPendingAnalysis };

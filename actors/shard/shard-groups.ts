@@ -11,6 +11,7 @@ export type PendingReply = { readonly send: () => void; readonly fail: (cause: u
 
 /** The changes of one scheduler tick, which are appended, committed or rolled back as a unit. */
 export type PendingWrite = {
+  /** The shard's groups with this write applied. */
   after: GroupEntries;
   readonly batches: RecordBatch[];
   readonly replies: PendingReply[];

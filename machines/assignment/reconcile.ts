@@ -135,12 +135,12 @@ function diffTasks({ member, target, holders, assignmentEpoch }: ReconcileInput)
   // In a large group, a rebalance leaves most members unchanged.
   if (sameTasksByRole(target, member.assigned)) return emptyDiff(member.assigned);
   const targetReplicas = unionTasks(target.standby, target.warmup);
-  const targetTaskCount = unionTasks(target.active, targetReplicas);
+  const allTargetTasks = unionTasks(target.active, targetReplicas);
 
   const missingActive = subtractTasks(target.active, active);
   const missingStandby = subtractTasks(target.standby, standby);
   const missingWarmup = subtractTasks(target.warmup, warmup);
-  const free = {
+  const unblocked = {
     active: selectTasks(
       missingActive,
       (id, partition) => !isBlocked(holders, member, 'active', id, partition),
@@ -156,34 +156,40 @@ function diffTasks({ member, target, holders, assignmentEpoch }: ReconcileInput)
   };
   // Role changes of the member's own tasks need not wait for its revocations.
   const ownReplicas = unionTasks(standby, warmup);
-  const inPlace = {
-    standby: intersectTasks(free.standby, unionTasks(active, warmup)),
-    warmup: intersectTasks(free.warmup, ownReplicas),
+  const roleChanges = {
+    standby: intersectTasks(unblocked.standby, unionTasks(active, warmup)),
+    warmup: intersectTasks(unblocked.warmup, ownReplicas),
   };
   const retainedActive = intersectTasks(active, target.active);
   const retainReplicas = (held: TaskList, swapped: TaskList, promoted: TaskList): TaskList =>
-    subtractTasks(subtractTasks(intersectTasks(held, targetTaskCount), swapped), promoted);
+    subtractTasks(subtractTasks(intersectTasks(held, allTargetTasks), swapped), promoted);
 
   return {
     revoke: {
       active: subtractTasks(active, target.active),
-      standby: subtractTasks(standby, targetTaskCount),
-      warmup: subtractTasks(warmup, targetTaskCount),
+      standby: subtractTasks(standby, allTargetTasks),
+      warmup: subtractTasks(warmup, allTargetTasks),
     },
     blocked: {
-      active: subtractTasks(missingActive, free.active),
-      standby: subtractTasks(missingStandby, free.standby),
-      warmup: subtractTasks(missingWarmup, free.warmup),
+      active: subtractTasks(missingActive, unblocked.active),
+      standby: subtractTasks(missingStandby, unblocked.standby),
+      warmup: subtractTasks(missingWarmup, unblocked.warmup),
     },
     duringRevocation: {
       active: retainedActive,
-      standby: unionTasks(retainReplicas(standby, inPlace.warmup, []), inPlace.standby),
-      warmup: unionTasks(retainReplicas(warmup, inPlace.standby, []), inPlace.warmup),
+      standby: unionTasks(retainReplicas(standby, roleChanges.warmup, []), roleChanges.standby),
+      warmup: unionTasks(retainReplicas(warmup, roleChanges.standby, []), roleChanges.warmup),
     },
     afterRevocation: {
-      active: unionActiveTasks(retainedActive, withEpoch(free.active, assignmentEpoch)),
-      standby: unionTasks(retainReplicas(standby, free.warmup, free.active), free.standby),
-      warmup: unionTasks(retainReplicas(warmup, free.standby, free.active), free.warmup),
+      active: unionActiveTasks(retainedActive, withEpoch(unblocked.active, assignmentEpoch)),
+      standby: unionTasks(
+        retainReplicas(standby, unblocked.warmup, unblocked.active),
+        unblocked.standby,
+      ),
+      warmup: unionTasks(
+        retainReplicas(warmup, unblocked.standby, unblocked.active),
+        unblocked.warmup,
+      ),
     },
   };
 }

@@ -104,31 +104,31 @@ function* traverseTasks(
  */
 class ChangeIndexByTask {
   readonly #bySubtopology = new Map<string, (number | undefined)[]>();
-  #lastId: string | undefined;
+  #lastSubtopologyId: string | undefined;
   #last: (number | undefined)[] = [];
-  #marked = 0;
+  #changeIndexToMark = 0;
 
   /** Returns the mutable entries of a subtopology, indexed by partition. */
   partitionsOf(subtopologyId: string): (number | undefined)[] {
-    if (subtopologyId === this.#lastId) return this.#last;
+    if (subtopologyId === this.#lastSubtopologyId) return this.#last;
     let changeIndexes = this.#bySubtopology.get(subtopologyId);
     if (changeIndexes === undefined) {
       changeIndexes = [];
       this.#bySubtopology.set(subtopologyId, changeIndexes);
     }
-    this.#lastId = subtopologyId;
+    this.#lastSubtopologyId = subtopologyId;
     this.#last = changeIndexes;
     return changeIndexes;
   }
 
   /** Maps every task in a role to `changeIndex`. */
   mark(tasks: TasksByRole, role: MoveGroup['role'], changeIndex: number): void {
-    this.#marked = changeIndex;
-    forEachTaskIn(tasks, role, this.#mark);
+    this.#changeIndexToMark = changeIndex;
+    forEachTaskIn(tasks, role, this.#markTask);
   }
 
-  readonly #mark = (subtopologyId: string, partition: number): void => {
-    this.partitionsOf(subtopologyId)[partition] = this.#marked;
+  readonly #markTask = (subtopologyId: string, partition: number): void => {
+    this.partitionsOf(subtopologyId)[partition] = this.#changeIndexToMark;
   };
 }
 
@@ -161,9 +161,9 @@ function* findNewOwners(
     role: 'active',
     start: ({ memberId }) => collector.startMember(memberId, 'active', reasonLookup),
     visit: (subtopologyId, partition, changeIndex) => {
-      const owner = owners.partitionsOf(subtopologyId);
-      const previous = owner[partition];
-      if (previous !== undefined) owner[partition] = OWNED;
+      const ownerByPartition = owners.partitionsOf(subtopologyId);
+      const previous = ownerByPartition[partition];
+      if (previous !== undefined) ownerByPartition[partition] = OWNED;
       if (previous === changeIndex) return;
       collector.addArrival(
         subtopologyId,
@@ -290,7 +290,7 @@ class MoveCollector {
   #role: MoveGroup['role'] = 'active';
   #isCollecting = false;
   /** The index of the current member's first group. */
-  #first = 0;
+  #firstGroupIndex = 0;
   /** The group that received the previous task. */
   #last: MutableMoveGroup | undefined;
   #reasonLookup: ReasonLookup | undefined;
@@ -309,7 +309,7 @@ class MoveCollector {
     this.#role = role;
     this.#reasonLookup = reasonLookup;
     this.#cachedLookup = undefined;
-    this.#first = this.groups.length;
+    this.#firstGroupIndex = this.groups.length;
     this.#last = undefined;
     this.#isCollecting =
       this.groups.length < this.#limits.groups || this.taskCount < this.#limits.tasks;
@@ -339,7 +339,9 @@ class MoveCollector {
   /** Returns the task list of the matching group, creating the group if necessary. */
   #tasksOf(group: Omit<MoveGroup, 'tasks'>): MutableTaskList {
     if (this.#last !== undefined && isSameGroup(this.#last, group)) return this.#last.tasks;
-    let match = this.groups.slice(this.#first).find((candidate) => isSameGroup(candidate, group));
+    let match = this.groups
+      .slice(this.#firstGroupIndex)
+      .find((candidate) => isSameGroup(candidate, group));
     if (match === undefined) {
       match = { tasks: [], ...group };
       this.groups.push(match);

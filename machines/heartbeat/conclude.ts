@@ -59,10 +59,11 @@ export function concludeHeartbeat(
   const bumpsEndpointEpoch =
     tasksChanged && after.userEndpoint !== null && !heartbeat.endpointEpochRaised;
   const endpointEpoch = transient.endpointEpoch + (bumpsEndpointEpoch ? 1 : 0);
-  const keepsBump = !heartbeat.created || context.behaviour.countEndpointsOfCreatingJoin;
+  const storesEndpointEpoch = !heartbeat.created || context.behaviour.countEndpointsOfCreatingJoin;
   // Kafka does not store an endpoint epoch bump made by the join that creates the group. It still
   // uses the bumped epoch to decide whether to send that member the endpoint map.
-  const raisedEpoch = endpointEpoch + Number(!keepsBump && heartbeat.endpointEpochRaised);
+  const expectedEndpointEpoch =
+    endpointEpoch + Number(!storesEndpointEpoch && heartbeat.endpointEpochRaised);
 
   const statuses = statusesOf({
     group: builder.group,
@@ -89,7 +90,7 @@ export function concludeHeartbeat(
     isInHandover(after, statuses, delay, expectsTasksSoon(builder, memberId)) &&
     (memberTransient.onShortInterval || context.mayShortenInterval);
 
-  if (bumpsEndpointEpoch && keepsBump) builder.updateTransient({ endpointEpoch });
+  if (bumpsEndpointEpoch && storesEndpointEpoch) builder.updateTransient({ endpointEpoch });
   recordResponse(builder, memberId, { acknowledged, onShortInterval });
   requestInternalTopics(builder, client);
   return heartbeatResponse({
@@ -99,10 +100,10 @@ export function concludeHeartbeat(
       : heartbeatIntervalMs,
     statuses,
     lists,
-    endpointEpoch: keepsBump ? endpointEpoch : 0,
+    endpointEpoch: storesEndpointEpoch ? endpointEpoch : 0,
     topologyDescriptionRequired: solicitPush(builder, after, client),
     endpoints:
-      request.endpointInformationEpoch === raisedEpoch
+      request.endpointInformationEpoch === expectedEndpointEpoch
         ? null
         : endpointMap({
             group: builder.group,
@@ -182,5 +183,6 @@ function requestInternalTopics(builder: DecisionBuilder, client: Client): void {
   if (topics === undefined || topics.length === 0) return;
   if (deniedTopics(client, topics).length > 0) return;
   const { heartbeatIntervalMs } = builder.context.settings;
+  // Remember a failure for two heartbeat intervals, so that the next heartbeat can report it.
   builder.addEffect({ type: 'createTopics', topics, failureTtlMs: 2 * heartbeatIntervalMs });
 }

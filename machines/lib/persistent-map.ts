@@ -130,8 +130,8 @@ type Branch<V> = {
 };
 type Node<V> = Leaf<V> | Collision<V> | Branch<V>;
 
-const BITS = 5;
-const MASK = 31;
+const DIGIT_BITS = 5;
+const DIGIT_MASK = 31;
 /** Batches smaller than this are inserted one leaf at a time. */
 const BULK_MIN = 4;
 
@@ -171,10 +171,10 @@ function popcount(bits: number): number {
 /** @param shift The number of hash bits consumed above `root`. */
 function find<V>(root: Node<V>, key: string, hash: number, shift: number): V | undefined {
   let node: Node<V> | undefined = root;
-  for (let levelShift = shift; node !== undefined; levelShift += BITS) {
+  for (let levelShift = shift; node !== undefined; levelShift += DIGIT_BITS) {
     if (node.kind === 'leaf') return node.key === key ? node.value : undefined;
     if (node.kind === 'collision') return node.leaves.find((leaf) => leaf.key === key)?.value;
-    const bit = 1 << ((hash >>> levelShift) & MASK);
+    const bit = 1 << ((hash >>> levelShift) & DIGIT_MASK);
     if ((node.bitmap & bit) === 0) return undefined;
     node = node.children[popcount(node.bitmap & (bit - 1))];
   }
@@ -202,10 +202,10 @@ function insert<V>(node: Node<V> | undefined, leaf: Leaf<V>, shift: number): Nod
 
 function insertIntoBranch<V>(branch: Branch<V>, leaf: Leaf<V>, shift: number): Branch<V> {
   const { bitmap, children } = branch;
-  const bit = 1 << ((leaf.hash >>> shift) & MASK);
+  const bit = 1 << ((leaf.hash >>> shift) & DIGIT_MASK);
   const index = popcount(bitmap & (bit - 1));
   const child = (bitmap & bit) === 0 ? undefined : children[index];
-  const newChild = insert(child, leaf, shift + BITS);
+  const newChild = insert(child, leaf, shift + DIGIT_BITS);
   if (newChild === child) return branch;
   return {
     kind: 'branch',
@@ -238,7 +238,8 @@ const BATCH_MAX = 2 ** 21;
 function rankOf(hash: number): number {
   let rank = 0;
   let shift = 0;
-  for (; shift + BITS <= 32; shift += BITS) rank = (rank << BITS) | ((hash >>> shift) & MASK);
+  for (; shift + DIGIT_BITS <= 32; shift += DIGIT_BITS)
+    rank = (rank << DIGIT_BITS) | ((hash >>> shift) & DIGIT_MASK);
   return (rank >>> 0) * 4 + (hash >>> shift);
 }
 
@@ -270,12 +271,13 @@ function insertAll<V>(
   let next = from;
   let childIndex = 0;
   const base = childStack.length;
-  for (let digit = 0; digit <= MASK; digit++) {
+  for (let digit = 0; digit <= DIGIT_MASK; digit++) {
     const bit = 1 << digit;
     const before = ((branch?.bitmap ?? 0) & bit) === 0 ? undefined : branch?.children[childIndex++];
     const start = next;
-    while (next < to && (((leaves[next] as Leaf<V>).hash >>> shift) & MASK) === digit) next++;
-    const child = start === next ? before : insertAll(before, leaves, start, next, shift + BITS);
+    while (next < to && (((leaves[next] as Leaf<V>).hash >>> shift) & DIGIT_MASK) === digit) next++;
+    const child =
+      start === next ? before : insertAll(before, leaves, start, next, shift + DIGIT_BITS);
     isSame &&= child === before;
     if (child === undefined) continue;
     childStack.push(child);
@@ -293,10 +295,14 @@ function newCollision<V>(leaves: Leaf<V>[]): Collision<V> {
 
 /** Creates branches down to the first digit at which the two hashes differ. */
 function split<V>(node: Leaf<V> | Collision<V>, leaf: Leaf<V>, shift: number): Branch<V> {
-  const nodeDigit = (node.hash >>> shift) & MASK;
-  const leafDigit = (leaf.hash >>> shift) & MASK;
+  const nodeDigit = (node.hash >>> shift) & DIGIT_MASK;
+  const leafDigit = (leaf.hash >>> shift) & DIGIT_MASK;
   if (nodeDigit === leafDigit) {
-    return { kind: 'branch', bitmap: 1 << nodeDigit, children: [split(node, leaf, shift + BITS)] };
+    return {
+      kind: 'branch',
+      bitmap: 1 << nodeDigit,
+      children: [split(node, leaf, shift + DIGIT_BITS)],
+    };
   }
   return {
     kind: 'branch',
@@ -312,11 +318,11 @@ function remove<V>(node: Node<V>, hash: number, key: string, shift: number): Nod
     const rest = node.leaves.filter((leaf) => leaf.key !== key);
     return rest.length === 1 ? rest[0] : { ...node, leaves: rest };
   }
-  const bit = 1 << ((hash >>> shift) & MASK);
+  const bit = 1 << ((hash >>> shift) & DIGIT_MASK);
   const index = popcount(node.bitmap & (bit - 1));
   const child = node.children[index];
   if (child === undefined) return node;
-  const newChild = remove(child, hash, key, shift + BITS);
+  const newChild = remove(child, hash, key, shift + DIGIT_BITS);
   if (newChild !== undefined) {
     // Collapse a branch with a single leaf, so that the trie's shape depends only on its keys.
     if (node.children.length === 1 && newChild.kind !== 'branch') return newChild;

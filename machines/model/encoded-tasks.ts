@@ -18,6 +18,7 @@ export type TaskNumbering = {
   readonly subtopologyIds: readonly string[];
   /** The first task number of each subtopology, followed by the total task count. */
   readonly base: Int32Array;
+  /** For each task number, the index of its subtopology in `subtopologyIds`. */
   readonly subtopologyOf: Int32Array;
 };
 

@@ -18,6 +18,9 @@ import type {
   TargetValueRecord,
 } from './records.ts';
 
+/** The value of an epoch after a tombstone has deleted the record that held it. */
+const DELETED_EPOCH = -1;
+
 /**
  * Applies one record to a group entry and derives the group's state again. Live changes and log
  * replay both use this function, so they give the same result.
@@ -86,7 +89,10 @@ function applyToGroup(group: Group, record: StreamsRecord): Group | undefined {
 function applyGroupMetadata(group: Group, { value }: GroupMetadataRecord): Group | undefined {
   if (value !== null) return { ...group, ...value };
   invariant(group.members.size === 0, 'members must be deleted before their group');
-  invariant(group.assignmentEpoch === -1, 'target metadata must be deleted before its group');
+  invariant(
+    group.assignmentEpoch === DELETED_EPOCH,
+    'target metadata must be deleted before its group',
+  );
   const state = nextGroupState(group.state, { type: 'DELETED' });
   invariant(state === 'Dead', 'only an empty group can be deleted');
   return undefined;
@@ -98,7 +104,10 @@ function applyMemberMetadata(group: Group, { memberId, value }: MemberMetadataRe
     return withMember(group, { ...(before ?? newMember(memberId)), ...value });
   }
   if (before === undefined) return group;
-  invariant(before.memberEpoch === -1, 'an assignment must be deleted before its member');
+  invariant(
+    before.memberEpoch === DELETED_EPOCH,
+    'an assignment must be deleted before its member',
+  );
   invariant(!group.targets.has(memberId), 'a target must be deleted before its member');
   return withoutMember(group, before);
 }
@@ -111,8 +120,8 @@ function applyCurrentAssignment(group: Group, { memberId, value }: CurrentAssign
   if (before === undefined) return group;
   return withMember(group, {
     ...before,
-    memberEpoch: -1,
-    previousMemberEpoch: -1,
+    memberEpoch: DELETED_EPOCH,
+    previousMemberEpoch: DELETED_EPOCH,
     assigned: NO_HELD_TASKS,
     pendingRevocation: NO_HELD_TASKS,
   });
@@ -130,7 +139,7 @@ function applyTarget(group: Group, record: TargetMemberRecord): Group {
 function applyTargetMetadata(group: Group, { value }: TargetMetadataRecord): Group {
   if (value !== null) return { ...group, ...value };
   invariant(group.targets.size === 0, 'targets must be deleted before the target metadata');
-  return { ...group, assignmentEpoch: -1, assignmentTimestampMs: 0 };
+  return { ...group, assignmentEpoch: DELETED_EPOCH, assignmentTimestampMs: 0 };
 }
 
 function withMember(group: Group, member: Member): Group {

@@ -136,7 +136,7 @@ export function refreshTopology(
   const { effective, patterns } = reapplyMatches(builder, topology);
   const metadataHash = topicsHash(effective, context.topics);
   const isSame = before?.topologyEpoch === topology.epoch && before.metadataHash === metadataHash;
-  const unlimited = isSame
+  const beforeLimitCheck = isSame
     ? before
     : configureTopology(effective, context.topics, context.behaviour, patterns);
   const wasReady = group.validatedTopologyEpoch === topology.epoch;
@@ -144,9 +144,11 @@ export function refreshTopology(
   const mayHaveGrown =
     before === undefined
       ? metadataHash !== group.metadataHash
-      : totalTasks(unlimited) > totalTasks(before);
-  const isExempt = !isNew && wasReady && !mayHaveGrown;
-  const configured = isExempt ? unlimited : limitTasks(unlimited, isNew, context.limits);
+      : totalTasks(beforeLimitCheck) > totalTasks(before);
+  const isExemptFromLimit = !isNew && wasReady && !mayHaveGrown;
+  const configured = isExemptFromLimit
+    ? beforeLimitCheck
+    : limitTasks(beforeLimitCheck, isNew, context.limits);
   builder.updateTransient({ configured, refreshDue: false });
   if (metadataHash === group.metadataHash) return { metadataHash, reason: undefined };
   const reason = describeTopicChange(before, configured, wasReady, context.topics);

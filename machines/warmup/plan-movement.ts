@@ -73,8 +73,8 @@ export function planMovement(
       : grantedPlan('sameProcess', reports.minLagOf(replicas));
   }
   return replicas.length === 0
-    ? decideWithoutReplica(index, reports, movement)
-    : decideWithReplicas(index, reports, { movement, replicas, before }, limits);
+    ? planWithoutReplica(index, reports, movement)
+    : planWithReplicas(index, reports, { movement, replicas, before }, limits);
 }
 
 /**
@@ -94,7 +94,7 @@ export function adjustForSize(plan: MovementPlan, size: TaskSize | undefined): M
 }
 
 /** Handles a target process that has no replica, although it may have state on disk. */
-function decideWithoutReplica(
+function planWithoutReplica(
   index: MovementIndex,
   reports: Reports,
   movement: number,
@@ -113,7 +113,7 @@ function decideWithoutReplica(
  * Handles a target process that has a replica. The task is staged until that replica catches up,
  * unless waiting cannot help or has timed out.
  */
-function decideWithReplicas(
+function planWithReplicas(
   index: MovementIndex,
   reports: Reports,
   input: {

@@ -17,15 +17,16 @@ export class Reports {
   readonly #index: MovementIndex;
   /** For each member, 1 if its report has been indexed. */
   readonly #isIndexed: Uint8Array;
-  readonly #mayRestore: Uint8Array;
+  /** For each member, 1 if it reported an end offset that may belong to an active task. */
+  readonly #mayBeRestoringActives: Uint8Array;
   /** For each process, 1 if the reports of all its members have been indexed. */
   readonly #isProcessIndexed: Uint8Array;
   /** The holder's offsets, keyed by movement. Holders report none for most tasks. */
   readonly #holderOffsets = new Map<number, bigint>();
-  readonly #holderEnds = new Map<number, bigint>();
+  readonly #holderEndOffsets = new Map<number, bigint>();
   /** Offsets and end offsets, indexed by replica. */
   readonly #offsets: Offsets;
-  readonly #ends: Offsets;
+  readonly #endOffsets: Offsets;
   /** For each movement, whether an indexed member of the target process reported state for it. */
   readonly #hasLocalState: Uint8Array;
 
@@ -39,18 +40,18 @@ export class Reports {
     this.acceptableRecoveryLag = acceptableRecoveryLag;
     const { members, holders, replicas, processes } = index;
     this.#isIndexed = new Uint8Array(members.length);
-    this.#mayRestore = new Uint8Array(members.length);
+    this.#mayBeRestoringActives = new Uint8Array(members.length);
     this.restoringLags = restoringLags;
     this.#isProcessIndexed = new Uint8Array(processes.memberCounts.length);
     this.#offsets = new Array(replicas.members.length);
-    this.#ends = new Array(replicas.members.length);
+    this.#endOffsets = new Array(replicas.members.length);
     this.#hasLocalState = new Uint8Array(holders.length);
   }
 
   /** Returns a replica's lag, or undefined if it is unknown. */
   lagOf(replica: number): bigint | undefined {
     this.#indexMember(this.#memberOf(replica));
-    return lagBetween(this.#offsets[replica], this.#ends[replica]);
+    return lagBetween(this.#offsets[replica], this.#endOffsets[replica]);
   }
 
   /** Whether a replica's lag is known and acceptable. */
@@ -81,7 +82,7 @@ export class Reports {
    */
   sampleWithUnknownEnd(replicas: readonly number[]): OffsetSample | undefined {
     for (const replica of replicas) {
-      if (!this.hasStarted(replica) || this.#ends[replica] !== NOT_STARTED) continue;
+      if (!this.hasStarted(replica) || this.#endOffsets[replica] !== NOT_STARTED) continue;
       const offset = this.#offsets[replica];
       const atMs = this.#index.members[this.#memberOf(replica)]?.reportedAtMs;
       if (offset !== undefined && atMs !== undefined) return { offset, atMs };
@@ -100,7 +101,7 @@ export class Reports {
     const holder = this.#index.holders[movement] ?? NONE;
     if (holder === NONE) return false;
     this.#indexMember(holder);
-    const end = this.#holderEnds.get(movement);
+    const end = this.#holderEndOffsets.get(movement);
     if (end === undefined) return true;
     const offset = this.#holderOffsets.get(movement);
     if (offset === undefined) return true;
@@ -112,7 +113,8 @@ export class Reports {
     const cached = this.restoringLags[member];
     if (cached !== undefined) return cached;
     this.#indexMember(member);
-    const reporter = this.#mayRestore[member] === 1 ? this.#index.members[member] : undefined;
+    const reporter =
+      this.#mayBeRestoringActives[member] === 1 ? this.#index.members[member] : undefined;
     const remaining =
       reporter === undefined ? 0n : sumRestoringLags(reporter, this.acceptableRecoveryLag);
     this.restoringLags[member] = remaining;
@@ -158,11 +160,11 @@ export class Reports {
     for (const { subtopologyId, partition, offset } of reporter.taskEndOffsets) {
       const movement = movementOf(this.#index, subtopologyId, partition);
       const replica = movement === NONE ? NONE : this.#replicaOf(member, movement);
-      if (replica !== NONE) this.#ends[replica] = offset;
+      if (replica !== NONE) this.#endOffsets[replica] = offset;
       // This end offset is not for an indexed replica, so it may be for a restoring active task.
-      else this.#mayRestore[member] = 1;
+      else this.#mayBeRestoringActives[member] = 1;
       if (movement !== NONE && this.#index.holders[movement] === member)
-        this.#holderEnds.set(movement, offset);
+        this.#holderEndOffsets.set(movement, offset);
     }
   }
 
