@@ -146,8 +146,8 @@ function selectVersion(
   if (text === null) return undefined;
   if (!/^\d{1,9}$/.test(text))
     throw new HttpError(400, `Invalid ${parameter} "${text}": expected a version number`);
-  const found = versions.find(({ version }) => version === Number(text));
-  if (found !== undefined) return found;
+  const selected = versions.find(({ version }) => version === Number(text));
+  if (selected !== undefined) return selected;
   throw new HttpError(404, `Cannot find topology version ${text}: ${storedText(versions)}`);
 }
 

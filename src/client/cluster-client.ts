@@ -139,8 +139,8 @@ export class ClusterClient {
       keyType: GROUP_KEY_TYPE,
       ...(isBatched ? { coordinatorKeys: [groupId] } : { key: groupId }),
     });
-    const found = isBatched ? firstEntry(response.coordinators, 'FindCoordinator') : response;
-    throwIfError(found, `${action} at ${formatAddress(connection.address)}`);
-    return { nodeId: found.nodeId, host: found.host, port: found.port };
+    const coordinator = isBatched ? firstEntry(response.coordinators, 'FindCoordinator') : response;
+    throwIfError(coordinator, `${action} at ${formatAddress(connection.address)}`);
+    return { nodeId: coordinator.nodeId, host: coordinator.host, port: coordinator.port };
   }
 }

@@ -88,20 +88,22 @@ export class InternalTopicMonitor {
     );
     if (this.#isStopped) return;
     const previous = this.#lastChecks.get(groupId)?.warnings ?? new Set<string>();
-    const found = mismatches.map(mismatchText);
-    const added = found.filter((text) => !previous.has(text)).slice(0, WARNINGS_PER_CHECK_MAX);
+    const current = mismatches.map(mismatchText);
+    const added = current.filter((text) => !previous.has(text)).slice(0, WARNINGS_PER_CHECK_MAX);
     for (const text of added) log.warn({ groupId }, text);
     if (error !== null) {
       this.#failureLog.warn(
         { groupId, reason: error },
         'Cannot check the configuration of internal topics',
       );
-    } else if (found.length === 0 && previous.size > 0) {
+    } else if (current.length === 0 && previous.size > 0) {
       log.info({ groupId }, 'Internal topics no longer differ from the topology');
     }
     // Keep the previous warnings after a failed check, because the mismatches may still exist.
     const remaining =
-      error !== null && found.length === 0 ? previous : found.filter((text) => previous.has(text));
+      error !== null && current.length === 0
+        ? previous
+        : current.filter((text) => previous.has(text));
     const warnings = new Set([...remaining, ...added]);
     this.#lastChecks.set(groupId, { topology, metadataHash, atMs: clock.monotonicMs(), warnings });
   }

@@ -63,8 +63,9 @@ const VALID_VALUE_NOTES: Readonly<Record<string, string>> = {
 
 function renderGroupSettings(): string {
   const { group } = resolveConfig({}).config;
-  const lines = streamsGroupConfigs.map(({ name, brokerConfig, check: wantedInstead }) => {
-    const allowed = (wantedInstead(INVALID_VALUE, group) ?? '') + (VALID_VALUE_NOTES[name] ?? '');
+  const lines = streamsGroupConfigs.map(({ name, brokerConfig, check: describeExpected }) => {
+    const allowed =
+      (describeExpected(INVALID_VALUE, group) ?? '') + (VALID_VALUE_NOTES[name] ?? '');
     return `| \`${name}\` | \`${brokerConfig}\` | ${allowed} |`;
   });
   return [GROUPS_INTRODUCTION, ...lines, ''].join('\n');

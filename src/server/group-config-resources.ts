@@ -38,9 +38,9 @@ export function groupConfigResources(dependencies: GroupConfigDependencies): Con
   ): Outcome | undefined {
     const violations = validateGroupConfigs(proposed, broker(), changes);
     if (violations.length === 0) return undefined;
-    const messages = violations.map(({ key, actual: seen, expected }) =>
+    const messages = violations.map(({ key, actual, expected }) =>
       groupConfigs.has(key)
-        ? `${key} is "${seen}", expected ${expected}`
+        ? `${key} is "${actual}", expected ${expected}`
         : unknownConfigMessage(key),
     );
     return { error: 'INVALID_CONFIG', message: `Cannot alter configs: ${messages.join('; ')}` };

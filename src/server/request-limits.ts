@@ -23,8 +23,8 @@ const RESOURCE_HEAP_BYTES = 1_500;
 export class RequestLimitError extends Error {
   override readonly name = 'RequestLimitError';
 
-  constructor(found: string, limit: number, setting?: string) {
-    super(`${found}, but the limit is ${limit}${setting === undefined ? '' : ` (${setting})`}`);
+  constructor(violation: string, limit: number, setting?: string) {
+    super(`${violation}, but the limit is ${limit}${setting === undefined ? '' : ` (${setting})`}`);
   }
 }
 
@@ -41,8 +41,8 @@ class CountingReader extends Reader {
   protected override admitItems(count: number): void {
     this.entries += count;
     if (this.entries <= this.#entriesMax) return;
-    const found = `The request has at least ${this.entries} list entries`;
-    throw new RequestLimitError(found, this.#entriesMax, 'request.entries.max');
+    const violation = `The request has at least ${this.entries} list entries`;
+    throw new RequestLimitError(violation, this.#entriesMax, 'request.entries.max');
   }
 }
 
@@ -65,8 +65,8 @@ export function decodeWithinLimits<N extends ApiName>(
   // The lists of a heartbeat hold the tasks of one member rather than separate resources.
   const resources = name === 'StreamsGroupHeartbeat' ? 0 : longestList(body);
   if (resources > resourcesMax) {
-    const found = `The request names ${resources} resources`;
-    throw new RequestLimitError(found, resourcesMax, 'request.resources.max');
+    const violation = `The request names ${resources} resources`;
+    throw new RequestLimitError(violation, resourcesMax, 'request.resources.max');
   }
   AMPLIFICATION_CHECKS[name]?.(body);
   const listBytes = reader.entries * ENTRY_HEAP_BYTES + resources * RESOURCE_HEAP_BYTES;
@@ -79,8 +79,8 @@ export function responseEntryCounter({ entriesMax }: RequestLimits): (count: num
   return (count) => {
     entries += count;
     if (entries <= entriesMax) return;
-    const found = `The response would have at least ${entries} list entries`;
-    throw new RequestLimitError(found, entriesMax, 'request.entries.max');
+    const violation = `The response would have at least ${entries} list entries`;
+    throw new RequestLimitError(violation, entriesMax, 'request.entries.max');
   };
 }
 
@@ -125,8 +125,8 @@ function checkKeyBytes(groups: readonly GroupPartitions[]): void {
     }
   }
   if (bytes <= DECODED_BYTES_MAX) return;
-  const found = `The keys of the requested partitions have ${bytes} bytes`;
-  throw new RequestLimitError(found, DECODED_BYTES_MAX);
+  const violation = `The keys of the requested partitions have ${bytes} bytes`;
+  throw new RequestLimitError(violation, DECODED_BYTES_MAX);
 }
 
 function checkOffsetFetch(body: RequestOf<'OffsetFetch'>): void {

@@ -117,16 +117,16 @@ export class UpstreamClient {
     options?: RequestOptions,
   ): Promise<ResponseOf<N>[]> {
     const responses: ResponseOf<N>[] = [];
-    const send = async ([leaderId, led]: [number, readonly P[]]): Promise<void> => {
+    const send = async ([leaderId, leaderPartitions]: [number, readonly P[]]): Promise<void> => {
       try {
         const connection = await this.#pool.node(leaderId);
-        const response = await connection.request(name, bodyFor(led), options);
+        const response = await connection.request(name, bodyFor(leaderPartitions), options);
         responses.push(response);
         if (errorCodesOf(name, response).size === 0) return;
       } catch (error) {
         if (!(error instanceof UpstreamError)) throw error;
       }
-      for (const { topic } of led) this.#leaders.delete(topic);
+      for (const { topic } of leaderPartitions) this.#leaders.delete(topic);
     };
     await Promise.all([...(await this.#groupByLeader(partitions))].map(send));
     return responses;
@@ -201,9 +201,9 @@ export class UpstreamClient {
     for (const partition of partitions) {
       const leaderId = leaderOf(partition);
       if (!this.#isAlive(leaderId)) continue;
-      const led = byLeader.get(leaderId) ?? [];
-      led.push(partition);
-      byLeader.set(leaderId, led);
+      const leaderPartitions = byLeader.get(leaderId) ?? [];
+      leaderPartitions.push(partition);
+      byLeader.set(leaderId, leaderPartitions);
     }
     return byLeader;
   }

@@ -19,13 +19,17 @@ export async function listOffsets(
   partitions: readonly TopicPartition[],
   timestamp: bigint,
 ): Promise<(partition: TopicPartition) => ListedOffset> {
-  const responses = await upstream.requestLeaders(partitions, 'ListOffsets', (led) => ({
-    replicaId: CONSUMER_REPLICA_ID,
-    topics: Array.from(groupByTopic(led), ([name, indexes]) => ({
-      name,
-      partitions: Array.from(indexes, (partitionIndex) => ({ partitionIndex, timestamp })),
-    })),
-  }));
+  const responses = await upstream.requestLeaders(
+    partitions,
+    'ListOffsets',
+    (leaderPartitions) => ({
+      replicaId: CONSUMER_REPLICA_ID,
+      topics: Array.from(groupByTopic(leaderPartitions), ([name, indexes]) => ({
+        name,
+        partitions: Array.from(indexes, (partitionIndex) => ({ partitionIndex, timestamp })),
+      })),
+    }),
+  );
   const offsets = new Map<string, ListedOffset>();
   for (const topic of responses.flatMap(({ topics }) => topics)) {
     for (const { partitionIndex, errorCode, offset } of topic.partitions) {

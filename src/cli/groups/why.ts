@@ -96,11 +96,14 @@ export async function fetchJournal(
   const word = task ?? member;
   if (word === undefined || response.filter !== undefined) return response;
   // An older server ignores `task` and `member`, so use its word search and filter the result here.
-  const found = await fetchAdmin<JournalResponse>(
+  const wordMatches = await fetchAdmin<JournalResponse>(
     admin,
     `${path}&${new URLSearchParams({ word })}`,
   );
-  return { ...found, entries: searchJournal(found.entries, { task, member }, undefined) };
+  return {
+    ...wordMatches,
+    entries: searchJournal(wordMatches.entries, { task, member }, undefined),
+  };
 }
 
 /** Formats each entry as a heading followed by its indented explanation. */

@@ -163,9 +163,9 @@ export async function removePlaceholder(
   const { groupId, instanceId } = owner;
   let memberId = knownMemberId;
   if (memberId === undefined) {
-    const found = await findPlaceholder(connection, owner);
-    if (found === undefined || found.isForeign) return 'absent';
-    memberId = found.memberId;
+    const placeholder = await findPlaceholder(connection, owner);
+    if (placeholder === undefined || placeholder.isForeign) return 'absent';
+    memberId = placeholder.memberId;
   }
   const response = await connection.request('LeaveGroup', {
     groupId,

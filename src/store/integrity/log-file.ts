@@ -26,22 +26,26 @@ export function readLogFile(file: Buffer): LogFile {
   let end = 0;
   for (let block = 0; block < file.length; block += BLOCK_BYTES) {
     const blockEnd = Math.min(block + BLOCK_BYTES, file.length);
-    for (let at = block; at + HEADER_BYTES <= blockEnd; at = fragmentEnd(file, at)) {
-      if (!isIntact(file, at)) {
-        if (isTornWrite(file, at)) return { records, end, damagedAt };
-        damagedAt ??= at;
+    for (
+      let offset = block;
+      offset + HEADER_BYTES <= blockEnd;
+      offset = fragmentEnd(file, offset)
+    ) {
+      if (!isIntact(file, offset)) {
+        if (isTornWrite(file, offset)) return { records, end, damagedAt };
+        damagedAt ??= offset;
         fragments = undefined;
         break;
       }
-      const type = file[at + TYPE_OFFSET];
+      const type = file[offset + TYPE_OFFSET];
       const startsRecord = type === FRAGMENT.full || type === FRAGMENT.first;
-      if (startsRecord !== (fragments === undefined)) damagedAt ??= at;
+      if (startsRecord !== (fragments === undefined)) damagedAt ??= offset;
       if (startsRecord) fragments = [];
-      fragments?.push(file.subarray(at + HEADER_BYTES, fragmentEnd(file, at)));
+      fragments?.push(file.subarray(offset + HEADER_BYTES, fragmentEnd(file, offset)));
       if (fragments !== undefined && (type === FRAGMENT.full || type === FRAGMENT.last)) {
         records.push(Buffer.concat(fragments));
         fragments = undefined;
-        end = fragmentEnd(file, at);
+        end = fragmentEnd(file, offset);
       }
     }
   }
@@ -59,30 +63,30 @@ export function* readWriteBatch(record: Buffer): Generator<KeyVersion> {
   }
 }
 
-function fragmentEnd(file: Buffer, at: number): number {
-  return at + HEADER_BYTES + file.readUInt16LE(at + LENGTH_OFFSET);
+function fragmentEnd(file: Buffer, offset: number): number {
+  return offset + HEADER_BYTES + file.readUInt16LE(offset + LENGTH_OFFSET);
 }
 
-function isIntact(file: Buffer, at: number, end = fragmentEnd(file, at)): boolean {
-  const type = file.readUInt8(at + TYPE_OFFSET);
+function isIntact(file: Buffer, offset: number, end = fragmentEnd(file, offset)): boolean {
+  const type = file.readUInt8(offset + TYPE_OFFSET);
   if (type < FRAGMENT.full || type > FRAGMENT.last || end > file.length) return false;
-  return maskedCrc(file, at + TYPE_OFFSET, end) === file.readUInt32LE(at);
+  return maskedCrc(file, offset + TYPE_OFFSET, end) === file.readUInt32LE(offset);
 }
 
 /**
  * Whether an invalid fragment is the result of a crash during the last write. Such a fragment is
  * cut short, or ends in zero-filled sectors that were never written.
  */
-function isTornWrite(file: Buffer, at: number): boolean {
-  const end = fragmentEnd(file, at);
+function isTornWrite(file: Buffer, offset: number): boolean {
+  const end = fragmentEnd(file, offset);
   if (end <= file.length) {
     const lastSector = Math.floor((end - 1) / SECTOR_BYTES) * SECTOR_BYTES;
-    return isZeroFilled(file.subarray(Math.max(at, lastSector)));
+    return isZeroFilled(file.subarray(Math.max(offset, lastSector)));
   }
   // The fragment extends past the end of the file, which a corrupt length field could also cause.
   // It is corruption if the checksum matches the remaining bytes or an intact fragment follows.
-  if (isIntact(file, at, file.length)) return false;
-  for (let next = at + HEADER_BYTES; next + HEADER_BYTES <= file.length; next++) {
+  if (isIntact(file, offset, file.length)) return false;
+  for (let next = offset + HEADER_BYTES; next + HEADER_BYTES <= file.length; next++) {
     if (isIntact(file, next)) return false;
   }
   return true;
