@@ -20,18 +20,18 @@ const RATIO_MAX = 2;
 
 /** Returns the seconds from launching two more instances until all three run an equal share. */
 async function timeScaleOut(bootstrap: string, name: string, records: number): Promise<number> {
-  const out = `out-${name}-${records}`;
+  const outputTopic = `out-${name}-${records}`;
   const app = new Deployment(bootstrap, `${name}-${records}`);
   try {
-    await app.createTopics(out);
+    await app.createTopics(outputTopic);
     await app.produce(records / KEYS);
-    app.start('a', 'count', out);
+    app.start('a', 'count', outputTopic);
     await app.balanced(TASK_COUNT);
     // Wait until there is state to restore. The application writes its counts to the changelog and
     // to the output topic in the same commit.
-    if (records > 0) await app.finalCounts(out, records / KEYS);
+    if (records > 0) await app.finalCounts(outputTopic, records / KEYS);
     const startedMs = performance.now();
-    for (const instance of ['b', 'c']) app.start(instance, 'count', out);
+    for (const instance of ['b', 'c']) app.start(instance, 'count', outputTopic);
     await app.balanced(TASK_COUNT);
     return (performance.now() - startedMs) / 1000;
   } finally {

@@ -163,8 +163,11 @@ function tagFields(tags: readonly KeyValue[]): Field[] {
 function tasksText(list: TaskList, counts: TaskCounts): string | undefined {
   const fields = list.map(({ subtopologyId, partitions }): Field => {
     const count = counts.get(subtopologyId) ?? 0;
-    const known = partitions.filter((partition) => partition >= 0 && partition < count);
-    return [subtopologyId, known.length === 0 ? undefined : `[${known.join(',')}]`];
+    const validPartitions = partitions.filter((partition) => partition >= 0 && partition < count);
+    return [
+      subtopologyId,
+      validPartitions.length === 0 ? undefined : `[${validPartitions.join(',')}]`,
+    ];
   });
   return objectText(fields);
 }
@@ -180,11 +183,13 @@ function reportsText(
     const { subtopologyId, partition, offset } = report;
     if (partition < 0 || partition >= (counts.get(subtopologyId) ?? 0)) continue;
     if (offset < 0n && negatives === 'omit') continue;
-    const known = bySubtopology.get(subtopologyId);
-    if (known === undefined) bySubtopology.set(subtopologyId, [report]);
-    else known.push(report);
+    const subtopologyReports = bySubtopology.get(subtopologyId);
+    if (subtopologyReports === undefined) bySubtopology.set(subtopologyId, [report]);
+    else subtopologyReports.push(report);
   }
-  const fields = [...bySubtopology].map(([id, known]): Field => [id, sumsText(known)]);
+  const fields = [...bySubtopology].map(
+    ([id, subtopologyReports]): Field => [id, sumsText(subtopologyReports)],
+  );
   return objectText(fields.sort(([a], [b]) => byCodeUnits(a, b)));
 }
 

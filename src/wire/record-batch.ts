@@ -46,10 +46,10 @@ export type RecordBatchInput = Partial<RecordBatch> & Pick<RecordBatch, 'records
 
 const COMPRESSIONS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const;
 const COMPRESSION_BITS = 0x07;
-const APPEND_TIME = 0x08;
-const TRANSACTIONAL = 0x10;
-const CONTROL = 0x20;
-const DELETE_HORIZON = 0x40;
+const APPEND_TIME_FLAG = 0x08;
+const TRANSACTIONAL_FLAG = 0x10;
+const CONTROL_FLAG = 0x20;
+const DELETE_HORIZON_FLAG = 0x40;
 
 const MAGIC = 2;
 /** The size of the base offset and length fields. */
@@ -114,10 +114,10 @@ function decodeBatch(reader: Reader): RecordBatch {
     baseOffset,
     partitionLeaderEpoch,
     compression: compressionOf(attributes, reader),
-    timestampType: attributes & APPEND_TIME ? ('append' as const) : ('create' as const),
-    transactional: (attributes & TRANSACTIONAL) !== 0,
-    control: (attributes & CONTROL) !== 0,
-    deleteHorizon: (attributes & DELETE_HORIZON) !== 0,
+    timestampType: attributes & APPEND_TIME_FLAG ? ('append' as const) : ('create' as const),
+    transactional: (attributes & TRANSACTIONAL_FLAG) !== 0,
+    control: (attributes & CONTROL_FLAG) !== 0,
+    deleteHorizon: (attributes & DELETE_HORIZON_FLAG) !== 0,
     lastOffsetDelta: reader.i32(),
     baseTimestamp: reader.i64(),
     maxTimestamp: reader.i64(),
@@ -281,10 +281,10 @@ function maxTimestampOf(records: readonly LogRecord[]): bigint {
 function attributesOf(batch: RecordBatch): number {
   return (
     COMPRESSIONS.indexOf(batch.compression) |
-    (batch.timestampType === 'append' ? APPEND_TIME : 0) |
-    (batch.transactional ? TRANSACTIONAL : 0) |
-    (batch.control ? CONTROL : 0) |
-    (batch.deleteHorizon ? DELETE_HORIZON : 0)
+    (batch.timestampType === 'append' ? APPEND_TIME_FLAG : 0) |
+    (batch.transactional ? TRANSACTIONAL_FLAG : 0) |
+    (batch.control ? CONTROL_FLAG : 0) |
+    (batch.deleteHorizon ? DELETE_HORIZON_FLAG : 0)
   );
 }
 

@@ -39,25 +39,25 @@ function explainActives(workspace: InputAndResult, tally: Tally, shareReasons: S
       : shareReasons.statelessPlacement;
     for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
       const owner = at(active, task);
-      const holder = at(prevActive, task);
-      if (owner === holder || owner === -1) continue;
+      const previousOwner = at(prevActive, task);
+      if (owner === previousOwner || owner === -1) continue;
       let departure: number;
-      if (holder === -1) {
+      if (previousOwner === -1) {
         const hasNoKnownState =
           isStateful && at(candidateStart, task) === at(candidateStart, task + 1);
         departure = hasNoKnownState ? DEPARTURE.unheard : DEPARTURE.unowned;
       } else {
-        departure = departures[holder] as number;
-        if (departure === 0 && counts.isAboveShare(s, holder)) {
+        departure = departures[previousOwner] as number;
+        if (departure === 0 && counts.isAboveShare(s, previousOwner)) {
           departure = DEPARTURE.aboveSubtopologyShare;
         }
         if (departure === 0) {
-          departure = (shareReasons.ownerFull[holder] as number) || DEPARTURE.assignor;
+          departure = (shareReasons.ownerFull[previousOwner] as number) || DEPARTURE.assignor;
         }
       }
-      const state = localStateReason(workspace, task, owner, isStateful);
+      const stateReason = localStateReason(workspace, task, owner, isStateful);
       activeReason[task] =
-        departure + (state || (placements[owner] as number) || PLACEMENT.assignor);
+        departure + (stateReason || (placements[owner] as number) || PLACEMENT.assignor);
     }
   }
 }
@@ -72,10 +72,10 @@ function explainStandbys(workspace: InputAndResult, shareReasons: ShareReasons):
   for (let m = 0; m < size.members; m++) {
     for (let i = at(standbyStart, m); i < at(standbyStart, m + 1); i++) {
       const task = at(standbyTask, i);
-      const disk = at(candidateDiskStart, task);
+      const diskStart = at(candidateDiskStart, task);
       let c = at(candidateStart, task);
-      while (c < disk && at(candidateMember, c) !== m) c++;
-      if (c < disk && candidateRole[c] === CANDIDATE.standby) continue;
+      while (c < diskStart && at(candidateMember, c) !== m) c++;
+      if (c < diskStart && candidateRole[c] === CANDIDATE.standby) continue;
       const placement =
         localStateReason(workspace, task, m, true) ||
         (size.tagKeys > 0 && tags.addsTagValue(task, m) ? PLACEMENT.newTags : 0) ||
@@ -105,18 +105,19 @@ function localStateReason(
     candidateMember,
     candidateRole,
   } = workspace;
-  const holder = at(prevActive, task);
-  if (holder === member) return PLACEMENT.wasActive;
+  const previousOwner = at(prevActive, task);
+  if (previousOwner === member) return PLACEMENT.wasActive;
   const process = at(processOf, member);
-  let reason = holder !== -1 && at(processOf, holder) === process ? PLACEMENT.processHad : 0;
-  const disk = at(candidateDiskStart, task);
-  for (let c = at(candidateStart, task); c < disk; c++) {
+  let reason =
+    previousOwner !== -1 && at(processOf, previousOwner) === process ? PLACEMENT.processHad : 0;
+  const diskStart = at(candidateDiskStart, task);
+  for (let c = at(candidateStart, task); c < diskStart; c++) {
     const candidate = at(candidateMember, c);
     if (candidate === member) return REASON_BY_ROLE[candidateRole[c] as number] as number;
     if (at(processOf, candidate) === process) reason = PLACEMENT.processHad;
   }
   if (reason !== 0 || !isStateful) return reason;
-  for (let c = disk; c < at(candidateStart, task + 1); c++) {
+  for (let c = diskStart; c < at(candidateStart, task + 1); c++) {
     if (at(processOf, at(candidateMember, c)) === process) return PLACEMENT.onDisk;
   }
   return 0;

@@ -42,8 +42,8 @@ export function readQualityMetrics(
   const numbers = QUALITY_METRICS.map((name, index) => [name, quality[index]] as const);
   return {
     ...(Object.fromEntries(numbers) as Record<MetricName, number>),
-    tagDiversity: tags.map((tag, k) => {
-      const diversity = quality[QUALITY_METRICS.length + k] as number;
+    tagDiversity: tags.map((tag, tagKey) => {
+      const diversity = quality[QUALITY_METRICS.length + tagKey] as number;
       return { tag, diversity: Number.isNaN(diversity) ? null : diversity };
     }),
   };
@@ -120,8 +120,8 @@ function countReplicas(workspace: InputAndResult): void {
       const holder = at(prevActive, task);
       const holderProcess = holder === -1 ? -1 : at(processOf, holder);
       if (holderProcess !== -1) held[holderProcess] = task;
-      const disk = at(candidateDiskStart, task);
-      for (let c = at(candidateStart, task); c < disk; c++)
+      const diskStart = at(candidateDiskStart, task);
+      for (let c = at(candidateStart, task); c < diskStart; c++)
         held[at(processOf, at(candidateMember, c))] = task;
 
       const owner = at(active, task);
@@ -144,7 +144,7 @@ function countReplicas(workspace: InputAndResult): void {
 
       let replicas = 0;
       let retained = 0;
-      for (let c = at(candidateStart, task); c < disk; c++) {
+      for (let c = at(candidateStart, task); c < diskStart; c++) {
         const process = at(processOf, at(candidateMember, c));
         if (at(seenReplica, process) === task) continue;
         seenReplica[process] = task;
@@ -157,7 +157,7 @@ function countReplicas(workspace: InputAndResult): void {
         copiesHeld += retainable;
         copiesKept += Math.min(retainable, retained);
       }
-      for (let c = disk; c < at(candidateStart, task + 1); c++) {
+      for (let c = diskStart; c < at(candidateStart, task + 1); c++) {
         const process = at(processOf, at(candidateMember, c));
         if (at(held, process) === task || at(onDisk, process) === task) continue;
         onDisk[process] = task;
@@ -179,36 +179,48 @@ function countReplicas(workspace: InputAndResult): void {
  */
 function computeTagDiversity(workspace: InputAndResult, statefulTasks: number): void {
   const { quality, size, subtopologyStart, stateful } = workspace;
-  for (let k = 0; k < size.tagKeys; k++) {
-    const valueCount = countValues(workspace, k);
+  for (let tagKey = 0; tagKey < size.tagKeys; tagKey++) {
+    const valueCount = countValues(workspace, tagKey);
     if (valueCount < 2 || statefulTasks === 0) {
-      quality[QUALITY_METRICS.length + k] = Number.NaN;
+      quality[QUALITY_METRICS.length + tagKey] = Number.NaN;
       continue;
     }
-    const seenFor = new Int32Array(valueCount).fill(-1);
+    const lastTaskByValue = new Int32Array(valueCount).fill(-1);
     let distinct = 0;
     for (let s = 0; s < size.subtopologies; s++) {
       if (!isSet(stateful, s)) continue;
       for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
-        distinct += countIfNewValue(workspace, k, at(workspace.active, task), task, seenFor);
+        distinct += countIfNewValue(
+          workspace,
+          tagKey,
+          at(workspace.active, task),
+          task,
+          lastTaskByValue,
+        );
         for (
           let slot = task * size.standbysPerTask;
           slot < (task + 1) * size.standbysPerTask;
           slot++
         ) {
-          distinct += countIfNewValue(workspace, k, at(workspace.standby, slot), task, seenFor);
+          distinct += countIfNewValue(
+            workspace,
+            tagKey,
+            at(workspace.standby, slot),
+            task,
+            lastTaskByValue,
+          );
         }
       }
     }
     const best = Math.min(1 + size.numStandbyReplicas, valueCount);
-    quality[QUALITY_METRICS.length + k] = distinct / best / statefulTasks;
+    quality[QUALITY_METRICS.length + tagKey] = distinct / best / statefulTasks;
   }
 }
 
-function countValues({ size, tagValue }: WorkspaceInput, k: number): number {
+function countValues({ size, tagValue }: WorkspaceInput, tagKey: number): number {
   let highest = -1;
   for (let p = 0; p < size.processes; p++) {
-    highest = Math.max(highest, at(tagValue, p * size.tagKeys + k));
+    highest = Math.max(highest, at(tagValue, p * size.tagKeys + tagKey));
   }
   return highest + 1;
 }
@@ -216,14 +228,14 @@ function countValues({ size, tagValue }: WorkspaceInput, k: number): number {
 /** Records the member's tag value for the task. Returns 1 if the value is new, otherwise 0. */
 function countIfNewValue(
   { size, processOf, tagValue }: WorkspaceInput,
-  k: number,
+  tagKey: number,
   member: number,
   task: number,
-  seenFor: Int32Array,
+  lastTaskByValue: Int32Array,
 ): number {
   if (member === -1) return 0;
-  const value = at(tagValue, at(processOf, member) * size.tagKeys + k);
-  if (value === -1 || at(seenFor, value) === task) return 0;
-  seenFor[value] = task;
+  const value = at(tagValue, at(processOf, member) * size.tagKeys + tagKey);
+  if (value === -1 || at(lastTaskByValue, value) === task) return 0;
+  lastTaskByValue[value] = task;
   return 1;
 }

@@ -11,7 +11,8 @@ export class ReplicaTags {
   /** Whether the member's standby has a tag value that no other replica of the task has. */
   addsTagValue(task: number, member: number): boolean {
     const { tagKeys } = this.#workspace.size;
-    for (let k = 0; k < tagKeys; k++) if (this.#isNew(task, member, k, member)) return true;
+    for (let tagKey = 0; tagKey < tagKeys; tagKey++)
+      if (this.#isNew(task, member, tagKey, member)) return true;
     return false;
   }
 
@@ -21,8 +22,8 @@ export class ReplicaTags {
    */
   improvesDiversity(task: number, member: number, former: number): boolean {
     const { tagKeys } = this.#workspace.size;
-    for (let k = 0; k < tagKeys; k++) {
-      if (this.#isNew(task, member, k, member) && !this.#isNew(task, former, k, member)) {
+    for (let tagKey = 0; tagKey < tagKeys; tagKey++) {
+      if (this.#isNew(task, member, tagKey, member) && !this.#isNew(task, former, tagKey, member)) {
         return true;
       }
     }
@@ -30,23 +31,24 @@ export class ReplicaTags {
   }
 
   /**
-   * Whether the member's value for key `k` differs from that of every replica except `excluded`.
+   * Whether the member's value for `tagKey` differs from that of every replica except `excluded`.
    */
-  #isNew(task: number, member: number, k: number, excluded: number): boolean {
+  #isNew(task: number, member: number, tagKey: number, excluded: number): boolean {
     const { size, active, standby } = this.#workspace;
-    const value = this.#valueOf(member, k);
+    const value = this.#valueOf(member, tagKey);
     if (value === -1) return false;
     const owner = at(active, task);
-    if (owner !== -1 && this.#valueOf(owner, k) === value) return false;
+    if (owner !== -1 && this.#valueOf(owner, tagKey) === value) return false;
     for (let slot = task * size.standbysPerTask; slot < (task + 1) * size.standbysPerTask; slot++) {
       const other = at(standby, slot);
-      if (other !== -1 && other !== excluded && this.#valueOf(other, k) === value) return false;
+      if (other !== -1 && other !== excluded && this.#valueOf(other, tagKey) === value)
+        return false;
     }
     return true;
   }
 
-  #valueOf(member: number, k: number): number {
+  #valueOf(member: number, tagKey: number): number {
     const { size, processOf, tagValue } = this.#workspace;
-    return at(tagValue, at(processOf, member) * size.tagKeys + k);
+    return at(tagValue, at(processOf, member) * size.tagKeys + tagKey);
   }
 }

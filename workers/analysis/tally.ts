@@ -40,23 +40,23 @@ export function tallyRun(workspace: InputAndResult): Tally {
     const isStateful = isSet(workspace.stateful, s);
     const heldBy = isStateful ? heldStateful : heldActive;
     const assignedTo = isStateful ? assignedStateful : assignedActive;
-    let heldHere = 0;
-    let movedHere = 0;
+    let heldInSubtopology = 0;
+    let movedInSubtopology = 0;
     for (let task = at(subtopologyStart, s); task < to; task++) {
-      const holder = at(prevActive, task);
+      const previousOwner = at(prevActive, task);
       const owner = at(active, task);
       if (owner !== -1) assignedTo[owner] = at(assignedTo, owner) + 1;
-      if (holder === -1) continue;
-      heldBy[holder] = at(heldBy, holder) + 1;
-      heldHere++;
-      if (owner !== holder) movedHere++;
+      if (previousOwner === -1) continue;
+      heldBy[previousOwner] = at(heldBy, previousOwner) + 1;
+      heldInSubtopology++;
+      if (owner !== previousOwner) movedInSubtopology++;
     }
-    held += heldHere;
-    moved += movedHere;
+    held += heldInSubtopology;
+    moved += movedInSubtopology;
     if (!isStateful) continue;
     statefulTasks += to - at(subtopologyStart, s);
-    statefulHeld += heldHere;
-    statefulMoved += movedHere;
+    statefulHeld += heldInSubtopology;
+    statefulMoved += movedInSubtopology;
   }
   const processParticipants = new Int32Array(size.processes);
   let participants = 0;

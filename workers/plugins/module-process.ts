@@ -149,12 +149,16 @@ class ProcessHandle {
 
   constructor({ file, memoryMaxBytes, onIdleExit }: ModuleProcessOptions) {
     this.#onIdleExit = onIdleExit;
-    const heap = `--max-old-space-size=${Math.ceil(memoryMaxBytes / MEGABYTE)}`;
+    const heapLimitFlag = `--max-old-space-size=${Math.ceil(memoryMaxBytes / MEGABYTE)}`;
     // Send the module's output to standard error, so that it cannot corrupt a command's output.
-    this.#child = spawn(process.execPath, [heap, CHILD_FILE, file, String(memoryMaxBytes)], {
-      stdio: ['pipe', 2, 2, 'pipe'],
-      detached: true,
-    });
+    this.#child = spawn(
+      process.execPath,
+      [heapLimitFlag, CHILD_FILE, file, String(memoryMaxBytes)],
+      {
+        stdio: ['pipe', 2, 2, 'pipe'],
+        detached: true,
+      },
+    );
     this.#child.once('exit', () => this.#killGroup());
     this.loadResponse = this.#expectResponse(0);
     // Avoid an unhandled rejection if the process fails before the caller awaits this.

@@ -26,13 +26,14 @@ export function applyPlacement(
   }
   for (let t = 0; t < size.tasks; t++) {
     const owner = at(active, t);
-    if (!isMember(workspace, owner)) return `H2: active task ${t} is on unknown member ${owner}`;
+    if (!isMemberOrNone(workspace, owner))
+      return `H2: active task ${t} is on unknown member ${owner}`;
   }
   for (let index = 0; index < standby.length; index++) {
     const member = at(standby, index);
     if (member === -1) continue;
     const task = Math.floor(index / size.standbysPerTask);
-    if (!isMember(workspace, member)) {
+    if (!isMemberOrNone(workspace, member)) {
       return `H2: standby task ${task} is on unknown member ${member}`;
     }
     if (!isSet(stateful, at(subtopologyOf, task))) {
@@ -45,6 +46,6 @@ export function applyPlacement(
   return undefined;
 }
 
-function isMember({ size }: WorkspaceInput, member: number): boolean {
+function isMemberOrNone({ size }: WorkspaceInput, member: number): boolean {
   return member >= -1 && member < size.members;
 }

@@ -197,7 +197,7 @@ export function decodeRecord(
     }
     case 'StreamsGroupCurrentMemberAssignment': {
       const ids = decodeRecordKey(recordType.name, new Reader(key));
-      return { type: 'currentAssignment', ...ids, value: value && decodeCurrent(value) };
+      return { type: 'currentAssignment', ...ids, value: value && decodeCurrentAssignment(value) };
     }
     case 'StreamsGroupTopology': {
       const { groupId } = decodeRecordKey(recordType.name, new Reader(key));
@@ -291,24 +291,24 @@ function decodeTargetMember(bytes: Buffer) {
 type CurrentValue = ValueOfRecord<'StreamsGroupCurrentMemberAssignment'>;
 type StoredTasks = CurrentValue['activeTasks'][number];
 
-function decodeCurrent(bytes: Buffer): CurrentAssignmentRecord['value'] {
+function decodeCurrentAssignment(bytes: Buffer): CurrentAssignmentRecord['value'] {
   const { value } = decodeRecordValue('StreamsGroupCurrentMemberAssignment', new Reader(bytes));
   const active = (tasks: readonly StoredTasks[]) =>
     normalizeTasks(tasks.map((item) => toActiveTaskIds(item, value.memberEpoch)));
-  const plain = (tasks: readonly StoredTasks[]) => normalizeTasks(tasks.map(toTaskIds));
+  const withoutEpochs = (tasks: readonly StoredTasks[]) => normalizeTasks(tasks.map(toTaskIds));
   return {
     memberEpoch: value.memberEpoch,
     previousMemberEpoch: value.previousMemberEpoch,
     state: stateOf(value.state),
     assigned: {
       active: active(value.activeTasks),
-      standby: plain(value.standbyTasks),
-      warmup: plain(value.warmupTasks),
+      standby: withoutEpochs(value.standbyTasks),
+      warmup: withoutEpochs(value.warmupTasks),
     },
     pendingRevocation: {
       active: active(value.activeTasksPendingRevocation),
-      standby: plain(value.standbyTasksPendingRevocation),
-      warmup: plain(value.warmupTasksPendingRevocation),
+      standby: withoutEpochs(value.standbyTasksPendingRevocation),
+      warmup: withoutEpochs(value.warmupTasksPendingRevocation),
     },
   };
 }

@@ -155,8 +155,8 @@ class FanOut {
     const { processMember, count } = this.#workspace;
     let members = 0;
     let tasks = this.#entriesEnd - this.#nextEntry;
-    for (let m = this.#membersStart; m < this.#membersEnd; m++) {
-      const load = at(count, at(processMember, m));
+    for (let memberIndex = this.#membersStart; memberIndex < this.#membersEnd; memberIndex++) {
+      const load = at(count, at(processMember, memberIndex));
       if (load >= STALE_OFFSET) continue;
       members++;
       tasks += load;
@@ -170,9 +170,13 @@ class FanOut {
     let unplaced = this.#nextEntry;
     for (let i = this.#nextEntry; i < this.#entriesEnd; i++) {
       const item = at(entry, i);
-      const m = this.#holderOf(item);
-      if (m !== -1 && mayKeep(at(count, at(processMember, m))) && this.#isWithinLimit(item, m)) {
-        this.#assign(item, m);
+      const memberIndex = this.#holderOf(item);
+      if (
+        memberIndex !== -1 &&
+        mayKeep(at(count, at(processMember, memberIndex))) &&
+        this.#isWithinLimit(item, memberIndex)
+      ) {
+        this.#assign(item, memberIndex);
       } else {
         entry[unplaced++] = item;
       }
@@ -183,8 +187,8 @@ class FanOut {
   #fillRoundRobin(): void {
     const { count, entry, processMember } = this.#workspace;
     let below = 0;
-    for (let m = this.#membersStart; m < this.#membersEnd; m++) {
-      if (at(count, at(processMember, m)) < this.#level) below++;
+    for (let memberIndex = this.#membersStart; memberIndex < this.#membersEnd; memberIndex++) {
+      if (at(count, at(processMember, memberIndex)) < this.#level) below++;
     }
     let cursor = this.#membersStart;
     while (below > 0 && this.#nextEntry < this.#entriesEnd) {
@@ -219,32 +223,33 @@ class FanOut {
   #findReceiver(entry: number, from: number, accepts: (load: number) => boolean): number {
     const { count, processMember } = this.#workspace;
     let fallback = -1;
-    let m = from;
+    let memberIndex = from;
     do {
-      if (accepts(at(count, at(processMember, m)))) {
-        if (this.#isWithinLimit(entry, m)) return m;
-        if (fallback === -1) fallback = m;
+      if (accepts(at(count, at(processMember, memberIndex)))) {
+        if (this.#isWithinLimit(entry, memberIndex)) return memberIndex;
+        if (fallback === -1) fallback = memberIndex;
       }
-      m = m + 1 === this.#membersEnd ? this.#membersStart : m + 1;
-    } while (m !== from);
+      memberIndex = memberIndex + 1 === this.#membersEnd ? this.#membersStart : memberIndex + 1;
+    } while (memberIndex !== from);
     return fallback;
   }
 
-  #isWithinLimit(entry: number, m: number): boolean {
+  #isWithinLimit(entry: number, memberIndex: number): boolean {
     const { subtopologyLimits } = this.#spec;
     if (this.#subtopologyCounts === undefined || subtopologyLimits === undefined) return true;
     const s = this.#subtopologyOf(entry);
-    const index = (m - this.#membersStart) * this.#workspace.size.subtopologies + s;
+    const index = (memberIndex - this.#membersStart) * this.#workspace.size.subtopologies + s;
     return at(this.#subtopologyCounts, index) < at(subtopologyLimits, s);
   }
 
-  #assign(entry: number, m: number): void {
+  #assign(entry: number, memberIndex: number): void {
     const { count, processMember, size } = this.#workspace;
-    const member = at(processMember, m);
+    const member = at(processMember, memberIndex);
     this.#spec.owners[entry] = member;
     count[member] = at(count, member) + 1;
     if (this.#subtopologyCounts === undefined) return;
-    const index = (m - this.#membersStart) * size.subtopologies + this.#subtopologyOf(entry);
+    const index =
+      (memberIndex - this.#membersStart) * size.subtopologies + this.#subtopologyOf(entry);
     this.#subtopologyCounts[index] = at(this.#subtopologyCounts, index) + 1;
   }
 
@@ -257,16 +262,23 @@ class FanOut {
     const { prevActive, candidateStart, candidateDiskStart, candidateMember } = this.#workspace;
     const task = Math.floor(entry / this.#spec.entriesPerTask);
     const previous = at(prevActive, task);
-    let m = previous === -1 ? -1 : this.#indexOf(previous);
-    for (let c = at(candidateStart, task); m === -1 && c < at(candidateDiskStart, task); c++) {
-      m = this.#indexOf(at(candidateMember, c));
+    let memberIndex = previous === -1 ? -1 : this.#indexOf(previous);
+    for (
+      let c = at(candidateStart, task);
+      memberIndex === -1 && c < at(candidateDiskStart, task);
+      c++
+    ) {
+      memberIndex = this.#indexOf(at(candidateMember, c));
     }
-    return m;
+    return memberIndex;
   }
 
   #indexOf(member: number): number {
-    const m = at(this.#workspace.indexInProcess, member) + this.#membersStart;
-    return m < this.#membersEnd && at(this.#workspace.processMember, m) === member ? m : -1;
+    const memberIndex = at(this.#workspace.indexInProcess, member) + this.#membersStart;
+    return memberIndex < this.#membersEnd &&
+      at(this.#workspace.processMember, memberIndex) === member
+      ? memberIndex
+      : -1;
   }
 }
 
