@@ -7,7 +7,7 @@ import { waitFor } from '../support/wait-for.ts';
 
 const EXECUTABLES = ['chromium', 'chromium-browser', 'google-chrome'];
 
-function findChromium(): string {
+export function findChromium(): string {
   const path = (process.env['PATH'] ?? '')
     .split(delimiter)
     .flatMap((folder) => EXECUTABLES.map((name) => join(folder, name)))

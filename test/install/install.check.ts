@@ -60,6 +60,7 @@ describe('installation', () => {
       const settings = { 'data.dir': await mkdtemp(join(workspace, 'data-')) };
       await new Build(installation.packageRoot).serve(settings, async (server) => {
         expect((await server.request('/health/ready')).status).to.equal(200);
+        expect((await server.request('/console/main.js')).status).to.equal(200);
       });
     });
 

@@ -24,6 +24,7 @@ export function useLiveUpdates(group: string | undefined, isPaused: boolean) {
   useEffect(() => {
     if (!isActive) return;
     let source: EventSource;
+    let openedAtMs = 0;
     let timer: number | undefined;
 
     function schedule(action: () => void, delayMs: number): void {
@@ -32,10 +33,11 @@ export function useLiveUpdates(group: string | undefined, isPaused: boolean) {
     }
 
     function connect(): void {
+      openedAtMs = performance.now();
       source = new EventSource(apiUrl('events', { group }));
       source.addEventListener('changed', onEvent);
       source.addEventListener('ping', onEvent);
-      source.addEventListener('error', onFailure);
+      source.addEventListener('error', onEnd);
       schedule(onFailure, SILENCE_TIMEOUT_MS);
     }
 
@@ -44,6 +46,13 @@ export function useLiveUpdates(group: string | undefined, isPaused: boolean) {
       setLastEventAtMs((JSON.parse(data) as LiveEvent).nowMs);
       schedule(onFailure, SILENCE_TIMEOUT_MS);
       if (type === 'changed') changes.dispatchEvent(new Event('change'));
+    }
+
+    // The server and proxies limit the lifetime of a stream, so the end of an old one is no outage.
+    function onEnd(): void {
+      source.close();
+      if (performance.now() - openedAtMs > SILENCE_TIMEOUT_MS) connect();
+      else onFailure();
     }
 
     // EventSource does not reconnect after an error status, and does not detect a silent peer.

@@ -1,5 +1,5 @@
 import { type ComponentChildren, h } from 'preact';
-import { useMemo, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { ScrollArea } from './scroll-area.tsx';
 
 const ELEMENTS = new Set(['g', 'path', 'polygon', 'polyline', 'ellipse', 'text']);
@@ -17,6 +17,7 @@ const ATTRIBUTES = [
   'font-size',
   'stroke-dasharray',
 ];
+const MARGIN = 16;
 const ZOOM_STEP = 1.5;
 const ZOOM_MAX = 30;
 /** Keeps a small diagram from being stretched to the width of the page. */
@@ -39,8 +40,14 @@ export function Diagram({ label, svg, classify, legend }: Props) {
     () => new DOMParser().parseFromString(svg, 'image/svg+xml').documentElement,
     [svg],
   );
-  const viewBox = root.getAttribute('viewBox') ?? '';
-  const widthPx = Number(viewBox.split(' ')[2]) * FIT_SCALE_MAX;
+  // The style sheet hides Graphviz's title, so the view is cropped to what remains.
+  const drawing = useRef<SVGSVGElement>(null);
+  const [{ x, y, width, height }, setBounds] = useState(new DOMRect(0, 0, 500, 0));
+  useLayoutEffect(() => {
+    if (drawing.current) setBounds(drawing.current.getBBox());
+  }, [root]);
+  const viewBox = [x - MARGIN, y - MARGIN, width + 2 * MARGIN, height + 2 * MARGIN].join(' ');
+  const widthPx = (width + 2 * MARGIN) * FIT_SCALE_MAX;
   return (
     <>
       <div class="toolbar">
@@ -69,6 +76,7 @@ export function Diagram({ label, svg, classify, legend }: Props) {
       </div>
       <ScrollArea label={label}>
         <svg
+          ref={drawing}
           class="diagram"
           role="img"
           aria-label={label}

@@ -4,13 +4,19 @@ import { Loaded } from '../../components/loaded.tsx';
 import { Search } from '../../components/search.tsx';
 import type { ViewProps } from '../view-props.ts';
 import { RebalanceTable } from './rebalance-table.tsx';
+import { TimeStrip } from './time-strip.tsx';
 
 export function RebalancesView({ group: { groupId } }: ViewProps) {
   const resource = useResource('rebalances', { group: groupId });
   return (
     <Card title="Rebalance timeline" actions={<Search label="Search triggers" />}>
       <Loaded resource={resource}>
-        {(history) => <RebalanceTable groupId={groupId} history={history} />}
+        {(history) => (
+          <>
+            <TimeStrip history={history} />
+            <RebalanceTable groupId={groupId} history={history} />
+          </>
+        )}
       </Loaded>
     </Card>
   );

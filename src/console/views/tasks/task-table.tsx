@@ -51,7 +51,7 @@ export function TaskTable({ tasks, members, ...tableProps }: Props) {
       columns={columns}
       rows={rows}
       rowKey={({ task }) => task}
-      empty={tasks.length === 0 ? 'The group has no tasks yet' : 'No task matches the search'}
+      empty={tasks.length === 0 ? 'No tasks' : 'No task matches the search'}
     />
   );
 }

@@ -26,7 +26,7 @@ export function TasksView({ group: { groupId } }: ViewProps) {
         label="Layout"
         parameter="by"
         selected={by}
-        options={{ process: 'By process', task: 'By task' }}
+        options={{ process: 'By process', task: 'By task', pending: 'Pending' }}
       />
       <Search label="Search by task, member or host" />
     </>
@@ -37,13 +37,17 @@ export function TasksView({ group: { groupId } }: ViewProps) {
         <div class="split">
           <div class="stack">
             <Card title="Assignment" actions={actions}>
-              {by === 'task' ? (
-                <TaskTable label="Tasks" tasks={assignment.tasks} members={assignment.members} />
+              {by !== 'process' ? (
+                <TaskTable
+                  label="Tasks"
+                  tasks={by === 'pending' ? offTarget : assignment.tasks}
+                  members={assignment.members}
+                />
               ) : (
                 <ProcessTable assignment={assignment} />
               )}
             </Card>
-            {offTarget.length > 0 && (
+            {by === 'process' && offTarget.length > 0 && (
               <Card title={`Not yet on target (${formatNumber(offTarget.length)})`}>
                 <TaskTable
                   label="Not yet on target"

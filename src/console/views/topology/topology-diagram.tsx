@@ -9,7 +9,7 @@ import { useRoute } from '../../lib/route.ts';
 const KINDS = [
   { label: 'Topic', tone: 'ok', fill: COLORS.topic.fill },
   { label: 'Processor', tone: 'info', fill: COLORS.processor.fill },
-  { label: 'Store', tone: 'warning', fill: COLORS.store.fill },
+  { label: 'Store', tone: 'store', fill: COLORS.store.fill },
   { label: 'Missing topic', tone: 'error', fill: COLORS.missing.fill },
 ];
 

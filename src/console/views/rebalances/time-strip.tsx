@@ -1,0 +1,36 @@
+import type { RebalancesResponse } from '../../../admin/api/types.ts';
+import { escapeLine } from '../../../lib/escape.ts';
+import { Time } from '../../components/time.tsx';
+import { formatCount, formatDuration, formatTime } from '../../lib/format.ts';
+
+/** Places the rebalances on one time axis, which makes bursts and regular patterns visible. */
+export function TimeStrip({
+  history: { rebalances, nowMs },
+}: {
+  readonly history: RebalancesResponse;
+}) {
+  const startMs = rebalances[0]?.startedAtMs;
+  if (startMs === undefined) return null;
+  const share = (ms: number) => `${(100 * ms) / Math.max(1, nowMs - startMs)}%`;
+  const totalMs = rebalances.reduce((sum, { durationMs }) => sum + durationMs, 0);
+  return (
+    <div class="padded">
+      <div class="time-strip" role="img" aria-label="Rebalances over time">
+        {rebalances.map(({ firstEpoch, startedAtMs, durationMs, triggers }) => (
+          <div
+            key={`${startedAtMs} ${firstEpoch}`}
+            title={`${formatTime(startedAtMs)} ${escapeLine(triggers[0]?.text ?? '')}`}
+            style={{ left: share(startedAtMs - startMs), width: share(durationMs) }}
+          />
+        ))}
+      </div>
+      <p class="time-axis detail">
+        <Time atMs={startMs} />
+        <span>
+          {formatCount(rebalances.length, 'rebalance')}, {formatDuration(totalMs)} in total
+        </span>
+        <Time atMs={nowMs} />
+      </p>
+    </div>
+  );
+}

@@ -1,0 +1,79 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import {
+  closeCoordinators,
+  createTopics,
+  type OpenCoordinator,
+  openCoordinator,
+} from '../support/server/open-coordinator.ts';
+import { ScriptedGroup } from './scripted-group.ts';
+
+export const VIEWS = [
+  'overview',
+  'tasks',
+  'rebalances',
+  'epochs',
+  'machines',
+  'topology',
+  'what-if',
+];
+
+/** Has 12 stateless and 12 stateful tasks. */
+export const COUNT_TOPOLOGY = {
+  epoch: 0,
+  subtopologies: [
+    {
+      subtopologyId: '0',
+      sourceTopics: ['events'],
+      repartitionSinkTopics: ['orders-by-key-repartition'],
+    },
+    {
+      subtopologyId: '1',
+      repartitionSourceTopics: [{ name: 'orders-by-key-repartition' }],
+      stateChangelogTopics: [{ name: 'orders-totals-changelog' }],
+    },
+  ],
+};
+
+/** Gives each test of the enclosing suite a new coordinator, with the 12-partition topic `events`. */
+export function withServer() {
+  let folder: string;
+  let coordinator: OpenCoordinator;
+  let adminPort: string;
+
+  beforeEach(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'headgate-console-'));
+    // Scripted members are silent while a test inspects the page.
+    coordinator = await openCoordinator(folder, {
+      'group.streams.max.session.timeout.ms': '600000',
+      'group.streams.session.timeout.ms': '600000',
+      'group.streams.max.heartbeat.interval.ms': '60000',
+      'group.streams.heartbeat.interval.ms': '60000',
+    });
+    adminPort = String(coordinator.running.adminAddress?.port);
+    await createTopics(coordinator.connection, {
+      events: 12,
+      'orders-by-key-repartition': 12,
+      'orders-totals-changelog': 12,
+    });
+  });
+
+  afterEach(async () => {
+    await closeCoordinators();
+    await rm(folder, { recursive: true, force: true });
+  });
+
+  return {
+    url: (path = '/') => `http://127.0.0.1:${adminPort}/console${path}`,
+    connection: () => coordinator.connection,
+    group: (
+      groupId: string,
+      options: Partial<ConstructorParameters<typeof ScriptedGroup>[1]> = {},
+    ) => new ScriptedGroup(coordinator.connection, { groupId, topics: ['events'], ...options }),
+    stop: () => coordinator.close(),
+    async restart() {
+      coordinator = await openCoordinator(folder, { 'admin.port': adminPort });
+    },
+  };
+}
