@@ -1,7 +1,7 @@
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
 import { type Refinement, type TaskMove, UNREFINED } from '../../machines/model/refinement.ts';
-import { taskKey } from '../../machines/model/task-list.ts';
+import { subtractTasks, taskKey } from '../../machines/model/task-list.ts';
 import {
   NO_TASKS_BY_ROLE,
   ROLES,
@@ -40,7 +40,7 @@ export class PendingTasks {
   readonly #refinement: Pick<Refinement, 'slices' | 'moves'>;
   readonly #owners = new Map<string, Ownership[]>();
 
-  /** @param owners The members to index now. Add the others before calling {@link forMember}. */
+  /** @param owners The members to index now. Add the others before asking what blocks a task. */
   constructor(
     group: Group,
     transient: GroupTransientState,
@@ -77,6 +77,17 @@ export class PendingTasks {
           return { task, role, until: heldBy.length > 0 ? 'held' : 'heartbeat', heldBy };
         });
     });
+  }
+
+  /** Returns the tasks of the member's current step, including warm-ups, that others must release. */
+  blockedTasks(member: Member): readonly Pick<WaitingFor, 'task' | 'heldBy'>[] {
+    const { memberId, assigned } = member;
+    const wanted = this.#refinement.slices.get(memberId) ?? this.#group.targets.get(memberId);
+    return ROLES.flatMap((role) =>
+      taskIds(subtractTasks(wanted?.[role] ?? [], assigned[role]))
+        .map((task) => ({ task, heldBy: this.#findBlockers(task, member, role) }))
+        .filter(({ heldBy }) => heldBy.length > 0),
+    );
   }
 
   #addTasks(member: Member, tasks: TasksByRole, isRevoking: boolean): void {

@@ -60,7 +60,7 @@ export function buildProgram(io: CommandIo): Command {
   program
     .command('demo')
     .description('run a scripted rebalance and explain each step')
-    .option('--keep', 'keep the group running until Ctrl-C and suggest commands to try')
+    .option('--keep', 'keep running until Ctrl-C, with a stateful group to watch in the console')
     .action((flags: DemoFlags) => demo(flags, io));
   program
     .command('codec')

@@ -12,7 +12,7 @@ import type { MemberState } from '../../../machines/model/member.ts';
 import type { WarmupStatus } from '../../../machines/model/refinement.ts';
 import type { Role } from '../../../machines/model/tasks.ts';
 
-/** `info` resolves by itself, `warning` is overdue or degraded, and `error` needs an operator. */
+/** `info` is normal progress, `warning` is overdue or degraded, and `error` needs an operator. */
 export type Severity = 'ok' | 'info' | 'warning' | 'error';
 
 export type FindingKind =

@@ -1,5 +1,6 @@
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import type { TopicCreatorPort } from '../../../../actors/ports.ts';
+import type { MemberRef } from '../../../../machines/explain/events.ts';
 import type { Member } from '../../../../machines/model/member.ts';
 import type { GroupSettings } from '../../../../machines/model/settings.ts';
 import type { MemberNames } from '../../../history/member-names.ts';
@@ -10,6 +11,8 @@ export type DiagnosisInput = GroupView & {
   readonly settings: GroupSettings;
   readonly timers: InspectedShard['timers'];
   readonly topicCreator: Pick<TopicCreatorPort, 'failures'>;
+  /** The member that requested a shutdown, if it has left and so has no name in the group. */
+  readonly departedRequester: MemberRef | undefined;
   readonly nowMs: number;
 };
 
@@ -18,7 +21,7 @@ export type Context = DiagnosisInput & { readonly names: MemberNames };
 /** A finding before its lists are shortened and its members are named. */
 export type Draft = Pick<Finding, 'kind' | 'severity' | 'text'> & {
   readonly advice?: string | undefined;
-  readonly members?: readonly Pick<Member, 'memberId'>[];
+  readonly members?: readonly { readonly memberId: string; readonly name?: string }[];
   readonly tasks?: readonly string[];
   readonly remainingMs?: number | undefined;
 };
@@ -32,7 +35,9 @@ export function toFinding(draft: Draft, { names, nowMs }: Context): Finding {
     severity,
     text,
     advice,
-    members: members.slice(0, LISTED_MAX).map(({ memberId }) => names.refOf(memberId)),
+    members: members
+      .slice(0, LISTED_MAX)
+      .map(({ memberId, name = names.nameOf(memberId) }) => ({ memberId, name })),
     tasks: [...new Set(tasks.slice(0, LISTED_MAX))],
     deadlineAtMs: remainingMs === undefined ? null : Math.round(nowMs + remainingMs),
   };

@@ -31,16 +31,18 @@ export function groupFindings(context: Context): { blocking: Drafts; degrading: 
   };
 }
 
-function shutdown({ transient, names }: Context): Draft | undefined {
+function shutdown({ transient, names, departedRequester }: Context): Draft | undefined {
   const memberId = transient.shutdownRequestedBy;
   if (memberId === undefined) return undefined;
+  const requester =
+    departedRequester?.memberId === memberId ? departedRequester : names.refOf(memberId);
   return {
     kind: 'shutdown',
     severity: 'error',
-    text: `${names.nameOf(memberId)} requested an application shutdown`,
+    text: `${requester.name} requested an application shutdown`,
     advice:
       "Look for an uncaught exception in that member's log. Stop all instances before you restart any, because the request lasts until the group is empty.",
-    members: [{ memberId }],
+    members: [requester],
   };
 }
 

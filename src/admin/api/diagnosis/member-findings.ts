@@ -183,7 +183,7 @@ function* findBlocked(
     yield;
   }
   for (const member of waiting) {
-    for (const { task, heldBy } of pending.forMember(member)) {
+    for (const { task, heldBy } of pending.blockedTasks(member)) {
       for (const { memberId } of heldBy) {
         found.blocked.add(member);
         found.holderIds.add(memberId);

@@ -65,6 +65,7 @@ function lagText(moves: readonly TaskMove[]): string {
   return `${lags.length < moves.length ? 'at least ' : ''}${total} behind`;
 }
 
+/** Uses the refiner's definition of progress: a gain of more than the acceptable recovery lag. */
 function stallText(
   moves: readonly TaskMove[],
   { transient, settings, nowMs }: Context,
@@ -74,7 +75,7 @@ function stallText(
   for (const { subtopologyId, partition } of moves) {
     const stalledMs = nowMs - (waits?.get(subtopologyId)?.[partition]?.sinceMs ?? nowMs);
     if (stalledMs > STALLED_AFTER_REPORTS * reportIntervalMs)
-      return `${taskKey(subtopologyId, partition)} has made no progress for ${duration(stalledMs)}`;
+      return `${taskKey(subtopologyId, partition)} has shown little or no progress for ${duration(stalledMs)}`;
   }
   return undefined;
 }

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
+import type { MemberRef } from '../../../../machines/explain/events.ts';
 import { ASSIGNORS } from '../../../../machines/model/assignors.ts';
 import type { Group, GroupState } from '../../../../machines/model/group.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
@@ -13,7 +14,11 @@ import { LagCache } from './lag-cache.ts';
 import { countHeld } from './members.ts';
 
 /** What the journal has recorded about a group since the coordinator started. */
-type Activity = { events: number; entered?: { readonly state: GroupState; readonly atMs: number } };
+type Activity = {
+  events: number;
+  departedRequester?: MemberRef;
+  entered?: { readonly state: GroupState; readonly atMs: number };
+};
 
 /** Builds the group list and a group's overview, and detects when they change. */
 export class GroupViews {
@@ -35,6 +40,12 @@ export class GroupViews {
       const activity = this.#activity.get(groupId) ?? { events: 0 };
       activity.events++;
       if (event.type === 'stateChanged') activity.entered = { state: event.to, atMs };
+      if (
+        event.type === 'memberRemoved' &&
+        event.member.memberId === coordinator.view(groupId)?.transient.shutdownRequestedBy
+      ) {
+        activity.departedRequester = event.member;
+      }
       if (state === 'Dead') this.#activity.delete(groupId);
       else this.#activity.set(groupId, activity);
     });
@@ -153,6 +164,7 @@ export class GroupViews {
       settings: settings.group(groupId),
       timers: shardFor(groupId, shards).timers,
       topicCreator,
+      departedRequester: this.#activity.get(groupId)?.departedRequester,
       nowMs: clock.nowMs(),
     });
   }
@@ -171,5 +183,10 @@ function inputTopics(view: GroupView | undefined): ReadonlySet<string> {
     ],
   );
   const matched = view?.transient.patterns.resolved?.matches.flatMap(({ topics }) => topics);
+  const hasPatterns = view?.group.topology?.subtopologies.some(
+    ({ sourceTopicRegex }) => sourceTopicRegex.length > 0,
+  );
+  // Until its patterns are resolved, the group's lag is unknown rather than partial.
+  if (hasPatterns && matched === undefined) return new Set();
   return new Set([...(named ?? []), ...(matched ?? [])]);
 }

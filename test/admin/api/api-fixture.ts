@@ -1,0 +1,31 @@
+import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
+import type { ApiDependencies } from '../../../src/admin/api/dependencies.ts';
+import type { OverviewResponse } from '../../../src/admin/api/types.ts';
+import { GroupViews } from '../../../src/admin/api/views/groups.ts';
+import { requireGroup } from '../../../src/admin/route.ts';
+import type { RecordedGroup } from '../../history/recorded-group.ts';
+
+export function dependenciesOf({ harness, recorder, entries }: RecordedGroup): ApiDependencies {
+  return {
+    coordinator: harness.router,
+    shards: harness.shards.all,
+    settings: harness.routerOptions.settings,
+    history: recorder,
+    journal: {
+      read: async (_, { after = -1 }) =>
+        entries.map((entry, sequence) => ({ ...entry, sequence })).slice(after + 1),
+    },
+    topicCreator: { failures: () => undefined },
+    pool: harness.assignor,
+    readLag: undefined,
+    clock: harness.clock,
+    log: harness.log,
+  };
+}
+
+export function overviewOf(
+  group: RecordedGroup,
+  views = new GroupViews(dependenciesOf(group)),
+): OverviewResponse {
+  return runToCompletion(views.overview(requireGroup('g', dependenciesOf(group))));
+}

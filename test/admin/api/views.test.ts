@@ -1,0 +1,178 @@
+import { expect } from 'chai';
+import fc from 'fast-check';
+import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
+import { serialize } from '../../../src/admin/api/serialize.ts';
+import { mapInSteps, TimeSlicer } from '../../../src/admin/api/time-slicer.ts';
+import { GroupViews } from '../../../src/admin/api/views/groups.ts';
+import { HistoryViews } from '../../../src/admin/api/views/history.ts';
+import { LagCache } from '../../../src/admin/api/views/lag-cache.ts';
+import { tasksView } from '../../../src/admin/api/views/tasks.ts';
+import { requireGroup } from '../../../src/admin/route.ts';
+import { rebalanceTimeline } from '../../../src/history/rebalances.ts';
+import { RecordedGroup, twoMembers } from '../../history/recorded-group.ts';
+import { joinHeartbeat } from '../../support/actors/harness.ts';
+import { subtopology, topology } from '../../support/machines/topology-samples.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+import { RecordingLogger } from '../../support/recording-logger.ts';
+import { dependenciesOf, overviewOf } from './api-fixture.ts';
+
+describe('console views', () => {
+  it('lists groups in trouble first, before applying the limit and without waiting for lag', async () => {
+    const group = await twoMembers();
+    await group.harness.heartbeat(joinHeartbeat('a', 'm'));
+    await group.harness.heartbeat(
+      joinHeartbeat('z', 'm', topology(subtopology('0', { sourceTopics: ['absent'] }))),
+    );
+    const views = new GroupViews({
+      ...dependenciesOf(group),
+      readLag: () => new Promise(() => {}),
+    });
+    const { total, groups } = runToCompletion(views.list('', 2));
+    expect([
+      total,
+      ...groups.map(({ groupId, severity, lag }) => [groupId, severity, lag]),
+    ]).to.deep.equal([3, ['z', 'error', null], ['a', 'ok', null]]);
+    expect(runToCompletion(views.list('G', 2)).groups.map(({ groupId }) => groupId)).to.deep.equal([
+      'g',
+    ]);
+  });
+
+  it('knows when a group entered its state', async () => {
+    const group = await twoMembers();
+    const views = new GroupViews(dependenciesOf(group));
+    expect(overviewOf(group, views).stateSinceMs).to.equal(null);
+    const joinedAtMs = group.harness.clock.nowMs();
+    await group.join(3);
+    await group.run(5, { report: 'all' });
+    expect(overviewOf(group, views)).to.include({ state: 'Reconciling', stateSinceMs: joinedAtMs });
+  });
+
+  it('changes fingerprints when a member falls silent, but not on idle heartbeats', async () => {
+    const group = await twoMembers();
+    const views = new GroupViews(dependenciesOf(group));
+    const take = () =>
+      [views.listFingerprint(), views.groupFingerprint('g')].map((work) => runToCompletion(work));
+    const before = take();
+    const changed = () =>
+      take().map((values, subject) =>
+        values.some((value, index) => value !== before[subject]?.[index]),
+      );
+    await group.run(3, { report: 'silent' });
+    expect(changed()).to.deep.equal([false, false]);
+    await group.harness.clock.advance(11_000);
+    expect(changed()).to.deep.equal([true, true]);
+  });
+
+  it('shows the owners of a task through its warm-up and revocation', async () => {
+    const group = await RecordedGroup.start({ numWarmupReplicas: 3 });
+    const view = () =>
+      runToCompletion(tasksView(requireGroup('g', dependenciesOf(group)), group.harness.settings));
+    await group.join(2);
+    await group.run(1);
+    await group.join(10);
+    await group.run(3, { lag: 15_000 });
+    expect(view().processes.map(({ name }) => name)).to.deep.equal(['orders-2', 'orders-10']);
+    const index = view().tasks.findIndex(({ warmup }) => warmup);
+    const moving = {
+      task: `0_${index}`,
+      stateful: true,
+      current: { active: [0], warmup: [1] },
+      target: { active: [1] },
+    };
+    expect(view().tasks[index]).to.deep.equal({
+      ...moving,
+      warmup: { status: 'warmup', lag: 15_000, progress: 0.25 },
+    });
+    await group.run(3, { lag: 0, report: 'all' });
+    expect(view().tasks[index]).to.deep.equal({ ...moving, revoking: { active: [0] } });
+  });
+
+  it('extends cached history with new entries exactly once', async () => {
+    const group = await twoMembers();
+    const { clock } = group.harness;
+    const history = new HistoryViews(dependenciesOf(group), new TimeSlicer(clock));
+    const [first] = await history.entries('g');
+    await group.stop(2);
+    await group.run(2);
+    const [{ rebalances }, entries] = await Promise.all([
+      history.rebalances('g'),
+      history.entries('g'),
+    ]);
+    expect(rebalances).to.deep.equal(rebalanceTimeline(group.entries, clock.nowMs()));
+    expect(entries).to.have.length(group.entries.length);
+    expect(entries[0]).to.equal(first);
+  });
+
+  it('serializes like JSON.stringify', () => {
+    const field = fc.oneof(
+      fc.jsonValue({ maxDepth: 2 }),
+      fc.constant(undefined),
+      fc.array(fc.string({ unit: 'binary' }), { maxLength: 150, size: 'max' }),
+    );
+    fc.assert(
+      fc.property(fc.dictionary(fc.string(), field, { maxKeys: 3 }), (response) => {
+        expect(String(runToCompletion(serialize(response)))).to.equal(
+          `${JSON.stringify(response)}\n`,
+        );
+      }),
+      { seed: 1, numRuns: 40 },
+    );
+  });
+});
+
+describe('TimeSlicer', () => {
+  it('gives one computation one slice per turn, and survives a failure', async () => {
+    const turns: (() => void)[] = [];
+    let steps = '';
+    const slicer = new TimeSlicer({
+      monotonicMs: () => steps.length / 8,
+      soon: (turn) => turns.push(turn),
+    });
+    const record = (letter: string) => {
+      steps += letter;
+    };
+    const results = Promise.allSettled([
+      slicer.run(mapInSteps('aaaaa', record)),
+      slicer.run(mapInSteps('x', () => expect.fail())),
+      slicer.run(mapInSteps('bbb', record)),
+    ]);
+    while (turns.length > 0) {
+      for (const turn of turns.splice(0)) turn();
+      record('|');
+    }
+    expect(steps).to.equal('aa||bb|aa|b|a|');
+    expect((await results).map(({ status }) => status)).to.deep.equal([
+      'fulfilled',
+      'rejected',
+      'fulfilled',
+    ]);
+  });
+});
+
+describe('LagCache', () => {
+  it('measures two groups at a time, reuses results and drops a lag that it cannot refresh', async () => {
+    const [clock, log] = [new ManualClock(), new RecordingLogger()];
+    const calls: { resolve(lag: bigint): void; reject(error: Error): void }[] = [];
+    const cache = new LagCache({
+      clock,
+      log,
+      measure: () => new Promise((resolve, reject) => calls.push({ resolve, reject })),
+    });
+    expect(['a', 'a', 'b', 'c'].map((id) => cache.get(id))).to.deep.equal([null, null, null, null]);
+    expect(calls).to.have.length(2);
+    for (const call of calls) call.resolve(7n);
+    await clock.advance(9_999);
+    expect([cache.get('a')?.records, calls.length]).to.deep.equal([7, 3]);
+    await clock.advance(1);
+    expect([cache.get('a')?.records, calls.length]).to.deep.equal([7, 4]);
+    calls[3]?.reject(new Error('No leader'));
+    await clock.settle();
+    expect([cache.get('a'), calls.length, log.texts('warn')]).to.deep.equal([
+      null,
+      4,
+      ['Cannot measure the lag of a group'],
+    ]);
+    await clock.advance(50_000);
+    expect(cache.get('b')).to.equal(null);
+  });
+});

@@ -1,0 +1,164 @@
+import { Validator } from '@seriousme/openapi-schema-validator';
+import { expect } from 'chai';
+import type * as api from '../../src/admin/api/types.ts';
+import { expectAccepted, ScriptedMember } from '../../src/client/member.ts';
+import { systemClock } from '../../src/lib/clock.ts';
+import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { topicIdOf } from '../support/machines/topology-samples.ts';
+import { withDefaultCoordinator } from '../support/server/default-coordinator.ts';
+import { waitFor } from '../support/wait-for.ts';
+
+const GROUP = '../<b>"a" & b?#\u001b';
+/** Enough for a task list that is sent in several chunks. */
+const PARTITIONS = 1_000;
+
+function clientOf(admin: string, group: string) {
+  const send = (name: string, query = {}, init?: RequestInit) =>
+    fetch(`http://${admin}/api/${name}?${new URLSearchParams({ group, ...query })}`, init);
+  return {
+    send,
+    whatIf: (body: object, type = 'application/json') =>
+      send(
+        'what-if',
+        {},
+        { method: 'POST', headers: { 'content-type': type }, body: JSON.stringify(body) },
+      ),
+    async get<T>(name: string, query = {}): Promise<T> {
+      const response = await send(name, query);
+      expect(response.status, name).to.equal(200);
+      return (await response.json()) as T;
+    },
+  };
+}
+
+async function expectRejections({ send, whatIf }: ReturnType<typeof clientOf>): Promise<void> {
+  const cases: [Promise<Response>, number, string][] = [
+    [send('group', { group: '' }), 400, 'Missing query parameter'],
+    [send('tasks', { group: 'other' }), 404, 'Cannot find'],
+    [send('rebalances', { group: 'other' }), 404, 'Cannot find'],
+    [send('assignment', { epoch: '1e3' }), 400, 'Invalid epoch'],
+    [send('assignment', { epoch: '99' }), 404, 'epoch 99'],
+    [send('what-if'), 405, 'use POST'],
+    [whatIf({ assignor: 'x'.repeat(20_000) }), 413, 'too large'],
+    [whatIf({}, 'text/plain'), 415, 'Media Type'],
+    [whatIf({ addInstances: 101 }), 400, 'addInstances'],
+    [whatIf({ standby: 1 }), 400, 'additional properties'],
+  ];
+  for (const [pending, status, text] of cases) await expectError(await pending, status, text);
+  await expectError(await whatIf({ addInstances: 100, threads: 64 }), 422, '6401 members');
+  await expectError(await whatIf({ removeProcesses: ['p'] }), 422, 'without members');
+  await expectError(await whatIf({ removeProcesses: ['q'] }), 422, 'not in the group');
+  await expectError(await whatIf({ assignor: 'custom' }), 422, 'expected one of sticky');
+}
+
+async function expectError(response: Response, status: number, text: string): Promise<void> {
+  expect(await response.text()).to.contain(text);
+  expect(response.status, text).to.equal(status);
+}
+
+describe("the console's API", () => {
+  it('follows a group from a missing topic to its first assignment, with default settings', () =>
+    withDefaultCoordinator({}, async ({ admin, connection, groups, log }) => {
+      const client = clientOf(admin, GROUP);
+      const { get, send, whatIf } = client;
+      const events = (await send('events')).body?.pipeThrough(new TextDecoderStream()).getReader();
+      expect((await events?.read())?.value).to.match(/^event: changed\ndata: {"nowMs":\d+}\n\n/);
+      const member = new ScriptedMember(connection, {
+        groupId: GROUP,
+        memberId: 'm',
+        processId: 'p',
+        topics: ['in'],
+      });
+      expectAccepted(await member.join(), 'join');
+      expect((await events?.read())?.value).to.match(/^event: changed\n/);
+      await events?.cancel();
+      expect(await groups('describe', GROUP)).to.contain(
+        '\nNotReady: source topics are missing: in.\n  Create the topics',
+      );
+      expect((await get<api.TopologyResponse>('topology')).missingTopics).to.deep.equal(['in']);
+      await expectError(await whatIf({}), 409, 'not ready');
+
+      await connection.request('CreateTopics', {
+        topics: [{ name: 'in', numPartitions: PARTITIONS, replicationFactor: 1 }],
+      });
+      const { epoch } = await waitFor('the first rebalance', async () => {
+        await member.acknowledge();
+        const { rebalances, epochs } = await get<api.RebalancesResponse>('rebalances');
+        return rebalances.at(-1)?.outcome === 'completed' ? epochs.at(-1) : undefined;
+      });
+      expect(JSON.parse(await groups('describe', GROUP, '--json')).diagnosis.headline).to.equal(
+        'Stable: 1 member runs 1,000 tasks.',
+      );
+      expect((await get<api.TasksResponse>('tasks')).tasks).to.have.length(PARTITIONS);
+      expect(
+        (await get<api.AssignmentResponse>('assignment', { epoch })).members[0]?.active,
+      ).to.have.length(PARTITIONS);
+      expect(
+        (await get<api.TaskHistoryResponse>('task-history', { task: '0_999' })).events.at(-1)?.kind,
+      ).to.equal('assigned');
+      expect((await get<api.TopologyResponse>('topology')).subtopologies[0]?.owners).to.deep.equal([
+        { processId: 'p', name: 'm', tasks: PARTITIONS },
+      ]);
+      const { machines } = await get<api.MachinesResponse>('machines');
+      expect(
+        machines.map(({ current, transitions }) => [current[0]?.state, transitions.at(-1)?.to]),
+      ).to.deep.equal([
+        ['Stable', 'Stable'],
+        ['stable', undefined],
+        ['active', 'active'],
+      ]);
+
+      const snapshot = () =>
+        Promise.all(
+          ['state', 'journal'].map(async (name) =>
+            (await fetch(`http://${admin}/groups/${encodeURIComponent(GROUP)}/${name}`)).json(),
+          ),
+        );
+      const before = await snapshot();
+      expect(await (await whatIf({ addInstances: 1 })).json()).to.include({
+        activeMoves: PARTITIONS / 2,
+      });
+      await expectRejections(client);
+      expect(await snapshot()).to.deep.equal(before);
+      expect(log.texts('error')).to.deep.equal([]);
+
+      const description = await (await fetch(`http://${admin}/openapi.json`)).text();
+      expect(description).to.contain('/api/what-if');
+      expect(await new Validator().validate(JSON.parse(description))).to.deep.equal({
+        valid: true,
+      });
+    }));
+
+  it('adds up the lag of the topics that a group reads in gateway mode', async () => {
+    const cluster = await FakeCluster.open(systemClock);
+    const broker = cluster.broker(1);
+    for (const name of ['in', 'retired'])
+      cluster.topics.set(name, { topicId: topicIdOf(name), partitionCount: 4 });
+    const committed = [40n, 90n, 120n, -1n].map((committedOffset, partitionIndex) => ({
+      partitionIndex,
+      committedOffset,
+    }));
+    broker.on('OffsetFetch', () => ({
+      topics: ['in', 'retired'].map((name) => ({ name, partitions: committed })),
+    }));
+    broker.on('ListOffsets', ({ topics }) => ({
+      topics: topics.map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, offset: 100n })),
+      })),
+    }));
+    await withDefaultCoordinator(
+      { 'upstream.bootstrap.servers': `127.0.0.1:${broker.port}` },
+      async ({ admin, connection }) => {
+        expectAccepted(
+          await new ScriptedMember(connection, { groupId: 'g', topics: ['in'] }).join(),
+          'join',
+        );
+        const lag = async () =>
+          (await clientOf(admin, 'g').get<api.GroupListResponse>('groups')).groups[0]?.lag?.records;
+        expect(await lag()).to.equal(undefined);
+        expect(await waitFor('the lag', lag)).to.equal(70);
+      },
+    ).finally(() => cluster.stop());
+  });
+});

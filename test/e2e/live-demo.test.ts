@@ -1,0 +1,38 @@
+import { expect } from 'chai';
+import type { OverviewResponse, RebalancesResponse } from '../../src/admin/api/types.ts';
+import { startCoordinator } from '../../src/app/coordinator.ts';
+import { runCommand } from '../../src/cli/run-command.ts';
+import { FakeIo } from '../support/fake-io.ts';
+import { waitFor } from '../support/wait-for.ts';
+
+describe('headgate demo --keep', () => {
+  it('scales, warms up and crashes a stateful group at the printed address', async () => {
+    const io = new FakeIo();
+    const running = runCommand(['demo', '--keep'], { ...io, startCoordinator });
+    try {
+      const origin = await waitFor(
+        'the address',
+        async () => /(http:\S+)\/console\/\n/.exec(io.output)?.[1],
+      );
+      const get = async <T>(name: string) =>
+        (await (await fetch(`${origin}/api/${name}?group=payments`)).json()) as T;
+      const tickUntil = (pattern: RegExp) =>
+        waitFor(String(pattern), async () => {
+          const { headline } = await get<OverviewResponse>('group');
+          if (pattern.test(headline)) return true;
+          // The coordinator's delays run on the real clock, so the script must not get ahead of them.
+          if (!headline.includes('ends in')) await io.clock.advance(500);
+          return undefined;
+        });
+      await tickUntil(/^Stable: 4 members run 24 tasks/);
+      await tickUntil(/warming up on payments-3.* records behind/);
+      await tickUntil(/^Stable: 6 members run 24 tasks/);
+      const { rebalances } = await get<RebalancesResponse>('rebalances');
+      expect(rebalances.at(-1)?.movedTasks).to.be.at.least(4);
+      await tickUntil(/payments-1-t\d and payments-1-t\d have sent no heartbeat/);
+    } finally {
+      io.requestStop();
+      expect(await running).to.equal(0);
+    }
+  });
+});
