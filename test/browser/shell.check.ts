@@ -67,6 +67,15 @@ describe('console shell', () => {
     await expectCount(page.getByRole('alert'), 0);
   });
 
+  it('reports a connection that stays silent', async () => {
+    await page.clock.install();
+    await page.route(/api\/events/, () => {});
+    await page.goto(server.url());
+    await see(page, 'No groups yet');
+    await page.clock.fastForward(15_000);
+    await see(page.getByRole('alert'), 'Cannot reach the coordinator');
+  });
+
   it('closes the event stream while paused, and catches up when resumed', async () => {
     await page.goto(server.url());
     await see(page, /^Live$/);

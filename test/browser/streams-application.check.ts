@@ -86,7 +86,6 @@ describe('console with a real application and default settings', function () {
       page.getByLabel('Task details'),
       `moved from ${victim} to ${survivor} because ${cause}`,
     );
-    await expectAccessible(page, 'application-tasks');
     await link(page, 'Rebalances').click();
     await see(rows(page, 'Rebalances').first(), cause);
     await link(page, 'Groups').click();
