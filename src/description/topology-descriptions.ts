@@ -86,6 +86,11 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
     if (topology?.epoch !== topologyEpoch) return { status: 'NOT_STORED' };
     const result = await this.#caller.call('get', groupId, async () => {
       const description = await this.#options.plugin.getTopology(groupId, topologyEpoch);
+      if (typeof description !== 'object') {
+        throw new TypeError(
+          `getTopology must resolve to a description object or null, found ${typeof description}`,
+        );
+      }
       return description === null ? null : toWire(description);
     });
     if (!result.ok) return { status: 'ERROR' };

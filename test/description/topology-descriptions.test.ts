@@ -197,6 +197,18 @@ describe('topology descriptions', () => {
       );
     });
 
+    it('logs what was expected if a read resolves to undefined or to unparsed JSON', async () => {
+      await fixture.push();
+      for (const value of [undefined, '{}']) {
+        await fixture.start();
+        fixture.intercept.get = async () => value;
+        await fixture.status();
+        expect(JSON.stringify(fixture.harness.log.nonDebugLines)).to.contain(
+          `getTopology must resolve to a description object or null, found ${typeof value}`,
+        );
+      }
+    });
+
     it('asks again if the plugin has lost the description', async () => {
       await fixture.push();
       await fixture.store.deleteTopology('g');

@@ -6,6 +6,7 @@ import { systemClock } from '../../src/lib/clock.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { EXAMPLE_PLUGIN, PLUGIN_SETTING, sampleDescription } from '../description/samples.ts';
 import { joinHeartbeat } from '../support/actors/harness.ts';
+import { FakeIo } from '../support/fake-io.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import { withGatewayApp } from '../support/gateway/gateway-app.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
@@ -55,6 +56,63 @@ describe('topology descriptions over the wire', () => {
       expect(await describeGroup(second)).to.deep.equal([3, PUSH.topologyDescription]);
       expect(await describeGroup(second, false)).to.deep.equal([0, null]);
     }));
+
+  it('survive a backup and restore with their history', () =>
+    inTemporaryFolder(async (folder) => {
+      const backup = join(folder, 'backup');
+      const restored = join(folder, 'restored');
+      const path = `/groups/${encodeURIComponent(MEMBER.groupId)}/topology/versions`;
+      const first = await openCoordinator(join(folder, 'data'));
+      await first.connection.request('StreamsGroupHeartbeat', JOIN);
+      await first.connection.request(UPDATE, { ...PUSH, topologyDescription: sampleDescription() });
+      await first.connection.request(UPDATE, PUSH);
+      const history = await first.get(path);
+      expect(JSON.parse(history).versions).to.have.length(2);
+      const io = new FakeIo();
+      const admin = `127.0.0.1:${first.running.adminAddress?.port}`;
+      expect(await io.run('store', 'backup', backup, '--admin', admin), io.errors).to.equal(0);
+      expect(await io.run('store', 'restore', backup, restored), io.errors).to.equal(0);
+      const second = await openCoordinator(restored);
+      expect(await describeGroup(second.connection)).to.deep.equal([3, PUSH.topologyDescription]);
+      expect(await second.get(path)).to.equal(history);
+    }));
+
+  for (const ending of ['is deleted', 'expires', 'becomes classic'] as const) {
+    it(`are deleted by a gateway when their group ${ending}`, () =>
+      inTemporaryFolder(async (folder) => {
+        const { groupId } = MEMBER;
+        const cluster = await FakeCluster.open(systemClock);
+        cluster.setTopic('in', 1);
+        const settings = {
+          [PLUGIN_SETTING]: EXAMPLE_PLUGIN,
+          'data.dir': folder,
+          ...(ending === 'expires' && { 'offsets.retention.check.interval.ms': '50' }),
+        };
+        await withGatewayApp(cluster, settings, async (client) => {
+          const describe = async () => {
+            const request = { groupIds: [groupId], includeTopologyDescription: true };
+            return (await client.call('StreamsGroupDescribe', 1, request)).groups[0];
+          };
+          await client.call('StreamsGroupHeartbeat', 1, JOIN);
+          await client.call(UPDATE, 0, PUSH);
+          await waitFor(
+            'the description',
+            async () => (await describe())?.topologyDescription ?? undefined,
+          );
+          await client.call('StreamsGroupHeartbeat', 1, LEAVE);
+          expect(readdirSync(join(folder, 'topologies'))).to.have.length(1);
+          if (ending === 'is deleted') await client.call('DeleteGroups', 3, DELETE);
+          else if (ending === 'expires') cluster.groups.delete(groupId);
+          else await client.call('JoinGroup', 9, { groupId, protocolType: 'consumer' });
+          await waitFor(
+            'the removal',
+            async () =>
+              (await describe())?.errorCode === ERROR_CODES.GROUP_ID_NOT_FOUND || undefined,
+          );
+          expect(readdirSync(join(folder, 'topologies'))).to.deep.equal([]);
+        }).finally(() => cluster.stop());
+      }));
+  }
 
   it('are off in profile kafka', () =>
     inTemporaryFolder(async (folder) => {
@@ -113,6 +171,7 @@ describe('topology descriptions over the wire', () => {
         const [result] = (await client.call('DeleteGroups', 3, DELETE)).results;
         expect(result?.errorCode).to.equal(ERROR_CODES.GROUP_DELETION_FAILED);
         expect(result?.errorMessage).to.contain('the group was kept');
+        expect(cluster.broker(1).requests('DeleteGroups')).to.deep.equal([]);
         const { results } = await client.call('DeleteGroups', 2, DELETE);
         expect(results[0]?.errorCode).to.equal(ERROR_CODES.UNKNOWN_SERVER_ERROR);
         const classic = await client.call('JoinGroup', 9, { groupId: MEMBER.groupId });
