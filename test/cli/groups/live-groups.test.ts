@@ -131,8 +131,11 @@ describe('headgate groups against a coordinator', () => {
     const plain = await runJson('describe', 'orders');
     expect(plain).to.include({ groupId: 'orders', groupState: 'Reconciling' });
     expect(plain).not.to.have.property('live');
-    const { live, ...same } = await runJson('describe', 'orders', ...admin());
+    const { live, diagnosis, ...same } = await runJson('describe', 'orders', ...admin());
     expect(same).to.deep.equal(plain);
+    expect(diagnosis.headline).to.match(
+      /^Reconciling: waiting for A to revoke 1 task; it is fenced in /,
+    );
     expect(live).to.include({ groupId: 'orders', state: 'Reconciling' });
     expect(await runJson('members', 'orders')).to.deep.equal(plain.members);
     expect(await runJson('members', 'orders', ...admin())).to.deep.equal(live.members);
