@@ -3,5 +3,5 @@ export function redactUsageError(message: string): string {
   return message
     .replace(/(unknown (?:option|command) '[^=:\s']*[=:\s]).*'/s, "$1...'")
     .replace(/(too many arguments.*? but got \d+):.*/s, '$1.\n')
-    .replace(/(argument ').*@/s, '$1...@');
+    .replace(/(argument ').*@(?=.*' is invalid)/s, '$1...@');
 }
