@@ -2,6 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { LATEST } from '../../src/upstream/list-offsets.ts';
 import type { RequestInput } from '../../src/wire/apis.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import { ManualClock } from '../support/manual-clock.ts';
@@ -25,6 +26,16 @@ export async function withDeployment<T>(
     cluster?.setTopic('changelog', 4);
     for (const broker of cluster?.brokers ?? []) {
       broker.on('DescribeConfigs', ({ resources }) => ({ results: resources }));
+      // The changelogs are as large as the members report, so their tasks need warm-ups.
+      broker.on('ListOffsets', ({ topics }) => ({
+        topics: topics.map(({ name, partitions }) => ({
+          name,
+          partitions: partitions.map(({ partitionIndex, timestamp }) => ({
+            partitionIndex,
+            offset: timestamp === LATEST ? 90_000n : 0n,
+          })),
+        })),
+      }));
       broker.on('IncrementalAlterConfigs', ({ resources }) => ({ responses: resources }));
     }
     await writeFile(join(folder, 'faulty.mjs'), 'export default () => 42;');
@@ -63,6 +74,13 @@ export async function runScenario(server: Server, mode: Mode, { failAssignor = t
     const send = createMember(server, { groupId, memberId, instanceId: fields.instanceId ?? null });
     const heartbeat = async (request: Heartbeat = {}) => {
       await send(request);
+      // A gateway measures the changelogs first, and starts the warm-ups at a later heartbeat.
+      await waitFor('the changelog sizes', async () => {
+        const state = JSON.stringify(await get(`/groups/${groupId}/state`));
+        if (!state.includes('"measuring"')) return true;
+        await send({});
+        return false;
+      });
       states.push(await get(`/groups/${groupId}/state`));
       problems.push(await get(`/groups/${groupId}/problem`));
     };

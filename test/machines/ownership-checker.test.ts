@@ -56,7 +56,7 @@ describe('OwnershipChecker', () => {
     assign('B', '[]|0:[0]');
     expect(violations()).to.deep.equal([]);
     assign('A2', '[]|[]|0:[0]');
-    expect(violations()).to.deep.equal(['Two copies: 0_0 in p with A and A2']);
+    expect(violations()).to.deep.equal(['Two replicas: 0_0 in p with A and A2']);
   });
 
   it('releases the tasks of a member that leaves, rejoins or is removed', () => {

@@ -114,7 +114,8 @@ export class FakeCluster {
       const joined = this.groups.get(groupId)?.members ?? [];
       const left = members.map(({ memberId, groupInstanceId }) => {
         const index = joined.findIndex((member) => member.instanceId === groupInstanceId);
-        if (index >= 0 && memberId !== '' && joined[index]?.memberId !== memberId) {
+        const isStatic = index >= 0 && groupInstanceId !== null;
+        if (isStatic && memberId !== '' && joined[index]?.memberId !== memberId) {
           return { memberId, groupInstanceId, errorCode: ERROR_CODES.FENCED_INSTANCE_ID };
         }
         if (index >= 0) joined.splice(index, 1);
