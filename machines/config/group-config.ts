@@ -38,7 +38,7 @@ export type GroupConfigType = 'boolean' | 'int' | 'long' | 'string' | 'list';
 export type GroupConfig = {
   readonly name: string;
   readonly type: GroupConfigType;
-  /** The broker config that supplies the default. As in Kafka, it is `name` if there is none. */
+  /** The broker config that supplies the default, or this config's own name if none does. */
   readonly brokerConfig: string;
   /** Returns the broker-level value as a string. */
   readonly brokerValue: (broker: BrokerGroupSettings) => string;

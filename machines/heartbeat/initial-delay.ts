@@ -8,9 +8,9 @@
 import type { HeartbeatRequest, Status } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 
-/** Some delay always remains, so that all members that were held get into the first assignment. */
+/** The minimum remaining delay, which lets every held join complete before the first assignment. */
 const REMAINING_DELAY_MIN_MS = 500;
-/** The lower bound of a shortened interval leaves time for the remaining delay and the assignor. */
+/** The minimum first heartbeat interval. It covers the remaining delay and the assignor run. */
 const FIRST_INTERVAL_MIN_MS = 1_000;
 
 /** Starts the delay when a member joins an empty group, unless a delay is already running. */

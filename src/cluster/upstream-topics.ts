@@ -83,7 +83,7 @@ export class UpstreamTopics implements TopicsPort {
     this.listeners.push(listener);
   }
 
-  /** Whether all these topics have been fetched. If so, any that the view lacks do not exist. */
+  /** Whether all these topics have been fetched. A fetched topic is in the view if it exists. */
   isCached(names: readonly string[]): boolean {
     return names.every((name) => this.cache.has(name));
   }
@@ -274,7 +274,7 @@ export class UpstreamTopics implements TopicsPort {
     this.applySnapshots(snapshots);
     const existing = new Set(names);
     const absent = tracked.filter((name) => !existing.has(name));
-    // The list omits forbidden topics too. Only a request by name tells them from missing ones.
+    // An unlisted topic is either missing or forbidden. Request it by name to find out which.
     await this.fetchTopics(absent);
     // A topic stays in the list until its deletion is confirmed.
     const unconfirmedDeletions = absent.filter((name) => this.cache.exists(name));
@@ -293,7 +293,7 @@ export class UpstreamTopics implements TopicsPort {
 
   /**
    * Fetches the topics with a request that starts after this call, and returns whether it succeeded.
-   * Callers that arrive during one such request share the next.
+   * Calls made while a batch is in flight are combined into the next batch.
    */
   private fetchInNextBatch(names: readonly string[]): Promise<boolean> {
     if (this.nextBatch === undefined) {

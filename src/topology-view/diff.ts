@@ -29,7 +29,7 @@ export type TopologyChange = {
 };
 
 const KINDS = ['store', 'topic', 'source', 'processor', 'sink'] as const;
-/** Every change repeats its subtopology's id, so a very long one is cut. */
+/** Subtopology ids are truncated to this length, because every change in the diff repeats one. */
 const SUBTOPOLOGY_ID_LENGTH_MAX = 100;
 
 type Fields = Map<Field, Set<string>>;

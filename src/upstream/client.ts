@@ -218,7 +218,8 @@ export class UpstreamClient {
 }
 
 /**
- * Wraps a connection to call `onError` on a failure or coordinator error, even one that is handled.
+ * Wraps a connection so that `onError` is called whenever a request fails or returns a coordinator
+ * error, even if the caller handles that error itself.
  */
 function watchForCoordinatorErrors(
   connection: UpstreamConnection,

@@ -28,7 +28,7 @@ export interface AddressBook {
  */
 export type OpenListener = (options: {
   readonly nodeId: number;
-  /** Undefined selects the host of the bootstrap listener. */
+  /** Defaults to the host of the bootstrap listener. */
   readonly host: string | undefined;
   readonly port: number;
 }) => Promise<Address & { readonly boundPort?: number }>;

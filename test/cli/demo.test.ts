@@ -27,6 +27,15 @@ describe('headgate demo', () => {
     expect(sections[5]).to.contain('alpha left');
   });
 
+  it('disables source topic patterns, so that a missing re2 package causes no warning', async () => {
+    const io = new FakeIo();
+    io.start = () => Promise.reject(new Error('Only the configuration is needed'));
+    await io.run('demo').catch(() => undefined);
+    expect(io.started.map(({ behaviour }) => behaviour.resolveSourceTopicRegex)).to.deep.equal([
+      false,
+    ]);
+  });
+
   describe('--keep', () => {
     let io: FakeIo;
     let running: Promise<number>;
@@ -73,6 +82,16 @@ describe('headgate demo', () => {
       expect(await running).to.equal(0);
       const shell = new FakeIo();
       expect(await shell.run(...(suggested[1] ?? []))).to.equal(1);
+    });
+
+    it('does not describe the finished moves of a stable group as pending', async () => {
+      const [first = []] = await commands();
+      const shell = new FakeIo();
+      await waitFor('the quality metrics', async () => {
+        await shell.run('groups', 'describe', ...first.slice(2));
+        return shell.output.includes('planned to move') ? true : undefined;
+      });
+      expect(shell.output).to.contain('Quality when the target was computed: 0 of 4 active tasks');
     });
 
     /** Creates a member of the demo group on a separate connection. */

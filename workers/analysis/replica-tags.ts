@@ -18,7 +18,7 @@ export class ReplicaTags {
 
   /**
    * Whether moving a standby from the member `former` to `member` improved rack diversity: for some
-   * tag key, `member` has a value that the task's other replicas lack, and `former` does not.
+   * tag key, `member` adds a new value to the task's replicas, whereas `former` would add none.
    */
   improvesDiversity(task: number, member: number, former: number): boolean {
     const { tagKeys } = this.#workspace.size;

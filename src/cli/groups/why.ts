@@ -113,7 +113,7 @@ export function formatJournal(entries: readonly JournalEntry[], task?: string): 
 
 /** Describes the event that caused an entry. */
 function formatCause(cause: string, member: string | null): string {
-  if (member === null) return cause;
+  if (member === null) return cause === 'target ready' ? 'target assignment ready' : cause;
   if (cause === 'target ready') return `target assignment ready (triggered by ${member})`;
   if (cause === 'session expired') return `session timeout of ${member}`;
   if (cause === 'rebalance timed out') return `rebalance timeout of ${member}`;

@@ -8,7 +8,11 @@ export function formatQualityLine({
   state,
   targetFigures,
 }: Pick<GroupStateResponse, 'groupId' | 'state' | 'targetFigures'>): string {
-  if (targetFigures !== null) return `\nQuality: ${formatQuality(targetFigures)}\n`;
+  if (targetFigures !== null) {
+    // In a stable group, the tasks that the metrics count as unowned already have an owner.
+    const label = state === 'Stable' ? 'Quality when the target was computed' : 'Quality';
+    return `\n${label}: ${formatQuality(targetFigures)}\n`;
+  }
   if (state !== 'Stable' && state !== 'Reconciling') return '';
   // Quality metrics are transient state, so after a restart only the journal has them.
   return `\nQuality: not available for a target assignment computed before the last restart. Try "headgate groups why ${escapeLine(groupId)}".\n`;

@@ -329,8 +329,8 @@ async function supportsResource<C extends Change>(
  * upstream, so that a rejection by either side changes nothing. If the last step fails despite the
  * validation, the local change remains and the client gets the error.
  *
- * Duplicate resources go unsplit to the local handler, which rejects them. After a split, each side
- * might see the resource only once.
+ * If a request lists a resource twice, both entries go to the local handler, which rejects them.
+ * Splitting them could send one entry to each side, and neither would detect the duplicate.
  *
  * @returns One result per resource, with its first error if there was one.
  */

@@ -113,6 +113,12 @@ describe('commands that use the admin API', () => {
     ]);
   });
 
+  it('why uses the same heading for a target assignment that no member triggered', async () => {
+    journal = [{ ...entry(0, null, []), cause: 'target ready' }];
+    await run('groups', 'why', 'orders');
+    expect(io.output).to.contain('UTC  target assignment ready: state');
+  });
+
   const linesOf = () => JSON.parse(io.output).entries.map((item: JournalEntry) => item.because);
 
   it('why --task keeps only lines with that exact task id', async () => {

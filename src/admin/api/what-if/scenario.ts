@@ -10,7 +10,10 @@ import type { Work } from '../time-slicer.ts';
 import type { ProcessRow, WhatIfRequest, WhatIfResponse } from '../types.ts';
 import { membersView } from '../views/members.ts';
 
-/** No group has the empty id, so a what-if run cannot replace a group's cached encoding. */
+/**
+ * The assignor pool caches its input by group id. What-if runs use an id that no real group can have,
+ * so that they do not overwrite a real group's entry.
+ */
 export const SCENARIO_GROUP_ID = '';
 const MEMBERS_MAX = 5_000;
 const REPLICAS_MAX = 100_000;
@@ -21,8 +24,9 @@ export type Scenario = {
   readonly group: Group;
   readonly problem: GroupProblem;
   readonly standbys: number;
-  /** Both include what was added and what was removed. */
+  /** The current and added processes, including those that the scenario removes. */
   readonly processes: readonly Omit<WhatIfResponse['processes'][number], 'before' | 'after'>[];
+  /** The display names of the members of those processes, by member id. */
   readonly memberNames: ReadonlyMap<string, string>;
 };
 
@@ -42,7 +46,7 @@ export function* buildScenario(
   validateAssignor(assignor);
   validateRemovals(removed, current.processes);
   const kept = current.processes.filter(({ processId }) => !removed.has(processId));
-  // No more can be placed, and asking for more would log a warning.
+  // Each replica of a task needs its own process. Requesting more standbys would log a warning.
   const numStandbyReplicas = Math.min(standbys, kept.length + addInstances - 1);
   validateSize(
     live,
