@@ -210,6 +210,8 @@ export type JournalEntry = {
   readonly events?: readonly JournalEvent[];
   /** The display names of the members that the entry mentions, where they differ from the id. */
   readonly names?: readonly MemberRef[];
+  /** The display names of the processes that `because` mentions, by process id. */
+  readonly processNames?: Readonly<Record<string, string>>;
 };
 
 /** A group before and after a decision. Undefined means that the group does not exist. */

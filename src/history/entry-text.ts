@@ -7,11 +7,11 @@ import { withNames } from './member-names.ts';
 const TASKS_PER_LINE = 20;
 
 /** Returns an entry's explanation, with names in place of member ids, plus lines for its events. */
-export function entryLines({ because, events = [], names }: JournalEntry): string[] {
+export function entryLines({ because, events = [], names, processNames }: JournalEntry): string[] {
   const cause = events.find((event) => event.type === 'targetPlanned')?.cause;
   return [
     ...(cause ? [targetText(cause)] : []),
-    ...because.map((line) => withNames(line, names)),
+    ...because.map((line) => withNames(line, names, processNames)),
     ...events.flatMap(eventLines),
   ];
 }

@@ -7,6 +7,7 @@ import { subtractTasks, taskKeys, unionTasks } from '../../machines/model/task-l
 import { NO_TASKS, ROLES, type Role, type TaskList } from '../../machines/model/tasks.ts';
 import { generatedIdsIn, MemberNames } from './member-names.ts';
 import { MoveTracker } from './move-tracker.ts';
+import { ProcessNames } from './process-names.ts';
 import { advanceRebalance, type OpenRebalance } from './rebalances.ts';
 import { describeRemoval, findTrigger, isWarmupStep } from './triggers.ts';
 
@@ -19,6 +20,7 @@ const NO_MEMBERS = PersistentMap.empty<Member>();
 export class GroupHistory {
   readonly #settings: SettingsPort;
   readonly #names = new MemberNames();
+  readonly #processNames = new ProcessNames();
   readonly #moves = new MoveTracker();
   #openRebalance: OpenRebalance | undefined;
   #isFirstChange = true;
@@ -30,7 +32,13 @@ export class GroupHistory {
   record(entry: JournalEntry, change: GroupChange): JournalEntry {
     const events = this.#memberEvents(entry, change);
     const names = this.#mentionedNames(entry, events);
-    const named = names.length === 0 ? entry : { ...entry, names };
+    this.#processNames.update(change.after?.members ?? NO_MEMBERS);
+    const processNames = this.#processNames.mentionedIn(entry.because);
+    const named = {
+      ...entry,
+      ...(names.length > 0 && { names }),
+      ...(processNames && { processNames }),
+    };
     if (change.before === change.after) return { ...named, events };
     events.push(...this.#groupEvents({ ...named, events }, change));
     events.push(...this.#moves.complete(events));

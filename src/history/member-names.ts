@@ -70,19 +70,29 @@ export function qualify({ memberId, name }: MemberRef): MemberRef {
   return { memberId, name: `${name}#${suffix}` };
 }
 
+/** Names a member's process. The start of the process id tells processes of the same name apart. */
+export function processName(member: Member): string {
+  const threadSuffix = member.instanceId === null ? /-t\d+$/ : /-\d+$/;
+  return `${baseName(member).replace(threadSuffix, '')}#${member.processId.slice(0, ID_PREFIX_LENGTH)}`;
+}
+
 /** Returns the words of a text that may be generated member ids. */
 export function generatedIdsIn(text: string): readonly string[] {
   return text.match(GENERATED_ID) ?? [];
 }
 
 /**
- * Replaces member ids in a text with display names. Only UUIDs are replaced, because an id such as
- * "1" may also be an ordinary word.
+ * Replaces member and process ids in a text with display names. Only UUIDs are replaced, because an
+ * id such as "1" may also be an ordinary word.
  */
-export function withNames(text: string, members: readonly MemberRef[] = []): string {
+export function withNames(
+  text: string,
+  members: readonly MemberRef[] = [],
+  processNames: Readonly<Record<string, string>> = {},
+): string {
   return text.replace(
     GENERATED_ID,
-    (id) => members.find(({ memberId }) => memberId === id)?.name ?? id,
+    (id) => members.find(({ memberId }) => memberId === id)?.name ?? processNames[id] ?? id,
   );
 }
 

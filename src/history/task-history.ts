@@ -28,10 +28,10 @@ export function taskHistory(entries: readonly JournalEntry[], task: string): Tas
   return entries.flatMap((fullEntry) => {
     const entry = narrowToTask(fullEntry, task);
     if (entry === undefined) return [];
-    const { atMs, assignmentEpoch: epoch, because, events, names } = entry;
+    const { atMs, assignmentEpoch: epoch, because, events, names, processNames } = entry;
     const lines = because
       .filter((line) => events === undefined || !TASKS_CHANGED_LINE.test(line))
-      .map((line): Line => ({ kind: kindOf(line), text: withNames(line, names) }));
+      .map((line): Line => ({ kind: kindOf(line), text: withNames(line, names, processNames) }));
     const cause = events?.find((event) => event.type === 'targetPlanned')?.cause;
     if (cause) lines.unshift({ kind: 'note', text: targetText(cause) });
     return [...lines, ...eventLines(events ?? [], task)].map((line) => ({ atMs, epoch, ...line }));

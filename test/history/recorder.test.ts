@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { entryLines } from '../../src/history/entry-text.ts';
 import { logEvents } from '../../src/history/log-events.ts';
 import { HistoryRecorder } from '../../src/history/recorder.ts';
+import { taskHistory } from '../../src/history/task-history.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { RecordedGroup, twoMembers } from './recorded-group.ts';
 
@@ -26,6 +27,16 @@ describe('HistoryRecorder', () => {
       for (const line of withIds) expect(line).to.match(/^orders-\d-t1: member id /);
     });
   }
+
+  it('names the process that a member is waiting for', async () => {
+    const group = await RecordedGroup.start();
+    await group.join(1, { processId: '3f2a9c1b-7d4e-4b1a-9c55-0e8f6a2d1b77' });
+    await group.join(2);
+    const line =
+      'Member orders-2-t1 is waiting for process orders-1#3f2a9c to release 0_3, 0_4, 0_5';
+    expect(group.entries.flatMap(entryLines)).to.include(line);
+    expect(taskHistory(group.entries, '0_3').map(({ text }) => text)).to.include(line);
+  });
 
   it('explains a rebalance timeout', async () => {
     const group = await RecordedGroup.start();

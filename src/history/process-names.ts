@@ -1,0 +1,36 @@
+import { PersistentMap } from '../../machines/lib/persistent-map.ts';
+import type { Member } from '../../machines/model/member.ts';
+import { generatedIdsIn, processName } from './member-names.ts';
+
+/** Tracks the display names of a group's processes. */
+export class ProcessNames {
+  #members = PersistentMap.empty<Member>();
+  readonly #processes = new Map<string, { readonly name: string; memberCount: number }>();
+
+  /** Updates the names for a new set of members, in time proportional to the difference. */
+  update(members: PersistentMap<Member>): void {
+    this.#members.forEachChange(members, (_, before, after) => {
+      if (before?.processId === after?.processId) return;
+      if (before !== undefined) this.#count(before, -1);
+      if (after !== undefined) this.#count(after, 1);
+    });
+    this.#members = members;
+  }
+
+  /** Returns the names of the processes whose UUIDs occur in the lines, or undefined if none do. */
+  mentionedIn(lines: readonly string[]): Record<string, string> | undefined {
+    const names = lines.flatMap(generatedIdsIn).flatMap((id) => {
+      const name = this.#processes.get(id)?.name;
+      return name === undefined ? [] : [[id, name] as const];
+    });
+    return names.length === 0 ? undefined : Object.fromEntries(names);
+  }
+
+  #count(member: Member, delta: number): void {
+    const { processId } = member;
+    const entry = this.#processes.get(processId) ?? { name: processName(member), memberCount: 0 };
+    entry.memberCount += delta;
+    if (entry.memberCount === 0) this.#processes.delete(processId);
+    else this.#processes.set(processId, entry);
+  }
+}
