@@ -4,7 +4,7 @@
  */
 
 import { once } from 'node:events';
-import { readdir } from 'node:fs/promises';
+import { readdir, writeFile } from 'node:fs/promises';
 import { constants, setPriority } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { type Browser, chromium, type Page } from 'playwright-core';
@@ -34,6 +34,7 @@ const options = {
 };
 
 const notes = `Every console shows the task view, which is the largest, and refreshes it once a second.
+Members report new offsets, but no task moves.
 Browsers usually run on other machines, so they get the lowest priority while heartbeats are timed.`;
 
 /** Uses a new browser context, so nothing is cached. Returns once the tasks have been painted. */
@@ -49,7 +50,12 @@ async function openTasks(browser: Browser, origin: string): Promise<{ page: Page
 async function lowerPriority(browser: Browser): Promise<void> {
   const session = await browser.newBrowserCDPSession();
   const { processInfo } = await session.send('SystemInfo.getProcessInfo');
-  for (const { id } of processInfo) {
+  for (const { id, type } of processInfo) {
+    // The browser has its own session, and Linux may share the CPU by session before thread priority.
+    if (type === 'browser')
+      await writeFile(`/proc/${id}/autogroup`, String(constants.priority.PRIORITY_LOW)).catch(
+        () => undefined,
+      );
     // On Linux, each thread has its own priority.
     for (const thread of await readdir(`/proc/${id}/task`).catch(() => [id])) {
       try {

@@ -83,6 +83,10 @@ describe('console views', () => {
       ...moving,
       warmup: { status: 'warmup', lag: 15_000, progress: 0.25 },
     });
+    const [before] = view().members;
+    await group.run(1, { lag: 12_000 });
+    expect(view().tasks[index]?.warmup?.lag).to.equal(12_000);
+    expect(view().members[0]).to.equal(before);
     await group.run(3, { lag: 0, report: 'all' });
     expect(view().tasks[index]).to.deep.equal({ ...moving, revoking: { active: [0] } });
   });

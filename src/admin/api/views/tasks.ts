@@ -4,7 +4,7 @@ import type { GroupSettings } from '../../../../machines/model/settings.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
 import { ROLES, type Role, type TasksByRole } from '../../../../machines/model/tasks.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
-import type { Work } from '../time-slicer.ts';
+import { mapInSteps, type Work } from '../time-slicer.ts';
 import type { TaskRow, TasksResponse } from '../types.ts';
 import { membersView } from './members.ts';
 import { TaskTable } from './task-table.ts';
@@ -14,10 +14,41 @@ type Row = Pick<TaskRow, 'task' | 'stateful'> & {
   current: Owners;
   target: Owners;
   revoking?: Owners;
-  warmup?: NonNullable<TaskRow['warmup']>;
 };
 
+type Ownership = Omit<TasksResponse, 'acceptableRecoveryLag'>;
+type Warmup = NonNullable<TaskRow['warmup']>;
+
+/**
+ * Offset reports and countdowns refresh the view without changing any owner. Rebuilding the rows of a
+ * large group for them would cause garbage collection pauses that delay heartbeats.
+ */
+const ownershipCache = new WeakMap<
+  GroupView['group'],
+  { readonly configured: GroupView['transient']['configured']; readonly ownership: Ownership }
+>();
+
 export function* tasksView(view: GroupView, settings: GroupSettings): Work<TasksResponse> {
+  const { configured } = view.transient;
+  const cached = ownershipCache.get(view.group);
+  const ownership =
+    cached !== undefined && cached.configured === configured
+      ? cached.ownership
+      : yield* findOwnership(view);
+  ownershipCache.set(view.group, { configured, ownership });
+  const warmups = yield* findWarmups(view);
+  const withWarmup = (row: TaskRow): TaskRow => {
+    const warmup = warmups.get(row.task);
+    return warmup === undefined ? row : { ...row, warmup };
+  };
+  return {
+    ...ownership,
+    acceptableRecoveryLag: Number(settings.acceptableRecoveryLag),
+    tasks: warmups.size === 0 ? ownership.tasks : yield* mapInSteps(ownership.tasks, withWarmup),
+  };
+}
+
+function* findOwnership(view: GroupView): Work<Ownership> {
   const { group } = view;
   const { processes, members } = yield* membersView(group);
   const table = yield* createTable(view);
@@ -28,10 +59,7 @@ export function* tasksView(view: GroupView, settings: GroupSettings): Work<Tasks
     yield* addOwner(table, 'revoking', index, member?.pendingRevocation);
     yield* addOwner(table, 'target', index, group.targets.get(memberId));
   }
-  // Only heartbeats replace a refinement, so an empty group may still have its last one.
-  if (members.length > 0) yield* addWarmups(table, view);
-  const acceptableRecoveryLag = Number(settings.acceptableRecoveryLag);
-  return { processes, members, acceptableRecoveryLag, tasks: yield* table.sorted() };
+  return { processes, members, tasks: yield* table.sorted() };
 }
 
 function* createTable({ group, transient }: GroupView): Work<TaskTable<Row>> {
@@ -69,18 +97,21 @@ function* addOwner(
   }
 }
 
-function* addWarmups(table: TaskTable<Row>, view: GroupView): Work<void> {
+function* findWarmups(view: GroupView): Work<ReadonlyMap<string, Warmup>> {
+  const warmups = new Map<string, Warmup>();
   const { staged } = new PendingTasks(view.group, view.transient, []);
-  if (staged.length === 0) return;
+  // Only heartbeats replace a refinement, so an empty group may still have its last one.
+  if (staged.length === 0 || view.group.members.size === 0) return warmups;
   const ends = yield* changelogEnds(view);
   for (const move of staged) {
-    const row = table.row(move.subtopologyId, move.partition);
+    const task = taskKey(move.subtopologyId, move.partition);
     const lag = move.lag === undefined ? null : Math.max(0, Number(move.lag));
-    const end = ends.get(row.task);
+    const end = ends.get(task);
     const progress = lag === null || end === undefined ? null : Math.max(0, 1 - lag / Number(end));
-    row.warmup = { status: move.warming, lag, progress };
+    warmups.set(task, { status: move.warming, lag, progress });
     yield;
   }
+  return warmups;
 }
 
 /** Returns the highest positive end offset that any member has reported for each task. */
