@@ -154,7 +154,7 @@ describe('headgate serve as a child process', () => {
       expect(headgate.out).to.deep.equal([]);
       const [title, ...errors] = headgate.err;
       expect(title).to.contain('3 errors');
-      for (const setting of ['mailbox.max = "none"', 'no.such.setting = "1"', 'port = "70000"']) {
+      for (const setting of ['mailbox.max = "none"', 'no.such.setting', 'port = "70000"']) {
         expect(errors.filter((line) => line.includes(setting))).to.have.length(1);
       }
     }));
