@@ -1,4 +1,5 @@
 import type { Clock } from '../../actors/ports.ts';
+import { apis } from '../wire/apis.ts';
 import type { Capacity } from './capacity.ts';
 
 /**
@@ -58,7 +59,7 @@ export class RequestQueue {
     const { requestShare, isHeapFull } = this.#capacity;
     if (frame === undefined || this.#isYielding || requestsInFlight >= requestShare)
       return undefined;
-    if (isHeapFull && (requestsInFlight > 0 || frame.length > SMALL_FRAME_BYTES)) {
+    if (isHeapFull && needsHeap(frame, requestsInFlight)) {
       this.#capacity.waitForHeap(this.#resume);
       return undefined;
     }
@@ -90,4 +91,11 @@ export class RequestQueue {
       this.#resume();
     });
   }
+}
+
+/** Produce and Fetch requests are forwarded without decoding, so they never wait for heap. */
+function needsHeap(frame: Buffer, requestsInFlight: number): boolean {
+  const apiKey = frame.length < 2 ? undefined : frame.readInt16BE(0);
+  if (apiKey === apis.Produce.key || apiKey === apis.Fetch.key) return false;
+  return requestsInFlight > 0 || frame.length > SMALL_FRAME_BYTES;
 }

@@ -3,6 +3,7 @@ import { Capacity } from '../../src/server/capacity.ts';
 import type { Dispatch, HandlerResult } from '../../src/server/dispatch.ts';
 import { type Listener, type ListenerLimits, openListener } from '../../src/server/listener.ts';
 import { RequestQueue } from '../../src/server/request-queue.ts';
+import { type ApiName, apis } from '../../src/wire/apis.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { TEST_LIMITS, until } from '../support/server/open-server.ts';
@@ -10,6 +11,12 @@ import { WireClient } from '../support/server/wire-client.ts';
 
 const BUFFER_BYTES_MAX = 100_000;
 const neverRespond = () => new Promise<HandlerResult>(() => {});
+
+function requestFrame(api: ApiName, bytes: number): Buffer {
+  const frame = frameOf(bytes);
+  frame.writeInt16BE(apis[api].key, 4);
+  return frame;
+}
 
 function frameOf(bytes: number): Buffer {
   const frame = Buffer.alloc(4 + bytes);
@@ -114,12 +121,25 @@ describe('Capacity', () => {
     heavy.write(frameOf(1));
     await until(() => capacity.isHeapFull);
     const [large, small] = [await connect(), await connect()];
-    large.write(frameOf(10_000));
+    large.write(requestFrame('Metadata', 10_000));
     await until(() => capacity.backloggedConnections === 1);
-    small.write(frameOf(100));
+    small.write(requestFrame('StreamsGroupHeartbeat', 100));
     expect([(await small.take(1)).length, large.frames.length]).to.deep.equal([1, 0]);
     finish('none');
     expect(await large.take(1)).to.have.length(1);
+  });
+
+  it('does not delay Produce or Fetch while decoded requests fill the heap', () => {
+    capacity.reserveHeap(2 ** 30);
+    const names = ['Produce', 'Fetch', 'Metadata'] as const;
+    const frames = names.map((api) => requestFrame(api, 10_000).subarray(4));
+    const queue = new RequestQueue(capacity, clock, () => {});
+    queue.push(frames, clock.monotonicMs());
+    expect(frames.map((frame, inFlight) => queue.take(inFlight) === frame)).to.deep.equal([
+      true,
+      true,
+      false,
+    ]);
   });
 
   it('gives each of many backlogged connections five requests per event loop iteration', async () => {
