@@ -28,7 +28,10 @@ export type BrokerGroupSettings = {
   readonly rackAwareAssignmentTags: readonly string[];
   /** The names of the registered assignors. There is at least one, and the first is the default. */
   readonly assignors: readonly string[];
-  /** Whether `group.streams.assignors` was set. If so, the topology does not affect the default. */
+  /**
+   * Whether `group.streams.assignors` was set explicitly. If it was, its first entry is the default
+   * assignor for every group, regardless of the group's topology.
+   */
   readonly assignorsExplicit: boolean;
 };
 
@@ -38,7 +41,10 @@ export type GroupConfigType = 'boolean' | 'int' | 'long' | 'string' | 'list';
 export type GroupConfig = {
   readonly name: string;
   readonly type: GroupConfigType;
-  /** The broker config that supplies the default, or this config's own name if none does. */
+  /**
+   * The name of the broker config that supplies the default. If there is no such broker config,
+   * this field equals `name`.
+   */
   readonly brokerConfig: string;
   /** Returns the broker-level value as a string. */
   readonly brokerValue: (broker: BrokerGroupSettings) => string;

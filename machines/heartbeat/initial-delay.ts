@@ -8,9 +8,15 @@
 import type { HeartbeatRequest, Status } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 
-/** The minimum remaining delay, which lets every held join complete before the first assignment. */
+/**
+ * At least this much of the delay remains after `waitedMs` is subtracted, so that all members that
+ * the gateway kept waiting can join before the first assignment.
+ */
 const REMAINING_DELAY_MIN_MS = 500;
-/** The minimum first heartbeat interval. It covers the remaining delay and the assignor run. */
+/**
+ * The first heartbeat interval is not shortened below this value, so that the delay and the
+ * assignor run can finish before the member's next heartbeat.
+ */
 const FIRST_INTERVAL_MIN_MS = 1_000;
 
 /** Starts the delay when a member joins an empty group, unless a delay is already running. */
@@ -39,7 +45,8 @@ export function remainingIntervalMs(
   const mayShorten =
     transient.inInitialDelay &&
     context.coordinator.handoverHeartbeatIntervalMs > 0 &&
-    // A client waits only two heartbeat intervals for missing source topics.
+    // Keep the full interval if source topics are missing, because a client gives up on those
+    // topics after two heartbeat intervals.
     !statuses.some(({ status }) => status === 'MISSING_SOURCE_TOPICS');
   return mayShorten
     ? deduct(heartbeatIntervalMs, waitedMs, FIRST_INTERVAL_MIN_MS)

@@ -10,9 +10,9 @@ export function reportBytes(report: readonly TaskOffset[]): number {
 }
 
 /**
- * Drops excess offsets of tasks that the topology does not have, so that a member's memory use is
- * proportional to its group's size. Such tasks are not an error: a client reports leftover state
- * directories too, and no task is known until the topology is ready.
+ * Limits how many offsets are kept for tasks that are not in the topology, to bound the memory used
+ * per member. Reporting such tasks is not an error: clients also report leftover state directories,
+ * and the coordinator knows no tasks until the topology is ready.
  */
 export function trimReport(
   report: readonly TaskOffset[],

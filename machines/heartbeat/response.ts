@@ -142,7 +142,10 @@ export function deniedTopics(client: Client, topics: readonly CreatableTopic[]):
 const NO_TOPICS: readonly string[] = [];
 const NO_TAGS: readonly string[] = [];
 
-/** Returns the tags for the MISSING_CLIENT_TAGS status, which heartbeat version 0 lacks. */
+/**
+ * Returns the rack-aware tags that the member has not set. Returns none for heartbeat version 0,
+ * which does not support the MISSING_CLIENT_TAGS status.
+ */
 function missingTagsOf({ member, client, context }: StatusInput): readonly string[] {
   const { rackAwareAssignmentTags } = context.settings;
   return client.apiVersion < 1 ? NO_TAGS : tagsMissingFrom(member, rackAwareAssignmentTags);

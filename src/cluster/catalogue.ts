@@ -92,7 +92,7 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     this.#listeners.push(listener);
   }
 
-  /** All topics are already in memory. */
+  /** Always succeeds without a fetch, because all topics are already in memory. */
   ensureKnown(): Promise<boolean> {
     return Promise.resolve(true);
   }

@@ -23,7 +23,10 @@ export class TopicPatterns implements PatternsPort {
   #version = -1;
   #names = '';
   readonly #searches = new Map<string, Promise<PatternSearch>>();
-  /** A busy machine can cause one timeout, so patterns are rejected only after the second. */
+  /**
+   * The searches that have timed out once. High load can cause a single timeout, so patterns are
+   * rejected only if they time out again.
+   */
   readonly #timedOutOnce = new Set<string>();
   /** Deduplicates the strings in results, which arrive from the worker thread as copies. */
   #internedNames = new Map<string, string>();

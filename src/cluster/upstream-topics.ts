@@ -83,7 +83,7 @@ export class UpstreamTopics implements TopicsPort {
     this.listeners.push(listener);
   }
 
-  /** Whether all these topics have been fetched. A fetched topic is in the view if it exists. */
+  /** Whether the cache knows, for each of these topics, that it exists or that it is missing. */
   isCached(names: readonly string[]): boolean {
     return names.every((name) => this.cache.has(name));
   }
@@ -145,7 +145,7 @@ export class UpstreamTopics implements TopicsPort {
     return forbidden.length === 0 ? undefined : describeForbidden(forbidden);
   }
 
-  /** Corrects the coordinator's error for a topic that is absent because it is forbidden. */
+  /** Replaces an unknown-topic error with an authorization error if ACLs hide the topic. */
   refineError(name: string, error: ErrorName): ErrorName {
     const isHidden = error === 'UNKNOWN_TOPIC_OR_PARTITION' && this.cache.isForbidden(name);
     return isHidden ? 'TOPIC_AUTHORIZATION_FAILED' : error;
@@ -200,7 +200,8 @@ export class UpstreamTopics implements TopicsPort {
     const countWithNew = () =>
       this.lastUsedMs.size + names.filter((name) => !this.lastUsedMs.has(name)).length;
     if (countWithNew() > TRACKED_TOPICS_MAX) {
-      // One client's requests for missing topics must not keep other groups from joining.
+      // Evict unused entries for missing topics. Otherwise one client could fill the cache with
+      // nonexistent names and keep members of other groups from joining.
       const needed = new Set([...names, ...this.deps.namesInUse()]);
       for (const name of this.lastUsedMs.keys()) {
         if (!needed.has(name) && !this.cache.exists(name)) this.evict(name);

@@ -33,7 +33,9 @@ export function fileEntries(file: string, text: string): readonly Entry[] {
 
 const ENVIRONMENT_PREFIX = 'HEADGATE_';
 
-/** The variables that stand in for the address flags of client commands. They are not settings. */
+/**
+ * The environment variables that give CLI commands their server addresses. They are not settings.
+ */
 export const ADDRESS_VARIABLES = { admin: 'HEADGATE_ADMIN', bootstrap: 'HEADGATE_BOOTSTRAP' };
 
 export function environmentKey(name: string): string {

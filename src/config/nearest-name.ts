@@ -1,7 +1,9 @@
 /**
- * Suggests the closest name to a misspelled one, ignoring case and preferring the first on a tie.
- * A name that only adds a prefix to the input is preferred, if there is exactly one.
- * Returns undefined if every edit distance exceeds a third of the input's length.
+ * Suggests a correction for a misspelled name, ignoring case.
+ *
+ * If exactly one name equals the input with a dotted prefix added, returns that name. Otherwise
+ * returns the first name with the smallest edit distance, or undefined if that distance exceeds a
+ * third of the input's length.
  */
 export function nearestName(input: string, names: readonly string[]): string | undefined {
   const completions = names.filter((name) => `.${name}`.endsWith(`.${input.toLowerCase()}`));

@@ -148,7 +148,7 @@ function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[]): Par
 
 function includesNextSetting({ name, text, property }: Entry): boolean {
   const isMultiline = property?.isContinued === true || text.includes('\n');
-  // The entries of assignors.modules have the same form as settings.
+  // Exempt `assignors.modules`, whose `name=path` entries could be mistaken for settings.
   return isMultiline && name !== 'assignors.modules' && /\.[a-z]+\s*=/.test(text);
 }
 

@@ -22,7 +22,8 @@ export function requestedProtection(
   if (name === 'listeners' || name === 'advertised.listeners') {
     return hasSecureClientListener(value, ignored) ? 'TLS or SASL' : undefined;
   }
-  // If listeners are declared, their protocols decide whether the remaining settings apply.
+  // SASL and TLS settings take effect only on a secure listener. If `listeners` is set, the check
+  // above already detects such a listener, so the individual settings need not be reported.
   if (ignored.has('listeners')) return undefined;
   if (name.endsWith('sasl.enabled.mechanisms')) return 'SASL authentication';
   if (name.endsWith('ssl.client.auth') && value !== 'NONE') return 'TLS client authentication';

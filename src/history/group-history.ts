@@ -137,7 +137,7 @@ function canRunTasks(group: Group | undefined): boolean {
   return group !== undefined && group.state !== 'Empty' && group.state !== 'NotReady';
 }
 
-/** Whether every member has its target. Stable is not enough: tasks may still be warming up. */
+/** Whether every member has its target assignment. A Stable group may still await warm-ups. */
 function isSettled(group: Group | undefined): boolean {
   return group?.state === 'Stable' && group.offTarget.size === 0;
 }

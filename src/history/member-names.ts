@@ -57,7 +57,7 @@ export function memberNames({ members }: Pick<Group, 'members'>): MemberNames {
   return new MemberNames().update(members);
 }
 
-/** Names the members of a described group, in their order. */
+/** Returns the id and display name of each member, in input order. */
 export function nameMembers(members: readonly Nameable[]): MemberRef[] {
   const byId = PersistentMap.from(members.map((member) => [member.memberId, member]));
   const names = new MemberNames().update(byId);

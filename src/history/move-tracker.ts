@@ -92,7 +92,8 @@ export class MoveTracker {
   }
 
   /**
-   * Returns the cause of the target assignment that planned a move, which may not be the latest.
+   * Finds the target assignment that planned a move, and returns why that assignment was computed.
+   * Newer target assignments may have been installed since then.
    */
   #plannedCause(task: string, from: MemberRef, to: MemberRef): string | null {
     const separator = task.lastIndexOf('_');

@@ -6,7 +6,7 @@ import { memberNames } from './member-names.ts';
 import { narrowToTask } from './task-history.ts';
 
 export type JournalFilter = {
-  /** Reduces the entries to this task, such as `0_2`. */
+  /** A task id, such as `0_2`. Only the parts of entries that concern this task are returned. */
   readonly task?: string | undefined;
   /** A display name, member id, instance id, client id, process id or host. */
   readonly member?: string | undefined;

@@ -67,7 +67,8 @@ export function findTrigger(entry: JournalEntry, change: GroupChange): Trigger |
     const kind = isWarmupStep(change) ? 'warmup' : 'changed';
     return { kind, memberId: null, text: clauses.join(' and ') };
   }
-  // The first reason is the join itself. In a new group, the others only describe its creation.
+  // The first reason is the join itself. If the join created the group, omit the remaining reasons,
+  // which only describe the group's initial setup.
   const others = change.before === undefined ? [] : clauses.slice(1);
   const text = [`${joined.member.name} joined the group`, ...others].join(' and ');
   return { kind: 'joined', memberId, text };

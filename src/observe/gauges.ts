@@ -21,7 +21,7 @@ export function addGauge(
   });
 }
 
-/** Registers a gauge with one sample for each label value. Those that `read` omits are 0. */
+/** Registers a gauge with one sample per label value. A sample is 0 if `read` omits its label. */
 export function addLabelledGauge<Value extends string>(
   registry: Registry,
   {

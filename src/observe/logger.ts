@@ -11,7 +11,10 @@ const STANDARD_ERROR = 2;
 /** Log lines are dropped while this many bytes are waiting to be written. */
 const BUFFER_BYTES_MAX = 8 * 1_024 * 1_024;
 
-/** The pretty printer decodes each JSON line, so the strings inside it need their own escaping. */
+/**
+ * Escapes control characters in the string fields of a JSON log line. JSON's own escaping is not
+ * enough, because the pretty printer decodes the line before printing it.
+ */
 function escapeFields(line: string): string {
   const escaped = JSON.stringify(JSON.parse(line), (key, value: unknown) => {
     if (typeof value !== 'string') return value;
@@ -31,7 +34,8 @@ export function createLogger(
   { isTerminal }: { readonly isTerminal: boolean },
 ): Logger {
   const isPretty = prettyMode === 'true' || (prettyMode === 'auto' && isTerminal);
-  // Text is read live, so it is written synchronously. JSON is written off the event loop.
+  // Write text logs synchronously, because someone is usually watching them. Write JSON logs
+  // asynchronously, so that logging does not block the event loop.
   const destination = isPretty
     ? pretty({ destination: STANDARD_ERROR, sync: true, colorize: isTerminal })
     : pino.destination({ dest: STANDARD_ERROR, sync: false, maxLength: BUFFER_BYTES_MAX });

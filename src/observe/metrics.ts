@@ -111,7 +111,7 @@ function idleExitCounter(registry: Registry): Metrics['moduleExitedIdle'] {
   return (assignor, reason) => exits.inc({ assignor, reason });
 }
 
-/** Creates a counter whose increment is one addition. prom-client is updated only on a scrape. */
+/** Creates a cheap counter: a plain number that is copied to prom-client on each scrape. */
 function meter(registry: Registry, name: string, help: string): (count?: number) => void {
   let total = 0;
   new Counter({

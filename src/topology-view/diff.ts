@@ -13,7 +13,7 @@ type Field = (typeof FIELDS)[number];
 export type TopologyDiff = {
   readonly from: Pick<TopologyVersion, 'version' | 'topologyEpoch'>;
   readonly to: Pick<TopologyVersion, 'version' | 'topologyEpoch'>;
-  /** Stores and topics come first, because renaming one leaves its data behind. */
+  /** Store and topic changes come first, because renaming a store or topic abandons its data. */
   readonly changes: readonly TopologyChange[];
 };
 
@@ -29,7 +29,7 @@ export type TopologyChange = {
 };
 
 const KINDS = ['store', 'topic', 'source', 'processor', 'sink'] as const;
-/** Subtopology ids are truncated to this length, because every change in the diff repeats one. */
+/** Limits the size of a diff, in which a subtopology's id is repeated for each changed node. */
 const SUBTOPOLOGY_ID_LENGTH_MAX = 100;
 
 type Fields = Map<Field, Set<string>>;
@@ -69,7 +69,7 @@ function diffFields(
   );
 }
 
-/** Elements of the same kind and name are merged. */
+/** Indexes stores, topics and nodes by kind and name, merging any duplicates. */
 function indexElements(description: TopologyDescription): Elements {
   const elements: Elements = {
     store: new Map(),

@@ -11,9 +11,9 @@ export type TopologyGraph = {
 };
 
 export type GraphSubtopology = {
-  /** The prefix of its task ids. */
+  /** The first part of the subtopology's task ids, such as `0` in `0_3`. */
   readonly subtopologyId: string;
-  /** A global store's subtopology has no tasks. */
+  /** Whether the subtopology maintains a global store. Such a subtopology has no tasks. */
   readonly global: boolean;
   readonly nodes: readonly GraphNode[];
 };

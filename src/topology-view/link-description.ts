@@ -38,7 +38,7 @@ export function linkDescription({
   return linked.sort((a, b) => a.id.length - b.id.length || byCodeUnits(a.id, b.id));
 }
 
-/** If several nodes have the same name, the name refers to the last one. */
+/** Links nodes to their successors and predecessors. A duplicate name refers to its last node. */
 function linkNodes(nodes: readonly TopologyNode[]): readonly LinkedNode[] {
   const linked = nodes.map(
     (node): LinkedNode => ({ node, successors: [], predecessors: [], unknownSuccessors: [] }),

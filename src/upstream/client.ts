@@ -101,7 +101,8 @@ export class UpstreamClient {
     if (!isStale) return first;
     const secondId = await this.#findCoordinator(groupId).catch(() => firstId);
     if (secondId !== firstId) return runOn(secondId);
-    // The cluster may not have noticed the failure yet, so the next call must ask again.
+    // The lookup gave no new coordinator. The cluster may not have noticed the failure yet, so drop
+    // the cached result and let the next call look it up again.
     invalidate();
     return first;
   }

@@ -21,10 +21,10 @@ export interface AddressBook {
 }
 
 /**
- * Opens the gateway's listener for a broker. Port 0 selects an ephemeral port.
+ * Opens the gateway's listener for a broker, or rejects if the port cannot be bound. Port 0 selects
+ * an ephemeral port.
  *
- * @returns The address to advertise and, if it may differ, the bound port. Rejects if the port
- *   cannot be bound.
+ * @returns The address to advertise. If `boundPort` is omitted, it equals the advertised port.
  */
 export type OpenListener = (options: {
   readonly nodeId: number;
@@ -52,9 +52,12 @@ const NODES_MAX = 1_000;
  * Tracks the upstream brokers and the gateway's listener for each. A listener is opened before its
  * address is advertised, and stays open even if the broker disappears.
  *
- * Unless an address is configured, the port is `portBase + nodeId`, or else `bootstrapPort + 1 +
- * index`. New brokers get the next indexes in order of node id. Indexes and ports are persisted in
- * the {@link AddressBook}.
+ * A listener uses the first of these ports that applies:
+ * 1. The port configured for the broker in `gateway.addresses`.
+ * 2. `portBase + nodeId`, if `portBase` is set.
+ * 3. `bootstrapPort + 1 + index`, where new brokers get the next indexes in order of node id.
+ *
+ * Indexes and ports are persisted in the {@link AddressBook}.
  */
 export class ClusterMap {
   private readonly deps: ClusterMapDependencies;

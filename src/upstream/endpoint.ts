@@ -79,7 +79,7 @@ export class Endpoint {
     return this.#open(this.#ownConnections);
   }
 
-  /** Opens a connection for a client. It ignores the back-off, because clients have their own. */
+  /** Opens a connection for a client, even during a back-off: clients pace their own retries. */
   async openForClient(software: Software): Promise<UpstreamConnection> {
     await this.#ensureShared();
     return this.#open(this.#clientConnections, {

@@ -8,7 +8,8 @@ const OFFSET_FETCH_VERSION = 7;
 
 /**
  * Sums a group's lag over the partitions of `topics` that have a committed offset. Resolves to
- * undefined if none has one. Rejects if any offset is unavailable, since the sum would be too low.
+ * undefined if there are no such partitions. Rejects if any offset is unavailable, because the sum
+ * would be too low.
  */
 export type LagReader = (
   groupId: string,

@@ -10,7 +10,7 @@ export type HedgeOptions<Target, Result> = {
 };
 
 export const HEDGE_DELAY_MS = 1_000;
-/** Keeps a request that is slow on every broker from spreading over the whole cluster. */
+/** Limits the extra load on the cluster when a request is slow on every broker. */
 const CONCURRENT_ATTEMPTS_MAX = 3;
 
 /**

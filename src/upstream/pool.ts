@@ -34,8 +34,9 @@ const closeConnection = (connection: UpstreamConnection): void => connection.clo
  * Selects upstream brokers and provides connections to them. Methods reject with
  * {@link UpstreamError}.
  *
- * Work that any broker can do rotates over the live brokers, then falls back to the bootstrap and
- * stored addresses. Addresses that recently failed or were slow come last.
+ * If any broker can serve a request, the pool tries the live brokers in round-robin order, and then
+ * the bootstrap and stored addresses. An address that recently failed or was slow is marked as
+ * suspect and is tried last.
  */
 export class UpstreamPool {
   readonly #deps: PoolDependencies;
@@ -79,13 +80,14 @@ export class UpstreamPool {
   /**
    * Fetches topic metadata from any broker without creating topics, and updates the cluster map.
    *
-   * @param names Null selects all topics.
-   * @param avoid The source of an earlier result, which is asked only if no other broker responds.
+   * @param names The topics to fetch, or null for all topics.
+   * @param avoid The `host:port` of a broker to use only if no other broker responds.
    */
   async metadata(names: readonly string[] | null, avoid?: string): Promise<MetadataResult> {
     const topics = names?.map((name) => ({ name })) ?? null;
-    // Metadata before version 4 cannot disable auto-creation. Allowing it is harmless for an empty
-    // topic list, and lets startup get far enough to report that such a broker is too old.
+    // Allow auto-creation if the topic list is empty, where it has no effect. Metadata versions
+    // before 4 cannot disable auto-creation, and the first request to such an old broker must
+    // succeed so that startup can report the broker as unsupported.
     const body = { topics, allowAutoTopicCreation: topics?.length === 0 };
     const candidates = moveToEnd(
       this.#candidates(),
@@ -188,9 +190,9 @@ export class UpstreamPool {
     const existing = this.#endpoints.get(key);
     if (existing !== undefined) return existing;
     const { bootstrap, clusterMap, clock, log } = this.#deps;
-    // At startup, a bootstrap address is not checked against the stored cluster id here. If it
-    // leads to another cluster, the store must fail the startup; the address must not just be
-    // skipped.
+    // Accept any cluster id from a bootstrap address at startup. If the address leads to a
+    // different cluster, saving that cluster's id fails the startup with a clear error. Rejecting
+    // the id here would only skip the misconfigured address.
     const isConfigured = bootstrap.some((configured) => formatAddress(configured) === key);
     const endpoint = new Endpoint(address, {
       clock,

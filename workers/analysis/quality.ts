@@ -97,9 +97,11 @@ function minimumMoves(held: Int32Array, taskCount: number): number {
 }
 
 /**
- * Counts the replicas that processes must build, had before and keep, and the states on disk that
- * are used again. A per-process array flags a process by storing the current task's number, so the
- * arrays need no clearing between tasks.
+ * Computes the state reuse metrics: how many replicas must be built, how many existing replicas are
+ * kept, and how many task states on disk are reused.
+ *
+ * The scratch arrays are indexed by process. An entry counts as set if it equals the current task's
+ * number, so the arrays need no clearing between tasks.
  */
 function countReplicas(workspace: InputAndResult): void {
   const { quality, size, subtopologyStart, stateful, active, standby, processOf, prevActive } =
@@ -174,8 +176,9 @@ function countReplicas(workspace: InputAndResult): void {
 }
 
 /**
- * For each tag key, computes the average fraction of the attainable tag values that a stateful
- * task's replicas cover. The result is NaN if no task is stateful or the key has under two values.
+ * Computes the diversity of each tag key. A task's diversity is the number of distinct tag values
+ * among its replicas, divided by the highest possible number. The metric is the average over all
+ * stateful tasks, or NaN if no task is stateful or the key has fewer than two values.
  */
 function computeTagDiversity(workspace: InputAndResult, statefulTasks: number): void {
   const { quality, size, subtopologyStart, stateful } = workspace;

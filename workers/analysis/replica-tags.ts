@@ -31,7 +31,8 @@ export class ReplicaTags {
   }
 
   /**
-   * Whether the member's value for `tagKey` differs from that of every replica except `excluded`.
+   * Whether `member` has a value for `tagKey` that no replica of the task has. The standby on the
+   * member `excluded` is left out of the comparison.
    */
   #isNew(task: number, member: number, tagKey: number, excluded: number): boolean {
     const { size, active, standby } = this.#workspace;

@@ -88,7 +88,7 @@ export function computeShareReasons(workspace: InputAndResult, tally: Tally): Sh
   return reasons;
 }
 
-/** Whether a task count is above a share. One task never is, even if the share is less than one. */
+/** Whether `held` tasks exceed an even share. Holding a single task never counts as an excess. */
 export function exceedsShare(held: number, share: number): boolean {
   return held > Math.max(1, share);
 }

@@ -31,7 +31,7 @@ type GroupRoute = Pick<Route, 'description' | 'query' | 'errors'> & {
   ) => Promise<object>;
 };
 
-/** The routes under `/api/`, and the state that their requests share. None of them changes a group. */
+/** Serves the web console's routes under `/api/`. No route modifies a group. */
 export class ConsoleApi {
   readonly #dependencies: ApiDependencies;
   readonly #slicer: TimeSlicer;
@@ -183,7 +183,10 @@ export class ConsoleApi {
     return { bootstrapAddress, ...(await this.#slicer.run(list)) };
   }
 
-  /** Rejects a group whose shard is not loaded, which must not be reported as missing. */
+  /**
+   * Returns the `group` query parameter. Fails with status 503 if the group's shard is not loaded,
+   * because the group would otherwise be reported as missing.
+   */
   #groupId(query: URLSearchParams): string {
     const groupId = required(query, 'group');
     const { shard, state } = shardFor(groupId, this.#dependencies.shards);

@@ -6,17 +6,20 @@ import type { LiveEvent } from './types.ts';
 
 const POLL_INTERVAL_MS = 1_000;
 const POLLS_PER_PING = 5;
-/** A periodic refresh covers what fingerprints leave out, such as lag and topic metadata. */
+/**
+ * After this many polls without a change, consoles are told to refresh anyway, because a
+ * fingerprint does not cover everything that they show, such as topic metadata.
+ */
 const POLLS_PER_REFRESH = 15;
 export const STREAMS_MAX = 32;
-/** About twenty events. They accumulate only after the socket has stopped accepting data. */
+/** Limits the unsent data for a client that has stopped reading to about twenty events. */
 const BACKLOG_BYTES_MAX = 1_024;
 const SHARED_RESPONSES_MAX = 16;
 
-/** A group id, or null for the group list. */
+/** What a console is watching: a group id, or null for the group list. */
 export type Subject = string | null;
 
-/** Values that are all identical for as long as a subject is unchanged. */
+/** A list of values that is compared between polls to detect whether a subject has changed. */
 export type Fingerprint = readonly unknown[];
 
 type Watch = {
@@ -34,8 +37,8 @@ type Dependencies = {
 };
 
 /**
- * Tells consoles when their subject has changed. Each subject is polled once for all of them, so the
- * cost depends neither on the number of consoles nor on the rate of change.
+ * Notifies web consoles when the subject that they watch has changed. Consoles with the same
+ * subject share one poll, so the cost depends neither on their number nor on the rate of change.
  */
 export class LiveUpdates {
   readonly #dependencies: Dependencies;
@@ -115,7 +118,10 @@ export class LiveUpdates {
     else if (watch.idlePolls % POLLS_PER_PING === 0) this.#send(watch.streams, 'ping');
   }
 
-  /** Disconnects a client that has fallen behind. It loses nothing, since it refetches on connecting. */
+  /**
+   * Sends an event, and disconnects any client whose backlog is full. Such a client misses no
+   * change, because it fetches its view again when it reconnects.
+   */
   #send(streams: Iterable<Readable>, name: 'changed' | 'ping'): void {
     const event: LiveEvent = { nowMs: this.#dependencies.clock.nowMs() };
     const text = `event: ${name}\ndata: ${JSON.stringify(event)}\n\n`;

@@ -2,7 +2,7 @@ import type { Work } from './time-slicer.ts';
 
 const ITEMS_PER_STEP = 64;
 
-/** Encodes a response as JSON, pausing within its top-level arrays. */
+/** Encodes a response as JSON in steps, so that long arrays do not block the event loop. */
 export function* serialize(response: object): Work<Buffer> {
   const chunks: Buffer[] = [];
   const write = (text: string) => chunks.push(Buffer.from(text));

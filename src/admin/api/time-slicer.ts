@@ -3,10 +3,16 @@ import type { Clock } from '../../../actors/ports.ts';
 /** A computation that yields wherever it may be paused. */
 export type Work<T> = Generator<void, T>;
 
-/** A heartbeat takes several turns of the event loop, and waits for one slice in each. */
+/**
+ * Slices are short because handling a heartbeat takes several event loop iterations, and each
+ * iteration can be delayed by one slice.
+ */
 const SLICE_MS = 0.2;
 
-/** Runs computations in turns, giving all of them together one slice per turn of the event loop. */
+/**
+ * Runs long computations without blocking the event loop. Each event loop iteration gives one time
+ * slice to one computation, in round-robin order.
+ */
 export class TimeSlicer {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'soon'>;
   /** Each function takes one step and returns whether its computation has ended. */

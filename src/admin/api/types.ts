@@ -44,7 +44,7 @@ export type Finding = {
   /** The first few of the members and tasks concerned. */
   readonly members: readonly MemberRef[];
   readonly tasks: readonly string[];
-  /** The time to which `text` counts down. */
+  /** When the countdown mentioned in `text` ends, or null if there is no countdown. */
   readonly deadlineAtMs: number | null;
 };
 
@@ -52,7 +52,7 @@ export type Diagnosis = {
   readonly severity: Severity;
   /** The state and the first finding, as a sentence. */
   readonly headline: string;
-  /** The most severe first, and causes before their effects. */
+  /** Sorted by descending severity. Within a severity, causes come before their effects. */
   readonly findings: readonly Finding[];
 };
 
@@ -209,11 +209,11 @@ export type TopologyResponse = {
   readonly missingTopics: readonly string[];
   readonly subtopologies: readonly {
     readonly subtopologyId: string;
-    /** The titles of its nodes in the SVG. */
+    /** The ids of the subtopology's nodes, which appear as `<title>` elements in the SVG. */
     readonly nodeIds: readonly string[];
     readonly tasks: number | null;
     readonly stateful: boolean;
-    /** The processes that run its active tasks. */
+    /** The processes that run the subtopology's active tasks. */
     readonly owners: readonly {
       readonly processId: string;
       readonly name: string;
@@ -224,13 +224,13 @@ export type TopologyResponse = {
 
 /** The body of `POST /api/what-if?group=`. */
 export type WhatIfRequest = {
-  /** At most 100. */
+  /** The number of application instances to add, at most 100. */
   readonly addInstances?: number;
-  /** The members of each new instance, at most 64. The default is the group's median. */
+  /** The number of stream threads per new instance, at most 64. Defaults to the group's median. */
   readonly threads?: number;
-  /** At most 100 process ids. */
+  /** The ids of the processes to remove, at most 100. */
   readonly removeProcesses?: readonly string[];
-  /** At most 10. */
+  /** The number of standby replicas per stateful task, at most 10. */
   readonly standbys?: number;
   readonly assignor?: string;
 };

@@ -48,14 +48,16 @@ export function useLiveUpdates(group: string | undefined, isPaused: boolean) {
       if (type === 'changed') changes.dispatchEvent(new Event('change'));
     }
 
-    // The server and proxies limit the lifetime of a stream, so the end of an old one is no outage.
+    // The server and proxies routinely close long-lived streams, so reconnect without reporting a
+    // failure unless the stream was opened recently.
     function onEnd(): void {
       source.close();
       if (performance.now() - openedAtMs > SILENCE_TIMEOUT_MS) connect();
       else onFailure();
     }
 
-    // EventSource does not reconnect after an error status, and does not detect a silent peer.
+    // Reconnect explicitly, because EventSource gives up after an HTTP error status and does not
+    // detect a server that has stopped sending.
     function onFailure(): void {
       source.close();
       setConnection('disconnected');

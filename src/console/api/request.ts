@@ -15,7 +15,7 @@ export type Responses = {
   'what-if': Api.WhatIfResponse;
 };
 
-/** `status` is undefined if no response arrived. */
+/** The outcome of a request. `status` is the HTTP status, or undefined if no response arrived. */
 export type Result<Data> = {
   readonly data?: Data;
   readonly error?: string;

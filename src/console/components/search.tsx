@@ -2,7 +2,7 @@ import { useRef } from 'preact/hooks';
 import { setParameters, useRoute } from '../lib/route.ts';
 import { useShortcut } from '../lib/use-shortcut.ts';
 
-/** Edits the `q` parameter. */
+/** A search box whose text is stored in the URL parameter `q`. */
 export function Search({ label }: { readonly label: string }) {
   const input = useRef<HTMLInputElement>(null);
   useShortcut('/', () => input.current?.focus());

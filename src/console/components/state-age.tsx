@@ -4,7 +4,7 @@ import { formatAge } from '../lib/format.ts';
 
 type Props = { readonly sinceMs: number | null; readonly nowMs: number };
 
-/** Counts up from the server's time, because the browser's clock may differ from it. */
+/** Shows how long a group has been in its state, based on the server's clock. */
 export function StateAge({ sinceMs, nowMs }: Props) {
   const isLive = useContext(ConnectionStatus) === 'live';
   const receivedAtMs = useMemo(Date.now, [nowMs]);

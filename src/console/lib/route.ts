@@ -18,7 +18,7 @@ export function currentRoute(): Route {
   };
 }
 
-/** A typed URL can contain a literal percent sign. */
+/** Decodes a path segment, or returns it unchanged if it has an invalid percent escape. */
 function decodeSegment(segment: string): string {
   try {
     return decodeURIComponent(segment);

@@ -24,7 +24,7 @@ export function ThemeSelect() {
   );
 }
 
-/** Access throws if the user has blocked site data. */
+/** Returns local storage, or undefined if the user has blocked site data. */
 function storage(): Storage | undefined {
   try {
     return localStorage;

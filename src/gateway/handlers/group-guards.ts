@@ -106,7 +106,7 @@ export class GroupGuards {
   }
 }
 
-/** The group id is the first field of every guarded request. */
+/** Reads the group id, which is the first field of every request that this module handles. */
 function readGroupId(request: IncomingRequest): string {
   return readPrefix(request, (reader) => readString(request, reader));
 }

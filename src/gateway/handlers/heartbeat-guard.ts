@@ -119,7 +119,7 @@ export class HeartbeatGuard {
       const rejection = await this.deps.coordinator().validateFirstJoin(join, client);
       if (rejection !== undefined) return [rejection.error, rejection.text];
     }
-    // As in Kafka, a denied group is reported before a denied topic.
+    // As in Kafka, a group authorization error takes precedence over a topic authorization error.
     const status = await this.deps.placeholders.ensureJoined(groupId);
     return status === 'joined' ? topics : PLACEHOLDER_ERRORS[status];
   }
@@ -135,7 +135,8 @@ export class HeartbeatGuard {
     if (!(await topics.ensureCurrent([...requested, ...inUse]))) return WAITING;
     const denial = topics.authorizationFailure(requested);
     if (denial !== undefined) return ['TOPIC_AUTHORIZATION_FAILED', denial];
-    // An empty group has no tasks to lose, and may be about to replace its topology.
+    // Skip the stored topology's topics if the group is empty: it has no tasks to lose, and this
+    // join may replace the topology.
     return view?.group.state === 'Empty' ? 'ready' : this.loadStoredTopics(groupId);
   }
 

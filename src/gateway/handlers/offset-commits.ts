@@ -76,8 +76,8 @@ export class OffsetCommits {
   }
 
   /**
-   * Forwards a commit whose version is too old to decode. Such a commit cannot be validated, so the
-   * connection is closed instead if it is for a streams group that has members.
+   * Forwards a commit whose version is too old to decode. If the commit is for a streams group that
+   * has members, closes the connection instead, because the commit cannot be validated.
    */
   private async forwardOldVersion(
     request: IncomingRequest,
@@ -118,7 +118,7 @@ export class OffsetCommits {
     body: CommitBody,
     releaseNext: () => void,
   ): Promise<ErrorCodes> {
-    // A commit may be the first request to name a topic, which must not be reported as missing.
+    // Fetch any uncached topics first. Otherwise validation would report them as missing.
     if (!(await this.deps.topics.ensureCached(body.topics.map((topic) => topic.name)))) {
       return forAllPartitions(body.topics, LOADING);
     }
@@ -133,8 +133,8 @@ export class OffsetCommits {
       releaseNext();
       const codes = await committing;
       if (!command.transactional || !codes.flat().includes(ERROR_CODES.NONE)) return codes;
-      // The member may have been fenced while the commit was in flight. It then gets an error and
-      // aborts its transaction, which discards the pending offsets.
+      // Validate again, because the member may have been fenced while the commit was in flight. The
+      // error makes a fenced member abort its transaction, which discards the pending offsets.
       const revalidationCodes = await this.validate(command);
       return mergeErrors(codes, revalidationCodes);
     });

@@ -18,9 +18,9 @@ export type GroupExpiryDependencies = {
 /**
  * Periodically deletes the empty streams groups whose upstream group no longer exists.
  *
- * A broker deletes an empty group once it has no offsets and no open transactions. OffsetFetch
- * cannot establish that, because it omits pending offsets and topics that the gateway may not
- * describe.
+ * A broker deletes an empty group once it has no offsets and no open transactions, so the gateway
+ * follows the broker's decision. Checking for offsets with OffsetFetch would be unsafe, because the
+ * response omits pending transactional offsets and any topics that ACLs hide from the gateway.
  */
 export class GroupExpiry {
   readonly #deps: GroupExpiryDependencies;

@@ -25,7 +25,8 @@ export type PlaceholderDependencies = {
 };
 
 /**
- * What caused a join or leave. Background attempts wait for the back-off; clients usually skip it.
+ * What caused a join or leave. A background attempt waits until the back-off has ended, whereas an
+ * attempt caused by a client request usually starts immediately.
  */
 export type Trigger = 'client' | 'background';
 
@@ -93,8 +94,8 @@ export class Placeholder {
   }
 
   async join(trigger: Trigger): Promise<void> {
-    // Even clients wait for the back-off if the cluster is incompatible, because they retry quickly
-    // and each attempt then takes many requests.
+    // If the cluster is incompatible, the back-off also applies to joins caused by clients. Clients
+    // retry quickly, and each attempt on such a cluster can take many requests.
     const skipsBackOff = trigger === 'client' && this.#failure?.kind !== 'incompatible';
     this.#send({ type: 'JOIN', mayRetry: skipsBackOff || this.#isBackOffOver() });
     await this.#request;

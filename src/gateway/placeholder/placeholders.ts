@@ -184,8 +184,8 @@ export class Placeholders implements GroupWatcher {
   }
 
   private leaveInBackground(groupId: string): void {
-    // A member may be waiting for the pending join. Otherwise, a later sweep removes the
-    // placeholder.
+    // Do not leave while the placeholder is joining, because a new member may be waiting for that
+    // join. If the group stays empty, a later sweep removes the placeholder.
     if (this.entry(groupId).pendingJoin !== undefined) return;
     void this.withLock(groupId, async (placeholder) => {
       // A member may have joined while this call waited for the lock.

@@ -43,7 +43,7 @@ export type JoinOptions = PlaceholderOwner & {
  * does not expire its offsets while the placeholder is a member.
  */
 export const PROTOCOL_TYPE = 'streams-gateway';
-/** Constant, so that one placeholder can replace another without a rebalance. */
+/** All gateways use this name, so that one placeholder can replace another without a rebalance. */
 const PROTOCOL_NAME = 'placeholder';
 const NO_BYTES = Buffer.alloc(0);
 const REBALANCE_TIMEOUT_MS = 20_000;

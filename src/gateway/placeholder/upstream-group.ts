@@ -39,7 +39,7 @@ export async function describeUpstreamGroup(
 export type PlaceholderOwner = {
   readonly groupId: string;
   readonly instanceId: string;
-  /** Sent as the member's metadata, which tells the placeholders of different gateways apart. */
+  /** Identifies the gateway that owns the placeholder. It is sent as the member's metadata. */
   readonly storeId: string;
 };
 

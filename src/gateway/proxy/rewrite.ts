@@ -35,8 +35,9 @@ const METADATA_RACKS_SINCE = 1;
  * A listener is opened first for any new broker. If that fails, the response is dropped, so that
  * clients never bypass the gateway.
  *
- * Fetch needs no rewriting because it is capped at version 15. Produce cannot be capped, because
- * transactions V2 needs its later versions, but its responses are cheap to decode.
+ * Fetch responses need no rewriting, because the gateway advertises Fetch only up to version 15,
+ * which has no broker addresses. Produce cannot be limited in the same way, because transactions V2
+ * (KIP-890) requires recent Produce versions. Produce responses are cheap to decode.
  *
  * @param response The frame without its length prefix.
  * @returns The new frame with its length prefix, or undefined if nothing needs rewriting.

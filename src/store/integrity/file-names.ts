@@ -1,4 +1,4 @@
-/** The names of the files in a data directory: LevelDB's numbered files and Headgate's own two. */
+/** The names of the files that LevelDB and Headgate keep in a data directory. */
 
 /** Records how much of the write-ahead log was acknowledged. */
 export const WATERMARK_FILE = 'WATERMARK';

@@ -15,8 +15,8 @@ const MISSING = 'the file is missing';
 
 /** Whether a folder with these files has ever held data. */
 export function holdsStore(names: readonly string[]): boolean {
-  // MANIFEST-000001 does not count. LevelDB writes it before CURRENT, so it can be the only such
-  // file after a crash during creation.
+  // Ignore MANIFEST-000001. LevelDB writes that file first, so a crash while the database is being
+  // created can leave it in a folder that has never held data.
   const pattern = /^(CURRENT|MANIFEST-(?!000001$)\d+|\d{6,}\.(log|ldb))$/;
   return names.some((name) => name === WATERMARK_FILE || pattern.test(name));
 }

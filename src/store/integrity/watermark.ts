@@ -62,7 +62,7 @@ export class Watermark {
     await this.#file.close();
   }
 
-  /** If a write did not extend the known log, LevelDB has started a new one. */
+  /** Finds the end of the current log. If the known log has not grown, LevelDB has replaced it. */
   #findLogEnd(): LogPosition {
     const known = this.#endOf(this.#written.logNumber);
     if (known.bytes > this.#written.bytes) return known;

@@ -8,7 +8,7 @@ import { topologyText } from './text.ts';
 export const TOPOLOGY_FORMATS = ['text', 'svg', 'dot', 'mermaid', 'json'] as const;
 export type TopologyFormat = (typeof TOPOLOGY_FORMATS)[number];
 
-/** Shared, so that the process runs one layout at a time. It holds no thread while idle. */
+/** All callers share one renderer, so that the process runs only one Graphviz layout at a time. */
 const svgRenderer = new SvgRenderer(systemClock);
 
 /**

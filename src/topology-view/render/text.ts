@@ -45,7 +45,7 @@ function nodeLines({
   predecessors,
   unknownSuccessors,
 }: LinkedNode): readonly string[] {
-  // A name is repeated for each edge, so a very long one would make the output quadratic in size.
+  // Truncate names, because a node's name is printed once for each of its edges.
   const names = (nodes: readonly LinkedNode[]) =>
     nodes.map((entry) => truncateName(entry.node.name));
   const outgoing = `      --> ${[...names(successors), ...unknownSuccessors].join(', ') || 'none'}`;

@@ -14,7 +14,7 @@ export function bySeverity(a: { severity: Severity }, b: { severity: Severity })
   return RANKS[a.severity] - RANKS[b.severity];
 }
 
-/** Explains what a group is waiting for, and what degrades it. */
+/** Explains what a group is waiting for, and reports any other problems that the group has. */
 export function* diagnose(input: DiagnosisInput): Work<Diagnosis> {
   const { group } = input;
   // An empty group waits for nothing, whatever transient state its last member left behind.

@@ -1,3 +1,5 @@
+/** Types and text helpers for findings. A finding is one item in a group's diagnosis. */
+
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import type { TopicCreatorPort } from '../../../../actors/ports.ts';
 import type { MemberRef } from '../../../../machines/explain/events.ts';

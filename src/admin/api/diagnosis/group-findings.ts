@@ -13,7 +13,10 @@ import { type Context, type Draft, duration, who } from './finding.ts';
 
 type Drafts = readonly (Draft | undefined)[];
 
-/** Separates what holds up the next assignment from what only makes assignments worse. */
+/**
+ * Returns two lists of findings: `blocking` for conditions that delay the next assignment, and
+ * `degrading` for conditions that only reduce its quality.
+ */
 export function groupFindings(context: Context): { blocking: Drafts; degrading: Drafts } {
   const members = [...context.group.members.values()];
   const topology = topologyFinding(context);

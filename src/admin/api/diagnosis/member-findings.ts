@@ -1,4 +1,4 @@
-/** Findings about the members that a group is waiting for. Each member counts towards one. */
+/** Diagnoses which members a group is waiting for, and why. */
 
 import { rebalanceKey, sessionKey } from '../../../../actors/shard/shard-timers.ts';
 import { hasTemporarilyLeft } from '../../../../machines/membership/static-member.ts';
@@ -14,7 +14,10 @@ import { type Context, counted, type Draft, duration, LISTED_MAX, who } from './
 const REVOCATION_OVERDUE_MS = 30_000;
 const HEARTBEAT_GRACE_MIN_MS = 2_000;
 
-/** A member that is removed in `remainingMs`, unless it acts. */
+/**
+ * A member that will be removed in `remainingMs` unless it sends a heartbeat (`silent`), rejoins
+ * (`away`) or releases its tasks (`revoking`).
+ */
 type Wait = {
   readonly reason: 'silent' | 'away' | 'revoking';
   readonly member: Member;
@@ -72,7 +75,10 @@ function waitFor(member: Member, { group, timers, settings }: Context): Wait | u
   };
 }
 
-/** A member is silent after two heartbeat intervals, or sooner if its session is that short. */
+/**
+ * Returns how long a member may go without a heartbeat before it is reported as silent. This is
+ * normally two heartbeat intervals, but less if the session timeout is short.
+ */
 function silenceThresholdMs({
   heartbeatIntervalMs,
   sessionTimeoutMs,
@@ -142,7 +148,10 @@ function revocation(waits: readonly Wait[], context: Context): Draft | undefined
   };
 }
 
-/** Separates the members that wait for another member's tasks from those that only lack a heartbeat. */
+/**
+ * Reports the members that are not reconciled yet. One finding covers those that wait for another
+ * member to release tasks. The other covers those that only need to send their next heartbeat.
+ */
 function* handovers(
   behind: readonly Member[],
   context: Context,

@@ -4,7 +4,7 @@ import { PendingTasks } from '../../pending-tasks.ts';
 import type { Work } from '../time-slicer.ts';
 import { type Context, counted, type Draft, duration, LISTED_MAX, who } from './finding.ts';
 
-/** Progress shows only in offset reports, so a stall must span several of them. */
+/** A warm-up counts as stalled after this many offset report intervals without progress. */
 const STALLED_AFTER_REPORTS = 3;
 
 const WAITING_FOR: readonly (readonly [WarmupStatus, string])[] = [
@@ -65,7 +65,10 @@ function lagText(moves: readonly TaskMove[]): string {
   return `${lags.length < moves.length ? 'at least ' : ''}${total} behind`;
 }
 
-/** Uses the refiner's definition of progress: a gain of more than the acceptable recovery lag. */
+/**
+ * Describes the first stalled warm-up, if any. A warm-up counts as making progress only when it
+ * gains more records than the acceptable recovery lag.
+ */
 function stallText(
   moves: readonly TaskMove[],
   { transient, settings, nowMs }: Context,

@@ -148,7 +148,8 @@ export class GroupViews {
   #stateSinceMs({ groupId, state }: Group): number | null {
     const entered = this.#activity.get(groupId)?.entered;
     if (entered === undefined) return null;
-    // The journal trails the group while an assignment is being analyzed.
+    // A state change reaches the journal late if an assignment is still being analyzed. Until then,
+    // report that the state has just begun.
     return entered.state === state ? entered.atMs : this.#dependencies.clock.nowMs();
   }
 
@@ -174,7 +175,10 @@ export class GroupViews {
   }
 }
 
-/** A group may have offsets for topics that it no longer reads, and they must not count as lag. */
+/**
+ * Returns the topics that the group currently reads. Only these count towards its lag, although the
+ * group may still have committed offsets for other topics.
+ */
 function inputTopics(view: GroupView | undefined): ReadonlySet<string> {
   const named = view?.group.topology?.subtopologies.flatMap(
     ({ sourceTopics, repartitionSourceTopics }) => [
@@ -186,7 +190,7 @@ function inputTopics(view: GroupView | undefined): ReadonlySet<string> {
   const hasPatterns = view?.group.topology?.subtopologies.some(
     ({ sourceTopicRegex }) => sourceTopicRegex.length > 0,
   );
-  // Until its patterns are resolved, the group's lag is unknown rather than partial.
+  // Return no topics until the patterns are resolved, so that a partial lag is never reported.
   if (hasPatterns && matched === undefined) return new Set();
   return new Set([...(named ?? []), ...(matched ?? [])]);
 }

@@ -27,7 +27,9 @@ export class HistoryViews {
     this.#slicer = slicer;
   }
 
-  /** Also serves a deleted group, because journal entries outlive their group. */
+  /**
+   * Returns a group's latest journal entries, which remain available after the group is deleted.
+   */
   async entries(groupId: string): Promise<readonly JournalEntry[]> {
     const { coordinator, clock } = this.#dependencies;
     this.#cancelExpiry?.();

@@ -11,9 +11,10 @@ import type { LiveMachine, MachinesResponse } from '../types.ts';
 
 const TRANSITIONS_MAX = 20;
 
-/** The drawings have no highlights, so each is laid out only once. */
+/** Caches each state machine's SVG, which does not depend on the machine's current state. */
 const drawings = new RecentCache<string>(charts.length);
 
+/** Returns the diagram, state and recent transitions of the group, member and shard machines. */
 export async function machinesView(
   group: Group,
   shard: InspectedShard,

@@ -12,7 +12,7 @@ import type { MemberRow, MembersResponse, ProcessRow } from '../types.ts';
 const PROCESS_ID_PREFIX_LENGTH = 8;
 const namesCache = new WeakMap<Group['members'], MemberNames>();
 
-/** Names the members one at a time. The result is shared, so callers must not update it. */
+/** Computes the members' display names. The result is cached, so callers must not modify it. */
 export function* namesOf({ members }: Group): Work<MemberNames> {
   const cached = namesCache.get(members);
   if (cached !== undefined) return cached;
@@ -27,6 +27,7 @@ export function* namesOf({ members }: Group): Work<MemberNames> {
   return names;
 }
 
+/** Lists a group's members and processes for the console. */
 export function* membersView(group: Group): Work<MembersResponse> {
   const names = yield* namesOf(group);
   const rows = yield* mapInSteps(
@@ -44,7 +45,7 @@ export function* membersView(group: Group): Work<MembersResponse> {
   return { processes: yield* processRows(group, members), members };
 }
 
-/** A member holds a task until it has confirmed the revocation. */
+/** Counts a member's tasks by role, including those that the member is still revoking. */
 export function countHeld({ assigned, pendingRevocation }: Member): Record<Role, number> {
   const count = (role: Role) => countTasks(assigned[role]) + countTasks(pendingRevocation[role]);
   return { active: count('active'), standby: count('standby'), warmup: count('warmup') };
@@ -54,7 +55,10 @@ export function countAllRoles(tasks: TasksByRole): number {
   return ROLES.reduce((sum, role) => sum + countTasks(tasks[role]), 0);
 }
 
-/** Puts "app-2" before "app-10". A collator would do all of its work inside the sort, in one step. */
+/**
+ * Sorts by name in numeric order, so that "app-2" precedes "app-10". Unlike `Intl.Collator`,
+ * precomputed sort keys let most of the work be done in steps that can be paused.
+ */
 export function* sortNaturally<T>(items: Iterable<T>, nameOf: (item: T) => string): Work<T[]> {
   const keyed = yield* mapInSteps(items, (item) => ({
     item,
@@ -90,7 +94,10 @@ function* processRows(group: Group, members: readonly MemberRow[]): Work<Process
   return yield* sortNaturally(distinct, ({ name }) => name);
 }
 
-/** Kafka Streams appends the thread number to both the client id and the instance id. */
+/**
+ * Derives a process name by removing the thread number that Kafka Streams appends to client ids and
+ * instance ids. Returns undefined if the threads have no name in common.
+ */
 function sharedName(threads: Threads): string | undefined {
   const suffix = threads.length === 1 ? /-t\d+(#[\w-]+)?$/ : /-t?\d+(#[\w-]+)?$/;
   const [name, ...others] = new Set(threads.map((thread) => thread.name.replace(suffix, '')));

@@ -20,14 +20,15 @@ type Ownership = Omit<TasksResponse, 'acceptableRecoveryLag'>;
 type Warmup = NonNullable<TaskRow['warmup']>;
 
 /**
- * Offset reports and countdowns refresh the view without changing any owner. Rebuilding the rows of a
- * large group for them would cause garbage collection pauses that delay heartbeats.
+ * Caches the task rows, because most console refreshes change no task owner. Rebuilding a large
+ * group's rows on every refresh would cause garbage collection pauses that delay heartbeats.
  */
 const ownershipCache = new WeakMap<
   GroupView['group'],
   { readonly configured: GroupView['transient']['configured']; readonly ownership: Ownership }
 >();
 
+/** Lists each task's current owners, target owners and warm-up progress for the console. */
 export function* tasksView(view: GroupView, settings: GroupSettings): Work<TasksResponse> {
   const { configured } = view.transient;
   const cached = ownershipCache.get(view.group);
@@ -100,7 +101,7 @@ function* addOwner(
 function* findWarmups(view: GroupView): Work<ReadonlyMap<string, Warmup>> {
   const warmups = new Map<string, Warmup>();
   const { staged } = new PendingTasks(view.group, view.transient, []);
-  // Only heartbeats replace a refinement, so an empty group may still have its last one.
+  // Only heartbeats update the warm-up plan, so an empty group may still have an outdated plan.
   if (staged.length === 0 || view.group.members.size === 0) return warmups;
   const ends = yield* changelogEnds(view);
   for (const move of staged) {

@@ -11,7 +11,7 @@ import type { TopologyResponse } from '../types.ts';
 import { membersView } from './members.ts';
 
 const DRAWINGS_MAX = 8;
-/** A layout can also time out because the machine is busy, so a failure is not final. */
+/** A failed layout is retried after this time, because high load may have caused the failure. */
 const RETRY_AFTER_MS = 30_000;
 
 type Drawing = Pick<TopologyResponse, 'svg' | 'svgError'> & { readonly retryAtMs?: number };
@@ -19,6 +19,7 @@ type Drawing = Pick<TopologyResponse, 'svg' | 'svgError'> & { readonly retryAtMs
 /** Keyed by the DOT text, so a graph is laid out again only if it has changed. */
 const drawings = new RecentCache<Drawing>(DRAWINGS_MAX);
 
+/** Builds the console's topology diagram and lists the processes that run each subtopology. */
 export async function topologyView(
   view: GroupView,
   { descriptions, topics }: AdminSources,

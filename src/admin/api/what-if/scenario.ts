@@ -30,6 +30,7 @@ export type Scenario = {
   readonly memberNames: ReadonlyMap<string, string>;
 };
 
+/** Applies a what-if request to a copy of `live`, the group's current assignor input. */
 export function* buildScenario(
   group: Group,
   live: GroupProblem,
@@ -46,7 +47,8 @@ export function* buildScenario(
   validateAssignor(assignor);
   validateRemovals(removed, current.processes);
   const kept = current.processes.filter(({ processId }) => !removed.has(processId));
-  // Each replica of a task needs its own process. Requesting more standbys would log a warning.
+  // Limit the standby count to what can be placed: each replica of a task needs its own process.
+  // With a higher count, the simulation would log a warning.
   const numStandbyReplicas = Math.min(standbys, kept.length + addInstances - 1);
   validateSize(
     live,
@@ -70,7 +72,7 @@ export function* buildScenario(
   const nextTags = tagAllocator(kept, live.rackAwareAssignmentTags);
   for (let number = 1; number <= addInstances; number++) {
     const name = `new-${number}`;
-    // The name comes first, so that the random part does not decide ties between new instances.
+    // Start the id with the name, so that new instances sort in the same order on every run.
     const processId = `${name}-${randomUUID()}`;
     const clientTags = nextTags();
     processes.push({ processId, name, change: 'added' });
@@ -101,7 +103,10 @@ export function* buildScenario(
   return { group, problem, standbys, processes, memberNames };
 }
 
-/** A custom assignor may keep state, and its failures would open the circuit breaker for real groups. */
+/**
+ * Accepts only built-in assignors. A simulation could alter a custom assignor's state, or open its
+ * circuit breaker, and so affect real groups.
+ */
 function validateAssignor(assignor: string): void {
   if (ASSIGNORS.some((name) => name === assignor)) return;
   throw new HttpError(

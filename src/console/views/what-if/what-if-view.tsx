@@ -10,7 +10,7 @@ import type { ViewProps } from '../view-props.ts';
 import { WhatIfForm } from './what-if-form.tsx';
 import { WhatIfResult } from './what-if-result.tsx';
 
-/** A simulation occupies a worker thread, so it runs on request and not after every change. */
+/** Shows the what-if form and its result. A simulation is costly, so it runs only on request. */
 export function WhatIfView({ group }: ViewProps) {
   const { groupId } = group;
   const members = useResource('members', { group: groupId });
@@ -62,7 +62,7 @@ export function WhatIfView({ group }: ViewProps) {
   );
 }
 
-/** Returns undefined if the URL describes no simulation. */
+/** Builds the request from the URL parameters. Returns undefined if they specify no simulation. */
 function requestBody({
   add,
   threads,
