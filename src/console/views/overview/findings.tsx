@@ -9,8 +9,8 @@ export function Findings({ group: { groupId, diagnosis } }: ViewProps) {
   return (
     <Card title="Findings">
       <div class="padded">
-        {diagnosis.findings.map(({ kind, severity, text, advice, members, tasks }) => (
-          <div key={kind} class={`event lines ${severity}`}>
+        {diagnosis.findings.map(({ kind, severity, text, advice, members, tasks }, index) => (
+          <div key={`${kind}-${index}`} class={`event lines ${severity}`}>
             <strong>
               <Text>{text}</Text>
             </strong>
