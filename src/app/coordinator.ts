@@ -1,43 +1,28 @@
 import { randomBytes } from 'node:crypto';
-import { join } from 'node:path';
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
-import type { AssignorPort, Log } from '../../actors/ports.ts';
-import { Router } from '../../actors/router.ts';
-import { ShardRegistry } from '../../actors/shard-registry.ts';
+import type { Log } from '../../actors/ports.ts';
+import type { Router } from '../../actors/router.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
-import { AssignorPool } from '../../workers/pool.ts';
 import { PatternPool } from '../../workers/regex/pattern-pool.ts';
 import { loadRe2 } from '../../workers/regex/re2.ts';
 import { ConsoleApi } from '../admin/api/console-api.ts';
-import { type AdminServer, openAdminServer } from '../admin/server.ts';
 import { Catalogue } from '../cluster/catalogue.ts';
 import { InternalTopicMonitor } from '../cluster/internal-topic-monitor.ts';
-import { TopicConfigResources } from '../cluster/topic-config-resources.ts';
 import { TopicPatterns } from '../cluster/topic-patterns.ts';
 import type { Config } from '../config/config.ts';
-import { formatHostPort, type HostPort } from '../config/host-port.ts';
-import { DescribingRouter } from '../description/describing-router.ts';
-import { openPlugin } from '../description/open-plugin.ts';
-import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
-import { logEvents } from '../history/log-events.ts';
-import { HistoryRecorder } from '../history/recorder.ts';
+import type { HostPort } from '../config/host-port.ts';
 import { systemClock } from '../lib/clock.ts';
-import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { unlessAborted } from '../lib/unless-aborted.ts';
-import { withTimeout } from '../lib/with-timeout.ts';
-import { createMetrics, type Metrics } from '../observe/metrics.ts';
-import { FailureRecorder } from '../problem/failure-recorder.ts';
-import { ProblemFolder } from '../problem/problem-folder.ts';
+import { createMetrics } from '../observe/metrics.ts';
 import { type Authorizer, allowAll } from '../security/authorize.ts';
-import { brokerConfigResources } from '../server/broker-config-resources.ts';
-import { createDispatch, type Dispatch } from '../server/dispatch.ts';
-import { groupConfigResources } from '../server/group-config-resources.ts';
-import type { ConfigResources } from '../server/ports.ts';
-import { createStandalone } from '../server/standalone.ts';
-import { createGatewayMode, createStandaloneMode, type DeploymentMode } from './deployment-mode.ts';
+import type { Dispatch } from '../server/dispatch.ts';
+import { createGatewayMode, createStandaloneMode } from './deployment-mode.ts';
 import { EffectiveGroupSettings } from './group-settings.ts';
 import { Listeners } from './listeners.ts';
+import { createRequestDispatch } from './request-dispatch.ts';
+import { startAdmin } from './start-admin.ts';
+import { startShards } from './start-shards.ts';
 import { openStorage, type Storage } from './storage.ts';
 
 /** A handle to a started coordinator. */
@@ -54,9 +39,6 @@ export type RunningCoordinator = {
   stop(): Promise<void>;
 };
 
-const QUEUED_RUNS_PER_THREAD = 1000;
-/** The subfolder of the data directory that holds the inputs of failed assignor runs. */
-const PROBLEMS_FOLDER = 'problems';
 /** The partition count of a topic that is created without one. */
 const DEFAULT_PARTITION_COUNT = 1;
 
@@ -176,27 +158,18 @@ async function start(
   });
   mode.registerMetrics(metrics);
 
-  const configs = createConfigResources(config, storage, settings);
-  const standalone = createStandalone({
-    coordinator: router,
+  lateBound.dispatch = createRequestDispatch({
+    config,
+    storage,
+    settings,
+    mode,
+    router,
     descriptions,
-    topics: mode.topics,
     patterns,
     catalogue,
-    configs: { ...configs, topic: new TopicConfigResources(catalogue) },
-    identity: storage.identity,
     authorizer,
-    behaviour: config.behaviour,
-    streamsEnabled: config.streamsEnabled,
-    hasUpstream: config.upstream !== undefined,
+    metrics,
     log,
-  });
-  lateBound.dispatch = createDispatch({
-    handlers: mode.handlers(standalone),
-    versions: mode.versions(standalone),
-    log,
-    limits: config.limits.request,
-    errorCounter: metrics.server,
   });
   const listener = await listeners.open(config.listen, mode.nodeId);
   const api = new ConsoleApi({
@@ -240,188 +213,6 @@ async function start(
 function requireStarted<T>(value: T | undefined, name: string): T {
   if (value === undefined) throw new Error(`The ${name} was accessed before startup completed`);
   return value;
-}
-
-async function startShards(
-  dependencies: {
-    config: Config;
-    log: Log;
-    storage: Storage;
-    settings: EffectiveGroupSettings;
-    mode: DeploymentMode;
-    modules: AssignorModules;
-    assignorThread: URL | undefined;
-    patterns: TopicPatterns;
-    metrics: Metrics;
-  },
-  closers: (() => Promise<void>)[],
-): Promise<{
-  shards: ShardRegistry;
-  router: Router;
-  history: HistoryRecorder;
-  pool: AssignorPool;
-  descriptions?: TopologyDescriptions;
-}> {
-  const { config, log, storage, settings, mode, patterns, metrics } = dependencies;
-  const { assignor, pool } = startAssignor(dependencies, closers);
-  const shared = {
-    behaviour: config.behaviour,
-    coordinator: config.coordinator,
-    settings,
-    topics: mode.topics,
-    metrics: metrics.runtime,
-  };
-  const history = new HistoryRecorder({
-    journal: storage.journal,
-    settings,
-    log: rateLimitedWarnings(log, systemClock),
-  });
-  history.subscribe(metrics.recordEvent);
-  history.subscribe(logEvents(log, systemClock));
-  const shards = new ShardRegistry({
-    ...shared,
-    clock: systemClock,
-    recordLog: storage.recordLog,
-    assignor,
-    patterns,
-    topicCreator: mode.topicCreator,
-    changelogs: mode.changelogs,
-    journal: history,
-    watcher: {
-      groupChanged(groupId, state) {
-        metrics.groups.groupChanged(groupId, state);
-        mode.watcher.groupChanged(groupId, state);
-      },
-    },
-    log,
-    shardCount: config.shards.count,
-    groupLimits: config.limits.group,
-    mailboxMax: config.shards.mailboxMax,
-    commitTimeoutMs: config.shards.commitTimeoutMs,
-    assignorRunTimeoutMs: config.assignor.runTimeoutMs,
-    shortIntervalMembersMax: config.handoverMembersMax,
-    offsetsRetentionCheckMs: config.shards.retentionCheckIntervalMs,
-  });
-  closers.push(() => shards.close(config.stopTimeoutMs));
-  const plugin = await openPlugin(config, storage.keyValues);
-  if (plugin === undefined) return { shards, history, pool, router: new Router(shards, shared) };
-  const router = new DescribingRouter(shards, shared, {
-    ...config.descriptions,
-    plugin,
-    clock: systemClock,
-    log,
-    metrics: metrics.descriptions,
-  });
-  closers.push(() => router.close(config.stopTimeoutMs));
-  if (config.upstream === undefined) router.startCleanup(config.shards.retentionCheckIntervalMs);
-  return { shards, history, pool, router, descriptions: router.descriptions };
-}
-
-/** Starts the assignor pool. With an on-disk store, the inputs of failed runs are saved. */
-function startAssignor(
-  dependencies: {
-    readonly config: Config;
-    readonly log: Log;
-    readonly modules: AssignorModules;
-    readonly assignorThread: URL | undefined;
-  },
-  closers: (() => Promise<void>)[],
-): { assignor: AssignorPort; pool: AssignorPool } {
-  const { config, log, modules, assignorThread } = dependencies;
-  const { assignor, store, stopTimeoutMs } = config;
-  const folder =
-    store.kind === 'memory'
-      ? undefined
-      : new ProblemFolder({ folder: join(store.dataDir, PROBLEMS_FOLDER), log });
-  if (folder !== undefined) {
-    closers.push(async () => {
-      await withTimeout(systemClock, stopTimeoutMs, folder.idle());
-    });
-  }
-  const pool = new AssignorPool({
-    threads: assignor.threads,
-    queueMax: assignor.threads * QUEUED_RUNS_PER_THREAD,
-    log,
-    modules,
-    ...(assignorThread !== undefined && { threadFile: assignorThread }),
-  });
-  closers.push(() => pool.close());
-  return {
-    assignor: new FailureRecorder({ assignor: pool, folder, clock: systemClock, log }),
-    pool,
-  };
-}
-
-/** Creates the broker and group resources behind DescribeConfigs and the AlterConfigs APIs. */
-function createConfigResources(
-  config: Config,
-  storage: Storage,
-  settings: EffectiveGroupSettings,
-): { broker: ConfigResources; group: ConfigResources } {
-  const { overrides, identity } = storage;
-  const { nodeId } = identity;
-  const broker = brokerConfigResources({
-    overrides,
-    config,
-    nodeId,
-    representsAllBrokers: config.upstream !== undefined,
-  });
-  const group = groupConfigResources({
-    overrides,
-    broker: () => settings.broker(),
-    brokerSynonyms: (name) => broker.synonyms(name),
-    behaviour: config.behaviour,
-  });
-  return { broker, group };
-}
-
-/** Opens the HTTP ports that are enabled, and returns the admin port's server. */
-async function startAdmin(
-  config: Config,
-  dependencies: {
-    router: Router;
-    api: ConsoleApi;
-    descriptions: TopologyDescriptions | undefined;
-    storage: Storage;
-    metrics: Metrics;
-    mode: DeploymentMode;
-    listeners: Listeners;
-    log: Log;
-  },
-  closers: (() => Promise<void>)[],
-): Promise<AdminServer | undefined> {
-  const options = {
-    coordinator: dependencies.router,
-    descriptions: dependencies.descriptions,
-    journal: dependencies.storage.journal,
-    topics: dependencies.mode.topics,
-    backup: dependencies.storage.backup,
-    metrics: dependencies.metrics,
-    upstreamReached: () => dependencies.mode.isReachable(),
-    addresses: () => dependencies.listeners.addresses(),
-    log: dependencies.log,
-  };
-  if (config.metrics.listen !== undefined) {
-    const server = await openAdminServer({
-      ...options,
-      listen: config.metrics.listen,
-      scope: 'metrics',
-    });
-    closers.push(() => server.close());
-    options.log.info(
-      { address: formatHostPort(server.address) },
-      'Serving metrics and health checks',
-    );
-  }
-  if (config.admin === undefined) return undefined;
-  const admin = await openAdminServer({
-    ...options,
-    listen: config.admin,
-    apiRoutes: dependencies.api.routes(),
-    allowedHosts: config.adminAllowedHosts,
-  });
-  closers.push(() => admin.close());
-  return admin;
 }
 
 /** Warns at startup, so that the operator finds out before an application's join is rejected. */

@@ -1,0 +1,80 @@
+import type { Log } from '../../actors/ports.ts';
+import type { Router } from '../../actors/router.ts';
+import type { Catalogue } from '../cluster/catalogue.ts';
+import { TopicConfigResources } from '../cluster/topic-config-resources.ts';
+import type { TopicPatterns } from '../cluster/topic-patterns.ts';
+import type { Config } from '../config/config.ts';
+import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
+import type { Metrics } from '../observe/metrics.ts';
+import type { Authorizer } from '../security/authorize.ts';
+import { brokerConfigResources } from '../server/broker-config-resources.ts';
+import { createDispatch, type Dispatch } from '../server/dispatch.ts';
+import { groupConfigResources } from '../server/group-config-resources.ts';
+import type { ConfigResources } from '../server/ports.ts';
+import { createStandalone } from '../server/standalone.ts';
+import type { DeploymentMode } from './deployment-mode.ts';
+import type { EffectiveGroupSettings } from './group-settings.ts';
+import type { Storage } from './storage.ts';
+
+/** Builds the table of request handlers and the dispatcher that serves it. */
+export function createRequestDispatch(dependencies: {
+  readonly config: Config;
+  readonly storage: Storage;
+  readonly settings: EffectiveGroupSettings;
+  readonly mode: DeploymentMode;
+  readonly router: Router;
+  readonly descriptions: TopologyDescriptions | undefined;
+  readonly patterns: TopicPatterns;
+  readonly catalogue: Catalogue;
+  readonly authorizer: Authorizer;
+  readonly metrics: Metrics;
+  readonly log: Log;
+}): Dispatch {
+  const { config, storage, settings, mode, router, descriptions } = dependencies;
+  const { patterns, catalogue, authorizer, metrics, log } = dependencies;
+  const configs = createConfigResources(config, storage, settings);
+  const standalone = createStandalone({
+    coordinator: router,
+    descriptions,
+    topics: mode.topics,
+    patterns,
+    catalogue,
+    configs: { ...configs, topic: new TopicConfigResources(catalogue) },
+    identity: storage.identity,
+    authorizer,
+    behaviour: config.behaviour,
+    streamsEnabled: config.streamsEnabled,
+    hasUpstream: config.upstream !== undefined,
+    log,
+  });
+  return createDispatch({
+    handlers: mode.handlers(standalone),
+    versions: mode.versions(standalone),
+    log,
+    limits: config.limits.request,
+    errorCounter: metrics.server,
+  });
+}
+
+/** Creates the broker and group resources behind DescribeConfigs and the AlterConfigs APIs. */
+function createConfigResources(
+  config: Config,
+  storage: Storage,
+  settings: EffectiveGroupSettings,
+): { broker: ConfigResources; group: ConfigResources } {
+  const { overrides, identity } = storage;
+  const { nodeId } = identity;
+  const broker = brokerConfigResources({
+    overrides,
+    config,
+    nodeId,
+    representsAllBrokers: config.upstream !== undefined,
+  });
+  const group = groupConfigResources({
+    overrides,
+    broker: () => settings.broker(),
+    brokerSynonyms: (name) => broker.synonyms(name),
+    behaviour: config.behaviour,
+  });
+  return { broker, group };
+}

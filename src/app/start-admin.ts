@@ -1,0 +1,60 @@
+import type { Log } from '../../actors/ports.ts';
+import type { Router } from '../../actors/router.ts';
+import type { ConsoleApi } from '../admin/api/console-api.ts';
+import { type AdminServer, openAdminServer } from '../admin/server.ts';
+import type { Config } from '../config/config.ts';
+import { formatHostPort } from '../config/host-port.ts';
+import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
+import type { Metrics } from '../observe/metrics.ts';
+import type { DeploymentMode } from './deployment-mode.ts';
+import type { Listeners } from './listeners.ts';
+import type { Storage } from './storage.ts';
+
+/** Opens the HTTP ports that are enabled, and returns the admin port's server. */
+export async function startAdmin(
+  config: Config,
+  dependencies: {
+    router: Router;
+    api: ConsoleApi;
+    descriptions: TopologyDescriptions | undefined;
+    storage: Storage;
+    metrics: Metrics;
+    mode: DeploymentMode;
+    listeners: Listeners;
+    log: Log;
+  },
+  closers: (() => Promise<void>)[],
+): Promise<AdminServer | undefined> {
+  const options = {
+    coordinator: dependencies.router,
+    descriptions: dependencies.descriptions,
+    journal: dependencies.storage.journal,
+    topics: dependencies.mode.topics,
+    backup: dependencies.storage.backup,
+    metrics: dependencies.metrics,
+    upstreamReached: () => dependencies.mode.isReachable(),
+    addresses: () => dependencies.listeners.addresses(),
+    log: dependencies.log,
+  };
+  if (config.metrics.listen !== undefined) {
+    const server = await openAdminServer({
+      ...options,
+      listen: config.metrics.listen,
+      scope: 'metrics',
+    });
+    closers.push(() => server.close());
+    options.log.info(
+      { address: formatHostPort(server.address) },
+      'Serving metrics and health checks',
+    );
+  }
+  if (config.admin === undefined) return undefined;
+  const admin = await openAdminServer({
+    ...options,
+    listen: config.admin,
+    apiRoutes: dependencies.api.routes(),
+    allowedHosts: config.adminAllowedHosts,
+  });
+  closers.push(() => admin.close());
+  return admin;
+}

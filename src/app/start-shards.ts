@@ -1,0 +1,137 @@
+import { join } from 'node:path';
+import type { AssignorPort, Log } from '../../actors/ports.ts';
+import { Router } from '../../actors/router.ts';
+import { ShardRegistry } from '../../actors/shard-registry.ts';
+import type { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
+import { AssignorPool } from '../../workers/pool.ts';
+import type { TopicPatterns } from '../cluster/topic-patterns.ts';
+import type { Config } from '../config/config.ts';
+import { DescribingRouter } from '../description/describing-router.ts';
+import { openPlugin } from '../description/open-plugin.ts';
+import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
+import { logEvents } from '../history/log-events.ts';
+import { HistoryRecorder } from '../history/recorder.ts';
+import { systemClock } from '../lib/clock.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
+import type { Metrics } from '../observe/metrics.ts';
+import { FailureRecorder } from '../problem/failure-recorder.ts';
+import { ProblemFolder } from '../problem/problem-folder.ts';
+import type { DeploymentMode } from './deployment-mode.ts';
+import type { EffectiveGroupSettings } from './group-settings.ts';
+import type { Storage } from './storage.ts';
+
+const QUEUED_RUNS_PER_THREAD = 1000;
+/** The subfolder of the data directory that holds the inputs of failed assignor runs. */
+const PROBLEMS_FOLDER = 'problems';
+
+/** Creates the shards, still unloaded, with their router, history and assignor pool. */
+export async function startShards(
+  dependencies: {
+    config: Config;
+    log: Log;
+    storage: Storage;
+    settings: EffectiveGroupSettings;
+    mode: DeploymentMode;
+    modules: AssignorModules;
+    assignorThread: URL | undefined;
+    patterns: TopicPatterns;
+    metrics: Metrics;
+  },
+  closers: (() => Promise<void>)[],
+): Promise<{
+  shards: ShardRegistry;
+  router: Router;
+  history: HistoryRecorder;
+  pool: AssignorPool;
+  descriptions?: TopologyDescriptions;
+}> {
+  const { config, log, storage, settings, mode, patterns, metrics } = dependencies;
+  const { assignor, pool } = startAssignor(dependencies, closers);
+  const shared = {
+    behaviour: config.behaviour,
+    coordinator: config.coordinator,
+    settings,
+    topics: mode.topics,
+    metrics: metrics.runtime,
+  };
+  const history = new HistoryRecorder({
+    journal: storage.journal,
+    settings,
+    log: rateLimitedWarnings(log, systemClock),
+  });
+  history.subscribe(metrics.recordEvent);
+  history.subscribe(logEvents(log, systemClock));
+  const shards = new ShardRegistry({
+    ...shared,
+    clock: systemClock,
+    recordLog: storage.recordLog,
+    assignor,
+    patterns,
+    topicCreator: mode.topicCreator,
+    changelogs: mode.changelogs,
+    journal: history,
+    watcher: {
+      groupChanged(groupId, state) {
+        metrics.groups.groupChanged(groupId, state);
+        mode.watcher.groupChanged(groupId, state);
+      },
+    },
+    log,
+    shardCount: config.shards.count,
+    groupLimits: config.limits.group,
+    mailboxMax: config.shards.mailboxMax,
+    commitTimeoutMs: config.shards.commitTimeoutMs,
+    assignorRunTimeoutMs: config.assignor.runTimeoutMs,
+    shortIntervalMembersMax: config.handoverMembersMax,
+    offsetsRetentionCheckMs: config.shards.retentionCheckIntervalMs,
+  });
+  closers.push(() => shards.close(config.stopTimeoutMs));
+  const plugin = await openPlugin(config, storage.keyValues);
+  if (plugin === undefined) return { shards, history, pool, router: new Router(shards, shared) };
+  const router = new DescribingRouter(shards, shared, {
+    ...config.descriptions,
+    plugin,
+    clock: systemClock,
+    log,
+    metrics: metrics.descriptions,
+  });
+  closers.push(() => router.close(config.stopTimeoutMs));
+  if (config.upstream === undefined) router.startCleanup(config.shards.retentionCheckIntervalMs);
+  return { shards, history, pool, router, descriptions: router.descriptions };
+}
+
+/** Starts the assignor pool. With an on-disk store, the inputs of failed runs are saved. */
+function startAssignor(
+  dependencies: {
+    readonly config: Config;
+    readonly log: Log;
+    readonly modules: AssignorModules;
+    readonly assignorThread: URL | undefined;
+  },
+  closers: (() => Promise<void>)[],
+): { assignor: AssignorPort; pool: AssignorPool } {
+  const { config, log, modules, assignorThread } = dependencies;
+  const { assignor, store, stopTimeoutMs } = config;
+  const folder =
+    store.kind === 'memory'
+      ? undefined
+      : new ProblemFolder({ folder: join(store.dataDir, PROBLEMS_FOLDER), log });
+  if (folder !== undefined) {
+    closers.push(async () => {
+      await withTimeout(systemClock, stopTimeoutMs, folder.idle());
+    });
+  }
+  const pool = new AssignorPool({
+    threads: assignor.threads,
+    queueMax: assignor.threads * QUEUED_RUNS_PER_THREAD,
+    log,
+    modules,
+    ...(assignorThread !== undefined && { threadFile: assignorThread }),
+  });
+  closers.push(() => pool.close());
+  return {
+    assignor: new FailureRecorder({ assignor: pool, folder, clock: systemClock, log }),
+    pool,
+  };
+}
