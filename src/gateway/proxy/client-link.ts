@@ -1,5 +1,4 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
-import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts';
 import type { BrokerVersions } from '../../upstream/broker-versions.ts';
 import type { UpstreamConnection } from '../../upstream/connection.ts';
@@ -7,6 +6,27 @@ import type { UpstreamPool } from '../../upstream/pool.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { type ApiName, apis, type RequestInput, type ResponseOf } from '../../wire/apis.ts';
 import { versionForBroker } from '../broker-support.ts';
+
+/**
+ * Sends requests on a client's own upstream connection, and therefore with the client's rights.
+ * Requests are sent in call order. Every method rejects with an {@link UpstreamError}.
+ */
+export interface ClientLink {
+  /** Forwards a request and returns the response frame without its length prefix. */
+  forward(request: IncomingRequest): Promise<Buffer>;
+  /**
+   * Sends a request that the gateway has rebuilt on the client's behalf. The fault is `unsupported`
+   * if the broker lacks the version.
+   */
+  request<N extends ApiName>(
+    name: N,
+    body: RequestInput<N>,
+    version: number,
+    clientId: string,
+  ): Promise<ResponseOf<N>>;
+  /** Returns the broker's API versions. */
+  versions(): Promise<BrokerVersions>;
+}
 
 export type ClientLinkDependencies = {
   readonly pool: UpstreamPool;
@@ -37,11 +57,10 @@ const API_VERSION_OFFSET = 2;
  *
  * If the client disconnects, its in-flight requests get a short time to complete.
  */
-export class ClientLink {
+export class DirectLink implements ClientLink {
   private readonly client: ClientConnection;
   private readonly pool: UpstreamPool;
   private readonly clock: Clock;
-  private readonly log: Log;
   private lastUsedMs = 0;
   private upstream: UpstreamConnection | undefined;
   private opening: Promise<UpstreamConnection> | undefined;
@@ -53,15 +72,9 @@ export class ClientLink {
     this.client = client;
     this.pool = deps.pool;
     this.clock = deps.clock;
-    this.log = deps.log;
     client.onClose(() => this.scheduleEnd());
   }
 
-  /**
-   * Forwards a request and returns the response frame without its length prefix.
-   *
-   * @throws UpstreamError
-   */
   forward(request: IncomingRequest): Promise<Buffer> {
     this.forwardedInFlight += 1;
     return this.pauseClientIfFull(
@@ -86,11 +99,6 @@ export class ClientLink {
     this.pauseClientIfCongested(upstream);
   }
 
-  /**
-   * Sends a request that the gateway has rebuilt on the client's behalf.
-   *
-   * @throws UpstreamError (`unsupported` if the broker lacks the version).
-   */
   request<N extends ApiName>(
     name: N,
     body: RequestInput<N>,
@@ -125,7 +133,6 @@ export class ClientLink {
     return upstream.requestWithVersion(name, version, body, REQUEST_TIMEOUT_MS, clientId);
   }
 
-  /** Returns the broker's API versions. @throws UpstreamError */
   async versions(): Promise<BrokerVersions> {
     return (this.touch() ?? (await this.open())).versions;
   }
@@ -204,12 +211,5 @@ export class ClientLink {
       });
     }
     return response;
-  }
-
-  logFailure(request: IncomingRequest, error: unknown): void {
-    const { apiKey, connection } = request;
-    const { nodeId } = connection.listener;
-    const fields = { apiKey, connection: connection.id, nodeId, reason: errorMessage(error) };
-    this.log.debug(fields, 'Upstream request failed');
   }
 }

@@ -1,3 +1,4 @@
+import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type {
@@ -10,8 +11,7 @@ import type { ClusterMap } from '../../upstream/cluster-map.ts';
 import { UpstreamError, undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { ClientLinkDependencies } from './client-link.ts';
-import { ClientLink } from './client-link.ts';
+import { type ClientLink, type ClientLinkDependencies, DirectLink } from './client-link.ts';
 import { readPrefix } from './request-prefix.ts';
 import type { RewrittenApi } from './rewrite.ts';
 import { rewriteResponse } from './rewrite.ts';
@@ -37,7 +37,8 @@ const PRODUCE_TRANSACTIONAL_SINCE = 3;
  */
 export class Forwarder {
   private readonly deps: ForwarderDependencies;
-  private readonly links = new WeakMap<ClientConnection, ClientLink>();
+  private readonly links = new WeakMap<ClientConnection, DirectLink>();
+  private readonly remoteLinks = new WeakMap<ClientConnection, ClientLink>();
   private readonly throttleTimesMs = new WeakMap<IncomingRequest, number>();
   /** The keys of the APIs for which a missing broker version has been logged. */
   private readonly warnedApiKeys = new Set<number>();
@@ -46,11 +47,22 @@ export class Forwarder {
     this.deps = deps;
   }
 
-  /** Returns the client's upstream link, creating it on first use. */
+  /** Returns the client's upstream link, which may lead through another instance. */
   link(client: ClientConnection): ClientLink {
+    return this.remoteLinks.get(client) ?? this.directLink(client);
+  }
+
+  /** Registers the link of a client that is connected to another instance. */
+  setRemoteLink(client: ClientConnection, link: ClientLink): void {
+    this.remoteLinks.set(client, link);
+  }
+
+  /** Returns the link of a client whose socket is in this process, creating it on first use. */
+  directLink(client: ClientConnection): DirectLink {
     const existing = this.links.get(client);
     if (existing !== undefined) return existing;
-    const created = new ClientLink(client, this.deps);
+    if (this.remoteLinks.has(client)) throw new Error('A relayed client has no direct link');
+    const created = new DirectLink(client, this.deps);
     this.links.set(client, created);
     return created;
   }
@@ -90,10 +102,13 @@ export class Forwarder {
       return await work;
     } catch (error) {
       if (!(error instanceof UpstreamError)) throw error;
-      this.link(request.connection).logFailure(request, error);
-      if (error.fault === 'unsupported' && !this.warnedApiKeys.has(request.apiKey)) {
-        this.warnedApiKeys.add(request.apiKey);
-        this.deps.log.warn({ nodeId: request.connection.listener.nodeId }, error.message);
+      const { apiKey, connection } = request;
+      const { nodeId } = connection.listener;
+      const fields = { apiKey, connection: connection.id, nodeId, reason: errorMessage(error) };
+      this.deps.log.debug(fields, 'Upstream request failed');
+      if (error.fault === 'unsupported' && !this.warnedApiKeys.has(apiKey)) {
+        this.warnedApiKeys.add(apiKey);
+        this.deps.log.warn({ nodeId }, error.message);
       }
       return 'close';
     }
@@ -143,7 +158,7 @@ export class Forwarder {
     const forwardAndRewrite = this.rewritingHandler('Produce');
     return (request) => {
       if (readAcks(request) !== 0) return forwardAndRewrite(request);
-      const sent = this.link(request.connection).forwardOneWay(request);
+      const sent = this.directLink(request.connection).forwardOneWay(request);
       return this.closeOnFailure(
         request,
         sent.then(() => 'none'),
