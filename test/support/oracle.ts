@@ -23,7 +23,20 @@ export const oracleHome =
   process.env['ORACLE_HOME'] ??
   join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'kafka-oracle');
 
-export const oracleEnvironment = { ...ambientEnvironment, ORACLE_HOME: oracleHome };
+/** A short-lived JVM needs about half the CPU without the optimizing compiler and the verifier. */
+export const SHORT_LIVED_JVM = [
+  '-XX:TieredStopAtLevel=1',
+  '-XX:+UseSerialGC',
+  '-XX:+UnlockDiagnosticVMOptions',
+  '-XX:-BytecodeVerificationRemote',
+];
+
+/** A benchmark of Kafka's CPU use or throughput must set `ORACLE_JVM` to the empty string. */
+export const oracleEnvironment = {
+  ORACLE_JVM: SHORT_LIVED_JVM.join(' '),
+  ...ambientEnvironment,
+  ORACLE_HOME: oracleHome,
+};
 
 /** Returns why tests against real Kafka cannot run on this machine, or undefined if they can. */
 export function oracleSkipReason(): string | undefined {
@@ -116,10 +129,11 @@ export type RealBroker = { readonly address: string; readonly pid: number; stop(
 export async function startKafka(
   version: string,
   settings: Record<string, string | number> = {},
+  environment: Record<string, string> = {},
 ): Promise<RealBroker> {
   const folder = mkdtempSync(join(tmpdir(), 'headgate-kafka-'));
   const port = await freePorts(2);
-  const env = { KAFKA_VERSION: version };
+  const env = { KAFKA_VERSION: version, ...environment };
   const pairs = Object.entries(settings).map(([key, value]) => `${key}=${value}`);
   const started = await runDetached(['start', folder, String(port), ...pairs], env);
   if (started.code !== 0) throw new Error(`Kafka ${version} did not start: ${started.output}`);
@@ -128,7 +142,7 @@ export async function startKafka(
     address: `127.0.0.1:${port}`,
     pid,
     async stop() {
-      await runDetached(['stop', folder], env);
+      await runDetached(['stop', folder, 'KILL'], env);
       rmSync(folder, { recursive: true, force: true });
     },
   };

@@ -7,8 +7,6 @@ const CLUSTER_SCRIPT = join(projectRoot, 'test/oracle/cluster.sh');
 const BROKER_COUNT = 3;
 const PORTS_PER_BROKER = 10;
 const COMMAND_TIMEOUT_MS = 300_000;
-/** Short-lived brokers start faster without the optimizing compiler. */
-const JVM_OPTIONS = '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC';
 
 /** Three Kafka brokers with ids 1 to 3. They are also the controllers, so keep two running. */
 export type KafkaCluster = {
@@ -39,7 +37,7 @@ export async function startKafkaCluster(
     const { code, output } = await run(
       'bash',
       [CLUSTER_SCRIPT, command, directory, ...args.map(String)],
-      { timeoutMs: COMMAND_TIMEOUT_MS, env: { KAFKA_VERSION: version, ORACLE_JVM: JVM_OPTIONS } },
+      { timeoutMs: COMMAND_TIMEOUT_MS, env: { KAFKA_VERSION: version } },
     );
     if (code === 0) return;
     const outcome = code === null ? 'timed out' : 'failed';

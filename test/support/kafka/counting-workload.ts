@@ -110,7 +110,7 @@ export class CountingWorkload {
 
   #spawn(args: readonly string[], onLine?: (line: string) => void): ChildProcessWithoutNullStreams {
     // Six JVMs share the machine, and the optimizing compiler would take much of it.
-    const env = { ...oracleEnvironment, ORACLE_JVM: '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC' };
+    const env = oracleEnvironment;
     const child = spawn('bash', [oracleScript, ...args], { env, detached: true });
     const log = (line: string) => this.#log.push(line);
     createInterface({ input: child.stdout }).on('line', onLine ?? log);

@@ -2,14 +2,13 @@ import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { delimiter, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { oracleHome } from '../oracle.ts';
+import { oracleHome, SHORT_LIVED_JVM } from '../oracle.ts';
 
 /** The programs need this release in the oracle's cache. Starting its broker puts it there. */
 export const KAFKA_VERSION = '4.4.0';
 const JVM_OPTIONS = [
   '-Xmx256m',
-  '-XX:+UseSerialGC',
-  '-XX:TieredStopAtLevel=1',
+  ...SHORT_LIVED_JVM,
   '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn',
 ];
 const LOG_LENGTH_MAX = 4000;
