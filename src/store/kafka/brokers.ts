@@ -1,0 +1,38 @@
+import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
+
+/**
+ * The destination of a request. A broker handles the requests of a connection one at a time, so
+ * requests that must not wait for each other use different channels.
+ */
+export type Destination =
+  | 'any'
+  | 'controller'
+  | { readonly nodeId: number; readonly channel: string };
+
+/** The Kafka store's access to the cluster. */
+export interface Brokers {
+  /**
+   * Sends a request and returns the response with its error codes.
+   *
+   * @throws UpstreamError if there is no response. With fault `unreachable`, nothing was sent.
+   */
+  request<N extends ApiName>(
+    destination: Destination,
+    name: N,
+    body: RequestInput<N>,
+  ): Promise<ResponseOf<N>>;
+}
+
+/**
+ * The highest versions that {@link Brokers} may use. Later versions identify topics by id, batch
+ * their keys, or change the producer epoch with every transaction (KIP-890).
+ */
+export const VERSION_CAPS: Readonly<Partial<Record<ApiName, number>>> = {
+  FindCoordinator: 3,
+  InitProducerId: 4,
+  AddPartitionsToTxn: 3,
+  EndTxn: 3,
+  Produce: 9,
+  Fetch: 12,
+  DescribeGroups: 5,
+};

@@ -1,0 +1,23 @@
+import type { RecordLog } from '../../../actors/ports.ts';
+
+/**
+ * A record log that several instances share. Each shard has one writer at a time.
+ *
+ * `load` acquires a shard: it fences the previous writer, commits a claim and replays the records.
+ * A failed write may have been committed, so it ends the claim, and all later writes fail until the
+ * shard is loaded again. The log never acquires a shard by itself.
+ */
+export interface SharedLog extends RecordLog {
+  /**
+   * Commits the claim again. Success proves that no other instance had acquired the shard at the
+   * time of the call. Concurrent calls share a transaction.
+   */
+  confirm(shard: number): Promise<void>;
+  /** Gives up a shard, which fails its pending writes and cancels its load. It is idempotent. */
+  release(shard: number): void;
+  /**
+   * Reports the loss of a loaded shard, before its pending writes are rejected. A call to `release`
+   * or a failed load is not reported.
+   */
+  onLost(listener: (shard: number, cause: Error) => void): void;
+}
