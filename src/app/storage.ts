@@ -4,6 +4,7 @@ import type { Config } from '../config/config.ts';
 import { systemClock } from '../lib/clock.ts';
 import { ConfigOverrides } from '../store/config-overrides.ts';
 import { type Identity, loadIdentity, loadStoreId } from '../store/identity.ts';
+import type { SharedLog } from '../store/kafka/shared-log.ts';
 import type { KeyValues } from '../store/key-values.ts';
 import { type JournalReader, LevelJournal } from '../store/level/level-journal.ts';
 import { LevelKeyValues } from '../store/level/level-key-values.ts';
@@ -17,6 +18,8 @@ import { StoredCluster } from '../store/stored-cluster.ts';
 export type Storage = {
   readonly keyValues: KeyValues;
   readonly recordLog: RecordLog;
+  /** The record log if other instances share it, which is the case with `store=kafka`. */
+  readonly sharedLog?: SharedLog;
   readonly journal: JournalPort & JournalReader & { readonly bytes: number };
   readonly overrides: ConfigOverrides;
   readonly identity: Identity;
@@ -29,7 +32,11 @@ export type Storage = {
 };
 
 /** Opens the configured store. Rejects with `StoreError`. */
-export async function openStorage(config: Config, log: Log): Promise<Storage> {
+export async function openStorage(
+  config: Config,
+  log: Log,
+  _signal?: AbortSignal,
+): Promise<Storage> {
   const keyValues =
     config.store.kind === 'memory'
       ? new MemoryKeyValues()

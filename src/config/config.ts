@@ -49,7 +49,12 @@ export type Config = {
   /** `listen` is undefined if metrics have no port of their own. */
   readonly metrics: { readonly listen: HostPort | undefined; readonly legacyNames: boolean };
   /** `dataDir` is absolute, so that messages name it unambiguously. */
-  readonly store: { readonly kind: 'level' | 'memory'; readonly dataDir: string };
+  readonly store: {
+    readonly kind: SettingValues['store'];
+    readonly dataDir: string;
+    /** `ha.name` */
+    readonly name: string;
+  };
   /** Used in standalone mode. An undefined cluster id is generated once and stored. */
   readonly identity: { readonly clusterId: string | undefined; readonly nodeId: number };
   /** Undefined in standalone mode. */
@@ -168,7 +173,7 @@ export function buildConfig(
         metricsPort === 'off' ? undefined : { host: values['metrics.host'], port: metricsPort },
       legacyNames: values['metrics.legacy.names'],
     },
-    store: { kind: values.store, dataDir: resolve(values['data.dir']) },
+    store: { kind: values.store, dataDir: resolve(values['data.dir']), name: values['ha.name'] },
     identity: { clusterId: values['cluster.id'], nodeId: values['node.id'] },
     upstream: buildUpstreamConfig(values),
     server: {

@@ -64,6 +64,12 @@ const constraints: readonly Constraint[] = [
       values['admin.host'] !== values.host,
     expected: 'a port other than the client port',
   },
+  {
+    keys: ['store', 'upstream.bootstrap.servers'],
+    holds: (values) =>
+      values.store !== 'kafka' || values['upstream.bootstrap.servers'] !== undefined,
+    expected: 'level or memory, or a value for upstream.bootstrap.servers',
+  },
   ...between(
     'group.streams.session.timeout.ms',
     'group.streams.min.session.timeout.ms',

@@ -254,10 +254,18 @@ export const headgateSettings = {
     'Whether metrics are also exported under their legacy names, which lack the headgate_ prefix.',
   ),
   store: choice(
-    ['level', 'memory'],
+    ['level', 'kafka', 'memory'],
     'level',
     {},
-    'The storage backend: "level" uses LevelDB in data.dir, and "memory" loses all state on exit.',
+    'The storage backend: "level" uses LevelDB in data.dir, "kafka" uses upstream topics that several instances share, and "memory" loses all state on exit.',
+  ),
+  'ha.name': required(
+    'headgate',
+    {
+      allowed: 'up to 200 letters, digits, ".", "_" and "-"',
+      parse: (text) => (/^[\w.-]{1,200}$/.test(text) ? text : undefined),
+    },
+    'With store=kafka, the name of the deployment. It is the prefix of its topics, its transactional ids and its instance group.',
   ),
   'data.dir': required(
     './headgate-data',
