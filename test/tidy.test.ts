@@ -66,7 +66,7 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
   'actors/': ['machines/'],
   'workers/': [...MODEL, 'actors/ports.ts', 'node:', 'piscina'],
   'src/wire/': [...MODEL, 'machines/state/records.ts', 'node:'],
-  'src/config/': [...MODEL, 'machines/config/', 'node:'],
+  'src/config/': [...MODEL, 'machines/config/', 'src/lib/', 'src/security/', 'node:'],
   'src/store/': [
     'src/wire/',
     'src/config/',
@@ -76,7 +76,7 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
     'classic-level',
   ],
   'src/problem/': [...MODEL, 'src/lib/', 'actors/ports.ts', 'workers/pool.ts', 'node:'],
-  'src/client/': ['src/wire/', 'src/lib/', 'machines/lib/', 'node:'],
+  'src/client/': ['src/wire/', 'src/lib/', 'machines/lib/', 'src/security/client/', 'node:'],
   'src/console/': [
     'src/admin/api/types.ts',
     'src/lib/escape.ts',

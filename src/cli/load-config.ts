@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import type { Config } from '../config/config.ts';
 import { ConfigError, type ConfigIssue, resolveConfig } from '../config/resolve.ts';
 import { decodeText } from '../lib/decode-text.ts';
+import { describeReadError } from '../lib/file-errors.ts';
 import type { CommandIo } from './command-io.ts';
-import { describeReadError } from './output/file-errors.ts';
 
 /** The unparsed configuration flags of `serve` and `config`. */
 export type ConfigFlags = {

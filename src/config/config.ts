@@ -4,6 +4,7 @@ import type { BrokerGroupSettings } from '../../machines/config/group-config.ts'
 import type { GroupLimits } from '../../machines/model/group-limits.ts';
 import { type Behaviour, resolveBehaviour } from '../../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../../machines/model/settings.ts';
+import { type ClientSecurity, PLAINTEXT } from '../security/client/client-security.ts';
 import { type AssignorModule, resolveModulePaths } from './assignor-modules.ts';
 import { brokerGroupSettings } from './broker-group-settings.ts';
 import {
@@ -83,6 +84,7 @@ export type Config = {
 
 export type UpstreamConfig = {
   readonly bootstrapServers: readonly HostPort[];
+  readonly security: ClientSecurity;
   readonly metadataPollMs: number;
   readonly topicListPollMs: number;
   readonly placeholderSessionTimeoutMs: number | undefined;
@@ -239,6 +241,7 @@ function buildUpstreamConfig(values: SettingValues): UpstreamConfig | undefined 
   if (bootstrapServers === undefined) return undefined;
   return {
     bootstrapServers,
+    security: PLAINTEXT,
     metadataPollMs: values['upstream.metadata.poll.ms'],
     topicListPollMs: values['upstream.topic.list.poll.ms'],
     placeholderSessionTimeoutMs: values['gateway.placeholder.session.timeout.ms'],

@@ -1,5 +1,6 @@
 import type { Profile } from '../../machines/model/profile.ts';
 import { buildConfig, type Config } from './config.ts';
+import { ConfigProviderError, expandReferences } from './config-providers.ts';
 import { findConflicts } from './constraints.ts';
 import {
   isSettingName,
@@ -26,7 +27,7 @@ import { describeUnknownSetting, ignoredSettingWarnings } from './unused-setting
 export type ConfigInput = {
   /** Command-line values by setting name. If a name is repeated, the last value wins. */
   readonly flags?: Flags;
-  /** Only variables that start with `HEADGATE_` are read. */
+  /** Variables that start with `HEADGATE_` are settings. Secrets can refer to any variable. */
   readonly environment?: Environment;
   /** The contents of a properties file, and its path. */
   readonly properties?: { readonly file: string; readonly text: string };
@@ -97,6 +98,11 @@ export function resolveConfig(input: ConfigInput): {
     else if (isIgnoredSetting(entry.name)) ignored.set(entry.name, entry);
     else issues.push({ ...describeUnknownSetting(entry), location: entry.location, actual: null });
   }
+  const expand = (text: string) =>
+    expandReferences(text, input.environment ?? {}, (name) => ignored.get(name)?.text);
+  for (const [name, entry] of entries) {
+    if (isSecret(name)) entries.set(name, parseSecret(entry, name, expand, issues));
+  }
   const values = resolveValues(entries);
   issues.push(...conflictIssues(values, entries), ...protectionIssues(ignored));
   if (issues.length > 0) throw new ConfigError(issues);
@@ -106,9 +112,11 @@ export function resolveConfig(input: ConfigInput): {
   });
   const warnings = [
     ...ignoredSettingWarnings([...ignored.values()]),
-    ...[...entries.values()].flatMap((entry) =>
-      syntaxHints(entry).map((hint) => `Check ${entry.key} (${entry.location}): ${hint}`),
-    ),
+    ...[...entries]
+      .filter(([name]) => !isSecret(name))
+      .flatMap(([, entry]) =>
+        syntaxHints(entry).map((hint) => `Check ${entry.key} (${entry.location}): ${hint}`),
+      ),
     ...exposureWarnings(config),
   ];
   return { config, warnings };
@@ -133,6 +141,8 @@ function parseFile(properties: ConfigInput['properties'], issues: ConfigIssue[])
 
 function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[]): ParsedEntry {
   const { key, location, text } = entry;
+  // A secret is parsed later, so that an overridden reference does not have to resolve.
+  if (isSecret(name)) return { ...entry, parsed: undefined };
   // Reject a value that may contain a secret, even if it is valid for the setting, because accepted
   // values appear in logs and in DescribeConfigs.
   if (containsSecret(text) || includesNextSetting(entry)) {
@@ -144,6 +154,34 @@ function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[]): Par
   const parsed = settingsByName[name].parse(text.trim());
   if (parsed === undefined) issues.push(invalidValueIssue(entry, name));
   return { ...entry, parsed };
+}
+
+function isSecret(name: SettingName): boolean {
+  return settingsByName[name].type === 'password';
+}
+
+function parseSecret(
+  entry: Entry,
+  name: SettingName,
+  expand: (text: string) => string,
+  issues: ConfigIssue[],
+): ParsedEntry {
+  const { parse, allowed } = settingsByName[name];
+  const origin = { key: entry.key, location: entry.location, actual: null };
+  try {
+    const text = expand(entry.text).trim();
+    // An empty file or variable must not turn off the protection that the secret provides.
+    if (text === '' && entry.text.trim() !== '') {
+      throw new ConfigProviderError('the value that it refers to is empty');
+    }
+    const parsed = parse(text);
+    if (parsed === undefined) issues.push({ ...origin, expected: allowed });
+    return { ...entry, parsed };
+  } catch (error) {
+    if (!(error instanceof ConfigProviderError)) throw error;
+    issues.push({ ...origin, reason: error.message });
+    return { ...entry, parsed: undefined };
+  }
 }
 
 function includesNextSetting({ name, text, property }: Entry): boolean {

@@ -1,9 +1,10 @@
 /** The `Setting` type and a factory for each kind of value. */
 
 import type { Profile } from '../../machines/model/profile.ts';
+import { HIDDEN, Secret } from '../lib/secret.ts';
 
 /** The config types of Kafka's DescribeConfigs. */
-export type SettingType = 'boolean' | 'int' | 'long' | 'string' | 'list' | 'class';
+export type SettingType = 'boolean' | 'int' | 'long' | 'string' | 'list' | 'class' | 'password';
 
 /** The definition of a setting whose parsed value has type `T`. */
 export type Setting<T> = {
@@ -162,7 +163,7 @@ export function choice<const W extends string>(
     {
       type: 'string',
       parse: (text) => {
-        const value = choices.find((item) => item === text.toLowerCase());
+        const value = choices.find((item) => item.toLowerCase() === text.toLowerCase());
         return value === undefined ? undefined : { value };
       },
       format: (value) => value,
@@ -251,6 +252,22 @@ export function optional<T>(
     },
     undefined,
     options,
+  );
+}
+
+/**
+ * Defines a setting whose value is never shown. The value may refer to a file or an environment
+ * variable in the syntax of Kafka's config providers.
+ */
+export function secret(about: string, { lengthMin = 1 } = {}): Setting<Secret | undefined> {
+  return optional(
+    {
+      type: 'password',
+      allowed: lengthMin > 1 ? `a secret of at least ${lengthMin} characters` : 'a secret',
+      parse: (text) => (text.length >= lengthMin ? new Secret(text) : undefined),
+      format: () => HIDDEN,
+    },
+    about,
   );
 }
 

@@ -11,12 +11,12 @@ import { type AssignorModule, resolveModulePaths } from '../../config/assignor-m
 import type { AssignorConfig } from '../../config/config.ts';
 import { resolveConfig } from '../../config/resolve.ts';
 import { escapeLine } from '../../lib/escape.ts';
+import { describeWriteError } from '../../lib/file-errors.ts';
 import { editProblem, type ProblemEdits } from '../../problem/edit-problem.ts';
 import { contestedActives, findMoves } from '../../problem/moves.ts';
 import { type ProblemFile, problemFromFile } from '../../problem/problem-file.ts';
 import { ProblemFileError } from '../../problem/validators.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from '../command-io.ts';
-import { describeWriteError } from '../output/file-errors.ts';
 import { formatJson } from '../output/table.ts';
 import { type ProblemSource, readProblem } from './read-problem.ts';
 import {

@@ -3,6 +3,7 @@ import { gunzipSync } from 'node:zlib';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { HostPort } from '../../config/host-port.ts';
 import { decodeText } from '../../lib/decode-text.ts';
+import { describeReadError } from '../../lib/file-errors.ts';
 import type { ProblemFile } from '../../problem/problem-file.ts';
 import {
   PROBLEM_BYTES_MAX,
@@ -12,7 +13,6 @@ import {
 import { ProblemFileError } from '../../problem/validators.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
-import { describeReadError } from '../output/file-errors.ts';
 
 /** A problem file (`-` for standard input), or a live group to fetch from the admin API. */
 export type ProblemSource =

@@ -4,8 +4,8 @@ import { readFileSync } from 'node:fs';
 import { OFFSET_MAX } from '../../client/offsets.ts';
 import { partitionKey } from '../../client/partitions.ts';
 import { decodeText } from '../../lib/decode-text.ts';
+import { describeReadError } from '../../lib/file-errors.ts';
 import { CommandError, EXIT_USAGE } from '../command-io.ts';
-import { describeReadError } from '../output/file-errors.ts';
 
 export type ResetFlags = {
   readonly allInputTopics?: true;

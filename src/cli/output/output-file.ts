@@ -2,8 +2,8 @@
 
 import { writeFileSync } from 'node:fs';
 import { extname } from 'node:path';
+import { describeWriteError } from '../../lib/file-errors.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from '../command-io.ts';
-import { describeWriteError } from './file-errors.ts';
 
 const FORMAT_BY_EXTENSION: Readonly<Record<string, string>> = {
   '.svg': 'svg',

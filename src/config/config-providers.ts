@@ -1,0 +1,75 @@
+/** Expands references to Kafka's built-in config providers (KIP-297, KIP-632 and KIP-887). */
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { decodeText } from '../lib/decode-text.ts';
+import { describeReadError } from '../lib/file-errors.ts';
+import type { Environment } from './entries.ts';
+import { parseProperties } from './properties.ts';
+
+/** A reference that cannot be resolved. The message contains no part of a secret. */
+export class ConfigProviderError extends Error {
+  override readonly name = 'ConfigProviderError';
+}
+
+type Provider = (path: string, key: string, environment: Environment) => string;
+
+const fromEnvironment: Provider = (_path, key, environment) =>
+  environment[key] ?? fail(`the environment variable ${key} is not set`);
+
+const fromProperties: Provider = (path, key) => {
+  if (path === '') fail(`a reference to a file has the form \${file:PATH:KEY}`);
+  return readFile(path, parseProperties).get(key)?.value ?? fail(`${path} has no key "${key}"`);
+};
+
+/** Unlike Kafka's provider, this one drops the final line break that editors and `echo` add. */
+const fromDirectory: Provider = (path, key) =>
+  readFile(join(path, key), (text) => text.replace(/\r?\n$/, ''));
+
+const PROVIDERS_BY_NAME = new Map([
+  ['env', fromEnvironment],
+  ['file', fromProperties],
+  ['dir', fromDirectory],
+  ['directory', fromDirectory],
+]);
+
+const PROVIDERS_BY_CLASS = new Map([
+  ['EnvVarConfigProvider', fromEnvironment],
+  ['FileConfigProvider', fromProperties],
+  ['DirectoryConfigProvider', fromDirectory],
+]);
+
+/**
+ * Replaces each `${provider:[path:]key}` in a value. As in Kafka, text that names no known or
+ * declared provider stays as it is, because it may be part of a password.
+ *
+ * @param textOf Looks up another property of the same file, to find provider declarations.
+ * @throws {ConfigProviderError}
+ */
+export function expandReferences(
+  text: string,
+  environment: Environment,
+  textOf: (name: string) => string | undefined,
+): string {
+  return text.replace(/\$\{([\w-]+):(?:([^}]*):)?([^}:]*)\}/g, (reference, name, path, key) => {
+    const className = textOf(`config.providers.${name}.class`)?.trim().split('.').at(-1);
+    const provider =
+      className === undefined
+        ? PROVIDERS_BY_NAME.get(name)
+        : (PROVIDERS_BY_CLASS.get(className) ??
+          fail(`the config provider "${name}" is not supported; use env, file or directory`));
+    return provider?.(path ?? '', key, environment) ?? reference;
+  });
+}
+
+function readFile<T>(path: string, parse: (text: string) => T): T {
+  try {
+    return parse(decodeText(readFileSync(path)));
+  } catch (error) {
+    return fail(`cannot read ${path}: ${describeReadError(error)}`);
+  }
+}
+
+function fail(reason: string): never {
+  throw new ConfigProviderError(reason);
+}

@@ -1,0 +1,41 @@
+import type { SecureContext } from 'node:tls';
+import { SCRAM_MECHANISMS } from '../scram.ts';
+
+export const SECURITY_PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'] as const;
+export type SecurityProtocol = (typeof SECURITY_PROTOCOLS)[number];
+
+export const SASL_MECHANISMS = ['PLAIN', ...SCRAM_MECHANISMS, 'OAUTHBEARER'] as const;
+export type SaslMechanism = (typeof SASL_MECHANISMS)[number];
+
+/** How connections to brokers are secured. Secrets stay in closures, so it is safe to log. */
+export type ClientSecurity = {
+  readonly protocol: SecurityProtocol;
+  readonly tls: ClientTls | undefined;
+  /** Undefined if the connection does not log in by itself. */
+  readonly sasl: SaslLogin | undefined;
+  /** Tells the user where to set a Java client property, for the remedy in an error message. */
+  readonly nameOf: (property: string) => string;
+};
+
+export type ClientTls = {
+  /** Returns the current keys and trusted certificates. */
+  readonly context: () => SecureContext;
+  readonly hasClientCertificate: boolean;
+  readonly verifiesHostName: boolean;
+};
+
+/** Sends one SASL message and returns the broker's. Rejects if the broker returns an error. */
+export type SaslRoundTrip = (message: string) => Promise<string>;
+
+export type SaslLogin = {
+  readonly mechanism: SaslMechanism;
+  /** Obtains the credentials, which may take time, and returns a function that logs in once. */
+  readonly prepare: () => Promise<(roundTrip: SaslRoundTrip) => Promise<void>>;
+};
+
+export const PLAINTEXT: ClientSecurity = {
+  protocol: 'PLAINTEXT',
+  tls: undefined,
+  sasl: undefined,
+  nameOf: (property) => property,
+};
