@@ -40,6 +40,20 @@ export function countTasks(workspace: WorkspaceInput, kind: TaskKind): number {
   return tasks;
 }
 
+/**
+ * Counts the tasks of a subtopology that no stale member has kept. Call this before any other task
+ * of the subtopology is assigned to a member.
+ */
+export function countUnassigned(workspace: InputAndResult, subtopology: number): number {
+  const { stats, subtopologyStart, active } = workspace;
+  const from = at(subtopologyStart, subtopology);
+  const to = at(subtopologyStart, subtopology + 1);
+  if (stats.staleMembers === 0) return to - from;
+  let taskCount = 0;
+  for (let task = from; task < to; task++) if (active[task] === -1) taskCount++;
+  return taskCount;
+}
+
 /** Visits the tasks of one kind in ascending order. Hot loops iterate inline instead. */
 export function forEachTask(
   workspace: WorkspaceInput,

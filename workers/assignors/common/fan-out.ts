@@ -4,7 +4,7 @@
  */
 
 import { at, type InputAndResult, type Workspace } from '../../buffer/layout.ts';
-import { forEachTask, type TaskKind } from '../../buffer/task-order.ts';
+import { countUnassigned, listUnplaced, type TaskKind } from '../../buffer/task-order.ts';
 import { type RunContext, STALE_OFFSET } from './context.ts';
 import { decodeProcess } from './replicas.ts';
 
@@ -19,16 +19,29 @@ export function fanOutActives(
   kind: TaskKind,
   options: { readonly sticky: boolean; readonly balanceSubtopologies: boolean },
 ): void {
-  const { taskProcess, active } = workspace;
+  const { size, taskProcess, active, unplaced, processMember, count } = workspace;
+  // Tasks that stay with a stale member already have an owner, so they are not listed.
+  const unplacedCount = listUnplaced(workspace, kind);
+  if (size.members === size.processes) {
+    // Every process has one member, so there is nothing to choose.
+    for (let i = 0; i < unplacedCount; i++) {
+      const task = at(unplaced, i);
+      const process = at(taskProcess, task);
+      if (process === -1) continue;
+      const member = at(processMember, process);
+      active[task] = member;
+      count[member] = at(count, member) + 1;
+    }
+    return;
+  }
   listByProcess(workspace, (visit) => {
-    forEachTask(workspace, kind, (task) => {
-      // Tasks that stay with a stale member already have an owner.
-      if (at(active, task) === -1 && at(taskProcess, task) !== -1)
-        visit(task, at(taskProcess, task));
-    });
+    for (let i = 0; i < unplacedCount; i++) {
+      const task = at(unplaced, i);
+      if (at(taskProcess, task) !== -1) visit(task, at(taskProcess, task));
+    }
   });
   const subtopologyLimits = options.balanceSubtopologies
-    ? computeSubtopologyLimits(workspace, kind)
+    ? computeSubtopologyLimits(workspace)
     : undefined;
   distributeAll(workspace, {
     owners: active,
@@ -125,6 +138,8 @@ class FanOut {
   #entriesEnd = 0;
   /** The tasks assigned so far per (member, subtopology), if subtopology limits apply. */
   #subtopologyCounts: Int32Array | undefined;
+  /** The storage for `#subtopologyCounts`, which all processes reuse. */
+  #table = new Int32Array(0);
 
   constructor(workspace: Workspace, spec: FanOutSpec) {
     this.#workspace = workspace;
@@ -142,12 +157,17 @@ class FanOut {
     const tableSize = (this.#membersEnd - this.#membersStart) * size.subtopologies;
     this.#subtopologyCounts =
       this.#spec.subtopologyLimits && tableSize <= MAX_TABLE_SIZE
-        ? new Int32Array(tableSize)
+        ? this.#emptyTable(tableSize)
         : undefined;
     if (this.#spec.sticky) this.#keepOnHolders((load) => load < this.#level);
     this.#fillRoundRobin();
     if (this.#spec.sticky) this.#keepOnHolders((load) => load === this.#level);
     this.#assignRemainder();
+  }
+
+  #emptyTable(length: number): Int32Array {
+    if (this.#table.length < length) this.#table = new Int32Array(length);
+    return this.#table.fill(0, 0, length);
   }
 
   /** Returns the mean task count of the eligible members after distribution, rounded down. */
@@ -283,12 +303,10 @@ class FanOut {
 }
 
 /** Divides each subtopology's unassigned tasks by the number of eligible members, rounding up. */
-function computeSubtopologyLimits(workspace: InputAndResult, kind: TaskKind): Int32Array {
-  const { size, stats, active, subtopologyOf } = workspace;
-  const shares = new Int32Array(size.subtopologies);
-  forEachTask(workspace, kind, (task) => {
-    const s = at(subtopologyOf, task);
-    if (at(active, task) === -1) shares[s] = at(shares, s) + 1;
-  });
-  return shares.map((taskCount) => Math.ceil(taskCount / (size.members - stats.staleMembers)));
+function computeSubtopologyLimits(workspace: InputAndResult): Int32Array {
+  const { size, stats } = workspace;
+  const eligibleCount = size.members - stats.staleMembers;
+  return new Int32Array(size.subtopologies).map((_, s) =>
+    Math.ceil(countUnassigned(workspace, s) / eligibleCount),
+  );
 }

@@ -17,13 +17,8 @@
  */
 
 import { at, type Workspace, type WorkspaceInput } from '../../buffer/layout.ts';
-import { forEachTask, isOfKind, sortSelected, type TaskKind } from '../../buffer/task-order.ts';
-import {
-  CANDIDATE_KINDS,
-  candidatesEnd,
-  candidatesStart,
-  hasCandidates,
-} from '../common/candidates.ts';
+import { isOfKind, listUnplaced, sortSelected, type TaskKind } from '../../buffer/task-order.ts';
+import { CANDIDATE_KINDS, candidateBounds, hasCandidates } from '../common/candidates.ts';
 import { COUNT_MASK, leastLoadedBy, type RunContext, startRun } from '../common/context.ts';
 import { fanOutActives } from '../common/fan-out.ts';
 import { listActives, listStandbys } from '../common/member-lists.ts';
@@ -72,33 +67,36 @@ function placeOnProcesses(pass: PlacementPass, placed: Int32Array): void {
   const { run, kind, shares } = pass;
   const { workspace } = run;
   if (shares.memberCount === 0) return;
-  let taskCount = placed.reduce((sum, count) => sum + count, 0);
+  const { size, unplaced, prevActive, processOf, processTaskCount, processStateless } = workspace;
+  const unplacedCount = listUnplaced(workspace, kind);
   const held = placed.slice();
-  forEachTask(workspace, kind, (task) => {
-    if (at(workspace.active, task) !== -1) return;
-    taskCount++;
-    const holder = at(workspace.prevActive, task);
-    if (holder === -1) return;
-    const process = at(workspace.processOf, holder);
+  for (let i = 0; workspace.stats.heldTasks > 0 && i < unplacedCount; i++) {
+    const holder = at(prevActive, at(unplaced, i));
+    if (holder === -1) continue;
+    const process = at(processOf, holder);
     held[process] = at(held, process) + 1;
-  });
+  }
   if (kind === 'stateful') findRestartedProcesses(run, held);
+  let taskCount = unplacedCount;
+  for (let p = 0; p < size.processes; p++) taskCount += at(placed, p);
   const target = apportionTasks(shares, taskCount, { minimum: placed, held });
-  const spare: SpareCapacity = target.map((count, p) => count - at(placed, p));
-  const deficit = target.map((count, p) => Math.max(0, count - at(held, p)));
-  keepOnHolders(pass, spare, deficit);
+  const spare: SpareCapacity = subtract(target, placed);
+  keepOnHolders(pass, spare, subtract(target, held));
   moveToLocalState(pass, spare);
-  releaseSurplus(pass, spare);
+  releaseSurplus(pass, spare, unplacedCount);
   placeRemaining(pass, target, spare);
-  forEachTask(workspace, kind, (task) => {
-    const process = at(workspace.taskProcess, task);
-    if (process === -1) return;
-    placed[process] = at(placed, process) + 1;
-    workspace.processTaskCount[process] = at(workspace.processTaskCount, process) + 1;
-    if (kind === 'stateless') {
-      workspace.processStateless[process] = at(workspace.processStateless, process) + 1;
-    }
-  });
+  for (let p = 0; p < size.processes; p++) {
+    const added = at(target, p) - at(spare, p) - at(placed, p);
+    placed[p] = at(placed, p) + added;
+    processTaskCount[p] = at(processTaskCount, p) + added;
+    if (kind === 'stateless') processStateless[p] = at(processStateless, p) + added;
+  }
+}
+
+function subtract(left: Int32Array, right: Int32Array): Int32Array {
+  const difference = new Int32Array(left.length);
+  for (let i = 0; i < left.length; i++) difference[i] = at(left, i) - at(right, i);
+  return difference;
 }
 
 /**
@@ -106,31 +104,35 @@ function placeOnProcesses(pass: PlacementPass, placed: Int32Array): void {
  * exceeds its target. Tasks whose state is also on a process with a deficit are considered last,
  * because they are the cheapest to move.
  *
- * @param deficit The number of tasks that each process must gain to reach its target.
+ * @param deficit The number of tasks that each process must gain to reach its target, if positive.
  */
 function keepOnHolders(
-  { run, kind, shares, spread }: PlacementPass,
+  { run, kind, spread }: PlacementPass,
   spare: SpareCapacity,
   deficit: Int32Array,
 ): void {
   const { workspace } = run;
   const { size, stats, subtopologyStart, active, prevActive, processOf, taskProcess } = workspace;
   if (stats.heldTasks === 0) return;
+  const movable = workspace.selected;
+  const keep = (task: number): void => {
+    const process = at(processOf, at(prevActive, task));
+    if (!spread.hasCapacity(process)) return;
+    spread.add(process);
+    taskProcess[task] = process;
+    spare[process] = at(spare, process) - 1;
+  };
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isOfKind(workspace, s, kind)) continue;
-    spread.start(s);
-    for (const isMovable of size.candidates > 0 ? [false, true] : [false]) {
-      for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
-        const holder = at(prevActive, task);
-        if (holder === -1 || at(active, task) !== -1) continue;
-        const process = at(processOf, holder);
-        if (at(shares.members, process) === 0 || !spread.hasCapacity(process)) continue;
-        if (hasStateOnReceiver(workspace, task, deficit) !== isMovable) continue;
-        spread.add(process);
-        taskProcess[task] = process;
-        spare[process] = at(spare, process) - 1;
-      }
+    spread.startEmpty(s);
+    let movableCount = 0;
+    const end = at(subtopologyStart, s + 1);
+    for (let task = at(subtopologyStart, s); task < end; task++) {
+      if (at(prevActive, task) === -1 || at(active, task) !== -1) continue;
+      if (hasStateOnReceiver(workspace, task, deficit)) movable[movableCount++] = task;
+      else keep(task);
     }
+    for (let i = 0; i < movableCount; i++) keep(at(movable, i));
   }
 }
 
@@ -149,16 +151,20 @@ function moveToLocalState({ run, kind, spread }: PlacementPass, spare: SpareCapa
   const { size, subtopologyStart, active, candidateMember, processOf, taskProcess } = workspace;
   for (const candidateKind of CANDIDATE_KINDS) {
     if (!hasCandidates(workspace, candidateKind)) continue;
+    const { start, stop } = candidateBounds(workspace, candidateKind);
     for (let s = 0; s < size.subtopologies; s++) {
       if (!isOfKind(workspace, s, kind)) continue;
-      spread.start(s);
-      for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
+      let isStarted = false;
+      const end = at(subtopologyStart, s + 1);
+      for (let task = at(subtopologyStart, s); task < end; task++) {
         const from = at(taskProcess, task);
         if (at(active, task) !== -1 || (from !== -1 && at(spare, from) >= 0)) continue;
-        const end = candidatesEnd(workspace, task, candidateKind);
-        for (let c = candidatesStart(workspace, task, candidateKind); c < end; c++) {
+        for (let c = at(start, task); c < at(stop, task); c++) {
           const to = at(processOf, at(candidateMember, c));
-          if (at(spare, to) <= 0 || !spread.hasCapacity(to)) continue;
+          if (at(spare, to) <= 0) continue;
+          if (!isStarted) spread.start(s);
+          isStarted = true;
+          if (!spread.hasCapacity(to)) continue;
           if (from !== -1) {
             spread.remove(from);
             spare[from] = at(spare, from) + 1;
@@ -174,14 +180,20 @@ function moveToLocalState({ run, kind, spread }: PlacementPass, spare: SpareCapa
 }
 
 /** Unassigns the last tasks, in (partition, subtopology) order, of each process above target. */
-function releaseSurplus({ run, kind }: PlacementPass, spare: SpareCapacity): void {
+function releaseSurplus(
+  { run, kind }: PlacementPass,
+  spare: SpareCapacity,
+  unplacedCount: number,
+): void {
   const { workspace } = run;
-  const { selected, taskProcess } = workspace;
+  if (workspace.stats.heldTasks === 0) return;
+  const { selected, unplaced, taskProcess } = workspace;
   let length = 0;
-  forEachTask(workspace, kind, (task) => {
+  for (let i = 0; i < unplacedCount; i++) {
+    const task = at(unplaced, i);
     const process = at(taskProcess, task);
     if (process !== -1 && at(spare, process) < 0) selected[length++] = task;
-  });
+  }
   const tasks = sortSelected(workspace, length, kind);
   for (let i = length - 1; i >= 0; i--) {
     const task = at(tasks, i);
@@ -213,19 +225,13 @@ function placeRemaining(
     // are task numbers, so the value is chosen to be above all of them.
     const fullMark = size.tasks + s;
     let isStarted = false;
-    let nextBelowFloor = 0;
-    for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
-      if (at(active, task) !== -1 || at(taskProcess, task) !== -1) continue;
+    const end = at(subtopologyStart, s + 1);
+    for (let task = at(subtopologyStart, s); task < end; task++) {
+      if (at(taskProcess, task) !== -1 || at(active, task) !== -1) continue;
       if (!isStarted) spread.start(s);
       isStarted = true;
-      while (
-        nextBelowFloor < size.processes &&
-        !(at(spare, nextBelowFloor) > 0 && spread.isBelowFloor(nextBelowFloor))
-      ) {
-        nextBelowFloor++;
-      }
-      let process =
-        nextBelowFloor < size.processes ? nextBelowFloor : processes.firstUnmarked(fullMark);
+      let process = spread.nextBelowFloor(spare);
+      if (process === -1) process = processes.firstUnmarked(fullMark);
       while (process !== -1 && !spread.hasCapacity(process)) {
         marks[process] = fullMark;
         process = processes.firstUnmarked(fullMark);

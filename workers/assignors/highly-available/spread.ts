@@ -1,4 +1,5 @@
 import { at, type Workspace } from '../../buffer/layout.ts';
+import { countUnassigned } from '../../buffer/task-order.ts';
 import type { Shares } from './shares.ts';
 
 /**
@@ -8,59 +9,81 @@ import type { Shares } from './shares.ts';
 export class Spread {
   readonly #workspace: Workspace;
   readonly #shares: Shares;
-  /** Per process: its tasks of the current subtopology. */
-  readonly #count: Int32Array;
+  /** Per process: its share of the current subtopology, rounded down. */
   readonly #floor: Int32Array;
+  /** Per process: the floor minus its tasks of the current subtopology. */
+  readonly #belowFloor: Int32Array;
   /** Per process: 1 if its share is not an integer and may therefore be rounded up. */
   readonly #isFractional: Uint8Array;
+  /** The number of tasks for which the floors were computed. */
+  #taskCount = -1;
+  #floorSum = 0;
   /** How many more processes may round their share up. */
   #extrasLeft = 0;
+  /** The process at which {@link nextBelowFloor} continues its scan. */
+  #cursor = 0;
 
   constructor(workspace: Workspace, shares: Shares) {
     this.#workspace = workspace;
     this.#shares = shares;
-    this.#count = new Int32Array(workspace.size.processes);
     this.#floor = new Int32Array(workspace.size.processes);
+    this.#belowFloor = new Int32Array(workspace.size.processes);
     this.#isFractional = new Uint8Array(workspace.size.processes);
+  }
+
+  /** Switches to a subtopology in which no task has a process yet. */
+  startEmpty(subtopology: number): void {
+    const taskCount = countUnassigned(this.#workspace, subtopology);
+    // Most subtopologies of a topology have the same size, so the floors can often be reused.
+    if (taskCount !== this.#taskCount) this.#computeFloors(taskCount);
+    this.#belowFloor.set(this.#floor);
+    this.#extrasLeft = taskCount - this.#floorSum;
+    this.#cursor = this.#floorSum === 0 ? this.#floor.length : 0;
   }
 
   /** Switches to a subtopology and counts its tasks from `taskProcess`. */
   start(subtopology: number): void {
-    const { size, subtopologyStart, taskProcess, active } = this.#workspace;
-    const { members, memberCount } = this.#shares;
-    const from = at(subtopologyStart, subtopology);
-    const to = at(subtopologyStart, subtopology + 1);
-    let taskCount = 0;
-    this.#count.fill(0);
-    for (let task = from; task < to; task++) {
-      if (at(active, task) !== -1) continue;
-      taskCount++;
+    const { subtopologyStart, taskProcess } = this.#workspace;
+    this.startEmpty(subtopology);
+    const end = at(subtopologyStart, subtopology + 1);
+    for (let task = at(subtopologyStart, subtopology); task < end; task++) {
       const process = at(taskProcess, task);
-      if (process !== -1) this.#count[process] = at(this.#count, process) + 1;
+      if (process !== -1) this.add(process);
     }
-    this.#extrasLeft = taskCount;
-    for (let p = 0; p < size.processes; p++) {
+  }
+
+  #computeFloors(taskCount: number): void {
+    const { members, memberCount } = this.#shares;
+    this.#taskCount = taskCount;
+    this.#floorSum = 0;
+    for (let p = 0; p < members.length; p++) {
       const share = taskCount * at(members, p);
-      this.#floor[p] = Math.floor(share / memberCount);
-      this.#isFractional[p] = share % memberCount === 0 ? 0 : 1;
-      this.#extrasLeft -= at(this.#floor, p);
-    }
-    for (let p = 0; p < size.processes; p++) {
-      this.#extrasLeft -= Math.max(0, at(this.#count, p) - at(this.#floor, p));
+      const floor = Math.floor(share / memberCount);
+      this.#floor[p] = floor;
+      this.#isFractional[p] = floor * memberCount === share ? 0 : 1;
+      this.#floorSum += floor;
     }
   }
 
   /** Whether the process can receive another task without unbalancing the subtopology. */
   hasCapacity(process: number): boolean {
-    const aboveFloor = at(this.#count, process) - at(this.#floor, process);
+    const belowFloor = at(this.#belowFloor, process);
     return (
-      aboveFloor < 0 ||
-      (aboveFloor === 0 && this.#isFractional[process] === 1 && this.#extrasLeft > 0)
+      belowFloor > 0 ||
+      (belowFloor === 0 && this.#isFractional[process] === 1 && this.#extrasLeft > 0)
     );
   }
 
-  isBelowFloor(process: number): boolean {
-    return at(this.#count, process) < at(this.#floor, process);
+  /**
+   * Returns the first process that is below its floor and has spare capacity, or -1. The scan never
+   * goes back, so the caller must only add tasks until it switches to another subtopology.
+   */
+  nextBelowFloor(spare: Int32Array): number {
+    for (; this.#cursor < spare.length; this.#cursor++) {
+      const process = this.#cursor;
+      if (at(spare, process) > 0 && at(this.#belowFloor, process) > 0) return process;
+    }
+    return -1;
   }
 
   /** Scans the processes with spare capacity for the one that exceeds its share least. */
@@ -74,18 +97,18 @@ export class Spread {
   }
 
   #excess(process: number): number {
-    return (
-      at(this.#count, process) - at(this.#floor, process) - (this.#isFractional[process] as number)
-    );
+    return -at(this.#belowFloor, process) - (this.#isFractional[process] as number);
   }
 
   add(process: number): void {
-    if (at(this.#count, process) >= at(this.#floor, process)) this.#extrasLeft--;
-    this.#count[process] = at(this.#count, process) + 1;
+    const belowFloor = at(this.#belowFloor, process);
+    if (belowFloor <= 0) this.#extrasLeft--;
+    this.#belowFloor[process] = belowFloor - 1;
   }
 
   remove(process: number): void {
-    this.#count[process] = at(this.#count, process) - 1;
-    if (at(this.#count, process) >= at(this.#floor, process)) this.#extrasLeft++;
+    const belowFloor = at(this.#belowFloor, process) + 1;
+    this.#belowFloor[process] = belowFloor;
+    if (belowFloor <= 0) this.#extrasLeft++;
   }
 }
