@@ -14,6 +14,8 @@ import type {
   RecordLog,
   RuntimeMetrics,
   SettingsPort,
+  ShardLease,
+  ShardWatcher,
   TopicCreatorPort,
   TopicsPort,
 } from './ports.ts';
@@ -23,6 +25,8 @@ import type { Scheduler } from './runtime/scheduler.ts';
 export type ShardOptions = {
   readonly clock: Clock;
   readonly recordLog: RecordLog;
+  /** Present only if other instances share the record log. */
+  readonly lease?: ShardLease | undefined;
   readonly assignor: AssignorPort;
   readonly topics: TopicsPort;
   readonly patterns: PatternsPort;
@@ -56,6 +60,7 @@ export type ShardOptions = {
 export type ShardEnvironment = ShardOptions & {
   readonly limits: LimitsView | undefined;
   readonly scheduler: Scheduler;
+  readonly shardWatchers: ShardWatcher[];
   /** The number of members on the short heartbeat interval, across all shards. */
   readonly shortIntervalMembers: { count: number };
   /**

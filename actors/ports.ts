@@ -230,11 +230,28 @@ export interface JournalPort {
   write(draft: JournalDraft): void;
 }
 
+/** Limits how long an instance may serve shards that other instances can take over. */
+export interface ShardLease {
+  /** Must be cheap, because a shard calls it for every message. */
+  isHeld(): boolean;
+}
+
+/** Lets components that keep state per group follow the shards of this process. */
+export interface ShardWatcher {
+  /** Called when a shard has become active, before it serves a request. */
+  shardLoaded?(shard: number, groupIds: readonly string[]): void;
+  /**
+   * Called when a shard has dropped its groups or abandoned a load. The groups still exist, and
+   * another instance may already be serving them.
+   */
+  shardUnloaded?(shard: number, groupIds: readonly string[]): void;
+}
+
 /**
  * Receives group states after each commit or load. The gateway uses them to decide when its
  * placeholder member joins or leaves the upstream group (see docs/gateway.md).
  */
-export interface GroupWatcher {
+export interface GroupWatcher extends ShardWatcher {
   groupChanged(groupId: string, state: GroupState): void;
 }
 

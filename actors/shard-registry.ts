@@ -1,4 +1,5 @@
 import type { ShardEnvironment, ShardOptions } from './environment.ts';
+import type { ShardWatcher } from './ports.ts';
 import { Scheduler } from './runtime/scheduler.ts';
 import { ShardActor } from './shard/shard-actor.ts';
 
@@ -20,6 +21,7 @@ export class ShardRegistry {
       ...options,
       limits: options.groupLimits && { ...options.groupLimits, groupCount },
       scheduler: new Scheduler(options.clock, options.metrics),
+      shardWatchers: [options.watcher],
       shortIntervalMembers: { count: 0 },
       nextIncarnation: () => ++incarnations,
       creationFailures: (topics) => options.topicCreator.failures(topics),
@@ -45,17 +47,26 @@ export class ShardRegistry {
     await Promise.all(Array.from({ length: LOAD_CONCURRENCY }, loadNext));
   }
 
+  watch(watcher: ShardWatcher): void {
+    this.environment.shardWatchers.push(watcher);
+  }
+
   get idle(): boolean {
     return this.all.every((shard) => shard.idle);
   }
 
   /** Waits up to `graceMs` for queued messages and pending writes, then closes every shard. */
   async close(graceMs: number): Promise<void> {
+    await this.drain(this.all, graceMs);
+    for (const shard of this.all) shard.close();
+  }
+
+  /** Waits up to `graceMs` until these shards have no queued messages and no pending writes. */
+  async drain(shards: readonly ShardActor[], graceMs: number): Promise<void> {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + graceMs;
-    while (!this.idle && clock.monotonicMs() < deadlineMs) {
+    while (shards.some((shard) => !shard.idle) && clock.monotonicMs() < deadlineMs) {
       await new Promise<void>((resolve) => clock.after(IDLE_POLL_INTERVAL_MS, resolve));
     }
-    for (const shard of this.all) shard.close();
   }
 }

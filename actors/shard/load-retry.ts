@@ -41,6 +41,10 @@ export class LoadRetry {
     );
   }
 
+  reset(): void {
+    this.#failures = 0;
+  }
+
   cancel(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;

@@ -13,7 +13,7 @@ import { decideSearch, decideSearchFinished } from '../../machines/topology/patt
 import { topicsChanged } from '../../machines/topology/topics-changed.ts';
 import { createDecisionContext, type ShardEnvironment } from '../environment.ts';
 import type { ShardStatus } from '../group-coordinator.ts';
-import type { DecisionCause } from '../ports.ts';
+import type { DecisionCause, ShardWatcher } from '../ports.ts';
 import { Mailbox, type MessageCost } from '../runtime/mailbox.ts';
 import type { Schedulable } from '../runtime/scheduler.ts';
 import { Timers } from '../runtime/timers.ts';
@@ -59,6 +59,8 @@ export class ShardActor implements Schedulable {
   readonly #loadRetry: LoadRetry;
   readonly #deletedBeforeLoad = new DeletedTopics();
   #state: ShardState = 'initial';
+  /** Counts the loads, so that the result of an abandoned one can be dropped. */
+  #loadNumber = 0;
   #transitions: readonly RecordedTransition[] = [];
 
   constructor(shard: number, env: ShardEnvironment) {
@@ -121,9 +123,11 @@ export class ShardActor implements Schedulable {
   async load(): Promise<void> {
     if (!this.#transition('LOAD')) return;
     const startedMs = this.#env.clock.monotonicMs();
+    const loadNumber = ++this.#loadNumber;
+    const isAbandoned = () => this.#state !== 'loading' || this.#loadNumber !== loadNumber;
     try {
       const entries = await loadShard(this.shard, this.#env);
-      if (this.#state === 'closed') return;
+      if (isAbandoned()) return;
       armLoadedTimers(entries, this.#timers, (groupId) =>
         createDecisionContext(groupId, this.#env),
       );
@@ -131,14 +135,18 @@ export class ShardActor implements Schedulable {
       // Publish the groups last, so that a failed attempt leaves none behind.
       this.#log.initialize(entries);
     } catch (cause) {
-      // A closed shard ignores this event, so a load interrupted by shutdown is not an error.
-      this.#transition('LOAD_FAILED', cause);
+      if (!isAbandoned()) this.#transition('LOAD_FAILED', cause);
       return;
     }
     this.#transition('LOADED');
     const topics = this.#deletedBeforeLoad.take();
     if (topics.length > 0) this.#postInternal({ kind: 'topicsDeleted', topics });
     this.#reportLoaded(this.#env.clock.monotonicMs() - startedMs);
+  }
+
+  /** Drops the shard's groups from memory. Pending requests get a retriable error. */
+  unload(): void {
+    this.#transition('UNLOAD');
   }
 
   /** Queues a client request, or responds with a retriable error if the shard cannot accept it. */
@@ -154,9 +162,9 @@ export class ShardActor implements Schedulable {
         );
       return;
     }
-    const loading = this.#state === 'initial' || this.#state === 'loading';
+    const isDown = this.#state === 'failed' || this.#state === 'closed';
     message.reply(
-      message.errorResponse(loading ? 'COORDINATOR_LOAD_IN_PROGRESS' : 'NOT_COORDINATOR', null),
+      message.errorResponse(isDown ? 'NOT_COORDINATOR' : 'COORDINATOR_LOAD_IN_PROGRESS', null),
     );
   }
 
@@ -181,6 +189,8 @@ export class ShardActor implements Schedulable {
   }
 
   processNext(cost: MessageCost): void {
+    // After a pause of the process, a message can get here before the lease's own timer has fired.
+    if (this.#env.lease?.isHeld() === false) this.unload();
     const message = this.#mailbox.take(cost);
     if (message !== undefined) this.#dispatch(message);
   }
@@ -232,7 +242,7 @@ export class ShardActor implements Schedulable {
   #runAction(action: ShardAction, cause: unknown): void {
     switch (action) {
       case 'scheduleRetry':
-        this.#loadRetry.schedule(cause, () => void this.load());
+        this.#loadRetry.schedule(cause, () => this.#retryLoad());
         return;
       case 'cancelRetry':
         this.#loadRetry.cancel();
@@ -243,8 +253,38 @@ export class ShardActor implements Schedulable {
       case 'rejectRequests':
         this.#rejectRequests();
         return;
+      case 'dropGroups':
+        this.#dropGroups();
+        return;
       default:
         unreachable(action);
+    }
+  }
+
+  /** Loading a shared log fences its writer, so that load waits for the next lease renewal. */
+  #retryLoad(): void {
+    if (this.#env.lease === undefined) void this.load();
+    else this.unload();
+  }
+
+  #dropGroups(): void {
+    const { entries, committed } = this.#log;
+    const groupIds = [...new Set([...entries.keys(), ...committed.keys()])];
+    this.#log.clear();
+    for (const groupId of groupIds) {
+      this.#executor.countShortIntervalMembers(entries.get(groupId), undefined);
+      this.#env.assignor.forget(groupId);
+    }
+    this.#notifyWatchers('shardUnloaded', groupIds);
+  }
+
+  #notifyWatchers(event: keyof ShardWatcher, groupIds: readonly string[]): void {
+    for (const watcher of this.#env.shardWatchers) {
+      try {
+        watcher[event]?.(this.shard, groupIds);
+      } catch (cause) {
+        this.#env.log.error({ err: cause, shard: this.shard }, 'Shard watcher failed');
+      }
     }
   }
 
@@ -259,6 +299,7 @@ export class ShardActor implements Schedulable {
 
   #reportLoaded(ms: number): void {
     const { watcher, metrics, log } = this.#env;
+    this.#notifyWatchers('shardLoaded', [...this.#log.entries.keys()]);
     for (const { groupId, group } of this.#log.entries.values()) {
       try {
         if (group !== undefined) watcher.groupChanged(groupId, group.state);
@@ -271,6 +312,7 @@ export class ShardActor implements Schedulable {
     const { failures } = this.#loadRetry;
     if (failures === 0) log.debug(fields, 'Shard loaded');
     else log.info({ ...fields, failures }, 'Shard loaded after retrying');
+    this.#loadRetry.reset();
   }
 
   #postInternal(message: Message): void {
@@ -452,6 +494,8 @@ export class ShardActor implements Schedulable {
       );
       this.#deferred.onRollback(groupId, cause);
     }
+    // A failed write to a shared log may have committed, so only a new load gives the true state.
+    if (this.#env.lease !== undefined) this.unload();
     this.#schedule();
   }
 }

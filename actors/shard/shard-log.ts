@@ -64,6 +64,15 @@ export class ShardLog {
     this.#groups.commitIfIdle();
   }
 
+  /** Forgets all groups and fails the pending responses. Writes in flight may still commit. */
+  clear(): void {
+    const writes = [...this.#groups.inFlight, ...(this.#openWrite ? [this.#openWrite] : [])];
+    this.#openWrite = undefined;
+    this.#groups.clear();
+    const cause = new LogError('NOT_LEADER_OR_FOLLOWER', 'The shard was unloaded');
+    for (const write of writes) for (const reply of write.replies.splice(0)) reply.fail(cause);
+  }
+
   /** The groups including uncommitted changes. */
   get entries(): GroupEntries {
     return this.#groups.entries;

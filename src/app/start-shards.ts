@@ -86,6 +86,7 @@ export async function startShards(
     shortIntervalMembersMax: config.handoverMembersMax,
     offsetsRetentionCheckMs: config.shards.retentionCheckIntervalMs,
   });
+  shards.watch(mode.watcher);
   closers.push(() => shards.close(config.stopTimeoutMs));
   const plugin = await openPlugin(config, storage.keyValues);
   if (plugin === undefined) return { shards, history, pool, router: new Router(shards, shared) };

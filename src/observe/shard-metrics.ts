@@ -14,7 +14,14 @@ const GROUP_STATES: readonly GroupState[] = [
   'Stable',
   'Dead',
 ];
-const SHARD_STATES: readonly ShardState[] = ['initial', 'loading', 'active', 'failed', 'closed'];
+const SHARD_STATES: readonly ShardState[] = [
+  'initial',
+  'loading',
+  'active',
+  'failed',
+  'unloaded',
+  'closed',
+];
 
 /** Registers the gauges that are sums over all shards. */
 export function addShardMetrics(registry: Registry, shards: () => readonly ShardStatus[]): void {

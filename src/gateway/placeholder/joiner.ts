@@ -68,12 +68,13 @@ export class PlaceholderJoiner {
   /** Joins the group, waiting first if the concurrency limit is reached. Never rejects. */
   async join(
     groupId: string,
-    { mayTakeOver }: Pick<JoinOptions, 'mayTakeOver'>,
+    { mayTakeOver, isCancelled }: Pick<JoinOptions, 'mayTakeOver'> & { isCancelled(): boolean },
   ): Promise<JoinOutcome> {
     await this.acquirePermit();
     try {
       const { sessionTimeoutsMs } = this;
-      return await this.joinWithRetries({ ...this.owner(groupId), sessionTimeoutsMs, mayTakeOver });
+      const options = { ...this.owner(groupId), sessionTimeoutsMs, mayTakeOver };
+      return await this.joinWithRetries(options, isCancelled);
     } finally {
       this.activeJoins -= 1;
       this.waiting.shift()?.();
@@ -103,13 +104,16 @@ export class PlaceholderJoiner {
     this.activeJoins += 1;
   }
 
-  private async joinWithRetries(options: JoinOptions): Promise<JoinOutcome> {
-    for (let attempt = 1; !this.isClosed; attempt++) {
+  private async joinWithRetries(
+    options: JoinOptions,
+    isCancelled: () => boolean,
+  ): Promise<JoinOutcome> {
+    for (let attempt = 1; !this.isClosed && !isCancelled(); attempt++) {
       const { outcome, isFinal } = await this.attempt(options);
       if (isFinal || attempt === ATTEMPTS_MAX) return outcome;
       await this.sleep(Math.min(BACK_OFF_FIRST_MS * 2 ** (attempt - 1), BACK_OFF_MAX_MS));
     }
-    return { kind: 'unavailable', reason: 'The gateway is shutting down' };
+    return { kind: 'unavailable', reason: 'The gateway no longer serves the group' };
   }
 
   private async attempt(options: JoinOptions): Promise<Attempt> {

@@ -10,12 +10,29 @@ import { ERROR_CODES } from '../../wire/errors.ts';
 import { type Failure, toFailure } from './failure.ts';
 import { startHeartbeats } from './heartbeats.ts';
 import type { PlaceholderJoiner } from './joiner.ts';
-import { type Joined, type PlaceholderIdentity, removePlaceholder } from './requests.ts';
+import {
+  type Joined,
+  type JoinOutcome,
+  type PlaceholderIdentity,
+  removePlaceholder,
+} from './requests.ts';
 
 /** The values of the `state` label of the placeholder gauge. */
 export type PlaceholderStatus = 'joined' | 'fenced' | 'conflict' | 'forbidden' | 'unavailable';
 
+/** Tells whether this instance owns a group's shard, when several instances share the shards. */
+export interface GroupOwnership {
+  /** Whether the group's shard is loaded. Another instance may have taken it over unnoticed. */
+  isLoaded(groupId: string): boolean;
+  /**
+   * Writes to the log of the group's shard. Success proves that no other instance had loaded the
+   * shard when this method was called. A failure unloads the shard.
+   */
+  confirm(groupId: string): Promise<void>;
+}
+
 export type PlaceholderDependencies = {
+  readonly ownership?: GroupOwnership | undefined;
   readonly upstream: Pick<UpstreamClient, 'withCoordinator'>;
   readonly joiner: PlaceholderJoiner;
   readonly clock: Clock;
@@ -119,13 +136,19 @@ export class Placeholder {
 
   /** Reports that the broker rejected the current identity in a heartbeat or a commit. */
   identityRejected(code: number): void {
-    if (code === ERROR_CODES.FENCED_INSTANCE_ID) {
+    // With shared shards, the cause may be a late join by the previous owner. The rejoin finds out.
+    if (code === ERROR_CODES.FENCED_INSTANCE_ID && this.#deps.ownership === undefined) {
       this.#send({ type: 'FENCED' });
       return;
     }
     const reason = 'Placeholder lost its upstream membership and is rejoining';
     const level = code === ERROR_CODES.REBALANCE_IN_PROGRESS ? 'debug' : 'warn';
     this.#deps.log[level]({ groupId: this.#groupId, code }, reason);
+    this.rejoin(reason);
+  }
+
+  /** Gives up the current identity. The broker rejects it once the next join has replaced it. */
+  rejoin(reason: string): void {
     this.#failure = { kind: 'unavailable', reason };
     this.#send({ type: 'MEMBERSHIP_LOST' });
   }
@@ -146,7 +169,7 @@ export class Placeholder {
   #execute(action: PlaceholderAction, from: PlaceholderState): void {
     switch (action) {
       case 'sendJoin':
-        this.#request = this.#sendJoin();
+        this.#request = this.#sendJoin(from);
         return;
       case 'sendLeave':
         this.#request = this.#sendLeave();
@@ -182,15 +205,13 @@ export class Placeholder {
     }
   }
 
-  async #sendJoin(): Promise<void> {
-    const { joiner, clock, log } = this.#deps;
+  async #sendJoin(from: PlaceholderState): Promise<void> {
+    const { clock, log } = this.#deps;
     const groupId = this.#groupId;
     // Forget the member id now: the broker may replace it even if the join response is lost.
     this.#membership = undefined;
     const startMs = clock.monotonicMs();
-    // Take over from another gateway only if the local group is empty. Existing members would hold
-    // outdated tasks, because the other gateway has coordinated the group since they joined.
-    const outcome = await joiner.join(groupId, { mayTakeOver: !this.#deps.hasMembers(groupId) });
+    const outcome = await this.#joinAsOwner(from).catch((error) => toFailure(groupId, error));
     if (outcome.kind === 'fenced') {
       this.#send({ type: 'FENCED' });
       return;
@@ -206,15 +227,44 @@ export class Placeholder {
     this.#send({ type: 'JOINED' });
   }
 
+  async #joinAsOwner(from: PlaceholderState): Promise<JoinOutcome> {
+    const { joiner, hasMembers } = this.#deps;
+    const groupId = this.#groupId;
+    // The membership may have been lost to the shard's next owner, which a rejoin would disturb.
+    if (from === 'backingOff') await this.#confirmOwnership();
+    // Take over from another gateway only if the local group is empty. Existing members would hold
+    // outdated tasks, because the other gateway has coordinated the group since they joined.
+    const outcome = await joiner.join(groupId, {
+      mayTakeOver: !hasMembers(groupId),
+      isCancelled: () => this.#isClosed,
+    });
+    // If this instance still owns the shard, any later owner joins later and fences this identity.
+    if (outcome.kind === 'joined') await this.#confirmOwnership();
+    return outcome;
+  }
+
+  async #confirmOwnership(): Promise<void> {
+    if (this.#isClosed) throw new Error('This instance no longer serves the group');
+    await this.#deps.ownership?.confirm(this.#groupId);
+  }
+
   async #sendLeave(): Promise<void> {
-    const { upstream, joiner } = this.#deps;
+    const { upstream, joiner, ownership } = this.#deps;
     const groupId = this.#groupId;
     const memberId = this.#membership?.identity.memberId;
     try {
       const result = await upstream.withCoordinator(groupId, (coordinator) =>
-        removePlaceholder(coordinator, joiner.owner(groupId), memberId),
+        removePlaceholder(coordinator, joiner.owner(groupId), memberId, () =>
+          this.#confirmOwnership(),
+        ),
       );
-      this.#send({ type: result === 'fenced' ? 'FENCED' : 'LEFT' });
+      if (result === 'absent') this.#send({ type: 'LEFT' });
+      else if (ownership === undefined) this.#send({ type: 'FENCED' });
+      else {
+        // Without a member id, the next attempt looks up the placeholder that replaced this one.
+        this.#membership = undefined;
+        this.#fail({ kind: 'unavailable', reason: 'Another instance replaced the placeholder' });
+      }
     } catch (error) {
       this.#fail(toFailure(groupId, error));
     }

@@ -1,10 +1,12 @@
 import type { GroupWatcher } from '../../../actors/ports.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
+import { shardOf } from '../../../machines/model/ids.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { PlaceholderJoiner, type PlaceholderJoinerDependencies } from './joiner.ts';
 import { KeyedLocks } from './keyed-locks.ts';
 import {
+  type GroupOwnership,
   Placeholder,
   type PlaceholderDependencies,
   type PlaceholderStatus,
@@ -15,6 +17,8 @@ import type { PlaceholderIdentity } from './requests.ts';
 export type PlaceholdersDependencies = PlaceholderJoinerDependencies & {
   /** Returns a streams group's committed state, or undefined if the group does not exist. */
   readonly stateOf: (groupId: string) => GroupState | undefined;
+  /** Absent if this process is the only instance. */
+  readonly ownership?: GroupOwnership | undefined;
 };
 
 type Entry = {
@@ -89,6 +93,7 @@ export class Placeholders implements GroupWatcher {
    * one is needed.
    */
   checkOffsetAccess(groupId: string): WireErrorName {
+    if (!this.isLoaded(groupId)) return 'COORDINATOR_LOAD_IN_PROGRESS';
     if (this.identity(groupId) !== undefined || !this.hasMembers(groupId)) return 'NONE';
     if (this.isFenced(groupId)) return 'NOT_COORDINATOR';
     this.joinInBackground(groupId);
@@ -127,6 +132,25 @@ export class Placeholders implements GroupWatcher {
   invalidateIdentity(groupId: string, identity: PlaceholderIdentity, code: number): void {
     const placeholder = this.byGroup.get(groupId)?.placeholder;
     if (placeholder?.identity === identity) placeholder.identityRejected(code);
+  }
+
+  /**
+   * Fences a commit that was sent with `identity` and may still reach the broker. From this call on,
+   * {@link checkOffsetAccess} holds back commits and offset fetches until the identity is replaced.
+   */
+  replaceIdentity(groupId: string, identity: PlaceholderIdentity): void {
+    const placeholder = this.byGroup.get(groupId)?.placeholder;
+    if (placeholder?.identity === identity)
+      placeholder.rejoin('The outcome of a commit is unknown');
+  }
+
+  /** Forgets the shard's placeholders without leaving, so that its next owner can replace them. */
+  shardUnloaded(shard: number): void {
+    for (const [groupId, { placeholder }] of this.byGroup) {
+      if (shardOf(groupId, this.deps.shardCount) !== shard) continue;
+      placeholder.close();
+      this.byGroup.delete(groupId);
+    }
   }
 
   groupChanged(groupId: string, state: GroupState): void {
@@ -193,6 +217,10 @@ export class Placeholders implements GroupWatcher {
     });
   }
 
+  private isLoaded(groupId: string): boolean {
+    return this.deps.ownership?.isLoaded(groupId) ?? true;
+  }
+
   private hasMembers(groupId: string): boolean {
     const state = this.deps.stateOf(groupId);
     return state !== undefined && state !== 'Empty' && state !== 'Dead';
@@ -203,7 +231,9 @@ export class Placeholders implements GroupWatcher {
     if (existing !== undefined) return existing;
     const placeholder = new Placeholder(groupId, this.deps);
     const created = { placeholder, pendingJoin: undefined, neededUntilMs: 0 };
-    this.byGroup.set(groupId, created);
+    // A request can outlive its shard. It then gets a placeholder that neither joins nor leaves.
+    if (this.isLoaded(groupId)) this.byGroup.set(groupId, created);
+    else placeholder.close();
     return created;
   }
 

@@ -153,18 +153,22 @@ export async function sendPlaceholderHeartbeat(
  *
  * @param knownMemberId Undefined after a restart or a failed join. The id is then looked up, because
  *   a leave without it would also remove another gateway's placeholder.
+ * @param confirmOwnership Rejects if a placeholder that was looked up may belong to a later owner
+ *   of the group's shard.
  * @throws UpstreamError
  */
 export async function removePlaceholder(
   connection: BrokerRequester,
   owner: PlaceholderOwner,
   knownMemberId: string | undefined,
+  confirmOwnership?: () => Promise<void>,
 ): Promise<'absent' | 'fenced'> {
   const { groupId, instanceId } = owner;
   let memberId = knownMemberId;
   if (memberId === undefined) {
     const placeholder = await findPlaceholder(connection, owner);
     if (placeholder === undefined || placeholder.isForeign) return 'absent';
+    await confirmOwnership?.();
     memberId = placeholder.memberId;
   }
   const response = await connection.request('LeaveGroup', {
