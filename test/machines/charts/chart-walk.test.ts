@@ -228,6 +228,9 @@ const SHARD_LIFECYCLES: readonly (readonly ShardEvent['type'][])[] = [
   ['LOAD', 'LOADED', 'CLOSE'],
   ['LOAD', 'LOAD_FAILED', 'CLOSE'],
   ['LOAD', 'LOAD_FAILED', 'LOAD', 'LOADED'],
+  ['UNLOAD', 'LOAD', 'UNLOAD', 'CLOSE'],
+  ['LOAD', 'LOADED', 'UNLOAD'],
+  ['LOAD', 'LOAD_FAILED', 'UNLOAD'],
 ];
 
 /** Loads shards, with and without failures, and closes them in every state. */
@@ -240,6 +243,7 @@ async function runShardLifecycles(): Promise<void> {
     for (const event of lifecycle) {
       if (event === 'LOAD') loading = shard.load();
       else if (event === 'CLOSE') shard.close();
+      else if (event === 'UNLOAD') shard.unload();
       else {
         recordLog.endLoad(event === 'LOAD_FAILED');
         await loading;
