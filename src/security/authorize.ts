@@ -1,3 +1,5 @@
+import type { ClientConnection, IncomingRequest } from '../server/dispatch.ts';
+
 /** A Kafka ACL operation. */
 export type Operation =
   | 'READ'
@@ -11,25 +13,40 @@ export type Operation =
 
 export type ResourceType = 'GROUP' | 'TOPIC' | 'CLUSTER';
 
+/** An operation on a resource. */
+export type Right = {
+  readonly operation: Operation;
+  readonly type: ResourceType;
+  readonly name: string;
+};
+
 /** The name of the only resource of type CLUSTER. */
 export const CLUSTER_RESOURCE = 'kafka-cluster';
 
 /** The principal of an unauthenticated connection. */
 export const ANONYMOUS = 'User:ANONYMOUS';
 
-/**
- * Decides whether a principal may perform an operation on a resource. It is consulted on every
- * request, so that a revoked permission takes effect immediately, and must not perform I/O.
- */
+/** The connection on which a request arrived. An authorizer may cache verdicts by its identity. */
+export type Requester = Pick<ClientConnection, 'principal' | 'clientHost'>;
+
+/** Decides whether a client may perform an operation on a resource. */
 export interface Authorizer {
-  allows(principal: string, operation: Operation, type: ResourceType, name: string): boolean;
+  /** Handlers call this on every request, so it must be cheap and must not perform I/O. */
+  allows(requester: Requester, operation: Operation, type: ResourceType, name: string): boolean;
+  /**
+   * Fetches verdicts that could not be derived from the request, so that {@link allows} knows them.
+   * Resolves to false if any is unavailable. An authorizer that decides locally omits this method.
+   */
+  readonly prepare?:
+    | ((request: IncomingRequest, rights: readonly Right[]) => Promise<boolean>)
+    | undefined;
 }
 
 /** The default when no authorizer is configured. */
 export const allowAll: Authorizer = { allows: () => true };
 
 /** Kafka's operation codes. Each is a bit position in the AuthorizedOperations field. */
-const OPERATION_CODES = {
+export const OPERATION_CODES = {
   READ: 3,
   WRITE: 4,
   CREATE: 5,
@@ -40,7 +57,7 @@ const OPERATION_CODES = {
   ALTER_CONFIGS: 11,
 } as const satisfies Record<Operation, number>;
 
-const OPERATIONS_BY_RESOURCE_TYPE = {
+export const OPERATIONS_BY_RESOURCE_TYPE = {
   GROUP: ['READ', 'DELETE', 'DESCRIBE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS'],
   TOPIC: [
     'READ',
@@ -58,16 +75,16 @@ const OPERATIONS_BY_RESOURCE_TYPE = {
 /** The value of AuthorizedOperations when the response does not report them. */
 export const AUTHORIZED_OPERATIONS_OMITTED = -(2 ** 31);
 
-/** Returns the AuthorizedOperations bit field of a resource for the given principal. */
+/** Returns the AuthorizedOperations bit field of a resource for the given client. */
 export function authorizedOperations(
   authorizer: Authorizer,
-  principal: string,
+  requester: Requester,
   type: ResourceType,
   name: string,
 ): number {
   let bits = 0;
   for (const operation of OPERATIONS_BY_RESOURCE_TYPE[type]) {
-    if (authorizer.allows(principal, operation, type, name))
+    if (authorizer.allows(requester, operation, type, name))
       bits |= 1 << OPERATION_CODES[operation];
   }
   return bits;

@@ -30,7 +30,7 @@ describe('authorization', () => {
     it(`S67 reports a missing CREATE permission as a status, not an error (C-3, ${grant})`, () =>
       inTemporaryFolder(async (folder) => {
         const withheld = new Set(['CREATE CLUSTER kafka-cluster', 'CREATE TOPIC app-b-changelog']);
-        const allows = (_: string, operation: Operation, type: ResourceType, name: string) =>
+        const allows = (_: unknown, operation: Operation, type: ResourceType, name: string) =>
           !withheld.has(`${operation} ${type} ${name}`);
         const coordinator = await openCoordinator(folder, {}, { authorizer: { allows } });
         const { connection, log } = coordinator;

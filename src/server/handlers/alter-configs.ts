@@ -1,3 +1,4 @@
+import type { Requester } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
@@ -35,10 +36,10 @@ const SUBTRACT = 3;
 export function handleIncrementalAlterConfigs(
   dependencies: Dependencies,
 ): ApiHandler<'IncrementalAlterConfigs'> {
-  return async ({ resources, validateOnly }, { connection: { principal } }) => {
+  return async ({ resources, validateOnly }, { connection }) => {
     const responses = await alterAll(
       dependencies,
-      principal,
+      connection,
       resources,
       (resource, { kind, store }) => {
         const changes = resolveChanges(resource, kind, store);
@@ -53,8 +54,8 @@ export function handleIncrementalAlterConfigs(
 
 /** Handles AlterConfigs, which replaces all overrides of a resource with the given values. */
 export function handleAlterConfigs(dependencies: Dependencies): ApiHandler<'AlterConfigs'> {
-  return async ({ resources, validateOnly }, { connection: { principal } }) => {
-    const responses = await alterAll(dependencies, principal, resources, (resource, { store }) => {
+  return async ({ resources, validateOnly }, { connection }) => {
+    const responses = await alterAll(dependencies, connection, resources, (resource, { store }) => {
       const { resourceName: name, configs } = resource;
       const duplicate = findDuplicateName(configs);
       if (duplicate !== undefined) return invalidRequest(`"${duplicate}" appears more than once`);
@@ -75,7 +76,7 @@ type Target = { readonly kind: ConfigKind; readonly store: ConfigResources };
 /** Runs the checks that both APIs share, and calls `alter` for each resource that passes them. */
 async function alterAll<R extends ResourceId>(
   { configs, authorizer }: Dependencies,
-  principal: string,
+  connection: Requester,
   resources: readonly R[],
   alter: (resource: R, target: Target) => Outcome | Promise<Outcome>,
 ): Promise<ResponseResource[]> {
@@ -101,7 +102,7 @@ async function alterAll<R extends ResourceId>(
       return invalidRequest('the resource appears more than once');
     const kind = configKind(resourceType);
     if (kind === undefined) return unknownKind(resourceType);
-    const authorizationError = authorizeConfigAccess(authorizer, principal, 'ALTER_CONFIGS', {
+    const authorizationError = authorizeConfigAccess(authorizer, connection, 'ALTER_CONFIGS', {
       kind,
       name,
     });

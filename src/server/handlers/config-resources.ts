@@ -1,6 +1,6 @@
 /** Resource types, errors and authorization shared by the config handlers. */
 
-import type { Authorizer } from '../../security/authorize.ts';
+import type { Authorizer, Requester } from '../../security/authorize.ts';
 import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import type { ConfigStore, Outcome } from '../ports.ts';
@@ -50,14 +50,14 @@ const AUTHORIZATION_ERRORS = {
 /** Returns the authorization error for an operation, or undefined if it is allowed. */
 export function authorizeConfigAccess(
   authorizer: Authorizer,
-  principal: string,
+  connection: Requester,
   operation: 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS',
   resource: { readonly kind: ConfigKind; readonly name: string },
 ): WireErrorName | undefined {
   const { kind, name } = resource;
   const isAllowed =
     kind === 'broker'
-      ? authorizer.allows(principal, operation, 'CLUSTER', CLUSTER_RESOURCE)
-      : authorizer.allows(principal, operation, kind === 'topic' ? 'TOPIC' : 'GROUP', name);
+      ? authorizer.allows(connection, operation, 'CLUSTER', CLUSTER_RESOURCE)
+      : authorizer.allows(connection, operation, kind === 'topic' ? 'TOPIC' : 'GROUP', name);
   return isAllowed ? undefined : AUTHORIZATION_ERRORS[kind];
 }

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
+import { CLUSTER_RESOURCE, type Requester } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
@@ -65,7 +65,7 @@ export function handleDescribeConfigs({
     const countEntries = responseEntryCounter(limits);
     const results: ResponseResource[] = [];
     for (const requested of request.resources) {
-      const result = describe(requested, request, connection.principal);
+      const result = describe(requested, request, connection);
       for (const { synonyms = [] } of result.configs ?? []) countEntries(1 + synonyms.length);
       results.push(result);
       if (results.length % RESOURCES_PER_TURN === 0) await setImmediate();
@@ -76,12 +76,12 @@ export function handleDescribeConfigs({
   function describe(
     requested: RequestResource,
     request: Request,
-    principal: string,
+    connection: Requester,
   ): ResponseResource {
     const { resourceType, resourceName: name, configurationKeys: keys } = requested;
     const kind = configKind(resourceType);
     if (kind === undefined) return errorResult(requested, unknownKind(resourceType));
-    const authorizationError = authorizeConfigAccess(authorizer, principal, 'DESCRIBE_CONFIGS', {
+    const authorizationError = authorizeConfigAccess(authorizer, connection, 'DESCRIBE_CONFIGS', {
       kind,
       name,
     });
@@ -142,8 +142,8 @@ export function handleListConfigResources(
 ): ApiHandler<'ListConfigResources'> {
   const { configs, catalogue, identity, authorizer } = dependencies;
 
-  return ({ resourceTypes }, { apiVersion, connection: { principal } }) => {
-    if (!authorizer.allows(principal, 'DESCRIBE_CONFIGS', 'CLUSTER', CLUSTER_RESOURCE)) {
+  return ({ resourceTypes }, { apiVersion, connection }) => {
+    if (!authorizer.allows(connection, 'DESCRIBE_CONFIGS', 'CLUSTER', CLUSTER_RESOURCE)) {
       return { errorCode: errorCode('CLUSTER_AUTHORIZATION_FAILED') };
     }
     if (apiVersion < MIN_VERSION_WITH_TYPES) return {};

@@ -30,8 +30,7 @@ export function handleDescribe(
     if (!streamsEnabled) {
       return { groups: groupIds.map((id) => errorEntry(id, 'UNSUPPORTED_VERSION', null)) };
     }
-    const { principal } = connection;
-    const mayDescribe = (id: string) => authorizer.allows(principal, 'DESCRIBE', 'GROUP', id);
+    const mayDescribe = (id: string) => authorizer.allows(connection, 'DESCRIBE', 'GROUP', id);
     const unauthorized = groupIds
       .filter((id) => !mayDescribe(id))
       .map((id) => errorEntry(id, 'GROUP_AUTHORIZATION_FAILED', null));
@@ -57,7 +56,7 @@ export function handleDescribe(
         members: group.members,
         authorizedOperations:
           includeAuthorizedOperations && group.error === 'NONE'
-            ? authorizedOperations(authorizer, principal, 'GROUP', groupId)
+            ? authorizedOperations(authorizer, connection, 'GROUP', groupId)
             : AUTHORIZED_OPERATIONS_OMITTED,
         topologyDescription: description,
         topologyDescriptionStatus: DESCRIPTION_STATUS[status],
@@ -74,7 +73,7 @@ export function handleDescribe(
     }
 
     function mayDescribeTopic(topic: string): boolean {
-      return authorizer.allows(principal, 'DESCRIBE', 'TOPIC', topic);
+      return authorizer.allows(connection, 'DESCRIBE', 'TOPIC', topic);
     }
   };
 }
@@ -102,7 +101,7 @@ export function handleTopologyDescription(
   const { descriptions, authorizer, streamsEnabled } = dependencies;
   return async (request, { connection }) => {
     if (!streamsEnabled) return { errorCode: errorCode('UNSUPPORTED_VERSION') };
-    if (!authorizer.allows(connection.principal, 'READ', 'GROUP', request.groupId)) {
+    if (!authorizer.allows(connection, 'READ', 'GROUP', request.groupId)) {
       return { errorCode: errorCode('GROUP_AUTHORIZATION_FAILED') };
     }
     if (descriptions === undefined) {

@@ -41,7 +41,7 @@ export function handleFindCoordinator({
     const { connection, apiVersion } = incoming;
     switch (keyType) {
       case GROUP: {
-        if (!authorizer.allows(connection.principal, 'DESCRIBE', 'GROUP', key)) {
+        if (!authorizer.allows(connection, 'DESCRIBE', 'GROUP', key)) {
           return errorEntry(key, 'GROUP_AUTHORIZATION_FAILED', null);
         }
         const { host, port } = connection.listener;

@@ -22,17 +22,17 @@ export function handleListGroups({
   coordinator,
   authorizer,
 }: Dependencies): ApiHandler<'ListGroups'> {
-  return async ({ statesFilter, typesFilter }, { connection: { principal } }) => {
+  return async ({ statesFilter, typesFilter }, { connection }) => {
     const { error, groups } = await coordinator.list({ states: statesFilter, types: typesFilter });
     const mayDescribeCluster = authorizer.allows(
-      principal,
+      connection,
       'DESCRIBE',
       'CLUSTER',
       CLUSTER_RESOURCE,
     );
     const visible = groups.filter(
       ({ groupId }) =>
-        mayDescribeCluster || authorizer.allows(principal, 'DESCRIBE', 'GROUP', groupId),
+        mayDescribeCluster || authorizer.allows(connection, 'DESCRIBE', 'GROUP', groupId),
     );
     return { errorCode: errorCode(error), groups: visible };
   };
@@ -44,18 +44,18 @@ export function handleListGroups({
  */
 export function handleDescribeGroups(dependencies: Dependencies): ApiHandler<'DescribeGroups'> {
   const { coordinator, authorizer } = dependencies;
-  return async (request, { apiVersion, connection: { principal } }) => {
+  return async (request, { apiVersion, connection }) => {
     const { error, groups } = await coordinator.list({ states: [], types: ['classic'] });
     const classic = new Map(groups.map((group) => [group.groupId, group]));
     const entries = request.groups.map((groupId): ClassicEntry => {
-      if (!authorizer.allows(principal, 'DESCRIBE', 'GROUP', groupId)) {
+      if (!authorizer.allows(connection, 'DESCRIBE', 'GROUP', groupId)) {
         return { groupId, errorCode: errorCode('GROUP_AUTHORIZATION_FAILED') };
       }
       const entry = classicEntry(groupId, { error, group: classic.get(groupId), apiVersion });
       const includesOperations =
         request.includeAuthorizedOperations && (entry.errorCode ?? 0) === 0;
       const operations = includesOperations
-        ? authorizedOperations(authorizer, principal, 'GROUP', groupId)
+        ? authorizedOperations(authorizer, connection, 'GROUP', groupId)
         : AUTHORIZED_OPERATIONS_OMITTED;
       return { ...entry, authorizedOperations: operations };
     });
@@ -88,9 +88,9 @@ export function handleDeleteGroups({
   coordinator,
   authorizer,
 }: Dependencies): ApiHandler<'DeleteGroups'> {
-  return async ({ groupsNames }, { apiVersion, connection: { principal } }) => {
+  return async ({ groupsNames }, { apiVersion, connection }) => {
     const ids = [...new Set(groupsNames)];
-    const mayDelete = (id: string) => authorizer.allows(principal, 'DELETE', 'GROUP', id);
+    const mayDelete = (id: string) => authorizer.allows(connection, 'DELETE', 'GROUP', id);
     const unauthorized = ids
       .filter((id) => !mayDelete(id))
       .map((groupId) => ({ groupId, errorCode: errorCode('GROUP_AUTHORIZATION_FAILED') }));

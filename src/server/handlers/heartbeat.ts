@@ -14,7 +14,12 @@ import {
   requiredTopics,
   validateTopicNames,
 } from '../../../machines/topology/topology.ts';
-import { type Authorizer, allowAll, CLUSTER_RESOURCE } from '../../security/authorize.ts';
+import {
+  type Authorizer,
+  allowAll,
+  CLUSTER_RESOURCE,
+  type Requester,
+} from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
@@ -61,7 +66,7 @@ export function handleHeartbeat(
   return (request, incoming) => {
     const { apiVersion, clientId, connection } = incoming;
     if (!streamsEnabled) return rejectHeartbeat('UNSUPPORTED_VERSION', null);
-    if (!authorizer.allows(connection.principal, 'READ', 'GROUP', request.groupId)) {
+    if (!authorizer.allows(connection, 'READ', 'GROUP', request.groupId)) {
       return rejectHeartbeat('GROUP_AUTHORIZATION_FAILED', null);
     }
     const client: Client = {
@@ -69,11 +74,11 @@ export function handleHeartbeat(
       clientHost: connection.clientHost,
       apiVersion,
       mayNotCreate:
-        authorizer === allowAll ? undefined : topicCreationCheck(authorizer, connection.principal),
+        authorizer === allowAll ? undefined : topicCreationCheck(authorizer, connection),
     };
 
     const respond = (result: HeartbeatResponse) => {
-      const filtered = filterEndpoints(result, dependencies, connection.principal);
+      const filtered = filterEndpoints(result, dependencies, connection);
       return toWireResponse(filtered, apiVersion, behaviour);
     };
     const fail = (error: unknown) => {
@@ -112,11 +117,11 @@ export function handleHeartbeat(
 }
 
 /** Creating a topic requires the CREATE permission on either the cluster or the topic. */
-function topicCreationCheck(authorizer: Authorizer, principal: string): Client['mayNotCreate'] {
+function topicCreationCheck(authorizer: Authorizer, connection: Requester): Client['mayNotCreate'] {
   return (names) =>
-    authorizer.allows(principal, 'CREATE', 'CLUSTER', CLUSTER_RESOURCE)
+    authorizer.allows(connection, 'CREATE', 'CLUSTER', CLUSTER_RESOURCE)
       ? []
-      : names.filter((name) => !authorizer.allows(principal, 'CREATE', 'TOPIC', name));
+      : names.filter((name) => !authorizer.allows(connection, 'CREATE', 'TOPIC', name));
 }
 
 /** Resolves source topic patterns. Returns undefined if there are none or they are disabled. */
@@ -141,7 +146,7 @@ function checkTopics(
     throw error;
   }
   const isAllowed = mentionedTopics(topology).every((name) =>
-    authorizer.allows(connection.principal, 'DESCRIBE', 'TOPIC', name),
+    authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name),
   );
   return isAllowed ? undefined : rejectHeartbeat('TOPIC_AUTHORIZATION_FAILED', null);
 }
@@ -150,13 +155,13 @@ function checkTopics(
 function filterEndpoints(
   result: HeartbeatResponse,
   { authorizer, behaviour }: HeartbeatDependencies,
-  principal: string,
+  connection: Requester,
 ): HeartbeatResponse {
   const { partitionsByUserEndpoint } = result;
   // The `kafka` profile neither merges nor filters endpoints, so one flag controls both.
   if (partitionsByUserEndpoint === null || !behaviour.mergeEndpoints) return result;
   const isVisible = ({ topic }: { readonly topic: string }) =>
-    authorizer.allows(principal, 'DESCRIBE', 'TOPIC', topic);
+    authorizer.allows(connection, 'DESCRIBE', 'TOPIC', topic);
   const filtered = partitionsByUserEndpoint.map(
     (entry): EndpointToPartitions => ({
       userEndpoint: entry.userEndpoint,

@@ -29,7 +29,7 @@ export function handleListOffsets(
 ): ApiHandler<'ListOffsets'> {
   const { coordinator, catalogue, authorizer } = dependencies;
 
-  return async ({ topics }, { apiVersion, connection: { principal } }) => {
+  return async ({ topics }, { apiVersion, connection }) => {
     const latest = topics
       .map(({ name, partitions }) => ({
         name,
@@ -48,7 +48,7 @@ export function handleListOffsets(
     };
 
     function listOffset(name: string, { partitionIndex, timestamp }: RequestPartition) {
-      if (!authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name)) {
+      if (!authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name)) {
         return { partitionIndex, errorCode: errorCode('TOPIC_AUTHORIZATION_FAILED') };
       }
       const count = catalogue.byName(name)?.partitionCount ?? 0;

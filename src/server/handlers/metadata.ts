@@ -36,11 +36,11 @@ export function handleMetadata(dependencies: Dependencies): ApiHandler<'Metadata
 
   return (request, { apiVersion, connection, limits }) => {
     const countEntries = responseEntryCounter(limits);
-    const { principal, listener } = connection;
+    const { listener } = connection;
     const { clusterId, nodeId } = identity;
     const hasOperations = apiVersion >= MIN_VERSION_WITH_TOPIC_OPERATIONS;
     const wantsOperations = hasOperations && request.includeTopicAuthorizedOperations;
-    const mayDescribe = (name: string) => authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name);
+    const mayDescribe = (name: string) => authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name);
     const { min, max } = CLUSTER_OPERATIONS_VERSIONS;
     const wantsClusterOperations =
       apiVersion >= min && apiVersion <= max && request.includeClusterAuthorizedOperations;
@@ -98,7 +98,7 @@ export function handleMetadata(dependencies: Dependencies): ApiHandler<'Metadata
     }
 
     function operationsOn(type: ResourceType, name: string): number {
-      return authorizedOperations(authorizer, principal, type, name);
+      return authorizedOperations(authorizer, connection, type, name);
     }
   };
 }
@@ -133,7 +133,7 @@ export function handleDescribeTopicPartitions(
 ): ApiHandler<'DescribeTopicPartitions'> {
   const { catalogue, identity, authorizer } = dependencies;
 
-  return (request, { connection: { principal } }) => {
+  return (request, { connection }) => {
     const { cursor } = request;
     const requested = request.topics.map(({ name }) => name);
     const candidates = requested.length > 0 ? requested : catalogue.list().map(({ name }) => name);
@@ -144,7 +144,7 @@ export function handleDescribeTopicPartitions(
     let remaining = Math.max(1, Math.min(request.responsePartitionLimit, RESPONSE_PARTITIONS_MAX));
     for (const name of names) {
       const topic = catalogue.byName(name);
-      const isAllowed = authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name);
+      const isAllowed = authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name);
       if (!isAllowed || topic === undefined) {
         const error = isAllowed ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'TOPIC_AUTHORIZATION_FAILED';
         // A listing of all topics omits unauthorized ones, so that their names are not revealed.
@@ -164,7 +164,7 @@ export function handleDescribeTopicPartitions(
             ...NO_ELIGIBLE_LEADERS,
           }),
         ),
-        topicAuthorizedOperations: authorizedOperations(authorizer, principal, 'TOPIC', name),
+        topicAuthorizedOperations: authorizedOperations(authorizer, connection, 'TOPIC', name),
       });
       if (end < topic.partitionCount) {
         return { topics, nextCursor: { topicName: name, partitionIndex: end } };
@@ -183,7 +183,8 @@ export function handleDescribeCluster({
   identity,
   authorizer,
 }: Pick<HandlerDependencies, 'identity' | 'authorizer'>): ApiHandler<'DescribeCluster'> {
-  return (request, { connection: { principal, listener } }) => {
+  return (request, { connection }) => {
+    const { listener } = connection;
     const { clusterId, nodeId } = identity;
     const { endpointType } = request;
     if (endpointType !== BROKER_ENDPOINT) {
@@ -199,7 +200,7 @@ export function handleDescribeCluster({
       controllerId: nodeId,
       brokers: [{ brokerId: nodeId, host: listener.host, port: listener.port }],
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
-        ? authorizedOperations(authorizer, principal, 'CLUSTER', CLUSTER_RESOURCE)
+        ? authorizedOperations(authorizer, connection, 'CLUSTER', CLUSTER_RESOURCE)
         : AUTHORIZED_OPERATIONS_OMITTED,
     };
   };

@@ -22,9 +22,9 @@ export function handleOffsetCommit(
 ): ApiHandler<'OffsetCommit'> {
   const { coordinator, catalogue, authorizer } = dependencies;
 
-  return async (request, { apiVersion, connection: { principal } }) => {
+  return async (request, { apiVersion, connection }) => {
     const { groupId } = request;
-    if (!authorizer.allows(principal, 'READ', 'GROUP', groupId)) {
+    if (!authorizer.allows(connection, 'READ', 'GROUP', groupId)) {
       return {
         topics: request.topics.map((topic) => errorEntry(topic, 'GROUP_AUTHORIZATION_FAILED')),
       };
@@ -75,7 +75,8 @@ export function handleOffsetCommit(
       if (existing === undefined && apiVersion >= MIN_VERSION_WITH_TOPIC_IDS)
         return 'UNKNOWN_TOPIC_ID';
       const name = existing?.name ?? requested.name;
-      if (!authorizer.allows(principal, 'READ', 'TOPIC', name)) return 'TOPIC_AUTHORIZATION_FAILED';
+      if (!authorizer.allows(connection, 'READ', 'TOPIC', name))
+        return 'TOPIC_AUTHORIZATION_FAILED';
       return {
         name,
         topicId: existing?.topicId ?? ZERO_UUID,

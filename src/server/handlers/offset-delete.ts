@@ -18,9 +18,9 @@ export function handleOffsetDelete(
 ): ApiHandler<'OffsetDelete'> {
   const { coordinator, catalogue, authorizer } = dependencies;
 
-  return async ({ groupId, topics }, { connection: { principal } }) => {
+  return async ({ groupId, topics }, { connection }) => {
     if (groupId === '') return { errorCode: errorCode('INVALID_GROUP_ID') };
-    if (!authorizer.allows(principal, 'DELETE', 'GROUP', groupId)) {
+    if (!authorizer.allows(connection, 'DELETE', 'GROUP', groupId)) {
       return { errorCode: errorCode('GROUP_AUTHORIZATION_FAILED') };
     }
     const deletable = topics
@@ -44,7 +44,8 @@ export function handleOffsetDelete(
     return { topics: topics.filter(isInResponse).map(toResponseTopic) };
 
     function checkPartition(name: string, index: number): WireErrorName | undefined {
-      if (!authorizer.allows(principal, 'READ', 'TOPIC', name)) return 'TOPIC_AUTHORIZATION_FAILED';
+      if (!authorizer.allows(connection, 'READ', 'TOPIC', name))
+        return 'TOPIC_AUTHORIZATION_FAILED';
       const count = catalogue.byName(name)?.partitionCount ?? 0;
       return index >= 0 && index < count ? undefined : 'UNKNOWN_TOPIC_OR_PARTITION';
     }

@@ -1,4 +1,5 @@
 import type { OffsetFetchResponse } from '../../../machines/state/commands.ts';
+import type { Requester } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
@@ -21,8 +22,8 @@ const MIN_VERSION_WITH_TOPIC_IDS = 10;
  * without a committed offset gets offset -1 and no error, even if the group does not exist.
  */
 export function handleOffsetFetch(dependencies: Dependencies): ApiHandler<'OffsetFetch'> {
-  return async (request, { apiVersion, connection: { principal } }) => {
-    const options = { apiVersion, principal, stable: request.requireStable };
+  return async (request, { apiVersion, connection }) => {
+    const options = { apiVersion, connection, stable: request.requireStable };
     if (apiVersion >= MIN_VERSION_WITH_GROUPS) {
       const groups = request.groups.map((group) => fetchGroup(dependencies, group, options));
       return { groups: await Promise.all(groups) };
@@ -55,7 +56,7 @@ function toSingleGroupResponse(
 
 type FetchOptions = {
   readonly apiVersion: number;
-  readonly principal: string;
+  readonly connection: Requester;
   readonly stable: boolean;
 };
 
@@ -65,9 +66,9 @@ async function fetchGroup(
   options: FetchOptions,
 ): Promise<ResponseGroup> {
   const { coordinator, catalogue, authorizer } = dependencies;
-  const { apiVersion, principal, stable } = options;
+  const { apiVersion, connection, stable } = options;
   const { groupId, memberId, memberEpoch } = requested;
-  if (!authorizer.allows(principal, 'DESCRIBE', 'GROUP', groupId)) {
+  if (!authorizer.allows(connection, 'DESCRIBE', 'GROUP', groupId)) {
     return { groupId, errorCode: errorCode('GROUP_AUTHORIZATION_FAILED') };
   }
   const isById = apiVersion >= MIN_VERSION_WITH_TOPIC_IDS;
@@ -104,7 +105,7 @@ async function fetchGroup(
   } {
     const name = isById ? catalogue.byId(topic.topicId)?.name : topic.name;
     if (name === undefined) return { name: '', error: 'UNKNOWN_TOPIC_ID' };
-    const isAllowed = authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name);
+    const isAllowed = authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name);
     return { name, error: isAllowed ? 'NONE' : 'TOPIC_AUTHORIZATION_FAILED' };
   }
 
@@ -115,7 +116,7 @@ async function fetchGroup(
   function toVisibleTopic(fetched: FetchedTopic): readonly ResponseTopic[] {
     const { name } = fetched;
     const topicId = catalogue.byName(name)?.topicId ?? ZERO_UUID;
-    if (!authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name)) return [];
+    if (!authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name)) return [];
     if (isById && topicId === ZERO_UUID) return [];
     return [{ name, topicId, partitions: fetched.partitions.map(offsetEntry) }];
   }

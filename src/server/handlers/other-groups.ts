@@ -1,5 +1,6 @@
 /** Handlers that reject classic, consumer and share group requests in standalone mode. */
 
+import type { Requester } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
@@ -29,8 +30,8 @@ const MIN_VERSION_WITH_SYNC_PROTOCOL = 5;
  */
 export function handleJoinGroup(dependencies: Dependencies): ApiHandler<'JoinGroup'> {
   const logOnce = logOncePerClient(dependencies.log, UNSUPPORTED_GROUP_MESSAGE);
-  return async ({ groupId, memberId }, { apiVersion, clientId, connection: { principal } }) => {
-    const { error, state } = await lookUpClassic(dependencies, principal, groupId);
+  return async ({ groupId, memberId }, { apiVersion, clientId, connection }) => {
+    const { error, state } = await lookUpClassic(dependencies, connection, groupId);
     const hasMembers = state !== undefined && state !== 'Empty';
     const errorIfEmpty = memberId === '' ? 'UNSUPPORTED_VERSION' : 'UNKNOWN_MEMBER_ID';
     const joinError = hasMembers ? 'INCONSISTENT_GROUP_PROTOCOL' : errorIfEmpty;
@@ -48,27 +49,27 @@ export function handleJoinGroup(dependencies: Dependencies): ApiHandler<'JoinGro
  * otherwise with UNKNOWN_MEMBER_ID.
  */
 export function handleSyncGroup(dependencies: Dependencies): ApiHandler<'SyncGroup'> {
-  return async (request, { apiVersion, connection: { principal } }) => {
+  return async (request, { apiVersion, connection }) => {
     const { groupId, protocolType, protocolName } = request;
     const lacksProtocol = protocolType === null || protocolName === null;
     if (lacksProtocol && apiVersion >= MIN_VERSION_WITH_SYNC_PROTOCOL) {
       return { errorCode: errorCode('INCONSISTENT_GROUP_PROTOCOL') };
     }
-    return { errorCode: errorCode(await classicMemberError(dependencies, principal, groupId)) };
+    return { errorCode: errorCode(await classicMemberError(dependencies, connection, groupId)) };
   };
 }
 
 /** Rejects a classic Heartbeat with UNKNOWN_MEMBER_ID. */
 export function handleClassicHeartbeat(dependencies: Dependencies): ApiHandler<'Heartbeat'> {
-  return async ({ groupId }, { connection: { principal } }) => ({
-    errorCode: errorCode(await classicMemberError(dependencies, principal, groupId)),
+  return async ({ groupId }, { connection }) => ({
+    errorCode: errorCode(await classicMemberError(dependencies, connection, groupId)),
   });
 }
 
 /** Rejects LeaveGroup with UNKNOWN_MEMBER_ID, per member where the version allows it. */
 export function handleLeaveGroup(dependencies: Dependencies): ApiHandler<'LeaveGroup'> {
-  return async ({ groupId, members }, { apiVersion, connection: { principal } }) => {
-    const error = await classicMemberError(dependencies, principal, groupId);
+  return async ({ groupId, members }, { apiVersion, connection }) => {
+    const error = await classicMemberError(dependencies, connection, groupId);
     const hasPerMemberErrors =
       apiVersion >= MIN_VERSION_WITH_BATCH_LEAVE && error === 'UNKNOWN_MEMBER_ID';
     if (!hasPerMemberErrors) return { errorCode: errorCode(error) };
@@ -89,8 +90,8 @@ export function handleLeaveGroup(dependencies: Dependencies): ApiHandler<'LeaveG
  */
 export function handleOtherHeartbeat(dependencies: Dependencies): ApiHandler<OtherHeartbeat> {
   const logOnce = logOncePerClient(dependencies.log, UNSUPPORTED_GROUP_MESSAGE);
-  return async ({ groupId }, { clientId, connection: { principal } }) => {
-    const { error, state } = await lookUp(dependencies, principal, groupId);
+  return async ({ groupId }, { clientId, connection }) => {
+    const { error, state } = await lookUp(dependencies, connection, groupId);
     if (error !== 'NONE') return { errorCode: errorCode(error) };
     if (state === undefined) {
       logOnce(clientId, groupId);
@@ -108,9 +109,9 @@ export function handleOtherDescribe(
   { authorizer }: Pick<Dependencies, 'authorizer'>,
   kind: 'consumer' | 'share',
 ): ApiHandler<OtherDescribe> {
-  return ({ groupIds }, { connection: { principal } }): ResponseInput<OtherDescribe> => ({
+  return ({ groupIds }, { connection }): ResponseInput<OtherDescribe> => ({
     groups: groupIds.map((groupId) => {
-      if (!authorizer.allows(principal, 'DESCRIBE', 'GROUP', groupId)) {
+      if (!authorizer.allows(connection, 'DESCRIBE', 'GROUP', groupId)) {
         return { groupId, errorCode: errorCode('GROUP_AUTHORIZATION_FAILED') };
       }
       if (groupId === '') return { groupId, errorCode: errorCode('INVALID_GROUP_ID') };
@@ -126,18 +127,18 @@ export function handleOtherDescribe(
 /** Checks the READ permission, then returns the state of the streams group with this id, if any. */
 async function lookUp(
   { coordinator, authorizer }: Dependencies,
-  principal: string,
+  connection: Requester,
   groupId: string,
 ) {
-  if (authorizer.allows(principal, 'READ', 'GROUP', groupId)) {
+  if (authorizer.allows(connection, 'READ', 'GROUP', groupId)) {
     return coordinator.streamsGroup(groupId);
   }
   return { error: 'GROUP_AUTHORIZATION_FAILED', state: undefined } as const;
 }
 
 /** Like {@link lookUp}, but rejects an empty group id as the classic protocol does. */
-async function lookUpClassic(dependencies: Dependencies, principal: string, groupId: string) {
-  const result = await lookUp(dependencies, principal, groupId);
+async function lookUpClassic(dependencies: Dependencies, connection: Requester, groupId: string) {
+  const result = await lookUp(dependencies, connection, groupId);
   const isEmptyId = groupId === '' && result.error === 'NONE';
   return isEmptyId ? ({ error: 'INVALID_GROUP_ID', state: undefined } as const) : result;
 }
@@ -145,9 +146,9 @@ async function lookUpClassic(dependencies: Dependencies, principal: string, grou
 /** Returns the lookup error or else UNKNOWN_MEMBER_ID, since no classic member can exist. */
 async function classicMemberError(
   dependencies: Dependencies,
-  principal: string,
+  connection: Requester,
   groupId: string,
 ): Promise<WireErrorName> {
-  const { error } = await lookUpClassic(dependencies, principal, groupId);
+  const { error } = await lookUpClassic(dependencies, connection, groupId);
   return error === 'NONE' ? 'UNKNOWN_MEMBER_ID' : error;
 }

@@ -29,7 +29,7 @@ export function handleCreateTopics(
 ): ApiHandler<'CreateTopics'> {
   const { catalogue, configs, identity, authorizer } = dependencies;
 
-  return async ({ topics, validateOnly }, { connection: { principal } }) => {
+  return async ({ topics, validateOnly }, { connection }) => {
     const duplicates = findDuplicateNames(topics);
     const validated = topics.map((topic) => validate(topic));
     const accepted = validated.filter((entry): entry is NewTopic => !isRejected(entry));
@@ -54,8 +54,8 @@ export function handleCreateTopics(
       const { name } = requested;
       if (duplicates.has(name)) return duplicateTopic(name);
       const isAllowed =
-        authorizer.allows(principal, 'CREATE', 'CLUSTER', CLUSTER_RESOURCE) ||
-        authorizer.allows(principal, 'CREATE', 'TOPIC', name);
+        authorizer.allows(connection, 'CREATE', 'CLUSTER', CLUSTER_RESOURCE) ||
+        authorizer.allows(connection, 'CREATE', 'TOPIC', name);
       if (!isAllowed) return { error: 'TOPIC_AUTHORIZATION_FAILED', message: null };
       return toNewTopic(requested, identity.nodeId);
     }
@@ -145,7 +145,7 @@ export function handleCreatePartitions(
 ): ApiHandler<'CreatePartitions'> {
   const { catalogue, identity, authorizer } = dependencies;
 
-  return async ({ topics, validateOnly }, { connection: { principal } }) => {
+  return async ({ topics, validateOnly }, { connection }) => {
     const duplicates = findDuplicateNames(topics);
     const results: (Outcome & { readonly name: string })[] = [];
     for (const topic of topics) results.push({ name: topic.name, ...(await grow(topic)) });
@@ -159,7 +159,7 @@ export function handleCreatePartitions(
 
     async function grow({ name, count, assignments }: TopicToGrow): Promise<Outcome> {
       if (duplicates.has(name)) return duplicateTopic(name);
-      if (!authorizer.allows(principal, 'ALTER', 'TOPIC', name)) {
+      if (!authorizer.allows(connection, 'ALTER', 'TOPIC', name)) {
         return { error: 'TOPIC_AUTHORIZATION_FAILED', message: null };
       }
       const assignmentCount = assignments?.length ?? 0;
@@ -182,7 +182,7 @@ export function handleDeleteTopics(
 ): ApiHandler<'DeleteTopics'> {
   const { catalogue, coordinator, authorizer } = dependencies;
 
-  return async (request, { apiVersion, connection: { principal } }) => {
+  return async (request, { apiVersion, connection }) => {
     const requested: readonly TopicToDelete[] =
       apiVersion >= MIN_VERSION_WITH_TOPIC_IDS
         ? request.topics
@@ -217,7 +217,7 @@ export function handleDeleteTopics(
     }
 
     function isAuthorized(operation: Operation, topic: string): boolean {
-      return authorizer.allows(principal, operation, 'TOPIC', topic);
+      return authorizer.allows(connection, operation, 'TOPIC', topic);
     }
   };
 }

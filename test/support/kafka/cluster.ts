@@ -4,12 +4,13 @@ import { join } from 'node:path';
 import { freePorts, projectRoot, run } from '../oracle.ts';
 
 const CLUSTER_SCRIPT = join(projectRoot, 'test/oracle/cluster.sh');
-const BROKER_COUNT = 3;
 const PORTS_PER_BROKER = 10;
 const COMMAND_TIMEOUT_MS = 300_000;
 
-/** Three Kafka brokers with ids 1 to 3. They are also the controllers, so keep two running. */
+/** Kafka brokers with ids from 1. They are also the controllers, so keep a majority running. */
 export type KafkaCluster = {
+  /** Holds the files that `test/oracle/cluster.sh` describes. */
+  readonly directory: string;
   /** The `host:port` of each broker, in id order. */
   readonly addresses: readonly string[];
   /** All addresses, in the format of `bootstrap.servers`. */
@@ -29,8 +30,9 @@ export type KafkaCluster = {
 export async function startKafkaCluster(
   version: string,
   settings: Record<string, string | number> = {},
+  { brokerCount = 3, secure = false } = {},
 ): Promise<KafkaCluster> {
-  const basePort = await freePorts(BROKER_COUNT * PORTS_PER_BROKER);
+  const basePort = await freePorts(brokerCount * PORTS_PER_BROKER);
   const directory = mkdtempSync(join(tmpdir(), 'headgate-kafka-cluster-'));
 
   async function runScript(command: string, ...args: (string | number)[]): Promise<void> {
@@ -52,17 +54,25 @@ export async function startKafkaCluster(
 
   const pairs = Object.entries(settings).map(([key, value]) => `${key}=${value}`);
   try {
-    await runScript('start', basePort, '--brokers', BROKER_COUNT, ...pairs);
+    await runScript(
+      'start',
+      basePort,
+      '--brokers',
+      brokerCount,
+      ...(secure ? ['--secure'] : []),
+      ...pairs,
+    );
   } catch (error) {
     await stop();
     throw error;
   }
 
   const addresses = Array.from(
-    { length: BROKER_COUNT },
+    { length: brokerCount },
     (_, index) => `127.0.0.1:${basePort + index * PORTS_PER_BROKER}`,
   );
   return {
+    directory,
     addresses,
     bootstrap: addresses.join(','),
     kill: (brokerId) => runScript('kill', brokerId),

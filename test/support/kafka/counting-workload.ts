@@ -31,19 +31,23 @@ export class CountingWorkload {
     gateway: string;
     cluster: string;
     stateDir: string;
+    /** The path of a client properties file, for TLS and SASL. */
+    clientConfig?: string;
   }) {
-    const { applicationId, gateway, cluster, stateDir } = options;
+    const { applicationId, gateway, cluster, stateDir, clientConfig } = options;
+    const security = clientConfig === undefined ? [] : ['--command-config', clientConfig];
     const settings = {
       applicationId,
       bootstrap: gateway,
       stateDir,
+      clientConfig,
       shape: 'count',
       guarantee: 'exactly_once_v2',
     };
     this.#spawn(['app', JSON.stringify(settings)]);
     this.#spawn(
       [
-        ...['tool', 'org.apache.kafka.tools.consumer.ConsoleConsumer'],
+        ...['tool', 'org.apache.kafka.tools.consumer.ConsoleConsumer', ...security],
         ...['--bootstrap-server', cluster, '--topic', 'out', '--partition', '0'],
         ...['--offset', 'earliest', '--isolation-level', 'read_committed'],
         ...['--formatter-property', 'print.key=true'],
@@ -52,7 +56,7 @@ export class CountingWorkload {
       (line) => this.#recordOutput(line),
     );
     const producer = this.#spawn([
-      ...['tool', 'org.apache.kafka.tools.ConsoleProducer'],
+      ...['tool', 'org.apache.kafka.tools.ConsoleProducer', ...security],
       ...['--bootstrap-server', cluster, '--topic', 'in', '--reader-property', 'parse.key=true'],
       ...['--command-property', 'enable.idempotence=true', '--message-send-max-retries', '100000'],
       ...['--timeout', '50', '--request-timeout-ms', String(REQUEST_TIMEOUT_MS)],

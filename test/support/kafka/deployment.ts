@@ -25,6 +25,13 @@ type Digest = {
   readonly keys: Record<string, { readonly last: string }>;
 };
 
+export type DeploymentOptions = {
+  /** The path of a client properties file, for TLS and SASL. */
+  readonly clientConfig?: string;
+  /** Additional Kafka Streams settings. */
+  readonly config?: Readonly<Record<string, string | number>>;
+};
+
 /** The topics and instances of a real Kafka Streams application with default settings. */
 export class Deployment {
   readonly inputTopic: string;
@@ -33,13 +40,20 @@ export class Deployment {
   readonly #stateDir = mkdtempSync(join(tmpdir(), 'headgate-streams-'));
   readonly #instances = new Map<string, Instance>();
   readonly #client: JavaProgram<{ id: number; result?: unknown; failure?: string }>;
+  readonly #options: DeploymentOptions;
   #lastCallId = 0;
 
-  constructor(bootstrap: string, applicationId: string) {
+  constructor(bootstrap: string, applicationId: string, options: DeploymentOptions = {}) {
+    const { clientConfig } = options;
+    this.#options = options;
     this.#bootstrap = bootstrap;
     this.#applicationId = applicationId;
     this.inputTopic = `in-${applicationId}`;
-    this.#client = new JavaProgram('LoadClient', bootstrap);
+    this.#client = new JavaProgram(
+      'LoadClient',
+      bootstrap,
+      ...(clientConfig ? [clientConfig] : []),
+    );
   }
 
   /** Creates the input topic and the given output topics. */
@@ -83,7 +97,8 @@ export class Deployment {
       in: this.inputTopic,
       out,
       shape,
-      config: CLIENT_DEFAULTS,
+      clientConfig: this.#options.clientConfig,
+      config: { ...CLIENT_DEFAULTS, ...this.#options.config },
     };
     const instance: Instance = new JavaProgram('StreamsApp', JSON.stringify(options));
     this.#instances.set(name, instance);

@@ -22,9 +22,9 @@ export class JavaProgram<Line> {
   #log = '';
   #hasExited = false;
 
-  constructor(main: string, argument: string) {
+  constructor(main: string, ...args: string[]) {
     const paths = ['classes', 'lib/*'].map((path) => join(oracleHome, KAFKA_VERSION, path));
-    this.#child = spawn('java', [...JVM_OPTIONS, '-cp', paths.join(delimiter), main, argument]);
+    this.#child = spawn('java', [...JVM_OPTIONS, '-cp', paths.join(delimiter), main, ...args]);
     const log = (text: unknown): void => {
       this.#log = `${this.#log}${text}\n`.slice(-LOG_LENGTH_MAX);
     };
