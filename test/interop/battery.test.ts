@@ -42,14 +42,24 @@ const ALL_CASES = [
   ...['admin-describe', 'client-4.3', 'client-4.2', 'mixed-clients', 'classic-streams'],
   ...['transactions', 'fifty-partitions', 'session-timeout', 'upstream', 'coordinator-restart'],
 ];
+/** These cases depend most on the cluster's release, so they run on both releases by default. */
+const CLUSTER_CASES = [
+  ...['internal-topics', 'scale-eos', 'tools-offsets', 'group-config', 'mixed-groups'],
+  ...['classic-streams', 'transactions', 'upstream'],
+];
+
 /** `TEST_BATTERY` selects cases as a comma-separated list. */
-const cases = process.env['TEST_BATTERY']?.split(',') ?? ALL_CASES;
+function casesFor(version: string): readonly string[] {
+  const runsAll = version === '3.9.2' || process.env['TEST_EXTENDED'] === '1';
+  return process.env['TEST_BATTERY']?.split(',') ?? (runsAll ? ALL_CASES : CLUSTER_CASES);
+}
 
 type BatteryResult = { name: string; passed: boolean; reason?: string };
 
 for (const version of ['4.4.0', '3.9.2']) {
   describe(`real Kafka Streams applications through a gateway in front of Apache Kafka ${version}`, function () {
     this.timeout(1_500_000);
+    const cases = casesFor(version);
     let kafka: RealBroker | undefined;
     let gateway: RestartableGateway | undefined;
     const folder = mkdtempSync(join(tmpdir(), 'headgate-battery-'));

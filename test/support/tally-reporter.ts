@@ -1,10 +1,25 @@
 import { appendFileSync } from 'node:fs';
 import Mocha from 'mocha';
 
-/** Mocha's spec reporter, extended to append the test counts to the file named by `TEST_TALLY`. */
+const SLOW_SUITE_SECONDS = 10;
+
+/**
+ * Mocha's spec reporter, extended to print the duration of slow suites and to append the test
+ * counts to the file named by `TEST_TALLY`.
+ */
 export class TallyReporter extends Mocha.reporters.Spec {
   constructor(runner: Mocha.Runner, options: Mocha.MochaOptions) {
     super(runner, options);
+    // In parallel mode, events are replayed after each file, so no suite appears to be slow.
+    let startMs = 0;
+    runner.on('suite', (suite) => {
+      if (suite.parent?.root) startMs = performance.now();
+    });
+    runner.on('suite end', (suite) => {
+      const seconds = Math.round((performance.now() - startMs) / 1000);
+      if (!suite.parent?.root || seconds < SLOW_SUITE_SECONDS) return;
+      console.log(`  Took ${seconds} s: ${suite.title}`);
+    });
     runner.once('end', () => {
       const file = process.env['TEST_TALLY'];
       if (file === undefined) return;
