@@ -19,6 +19,7 @@ import { type Authorizer, allowAll } from '../security/authorize.ts';
 import type { Dispatch } from '../server/dispatch.ts';
 import { createGatewayMode, createStandaloneMode } from './deployment-mode.ts';
 import { EffectiveGroupSettings } from './group-settings.ts';
+import { openListenerSecurity } from './listener-security.ts';
 import { Listeners } from './listeners.ts';
 import { createRequestDispatch } from './request-dispatch.ts';
 import { startAdmin } from './start-admin.ts';
@@ -91,6 +92,7 @@ async function start(
   closers: (() => Promise<void>)[],
 ): Promise<Omit<RunningCoordinator, 'stop'>> {
   const metrics = createMetrics({ processMetrics, legacyNames: config.metrics.legacyNames });
+  const security = await openListenerSecurity(config.security, metrics.security, log, closers);
   const modules = await AssignorModules.open({
     modules: config.assignor.modules,
     timeoutMs: config.assignor.moduleTimeoutMs,
@@ -114,6 +116,7 @@ async function start(
   const listeners = new Listeners({
     config,
     dispatch: () => requireStarted(lateBound.dispatch, 'dispatcher'),
+    security,
     metrics,
     log,
   });
@@ -168,6 +171,7 @@ async function start(
     patterns,
     catalogue,
     authorizer,
+    security,
     metrics,
     log,
   });
@@ -184,7 +188,17 @@ async function start(
     clock: systemClock,
     log,
   });
-  const dependencies = { api, router, descriptions, storage, metrics, mode, listeners, log };
+  const dependencies = {
+    api,
+    router,
+    descriptions,
+    storage,
+    metrics,
+    mode,
+    listeners,
+    security,
+    log,
+  };
   const admin = await startAdmin(config, dependencies, closers);
   closers.push(async () => api.close());
   // Loading a shard starts its members' session timers. Wait for the upstream cluster first, or

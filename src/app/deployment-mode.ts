@@ -20,6 +20,7 @@ import type { HostPort } from '../config/host-port.ts';
 import { createGateway } from '../gateway/gateway.ts';
 import { systemClock } from '../lib/clock.ts';
 import type { Metrics } from '../observe/metrics.ts';
+import type { SaslBackend } from '../security/listener/sasl-backend.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import type { Listener } from '../server/listener.ts';
 import type { Standalone } from '../server/standalone.ts';
@@ -36,6 +37,8 @@ export type DeploymentMode = {
   readonly readTopicConfigs: TopicConfigReader;
   readonly changelogs?: ChangelogsPort;
   readonly readLag?: LagReader;
+  /** Passes clients' credentials to the upstream cluster. */
+  readonly saslBackend?: SaslBackend | undefined;
   readonly watcher: GroupWatcher;
   /** The node that the first listener represents. */
   readonly nodeId: ListenerInfo['nodeId'];

@@ -6,6 +6,7 @@ import type { Metrics } from '../observe/metrics.ts';
 import { Capacity } from '../server/capacity.ts';
 import type { Dispatch, ListenerInfo } from '../server/dispatch.ts';
 import { ListenError, type Listener, openListener } from '../server/listener.ts';
+import type { ListenerSecurity } from './listener-security.ts';
 
 /** The server stops reading from a client that has this many response bytes pending. */
 const UNSENT_BYTES_MAX = 8 * 1024 * 1024;
@@ -13,19 +14,22 @@ const UNSENT_BYTES_MAX = 8 * 1024 * 1024;
 const FRAME_COMPLETION_MS = 30_000;
 const PORT_MAX = 65_535;
 
+type Dependencies = {
+  readonly config: Config;
+  readonly dispatch: () => Dispatch;
+  readonly security?: ListenerSecurity;
+  readonly metrics: Metrics;
+  readonly log: Log;
+};
+
 /** The Kafka listeners: one for bootstrapping and, in gateway mode, one per upstream broker. */
 export class Listeners {
-  readonly #dependencies: { config: Config; dispatch: () => Dispatch; metrics: Metrics; log: Log };
+  readonly #dependencies: Dependencies;
   readonly #listeners: Listener[] = [];
   readonly #capacity: Capacity;
   #isStopped = false;
 
-  constructor(dependencies: {
-    config: Config;
-    dispatch: () => Dispatch;
-    metrics: Metrics;
-    log: Log;
-  }) {
+  constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
     const { config, log } = dependencies;
     this.#capacity = new Capacity(systemClock, log, config.limits.bufferBytesMax);
@@ -34,7 +38,7 @@ export class Listeners {
   /** Rejects with `ListenError` if the address cannot be bound or shutdown has begun. */
   async open(listen: HostPort, nodeId: ListenerInfo['nodeId']): Promise<Listener> {
     this.#throwIfStopped(listen);
-    const { config, dispatch, metrics, log } = this.#dependencies;
+    const { config, dispatch, security, metrics, log } = this.#dependencies;
     const { server } = config;
     const brokerId = config.upstream === undefined || nodeId === 'bootstrap' ? undefined : nodeId;
     if (brokerId !== undefined && listen.port !== 0) {
@@ -56,6 +60,8 @@ export class Listeners {
         idleMs: server.connectionIdleMs,
         frameCompletionMs: FRAME_COMPLETION_MS,
       },
+      tls: security?.tlsAcceptor,
+      gate: security?.gate,
       capacity: this.#capacity,
       clock: systemClock,
       log,

@@ -1,5 +1,6 @@
 import type { Log } from '../../actors/ports.ts';
 import type { Router } from '../../actors/router.ts';
+import { invariant } from '../../machines/model/errors.ts';
 import type { Catalogue } from '../cluster/catalogue.ts';
 import { TopicConfigResources } from '../cluster/topic-config-resources.ts';
 import type { TopicPatterns } from '../cluster/topic-patterns.ts';
@@ -8,12 +9,13 @@ import type { TopologyDescriptions } from '../description/topology-descriptions.
 import type { Metrics } from '../observe/metrics.ts';
 import type { Authorizer } from '../security/authorize.ts';
 import { brokerConfigResources } from '../server/broker-config-resources.ts';
-import { createDispatch, type Dispatch } from '../server/dispatch.ts';
+import { createDispatch, type Dispatch, type Handler } from '../server/dispatch.ts';
 import { groupConfigResources } from '../server/group-config-resources.ts';
 import type { ConfigResources } from '../server/ports.ts';
 import { createStandalone } from '../server/standalone.ts';
 import type { DeploymentMode } from './deployment-mode.ts';
 import type { EffectiveGroupSettings } from './group-settings.ts';
+import type { ListenerSecurity } from './listener-security.ts';
 import type { Storage } from './storage.ts';
 
 /** Builds the table of request handlers and the dispatcher that serves it. */
@@ -27,11 +29,13 @@ export function createRequestDispatch(dependencies: {
   readonly patterns: TopicPatterns;
   readonly catalogue: Catalogue;
   readonly authorizer: Authorizer;
+  readonly security: ListenerSecurity;
   readonly metrics: Metrics;
   readonly log: Log;
 }): Dispatch {
   const { config, storage, settings, mode, router, descriptions } = dependencies;
-  const { patterns, catalogue, authorizer, metrics, log } = dependencies;
+  const { patterns, catalogue, security, metrics, log } = dependencies;
+  const authorizer = security.aclAuthorizer ?? dependencies.authorizer;
   const configs = createConfigResources(config, storage, settings);
   const standalone = createStandalone({
     coordinator: router,
@@ -44,16 +48,29 @@ export function createRequestDispatch(dependencies: {
     authorizer,
     behaviour: config.behaviour,
     streamsEnabled: config.streamsEnabled,
+    requiresSasl: security.gate !== undefined,
     hasUpstream: config.upstream !== undefined,
     log,
   });
   return createDispatch({
-    handlers: mode.handlers(standalone),
+    handlers: withAuthentication(mode.handlers(standalone), security, mode),
     versions: mode.versions(standalone),
     log,
     limits: config.limits.request,
     errorCounter: metrics.server,
   });
+}
+
+/** Adds the outermost layer, which keeps unauthenticated requests from all the others. */
+function withAuthentication(
+  handlers: ReadonlyMap<number, Handler>,
+  { gate, usersBackend }: ListenerSecurity,
+  mode: DeploymentMode,
+): ReadonlyMap<number, Handler> {
+  if (gate === undefined) return handlers;
+  const backend = mode.saslBackend ?? usersBackend;
+  invariant(backend !== undefined, 'SASL has a users file or an upstream cluster');
+  return gate.wrap(handlers, backend);
 }
 
 /** Creates the broker and group resources behind DescribeConfigs and the AlterConfigs APIs. */

@@ -9,6 +9,7 @@ const OPERATIONAL_ERRORS: ReadonlySet<string> = new Set([
   'ClientError',
   'StoreError',
   'ListenError',
+  'SecurityFileError',
   'AdminListenError',
   'UpstreamError',
   'AssignorModuleError',

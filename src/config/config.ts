@@ -15,6 +15,7 @@ import {
 } from './definitions.ts';
 import type { GatewayAddresses } from './headgate-settings.ts';
 import type { HostPort } from './host-port.ts';
+import { buildListenerSecurity, type ListenerSecurityConfig } from './listener-security.ts';
 
 /**
  * Caps the default number of assignor threads. Each thread costs memory, and Node.js 20 ignores a
@@ -60,6 +61,7 @@ export type Config = {
   readonly identity: { readonly clusterId: string | undefined; readonly nodeId: number };
   /** Undefined in standalone mode. */
   readonly upstream: UpstreamConfig | undefined;
+  readonly security: ListenerSecurityConfig;
   readonly server: ServerConfig;
   readonly limits: LimitsConfig;
   readonly shards: ShardsConfig;
@@ -178,6 +180,7 @@ export function buildConfig(
     store: { kind: values.store, dataDir: resolve(values['data.dir']), name: values['ha.name'] },
     identity: { clusterId: values['cluster.id'], nodeId: values['node.id'] },
     upstream: buildUpstreamConfig(values),
+    security: buildListenerSecurity(values, directoryOf),
     server: {
       connectionsMax: values['connections.max'],
       connectionIdleMs: values['connection.idle.ms'],

@@ -1,5 +1,6 @@
 import { headgateSettings } from './headgate-settings.ts';
 import { brokerSettings, streamsSettings } from './kafka-settings.ts';
+import { listenerSecuritySettings } from './listener-security-settings.ts';
 import type { Setting } from './setting.ts';
 
 /** A section of the settings reference. */
@@ -9,7 +10,12 @@ export type SettingSection = {
 };
 
 /** All settings. Validation, help, the docs and DescribeConfigs are derived from this table. */
-export const definitions = { ...headgateSettings, ...streamsSettings, ...brokerSettings } as const;
+export const definitions = {
+  ...headgateSettings,
+  ...listenerSecuritySettings,
+  ...streamsSettings,
+  ...brokerSettings,
+} as const;
 
 export type SettingName = keyof typeof definitions;
 
@@ -30,6 +36,7 @@ export function isSettingName(name: string): name is SettingName {
 /** The sections in the order of `docs/settings.md`. */
 export const sections: readonly SettingSection[] = [
   { title: 'Headgate', settings: headgateSettings },
+  { title: 'Listener security', settings: listenerSecuritySettings },
   { title: 'Streams groups', settings: streamsSettings },
   { title: 'Broker', settings: brokerSettings },
 ];

@@ -10,7 +10,7 @@ authorizer.class.name auto.create.topics.enable auto.include.jmx.reporter auto.l
 background.threads broker.heartbeat.interval.ms broker.id broker.id.generation.enable broker.rack
 broker.session.timeout.ms client.quota.callback.class compression.gzip.level compression.lz4.level compression.type
 compression.zstd.level config.providers connection.failed.authentication.delay.ms connections.max.idle.ms
-connections.max.reauth.ms control.plane.listener.name controlled.shutdown.enable controlled.shutdown.max.retries
+control.plane.listener.name controlled.shutdown.enable controlled.shutdown.max.retries
 controlled.shutdown.retry.backoff.ms controller.listener.names controller.performance.always.log.threshold.ms
 controller.performance.sample.period.ms controller.quorum.append.linger.ms controller.quorum.auto.join.enable
 controller.quorum.bootstrap.servers controller.quorum.election.backoff.max.ms controller.quorum.election.timeout.ms
@@ -81,7 +81,7 @@ remote.log.storage.system.enable replica.fetch.backoff.ms replica.fetch.max.byte
 replica.fetch.response.max.bytes replica.fetch.wait.max.ms replica.high.watermark.checkpoint.interval.ms
 replica.lag.time.max.ms replica.selector.class replica.socket.receive.buffer.bytes replica.socket.timeout.ms
 replication.quota.window.num replication.quota.window.size.seconds request.timeout.ms reserved.broker.max.id
-sasl.client.callback.handler.class sasl.enabled.mechanisms sasl.jaas.config sasl.kerberos.kinit.cmd
+sasl.client.callback.handler.class sasl.jaas.config sasl.kerberos.kinit.cmd
 sasl.kerberos.min.time.before.relogin sasl.kerberos.principal.to.local.rules sasl.kerberos.service.name
 sasl.kerberos.ticket.renew.jitter sasl.kerberos.ticket.renew.window.factor sasl.login.callback.handler.class
 sasl.login.class sasl.login.connect.timeout.ms sasl.login.read.timeout.ms sasl.login.refresh.buffer.seconds
@@ -108,8 +108,8 @@ share.coordinator.state.topic.prune.interval.ms share.coordinator.state.topic.re
 share.coordinator.state.topic.segment.bytes share.coordinator.threads share.coordinator.write.timeout.ms
 share.fetch.purgatory.purge.interval.requests socket.connection.setup.timeout.max.ms
 socket.connection.setup.timeout.ms socket.listen.backlog.size socket.receive.buffer.bytes socket.send.buffer.bytes
-ssl.allow.dn.changes ssl.allow.san.changes ssl.cipher.suites ssl.client.auth ssl.enabled.protocols
-ssl.endpoint.identification.algorithm ssl.engine.factory.class ssl.key.password ssl.keymanager.algorithm
+ssl.allow.dn.changes ssl.allow.san.changes ssl.cipher.suites ssl.enabled.protocols
+ssl.endpoint.identification.algorithm ssl.engine.factory.class ssl.keymanager.algorithm
 ssl.keystore.certificate.chain ssl.keystore.key ssl.keystore.location ssl.keystore.password ssl.keystore.type
 ssl.principal.mapping.rules ssl.protocol ssl.provider ssl.secure.random.implementation ssl.trustmanager.algorithm
 ssl.truststore.certificates ssl.truststore.location ssl.truststore.password ssl.truststore.type telemetry.max.bytes
@@ -135,9 +135,6 @@ const known = new Set(ignoredSettings);
 const VENDOR_PREFIX =
   /^(confluent|kafka\.rest|ldap|strimzi|cruise\.control|rsm\.config|rlmm\.config)\./;
 
-/** Kafka's authorizers read these settings, which the broker itself does not define. */
-const AUTHORIZER_SETTINGS = ['super.users', 'allow.everyone.if.no.acl.found'];
-
 /**
  * Tests for a Kafka broker setting that Headgate ignores, including the prefixed forms
  * `listener.name.<name>.<setting>` and `config.providers.<name>.<setting>`.
@@ -145,7 +142,6 @@ const AUTHORIZER_SETTINGS = ['super.users', 'allow.everyone.if.no.acl.found'];
 export function isIgnoredSetting(key: string): boolean {
   return (
     known.has(key) ||
-    AUTHORIZER_SETTINGS.includes(key) ||
     VENDOR_PREFIX.test(key) ||
     /^(listener\.name|config\.providers)\.[^.]+\..+/.test(key)
   );

@@ -20,7 +20,11 @@ import {
 import { isIgnoredSetting } from './ignored-settings.ts';
 import { PropertiesError } from './properties.ts';
 import { containsSecret } from './secrets.ts';
-import { exposureWarnings, requestedProtection } from './security-checks.ts';
+import {
+  exposureWarnings,
+  ineffectiveSettingWarnings,
+  securityProblems,
+} from './security-checks.ts';
 import { syntaxHints } from './syntax-hints.ts';
 import { describeUnknownSetting, ignoredSettingWarnings } from './unused-settings.ts';
 
@@ -104,7 +108,7 @@ export function resolveConfig(input: ConfigInput): {
     if (isSecret(name)) entries.set(name, parseSecret(entry, name, expand, issues));
   }
   const values = resolveValues(entries);
-  issues.push(...conflictIssues(values, entries), ...protectionIssues(ignored));
+  issues.push(...conflictIssues(values, entries), ...securityIssues(values, entries, ignored));
   if (issues.length > 0) throw new ConfigError(issues);
   const config = buildConfig(values, {
     sourceOf: (name) => entries.get(name)?.source ?? 'default',
@@ -117,6 +121,7 @@ export function resolveConfig(input: ConfigInput): {
       .flatMap(([, entry]) =>
         syntaxHints(entry).map((hint) => `Check ${entry.key} (${entry.location}): ${hint}`),
       ),
+    ...ineffectiveSettingWarnings(config),
     ...exposureWarnings(config),
   ];
   return { config, warnings };
@@ -209,12 +214,14 @@ function invalidValueIssue(entry: Entry, name: SettingName): ConfigIssue {
   return { key, location, actual: text, expected, detail };
 }
 
-function* protectionIssues(ignored: ReadonlyMap<string, Entry>): Iterable<ConfigIssue> {
-  for (const entry of ignored.values()) {
-    const protection = requestedProtection(entry, ignored);
-    if (protection === undefined) continue;
-    const reason = `this setting requests ${protection}, which Headgate does not provide. To run without it, remove the setting or override it with an empty value.`;
-    yield { key: entry.key, location: entry.location, actual: null, reason };
+function* securityIssues(
+  values: SettingValues,
+  entries: ReadonlyMap<string, Entry>,
+  ignored: ReadonlyMap<string, Entry>,
+): Iterable<ConfigIssue> {
+  for (const [name, reason] of securityProblems(values, ignored)) {
+    const entry = entries.get(name) ?? ignored.get(name);
+    yield { key: entry?.key ?? name, location: entry?.location ?? 'default', actual: null, reason };
   }
 }
 

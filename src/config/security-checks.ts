@@ -2,35 +2,153 @@
 
 import { BlockList, isIPv6 } from 'node:net';
 import type { Config } from './config.ts';
+import { type SettingName, type SettingValues, settingsByName } from './definitions.ts';
 import type { Entry } from './entries.ts';
-import { splitList } from './setting.ts';
+import type { HostPort } from './host-port.ts';
+import { supportedMechanisms, usesSasl, usesTls } from './listener-security.ts';
+import { orList, splitList } from './setting.ts';
 
 /** The effective entry of each Kafka setting that Headgate ignores, by name. */
 type IgnoredEntries = ReadonlyMap<string, Entry>;
 
-/**
- * Returns the security feature, such as TLS, that a Kafka broker setting would enable, if any.
- * Headgate ignores these settings, so the operator has to be told that the feature is off.
- */
-export function requestedProtection(
-  { name, text }: Entry,
+/** A setting's name, and what is wrong with it. */
+type Problem = readonly [name: string, reason: string];
+
+/** Finds security settings that are incomplete, or that request a protection that is not in effect. */
+export function* securityProblems(
+  values: SettingValues,
   ignored: IgnoredEntries,
-): string | undefined {
-  const value = text.trim().toUpperCase();
-  if (value === '') return undefined;
-  if (name === 'authorizer.class.name') return 'authorization';
+): Iterable<Problem> {
+  yield* tlsProblems(values);
+  yield* saslProblems(values);
+  yield* accessProblems(values);
+  // These two names are both Kafka's and Headgate's.
+  const shared = [
+    { name: 'sasl.enabled.mechanisms', text: values['sasl.enabled.mechanisms'].join() },
+    { name: 'ssl.client.auth', text: values['ssl.client.auth'] },
+  ];
+  for (const { name, text } of [...ignored.values(), ...shared]) {
+    const value = text.trim().toUpperCase();
+    const missing = value === '' ? undefined : missingProtection(name, value, values, ignored);
+    if (missing === undefined) continue;
+    const off = name === 'ssl.client.auth' ? '"none"' : 'an empty value';
+    yield [
+      name,
+      `this setting requests ${missing.protection}, which is not in effect. ${missing.remedy} To run without it, remove the setting or override it with ${off}.`,
+    ];
+  }
+}
+
+function* tlsProblems(values: SettingValues): Iterable<Problem> {
+  const pair = ['ssl.certificate.location', 'ssl.key.location'] as const;
+  if (usesTls(values)) {
+    const missing = pair.filter((name) => values[name] === undefined);
+    if (missing.length > 0) yield ['security.protocol', `TLS needs ${missing.join(' and ')}.`];
+    // Otherwise Node.js would accept a certificate from any public authority.
+    if (values['ssl.client.auth'] !== 'none' && values['ssl.ca.location'] === undefined)
+      yield ['ssl.client.auth', 'client certificates need ssl.ca.location.'];
+  } else {
+    for (const name of [...pair, 'ssl.ca.location'] as const) {
+      if (values[name] !== undefined)
+        yield [name, 'TLS is off. Set security.protocol to SSL or SASL_SSL.'];
+    }
+  }
+  const [certificate, key] = ['admin.ssl.certificate.location', 'admin.ssl.key.location'] as const;
+  if (values[certificate] && !values[key]) yield [certificate, `HTTPS also needs ${key}.`];
+  if (values[key] && !values[certificate]) yield [key, `HTTPS also needs ${certificate}.`];
+}
+
+function* saslProblems(values: SettingValues): Iterable<Problem> {
+  const hasUsers = values['sasl.users.file'] !== undefined;
+  if (hasUsers && isGateway(values))
+    yield [
+      'sasl.users.file',
+      'in gateway mode, the cluster verifies credentials. Remove this setting.',
+    ];
+  else if (hasUsers && !usesSasl(values)) yield ['sasl.users.file', `SASL is off. ${SASL.remedy}`];
+  if (!usesSasl(values)) return;
+  if (!hasUsers && !isGateway(values))
+    yield [
+      'security.protocol',
+      'in standalone mode, SASL needs sasl.users.file. Create the file with "headgate users add".',
+    ];
+  const supported = supportedMechanisms(values);
+  const unsupported = values['sasl.enabled.mechanisms'].find((name) => !supported.includes(name));
+  if (unsupported !== undefined)
+    yield ['sasl.enabled.mechanisms', `${unsupported} is not supported. Use ${orList(supported)}.`];
+}
+
+function* accessProblems(values: SettingValues): Iterable<Problem> {
+  if (/[^!-~]/.test(values['admin.token']?.reveal() ?? ''))
+    yield [
+      'admin.token',
+      'a token must consist of ASCII characters without spaces, because it is sent in an HTTP header.',
+    ];
+  if (values['acl.file'] === undefined) return;
+  if (isGateway(values))
+    yield ['acl.file', "in gateway mode, the cluster's ACLs apply. Remove this setting."];
+  if (values['super.users']?.some((name) => !name.startsWith('User:') || /,\s*User:/.test(name)))
+    yield ['super.users', 'principals must start with "User:" and be separated by semicolons.'];
+}
+
+type Protection = { readonly protection: string; readonly remedy: string };
+
+const TLS = {
+  protection: 'TLS',
+  remedy:
+    'Set security.protocol to SSL or SASL_SSL, with ssl.certificate.location and ssl.key.location.',
+};
+const SASL = {
+  protection: 'SASL authentication',
+  remedy: 'Set security.protocol to SASL_SSL or SASL_PLAINTEXT.',
+};
+const CLIENT_CERTIFICATES = {
+  protection: 'TLS client authentication',
+  remedy: 'Set security.protocol to SSL or SASL_SSL, with ssl.client.auth and ssl.ca.location.',
+};
+const AUTHORIZATION = {
+  protection: 'authorization',
+  remedy: 'Set acl.file in standalone mode, or a SASL security.protocol in gateway mode.',
+};
+const PRINCIPAL_MAPPING = {
+  protection: 'principal mapping',
+  remedy: 'Write the user name or the full certificate subject in acl.file.',
+};
+
+/** Returns the protection that a Kafka broker setting would enable and that Headgate's settings do not. */
+function missingProtection(
+  name: string,
+  value: string,
+  values: SettingValues,
+  ignored: IgnoredEntries,
+): Protection | undefined {
+  const hasAcls = values['acl.file'] !== undefined;
+  if (name === 'authorizer.class.name')
+    return hasAcls || (isGateway(values) && usesSasl(values)) ? undefined : AUTHORIZATION;
+  // A DENY rule for a mapped name would never match.
+  if (/(ssl\.principal\.mapping\.rules|principal\.builder\.class)$/.test(name))
+    return hasAcls && !/^DEFAULT$|\.DEFAULTKAFKAPRINCIPALBUILDER$/.test(value)
+      ? PRINCIPAL_MAPPING
+      : undefined;
   if (name === 'listeners' || name === 'advertised.listeners') {
-    return hasSecureClientListener(value, ignored) ? 'TLS or SASL' : undefined;
+    const protocols = clientProtocols(value, ignored).join();
+    if (/SSL|TLS/.test(protocols) && !usesTls(values)) return TLS;
+    return /SASL/.test(protocols) && !usesSasl(values) ? SASL : undefined;
   }
   // SASL and TLS settings take effect only on a secure listener. If `listeners` is set, the check
   // above already detects such a listener, so the individual settings need not be reported.
-  if (ignored.has('listeners')) return undefined;
-  if (name.endsWith('sasl.enabled.mechanisms')) return 'SASL authentication';
-  if (name.endsWith('ssl.client.auth') && value !== 'NONE') return 'TLS client authentication';
-  return /^(listener\.name\..+\.)?ssl\.keystore\.(location|key)$/.test(name) ? 'TLS' : undefined;
+  const hasListeners = ignored.has('listeners');
+  if (name.endsWith('ssl.client.auth') && value !== 'NONE') {
+    const isMet = ['required', value.toLowerCase()].includes(values['ssl.client.auth']);
+    return (usesTls(values) ? isMet : hasListeners) ? undefined : CLIENT_CERTIFICATES;
+  }
+  if (hasListeners) return undefined;
+  if (name.endsWith('sasl.enabled.mechanisms')) return usesSasl(values) ? undefined : SASL;
+  const isKeyStore = /^(listener\.name\..+\.)?ssl\.keystore\.(location|key)$/.test(name);
+  return isKeyStore && !usesTls(values) ? TLS : undefined;
 }
 
-function hasSecureClientListener(listeners: string, ignored: IgnoredEntries): boolean {
+function clientProtocols(listeners: string, ignored: IgnoredEntries): readonly string[] {
   const listOf = (name: string) => splitList(ignored.get(name)?.text.toUpperCase() ?? '');
   const nameOf = (item: string) => /[\w-]+/.exec(item)?.[0] ?? '';
   const controllers = listOf('controller.listener.names');
@@ -39,24 +157,91 @@ function hasSecureClientListener(listeners: string, ignored: IgnoredEntries): bo
   );
   return splitList(listeners)
     .map(nameOf)
-    .some(
-      (name) => !controllers.includes(name) && /SSL|TLS|SASL/.test(protocols.get(name) ?? name),
-    );
+    .filter((name) => !controllers.includes(name))
+    .map((name) => protocols.get(name) ?? name);
 }
 
-/** Returns a warning for each setting that makes Headgate listen beyond the local machine. */
-export function exposureWarnings({ listen, admin, upstream }: Config): readonly string[] {
-  const addressesBySetting = {
-    host: [listen],
-    'admin.host': admin === undefined ? [] : [admin],
-    'gateway.addresses': [...(upstream?.gatewayAddresses.values() ?? [])],
-  };
-  return Object.entries(addressesBySetting)
-    .filter(([, addresses]) => addresses.some(({ host }) => !isLoopback(host)))
-    .map(
-      ([name]) =>
-        `${name} is not limited to loopback, and connections are neither authenticated nor encrypted. Restrict network access to it.`,
+function isGateway(values: SettingValues): boolean {
+  return values['upstream.bootstrap.servers'] !== undefined;
+}
+
+/** Warns about security settings that have no effect because their feature is off. */
+export function ineffectiveSettingWarnings({ values, security }: Config): readonly string[] {
+  const { tls, sasl, acls, admin } = security;
+  const requirements: readonly [SettingName, feature: unknown, requirement: string][] = [
+    ['ssl.client.auth', tls, 'TLS in security.protocol'],
+    ['ssl.key.password', tls, 'TLS in security.protocol'],
+    ['sasl.enabled.mechanisms', sasl, 'SASL in security.protocol'],
+    ['connections.max.reauth.ms', sasl?.usersFile, 'sasl.users.file'],
+    ['super.users', acls, 'acl.file'],
+    ['allow.everyone.if.no.acl.found', acls, 'acl.file'],
+    ['admin.ssl.key.password', admin.tls, 'admin.ssl.key.location'],
+  ];
+  const isChanged = (name: SettingName) => {
+    const setting = settingsByName[name];
+    return (
+      setting.format(values[name]) !==
+      setting.format(setting.defaultFor(values['protocol.profile']))
     );
+  };
+  return requirements
+    .filter(([name, feature]) => feature === undefined && isChanged(name))
+    .map(([name, , requirement]) => `${name} has no effect without ${requirement}.`);
+}
+
+type Port = {
+  readonly isAuthenticated: boolean;
+  readonly isEncrypted: boolean;
+  /** The settings that would protect the port. */
+  readonly settings?: string;
+};
+
+/** Returns a warning for each setting that opens an insufficiently protected port beyond this machine. */
+export function exposureWarnings({
+  listen,
+  admin,
+  metrics,
+  upstream,
+  security,
+}: Config): readonly string[] {
+  const client: Port = {
+    isAuthenticated: security.sasl !== undefined || security.tls?.clientAuth === 'required',
+    isEncrypted: security.tls !== undefined,
+    settings: 'security.protocol=SASL_SSL',
+  };
+  return [
+    ...exposureWarning('host', [listen], client),
+    ...exposureWarning('admin.host', [admin], {
+      isAuthenticated: security.admin.token !== undefined,
+      isEncrypted: security.admin.tls !== undefined,
+      settings: 'admin.token and admin.ssl.certificate.location',
+    }),
+    ...exposureWarning('metrics.host', [metrics.listen], {
+      isAuthenticated: false,
+      isEncrypted: false,
+    }),
+    ...exposureWarning(
+      'gateway.addresses',
+      [...(upstream?.gatewayAddresses.values() ?? [])],
+      client,
+    ),
+  ];
+}
+
+function exposureWarning(
+  name: string,
+  addresses: readonly (HostPort | undefined)[],
+  { isAuthenticated, isEncrypted, settings }: Port,
+): readonly string[] {
+  const isExposed = addresses.some((address) => address !== undefined && !isLoopback(address.host));
+  if (!isExposed || (isAuthenticated && isEncrypted)) return [];
+  let weakness = 'neither authenticated nor encrypted';
+  if (isAuthenticated) weakness = 'not encrypted';
+  else if (isEncrypted) weakness = 'not authenticated';
+  const alternative = settings === undefined ? '' : `, or set ${settings}`;
+  return [
+    `${name} is not limited to loopback, and connections are ${weakness}. Restrict network access to it${alternative}.`,
+  ];
 }
 
 const LOOPBACK = new BlockList();

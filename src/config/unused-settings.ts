@@ -21,6 +21,11 @@ const REPLACEMENTS = new Map<string, readonly SettingName[]>([
   ['broker.id', ['node.id']],
   ['max.connections', ['connections.max']],
   ['connections.max.idle.ms', ['connection.idle.ms']],
+  ['ssl.keystore.location', ['ssl.certificate.location', 'ssl.key.location']],
+  ['ssl.keystore.certificate.chain', ['ssl.certificate.location']],
+  ['ssl.keystore.key', ['ssl.key.location']],
+  ['ssl.truststore.location', ['ssl.ca.location']],
+  ['ssl.truststore.certificates', ['ssl.ca.location']],
 ]);
 
 export function describeUnknownSetting(entry: Entry): {

@@ -19,6 +19,7 @@ import { addGauge } from './gauges.ts';
 import { type GroupLookup, GroupMetrics } from './group-metrics.ts';
 import { LEGACY_PROCESS_METRICS, withLegacyNames } from './legacy-names.ts';
 import { SecondsHistogram, type SecondsSeries } from './seconds-histogram.ts';
+import { type SecurityMetrics, securityMetrics } from './security-metrics.ts';
 import { addShardMetrics } from './shard-metrics.ts';
 import { addStoreMetrics, type StoreSource } from './store-metrics.ts';
 import { targetMetrics } from './target-metrics.ts';
@@ -38,6 +39,7 @@ type ServerMetrics = {
 export type Metrics = {
   readonly runtime: RuntimeMetrics;
   readonly server: ServerMetrics;
+  readonly security: SecurityMetrics;
   readonly descriptions: DescriptionMetrics;
   readonly groups: GroupWatcher;
   readonly recordEvent: (event: JournalEvent) => void;
@@ -79,6 +81,7 @@ export function createMetrics({
   return {
     runtime: runtimeMetrics(registry),
     server: serverMetrics(registry),
+    security: securityMetrics(registry),
     descriptions: descriptionMetrics(registry),
     groups: new GroupMetrics(registry, clock, (groupId) => lookUpGroup(groupId)),
     recordEvent: eventMetrics(registry),

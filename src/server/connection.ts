@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
-import { ANONYMOUS } from '../security/authorize.ts';
+import { ANONYMOUS_SESSION, type Session } from '../security/session.ts';
 import { FrameSplitter } from '../wire/frame.ts';
 import type { BufferHolder } from './buffer-budget.ts';
 import type { Capacity } from './capacity.ts';
@@ -27,6 +27,10 @@ export type ConnectionLimits = {
 
 export type ConnectionDependencies = {
   readonly socket: Socket;
+  /** The identity from the TLS handshake, if there was one. */
+  readonly session?: Session | undefined;
+  /** If true, only small frames are accepted until the first SASL exchange is complete. */
+  readonly requiresSasl?: boolean;
   readonly listener: ListenerInfo;
   readonly dispatch: Dispatch;
   readonly limits: ConnectionLimits;
@@ -45,6 +49,8 @@ const LINGER_MS = 5_000;
 const LINGER_AT_STOP_MS = 500;
 /** How long requests may take to complete after the client has closed its side. */
 const HALF_CLOSED_MS = 20_000;
+/** The frame limit before authentication. It leaves room for a large OAuth token. */
+const UNAUTHENTICATED_FRAME_BYTES_MAX = 65_536;
 const API_KEY_BYTES = 2;
 const NO_API = -1;
 
@@ -61,8 +67,8 @@ let lastConnectionId = 0;
 export class Connection implements ClientConnection, BufferHolder {
   readonly id: number;
   readonly clientHost: string;
-  readonly principal = ANONYMOUS;
   readonly listener: ListenerInfo;
+  session: Session;
   software = { name: '', version: '' };
   isClosed = false;
 
@@ -74,6 +80,7 @@ export class Connection implements ClientConnection, BufferHolder {
   private readonly metrics: ServerMetrics | undefined;
   private readonly splitter: FrameSplitter;
   private readonly capacity: Capacity;
+  private readonly requiresSasl: boolean;
 
   private readonly requests: RequestQueue;
   private inFlightBytes = 0;
@@ -114,6 +121,8 @@ export class Connection implements ClientConnection, BufferHolder {
     this.id = lastConnectionId;
     this.clientHost = clientHost(socket.remoteAddress);
     this.listener = dependencies.listener;
+    this.session = dependencies.session ?? ANONYMOUS_SESSION;
+    this.requiresSasl = dependencies.requiresSasl ?? false;
     this.socket = socket;
     this.dispatch = dependencies.dispatch;
     this.limits = limits;
@@ -133,6 +142,10 @@ export class Connection implements ClientConnection, BufferHolder {
     socket.on('error', (error) =>
       this.log.debug({ err: error, connection: this.id }, 'Socket error'),
     );
+  }
+
+  get principal(): string {
+    return this.session.principal;
   }
 
   get isCongested(): boolean {
@@ -282,6 +295,17 @@ export class Connection implements ClientConnection, BufferHolder {
     if (this.isClosed || !this.isCongested) this.notifyWritable();
     this.maybeEnd();
     this.updateReading();
+    if (this.requiresSasl && this.session.generation === 0) this.checkUnauthenticatedFrame();
+  }
+
+  /** Reading pauses during a SASL request, so a frame pipelined behind it is judged by its outcome. */
+  private checkUnauthenticatedFrame(): void {
+    const { declaredBytes } = this.splitter;
+    if (!this.isReading || this.isAborted || declaredBytes <= UNAUTHENTICATED_FRAME_BYTES_MAX)
+      return;
+    this.abortOnBadFrame(
+      `A frame declares ${declaredBytes} bytes, at most ${UNAUTHENTICATED_FRAME_BYTES_MAX} are allowed before authentication`,
+    );
   }
 
   private updateBufferBudget(): void {

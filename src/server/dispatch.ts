@@ -1,6 +1,7 @@
 import type { Log } from '../../actors/ports.ts';
 import { systemClock } from '../lib/clock.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
+import type { Session } from '../security/session.ts';
 import type { ApiName } from '../wire/apis.ts';
 import { decodeRequestHeader } from '../wire/headers.ts';
 import { rejectRequest } from './reject-request.ts';
@@ -20,7 +21,10 @@ export interface ClientConnection {
   readonly id: number;
   /** The remote address in Java's format, such as `/127.0.0.1`. */
   readonly clientHost: string;
+  /** The principal of `session`. */
   readonly principal: string;
+  /** The authentication gate replaces it after every SASL exchange. */
+  session: Session;
   readonly listener: ListenerInfo;
   /** The client software reported in ApiVersions. Both strings are empty until then. */
   software: { readonly name: string; readonly version: string };

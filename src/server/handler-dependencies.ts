@@ -21,5 +21,7 @@ export type HandlerDependencies = {
   readonly streamsEnabled: boolean;
   /** True if an upstream cluster serves Produce and Fetch. */
   readonly hasUpstream: boolean;
+  /** If true, the SASL APIs are advertised. The authentication gate handles them. */
+  readonly requiresSasl?: boolean;
   readonly log: Log;
 };

@@ -1,6 +1,9 @@
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { createServer } from 'node:net';
 import type { Clock, Log } from '../../actors/ports.ts';
+import type { AuthenticationGate } from '../security/listener/authentication-gate.ts';
+import type { TlsAcceptor } from '../security/listener/tls-acceptor.ts';
+import type { Session } from '../security/session.ts';
 import { Capacity } from './capacity.ts';
 import type { ConnectionLimits } from './connection.ts';
 import { Connection } from './connection.ts';
@@ -27,6 +30,9 @@ export type ListenerOptions = {
   readonly limits: ListenerLimits;
   /** The capacity to share with other listeners. By default, the listener has its own. */
   readonly capacity?: Capacity;
+  readonly tls?: TlsAcceptor | undefined;
+  /** The gate that guards the handlers of `dispatch`, if clients must use SASL. */
+  readonly gate?: AuthenticationGate | undefined;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics?: ServerMetrics;
@@ -111,6 +117,7 @@ class OpenListener implements Listener {
   private readonly server: Server;
   private readonly options: ListenerOptions;
   private readonly openConnections = new Set<Connection>();
+  private readonly handshakingSockets = new Set<Socket>();
   private readonly capacity: Capacity;
   private readonly sweepMs: number;
   private cancelSweep: () => void;
@@ -157,22 +164,44 @@ class OpenListener implements Listener {
         this.maybeStopped();
       });
     }
+    for (const socket of this.handshakingSockets) socket.destroy();
     for (const connection of this.openConnections) connection.finish();
     this.maybeStopped();
     return done;
   }
 
   private accept(socket: Socket): void {
-    const { dispatch, limits, clock, log, metrics } = this.options;
+    const { limits, tls, metrics } = this.options;
     const { capacity } = this;
     if (capacity.openConnections >= limits.connectionsMax) {
       this.refuse(socket);
       return;
     }
     capacity.openConnections += 1;
+    metrics?.connectionOpened();
+    socket.once('close', () => {
+      this.handshakingSockets.delete(socket);
+      capacity.openConnections -= 1;
+      metrics?.connectionClosed();
+    });
+    if (tls === undefined) {
+      this.serve(socket);
+      return;
+    }
+    this.handshakingSockets.add(socket);
+    tls.accept(socket, (secureSocket, session) => {
+      this.handshakingSockets.delete(socket);
+      this.serve(secureSocket, session);
+    });
+  }
+
+  private serve(socket: Socket, session?: Session): void {
+    const { dispatch, limits, gate, clock, log, metrics } = this.options;
     const connection = new Connection({
-      capacity,
+      capacity: this.capacity,
       socket,
+      session,
+      requiresSasl: gate !== undefined,
       listener: this.info,
       dispatch,
       limits,
@@ -181,11 +210,9 @@ class OpenListener implements Listener {
       metrics,
     });
     this.openConnections.add(connection);
-    metrics?.connectionOpened();
+    gate?.register(connection);
     connection.onClose(() => {
       this.openConnections.delete(connection);
-      capacity.openConnections -= 1;
-      metrics?.connectionClosed();
       this.maybeStopped();
     });
     if (this.isStopping) connection.finish();

@@ -81,8 +81,11 @@ export function createStandalone(dependencies: HandlerDependencies): Standalone 
     bindHandler('StreamsGroupDescribe', handleDescribe(dependencies)),
     bindHandler('StreamsGroupTopologyDescriptionUpdate', handleTopologyDescription(dependencies)),
   ]);
+  const saslKeys = dependencies.requiresSasl
+    ? [apis.SaslHandshake.key, apis.SaslAuthenticate.key]
+    : [];
   const capabilities: Capabilities = {
-    versions: new Map([...handlers.keys(), apis.ApiVersions.key].map(rangeOf)),
+    versions: new Map([...handlers.keys(), ...saslKeys, apis.ApiVersions.key].map(rangeOf)),
     features: [
       {
         name: 'streams.version',

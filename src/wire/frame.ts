@@ -45,6 +45,11 @@ export class FrameSplitter {
     return this.filled;
   }
 
+  /** The declared length of the current, incomplete frame, or 0 if it is not known yet. */
+  get declaredBytes(): number {
+    return this.frameBytes ?? 0;
+  }
+
   /**
    * Consumes a chunk and returns the frames that it completes, in order.
    *

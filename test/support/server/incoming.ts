@@ -1,3 +1,4 @@
+import { ANONYMOUS_SESSION } from '../../../src/security/session.ts';
 import type { ClientConnection, IncomingRequest } from '../../../src/server/dispatch.ts';
 import { DEFAULT_REQUEST_LIMITS } from '../../../src/server/request-limits.ts';
 
@@ -7,6 +8,7 @@ export class FakeConnection implements ClientConnection {
   readonly clientHost = '/127.0.0.1';
   readonly principal = 'User:ANONYMOUS';
   readonly listener = { nodeId: 1, host: 'localhost', port: 9092 } as const;
+  session = ANONYMOUS_SESSION;
   software = { name: '', version: '' };
   isClosed = false;
   isCongested = false;

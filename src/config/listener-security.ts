@@ -1,0 +1,92 @@
+import { resolve } from 'node:path';
+import type { Secret } from '../lib/secret.ts';
+import type { SettingName, SettingValues } from './definitions.ts';
+
+export type ClientAuth = SettingValues['ssl.client.auth'];
+
+export type TlsFiles = {
+  readonly certificateFile: string;
+  readonly keyFile: string;
+  readonly keyPassword?: Secret | undefined;
+  readonly caFile?: string | undefined;
+};
+
+export type AclPolicy = {
+  readonly superUsers: readonly string[];
+  readonly allowIfNoAcl: boolean;
+};
+
+/** How Headgate's own ports are protected. An undefined part is off, and all paths are absolute. */
+export type ListenerSecurityConfig = {
+  readonly protocol: SettingValues['security.protocol'];
+  readonly authenticationTimeoutMs: number;
+  readonly tls: (TlsFiles & { readonly clientAuth: ClientAuth }) | undefined;
+  readonly sasl: SaslConfig | undefined;
+  readonly acls: (AclPolicy & { readonly file: string }) | undefined;
+  readonly admin: { readonly tls: TlsFiles | undefined; readonly token: Secret | undefined };
+};
+
+type SaslConfig = {
+  readonly mechanisms: readonly string[];
+  /** Undefined in gateway mode, where the cluster verifies credentials and limits sessions. */
+  readonly usersFile: string | undefined;
+  readonly sessionLifetimeMs: number;
+};
+
+type FileSetting = {
+  [Name in SettingName]: SettingValues[Name] extends string | undefined ? Name : never;
+}[SettingName];
+
+export function usesTls(values: SettingValues): boolean {
+  return values['security.protocol'].endsWith('SSL');
+}
+
+export function usesSasl(values: SettingValues): boolean {
+  return values['security.protocol'].startsWith('SASL');
+}
+
+export function supportedMechanisms(values: SettingValues): readonly string[] {
+  const isGateway = values['upstream.bootstrap.servers'] !== undefined;
+  return ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', ...(isGateway ? ['OAUTHBEARER'] : [])];
+}
+
+/** @param directoryOf Returns the directory against which a setting's relative path is resolved. */
+export function buildListenerSecurity(
+  values: SettingValues,
+  directoryOf: (name: SettingName) => string,
+): ListenerSecurityConfig {
+  function pathOf(name: FileSetting): string | undefined {
+    const path = values[name];
+    return path === undefined ? undefined : resolve(directoryOf(name), path);
+  }
+  function tlsFiles(prefix: 'ssl' | 'admin.ssl'): TlsFiles | undefined {
+    const certificateFile = pathOf(`${prefix}.certificate.location`);
+    const keyFile = pathOf(`${prefix}.key.location`);
+    if (certificateFile === undefined || keyFile === undefined) return undefined;
+    return { certificateFile, keyFile, keyPassword: values[`${prefix}.key.password`] };
+  }
+  const tls = tlsFiles('ssl');
+  const enabled = values['sasl.enabled.mechanisms'];
+  const sasl = {
+    mechanisms: enabled.length > 0 ? enabled : supportedMechanisms(values),
+    usersFile: pathOf('sasl.users.file'),
+    sessionLifetimeMs: values['connections.max.reauth.ms'],
+  };
+  const aclFile = pathOf('acl.file');
+  const policy = {
+    superUsers: values['super.users'] ?? [],
+    allowIfNoAcl: values['allow.everyone.if.no.acl.found'],
+  };
+  return {
+    protocol: values['security.protocol'],
+    authenticationTimeoutMs: values['connection.authentication.timeout.ms'],
+    tls: tls && {
+      ...tls,
+      caFile: pathOf('ssl.ca.location'),
+      clientAuth: values['ssl.client.auth'],
+    },
+    sasl: usesSasl(values) ? sasl : undefined,
+    acls: aclFile === undefined ? undefined : { ...policy, file: aclFile },
+    admin: { tls: tlsFiles('admin.ssl'), token: values['admin.token'] },
+  };
+}

@@ -1,0 +1,13 @@
+import { ANONYMOUS } from './authorize.ts';
+
+/** The identity of a client connection. It is plain JSON, so that it can be sent to another instance. */
+export type Session = {
+  /** For example `User:alice`. A gateway uses it only in logs, because the cluster decides rights. */
+  readonly principal: string;
+  /** The number of completed SASL exchanges. A change invalidates cached authorization verdicts. */
+  readonly generation: number;
+  /** The wall-clock time by which the client must re-authenticate, if there is one. */
+  readonly expiresAtMs?: number;
+};
+
+export const ANONYMOUS_SESSION: Session = { principal: ANONYMOUS, generation: 0 };
