@@ -132,15 +132,18 @@ export class Router implements GroupCoordinator {
   async list(filter: ListFilter) {
     const { behaviour } = this.#options;
     const perShard = await Promise.all(
-      this.#shards.all.map((shard) =>
-        this.#queryShard<{ error: ErrorName; groups: ReturnType<typeof listGroup>[] }>(shard, {
-          groupId: undefined,
-          isolation: 'committed',
-          cost: 'long',
-          read: (entries) => ({ error: 'NONE', groups: [...entries.values()].map(listGroup) }),
-          errorResponse: (error) => ({ error, groups: [] }),
-        }),
-      ),
+      // The groups of an unloaded shard are listed by the instance that owns it.
+      this.#shards.all
+        .filter(({ state }) => state !== 'unloaded')
+        .map((shard) =>
+          this.#queryShard<{ error: ErrorName; groups: ReturnType<typeof listGroup>[] }>(shard, {
+            groupId: undefined,
+            isolation: 'committed',
+            cost: 'long',
+            read: (entries) => ({ error: 'NONE', groups: [...entries.values()].map(listGroup) }),
+            errorResponse: (error) => ({ error, groups: [] }),
+          }),
+        ),
     );
     const groups = perShard
       .flatMap((response) => response.groups)

@@ -56,6 +56,8 @@ export type AdminSources = {
   readonly metrics: { readonly contentType: string; text(): Promise<string> };
   /** Whether the gateway can reach its cluster. Always true in standalone mode. */
   readonly upstreamReached: () => boolean;
+  /** Whether this instance has joined the others and is not stopping. Undefined with a local store. */
+  readonly hasJoined?: () => boolean | undefined;
   /** The advertised addresses, starting with the bootstrap address. */
   readonly addresses: () => readonly HostPort[];
 };
@@ -194,9 +196,12 @@ async function handleBackup(_: RouteRequest, { backup }: AdminSources): Promise<
 
 function handleReady(
   _: RouteRequest,
-  { coordinator, upstreamReached }: AdminSources,
+  { coordinator, upstreamReached, hasJoined }: AdminSources,
 ): HttpResponse {
-  const view = readyView(coordinator.shards(), { upstreamReached: upstreamReached() });
+  const view = readyView(coordinator.shards(), {
+    upstreamReached: upstreamReached(),
+    hasJoined: hasJoined?.(),
+  });
   return { ...json(view), status: view.ready ? 200 : 503 };
 }
 

@@ -262,14 +262,21 @@ function topologyView(
   };
 }
 
-/** The coordinator is ready when every shard is active and the upstream has been reached. */
+/**
+ * The coordinator is ready when the upstream has been reached and every shard is active. One of
+ * several instances needs no shards, because it relays requests once it has joined the others.
+ */
 export function readyView(
   shards: readonly ShardStatus[],
-  { upstreamReached }: { readonly upstreamReached: boolean },
+  {
+    upstreamReached,
+    hasJoined,
+  }: { readonly upstreamReached: boolean; readonly hasJoined?: boolean | undefined },
 ): ReadyResponse {
   const byState: Record<string, number> = {};
   for (const { state } of shards) byState[state] = (byState[state] ?? 0) + 1;
-  const ready = upstreamReached && shards.length > 0 && byState['active'] === shards.length;
+  const isLoaded = shards.length > 0 && byState['active'] === shards.length;
+  const ready = upstreamReached && (hasJoined ?? isLoaded);
   return { ready, shards: byState, upstreamReached };
 }
 

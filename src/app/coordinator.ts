@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { Log } from '../../actors/ports.ts';
 import type { Router } from '../../actors/router.ts';
+import type { ShardRegistry } from '../../actors/shard-registry.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
 import { PatternPool } from '../../workers/regex/pattern-pool.ts';
@@ -17,8 +18,9 @@ import { unlessAborted } from '../lib/unless-aborted.ts';
 import { createMetrics } from '../observe/metrics.ts';
 import { type Authorizer, allowAll } from '../security/authorize.ts';
 import type { Dispatch } from '../server/dispatch.ts';
-import { createGatewayMode, createStandaloneMode } from './deployment-mode.ts';
+import { createGatewayMode, createStandaloneMode, type DeploymentMode } from './deployment-mode.ts';
 import { EffectiveGroupSettings } from './group-settings.ts';
+import { createHighAvailability } from './high-availability.ts';
 import { openListenerSecurity } from './listener-security.ts';
 import { Listeners } from './listeners.ts';
 import { createRequestDispatch } from './request-dispatch.ts';
@@ -125,7 +127,14 @@ async function start(
     random: randomBytes,
     defaultPartitionCount: DEFAULT_PARTITION_COUNT,
   });
-  const mode =
+  const ha = createHighAvailability({
+    config,
+    storage,
+    upstream: () => requireStarted(mode.upstream, 'upstream client'),
+    shards: (): ShardRegistry => shards,
+    log,
+  });
+  const mode: DeploymentMode =
     config.upstream === undefined
       ? createStandaloneMode({ catalogue, nodeId: storage.identity.nodeId, log })
       : createGatewayMode({
@@ -134,6 +143,7 @@ async function start(
           addresses: storage.addresses,
           clusterStore: storage.cluster,
           storeId: storage.storeId,
+          ownership: ha?.groups,
           openListener: (listen, nodeId) => listeners.open(listen, nodeId),
           coordinator: () => requireStarted(lateBound.router, 'router'),
           log,
@@ -147,7 +157,7 @@ async function start(
     match: (expressions, names) => patternPool.match(expressions, names),
   });
   const { shards, router, descriptions, history, pool } = await startShards(
-    { config, log, storage, settings, mode, modules, assignorThread, patterns, metrics },
+    { config, log, storage, settings, mode, ha, modules, assignorThread, patterns, metrics },
     closers,
   );
   lateBound.router = router;
@@ -156,7 +166,7 @@ async function start(
   metrics.watchShards(() => router.shards());
   metrics.watchGroups((groupId) => router.view(groupId));
   metrics.watchStore({
-    folder: config.store.kind === 'memory' ? undefined : config.store.dataDir,
+    folder: config.store.kind === 'level' ? config.store.dataDir : undefined,
     journal: storage.journal,
   });
   mode.registerMetrics(metrics);
@@ -195,16 +205,24 @@ async function start(
     storage,
     metrics,
     mode,
+    ha,
     listeners,
     security,
     log,
   };
   const admin = await startAdmin(config, dependencies, closers);
   closers.push(async () => api.close());
+  // The handover comes first in a shutdown, so that it does not wait for slow clients.
+  if (ha !== undefined) closers.push(() => ha.ownership.handOver());
+  const address = { host: listener.info.host, port: listener.info.port };
   // Loading a shard starts its members' session timers. Wait for the upstream cluster first, or
   // sessions could expire while heartbeats cannot be served. Meanwhile clients get retriable
   // errors.
-  const loading = mode.ready().then(() => shards.load());
+  const loading = mode
+    .ready()
+    .then(() =>
+      ha === undefined ? shards.load() : ha.start({ peer: address, advertised: address }),
+    );
   // This wait depends on the cluster and the disk, so it must be abortable.
   await unlessAborted(loading, signal);
   const internalTopics = new InternalTopicMonitor({
@@ -216,7 +234,7 @@ async function start(
   internalTopics.start();
   closers.push(async () => internalTopics.stop());
   return {
-    address: { host: listener.info.host, port: listener.info.port },
+    address,
     adminAddress: admin?.address,
     nodeAddresses: listeners.nodeAddresses(),
     coordinator: router,

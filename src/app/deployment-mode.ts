@@ -18,6 +18,7 @@ import { TopicCreator } from '../cluster/topic-creator.ts';
 import type { Config, UpstreamConfig } from '../config/config.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { createGateway } from '../gateway/gateway.ts';
+import type { GroupOwnership } from '../gateway/placeholder/placeholder.ts';
 import { systemClock } from '../lib/clock.ts';
 import type { Metrics } from '../observe/metrics.ts';
 import type { SaslBackend } from '../security/listener/sasl-backend.ts';
@@ -25,6 +26,7 @@ import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts'
 import type { Listener } from '../server/listener.ts';
 import type { Standalone } from '../server/standalone.ts';
 import type { StoredAddresses } from '../store/stored-addresses.ts';
+import type { UpstreamClient } from '../upstream/client.ts';
 import type { ClusterStore } from '../upstream/cluster-monitor.ts';
 import type { LagReader } from '../upstream/group-lag.ts';
 
@@ -36,6 +38,7 @@ export type DeploymentMode = {
   readonly topicCreator: TopicCreatorPort;
   readonly readTopicConfigs: TopicConfigReader;
   readonly changelogs?: ChangelogsPort;
+  readonly upstream?: UpstreamClient;
   readonly readLag?: LagReader;
   /** Passes clients' credentials to the upstream cluster. */
   readonly saslBackend?: SaslBackend | undefined;
@@ -90,6 +93,7 @@ export function createGatewayMode(dependencies: {
   addresses: StoredAddresses;
   clusterStore: ClusterStore;
   storeId: string;
+  ownership: GroupOwnership | undefined;
   openListener: (listen: HostPort, nodeId: number) => Promise<Listener>;
   coordinator: () => GroupCoordinator;
   log: Log;
@@ -110,6 +114,7 @@ export function createGatewayMode(dependencies: {
     retentionCheckMs: config.shards.retentionCheckIntervalMs,
     coordinator: dependencies.coordinator,
     storeId: dependencies.storeId,
+    ownership: dependencies.ownership,
     addressBook: dependencies.addresses,
     clusterStore: dependencies.clusterStore,
     openListener: async ({ nodeId, host, port }) => {
@@ -128,6 +133,7 @@ export function createGatewayMode(dependencies: {
     topicCreator: gateway.topicCreator,
     readTopicConfigs: gateway.readTopicConfigs,
     changelogs: gateway.changelogs,
+    upstream: gateway.upstream,
     readLag: gateway.readLag,
     watcher: gateway.groupWatcher,
     nodeId: 'bootstrap',

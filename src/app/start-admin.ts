@@ -7,6 +7,7 @@ import { formatHostPort } from '../config/host-port.ts';
 import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
 import type { Metrics } from '../observe/metrics.ts';
 import type { DeploymentMode } from './deployment-mode.ts';
+import type { HighAvailability } from './high-availability.ts';
 import type { Listeners } from './listeners.ts';
 import type { Storage } from './storage.ts';
 
@@ -20,6 +21,7 @@ export async function startAdmin(
     storage: Storage;
     metrics: Metrics;
     mode: DeploymentMode;
+    ha: HighAvailability | undefined;
     listeners: Listeners;
     log: Log;
   },
@@ -32,6 +34,7 @@ export async function startAdmin(
     topics: dependencies.mode.topics,
     backup: dependencies.storage.backup,
     metrics: dependencies.metrics,
+    hasJoined: () => dependencies.ha?.ownership.isRunning,
     upstreamReached: () => dependencies.mode.isReachable(),
     addresses: () => dependencies.listeners.addresses(),
     log: dependencies.log,

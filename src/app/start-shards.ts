@@ -19,6 +19,7 @@ import { FailureRecorder } from '../problem/failure-recorder.ts';
 import { ProblemFolder } from '../problem/problem-folder.ts';
 import type { DeploymentMode } from './deployment-mode.ts';
 import type { EffectiveGroupSettings } from './group-settings.ts';
+import type { HighAvailability } from './high-availability.ts';
 import type { Storage } from './storage.ts';
 
 const QUEUED_RUNS_PER_THREAD = 1000;
@@ -33,6 +34,7 @@ export async function startShards(
     storage: Storage;
     settings: EffectiveGroupSettings;
     mode: DeploymentMode;
+    ha: HighAvailability | undefined;
     modules: AssignorModules;
     assignorThread: URL | undefined;
     patterns: TopicPatterns;
@@ -66,6 +68,7 @@ export async function startShards(
     ...shared,
     clock: systemClock,
     recordLog: storage.recordLog,
+    lease: dependencies.ha?.ownership.lease,
     assignor,
     patterns,
     topicCreator: mode.topicCreator,
@@ -86,7 +89,8 @@ export async function startShards(
     shortIntervalMembersMax: config.handoverMembersMax,
     offsetsRetentionCheckMs: config.shards.retentionCheckIntervalMs,
   });
-  shards.watch(mode.watcher);
+  for (const watcher of [mode.watcher, metrics.groups, history]) shards.watch(watcher);
+  metrics.watchOwnership({ shards, ownership: dependencies.ha?.ownership });
   closers.push(() => shards.close(config.stopTimeoutMs));
   const plugin = await openPlugin(config, storage.keyValues);
   if (plugin === undefined) return { shards, history, pool, router: new Router(shards, shared) };
@@ -115,7 +119,7 @@ function startAssignor(
   const { config, log, modules, assignorThread } = dependencies;
   const { assignor, store, stopTimeoutMs } = config;
   const folder =
-    store.kind === 'memory'
+    store.kind !== 'level'
       ? undefined
       : new ProblemFolder({ folder: join(store.dataDir, PROBLEMS_FOLDER), log });
   if (folder !== undefined) {

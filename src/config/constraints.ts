@@ -57,6 +57,11 @@ const constraints: readonly Constraint[] = [
     expected: 'a non-wildcard address, or a value for advertised.host',
   },
   {
+    keys: ['ha.heartbeat.interval.ms', 'ha.session.timeout.ms'],
+    holds: (values) => 3 * values['ha.heartbeat.interval.ms'] <= values['ha.session.timeout.ms'],
+    expected: 'at most a third of ha.session.timeout.ms',
+  },
+  {
     keys: ['admin.port', 'port'],
     holds: (values) =>
       values.port === 0 ||

@@ -1,6 +1,7 @@
 import { headgateSettings } from './headgate-settings.ts';
 import { brokerSettings, streamsSettings } from './kafka-settings.ts';
 import { listenerSecuritySettings } from './listener-security-settings.ts';
+import { ownershipSettings } from './ownership-settings.ts';
 import type { Setting } from './setting.ts';
 
 /** A section of the settings reference. */
@@ -13,6 +14,7 @@ export type SettingSection = {
 export const definitions = {
   ...headgateSettings,
   ...listenerSecuritySettings,
+  ...ownershipSettings,
   ...streamsSettings,
   ...brokerSettings,
 } as const;
@@ -37,6 +39,7 @@ export function isSettingName(name: string): name is SettingName {
 export const sections: readonly SettingSection[] = [
   { title: 'Headgate', settings: headgateSettings },
   { title: 'Listener security', settings: listenerSecuritySettings },
+  { title: 'Failure detection', settings: ownershipSettings },
   { title: 'Streams groups', settings: streamsSettings },
   { title: 'Broker', settings: brokerSettings },
 ];

@@ -4,6 +4,7 @@ import type {
   Clock,
   GroupWatcher,
   Log,
+  ShardWatcher,
   TopicCreatorPort,
   TopicsPort,
 } from '../../actors/ports.ts';
@@ -35,7 +36,7 @@ import { offsetDeleteHandler } from './handlers/offset-deletes.ts';
 import { offsetFetchHandler } from './handlers/offset-fetches.ts';
 import { GroupExpiry } from './placeholder/group-expiry.ts';
 import { KeyedLocks } from './placeholder/keyed-locks.ts';
-import type { PlaceholderStatus } from './placeholder/placeholder.ts';
+import type { GroupOwnership, PlaceholderStatus } from './placeholder/placeholder.ts';
 import { Placeholders } from './placeholder/placeholders.ts';
 import { Forwarder } from './proxy/forward.ts';
 import { routes } from './routing.ts';
@@ -61,6 +62,8 @@ export type GatewayDependencies = {
    * members that it keeps in upstream groups in order to commit offsets.
    */
   readonly storeId: string;
+  /** Absent if this process is the only instance. */
+  readonly ownership?: GroupOwnership | undefined;
   /** `gateway.placeholder.session.timeout.ms`. */
   readonly placeholderSessionTimeoutMs?: number | undefined;
   /** `offsets.retention.check.interval.ms`. */
@@ -84,6 +87,7 @@ export type GatewayDependencies = {
  * See docs/gateway.md.
  */
 export interface Gateway {
+  readonly upstream: UpstreamClient;
   readonly topics: TopicsPort;
   readonly topicCreator: TopicCreatorPort;
   readonly readTopicConfigs: TopicConfigReader;
@@ -164,11 +168,13 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     log,
     shardCount: deps.shardCount,
     storeId: deps.storeId,
+    ownership: deps.ownership,
     sessionTimeoutMs: deps.placeholderSessionTimeoutMs,
     stateOf: (groupId) => coordinator().view(groupId)?.group.state,
   });
   const groupExpiry = new GroupExpiry({ ...deps, upstream, placeholders });
   const monitor = new ClusterMonitor({ pool, clusterMap, store: deps.clusterStore, clock, log });
+  const shardWatchers: ShardWatcher[] = [placeholders];
 
   function handlers(local: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
     const shared = {
@@ -194,6 +200,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       local: heartbeats,
       isValidJoin: deps.isValidJoin,
     });
+    shardWatchers.push(guard);
     const table = new Map<number, Handler>();
     for (const [key, { handling }] of routes) {
       const localHandler = local.get(key);
@@ -230,13 +237,22 @@ export function createGateway(deps: GatewayDependencies): Gateway {
   }
 
   return {
+    upstream,
     topics,
     topicCreator,
     readTopicConfigs: (wanted) =>
       fetchTopicConfigs(wanted, (request) => upstream.requestAny('DescribeConfigs', request)),
     changelogs,
     readLag: lagReader(upstream),
-    groupWatcher: placeholders,
+    groupWatcher: {
+      groupChanged: (groupId, state) => placeholders.groupChanged(groupId, state),
+      shardLoaded(shard, groupIds) {
+        for (const watcher of shardWatchers) watcher.shardLoaded?.(shard, groupIds);
+      },
+      shardUnloaded(shard, groupIds) {
+        for (const watcher of shardWatchers) watcher.shardUnloaded?.(shard, groupIds);
+      },
+    },
     handlers,
     versions: (listener) => apiVersions.forListener(listener).versions,
     async ready({ failFast }) {

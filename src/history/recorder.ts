@@ -34,6 +34,10 @@ export class HistoryRecorder implements JournalPort {
     this.#listeners.push(listener);
   }
 
+  shardUnloaded(_shard: number, groupIds: readonly string[]): void {
+    for (const groupId of groupIds) this.#groups.delete(groupId);
+  }
+
   /** Writes an entry. Never throws, because the shard calls this before it responds to clients. */
   write({ change, ...draft }: JournalDraft): void {
     const { journal, settings, log } = this.#dependencies;

@@ -85,6 +85,10 @@ export class GroupMetrics implements GroupWatcher {
     this.#states.set(groupId, { state, sinceMs, rebalancingSinceMs });
   }
 
+  shardUnloaded(_shard: number, groupIds: readonly string[]): void {
+    for (const groupId of groupIds) this.#states.delete(groupId);
+  }
+
   /** Skips the groups of shards that are not loaded. */
   *#loadedGroups(): Iterable<[TimedState, GroupView]> {
     for (const [groupId, timed] of this.#states) {

@@ -18,6 +18,7 @@ import {
 import { addGauge } from './gauges.ts';
 import { type GroupLookup, GroupMetrics } from './group-metrics.ts';
 import { LEGACY_PROCESS_METRICS, withLegacyNames } from './legacy-names.ts';
+import { addOwnershipMetrics, type OwnershipSource } from './ownership-metrics.ts';
 import { SecondsHistogram, type SecondsSeries } from './seconds-histogram.ts';
 import { type SecurityMetrics, securityMetrics } from './security-metrics.ts';
 import { addShardMetrics } from './shard-metrics.ts';
@@ -50,6 +51,7 @@ export type Metrics = {
   /** Registers the gauge of the gateway's placeholders by state. */
   watchPlaceholders(counts: () => PlaceholderCounts): void;
   watchUpstream(upstream: UpstreamHealth): void;
+  watchOwnership(source: OwnershipSource): void;
   watchStore(store: StoreSource): void;
   /** Sets the function that a scrape uses to look up a group by id. */
   watchGroups(lookUp: GroupLookup): void;
@@ -91,6 +93,7 @@ export function createMetrics({
     },
     watchPlaceholders: (counts) => addPlaceholderMetrics(registry, counts),
     watchUpstream: (upstream) => addUpstreamMetrics(registry, upstream),
+    watchOwnership: (source) => addOwnershipMetrics(registry, source),
     watchStore: (store) => addStoreMetrics(registry, store),
     watchGroups: (lookUp) => {
       lookUpGroup = lookUp;

@@ -69,6 +69,11 @@ export class HeartbeatGuard {
     this.deps = deps;
   }
 
+  /** The topics of these groups may have changed or left the cache while another instance had them. */
+  shardLoaded(_shard: number, groupIds: readonly string[]): void {
+    for (const groupId of groupIds) this.groupsWithMetadata.delete(groupId);
+  }
+
   handler(): Handler {
     const { placeholders, local } = this.deps;
     return (request) => {

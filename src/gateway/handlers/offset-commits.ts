@@ -181,7 +181,12 @@ export class OffsetCommits {
     );
     const response: ResponseOf<CommitApi> | undefined = await forwarder
       .request(request, name, { ...body, ...memberFields(identity), topics: accepted }, version)
-      .catch(undefinedIfUnreachable);
+      .catch(undefinedIfUnreachable)
+      .catch((error: unknown) => {
+        // The commit may still reach the broker, and must not overwrite a later one when it does.
+        if (identity !== undefined) placeholders.replaceIdentity(groupId, identity);
+        throw error;
+      });
     if (response === undefined) {
       return mergeErrors(validationCodes, forAllPartitions(body.topics, NOT_AVAILABLE));
     }

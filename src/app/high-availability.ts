@@ -1,0 +1,59 @@
+import { createHash, randomUUID } from 'node:crypto';
+import type { Log } from '../../actors/ports.ts';
+import type { ShardRegistry } from '../../actors/shard-registry.ts';
+import type { Config } from '../config/config.ts';
+import type { GroupOwnership } from '../gateway/placeholder/placeholder.ts';
+import { followClaims, groupOwnership } from '../ha/ownership/shard-claims.ts';
+import type { Instance } from '../ha/ownership/shard-directory.ts';
+import { ShardOwnership } from '../ha/ownership/shard-ownership.ts';
+import { systemClock } from '../lib/clock.ts';
+import type { UpstreamClient } from '../upstream/client.ts';
+import type { Storage } from './storage.ts';
+
+/** The components with which an instance shares its shards. See docs/high-availability.md. */
+export type HighAvailability = {
+  readonly ownership: ShardOwnership;
+  readonly groups: GroupOwnership;
+  /** Joins the other instances and loads this instance's shards. */
+  start(addresses: Omit<Instance, 'id'>): Promise<void>;
+};
+
+/** The settings from which every instance derives the same address for a broker. */
+const SHARED_SETTINGS: readonly string[] = ['gateway.first.node.id', 'gateway.port.base'];
+
+/** Returns undefined unless the store is in Kafka. The getters are not called before `start`. */
+export function createHighAvailability(dependencies: {
+  readonly config: Config;
+  readonly storage: Storage;
+  readonly upstream: () => Pick<UpstreamClient, 'withCoordinator'>;
+  readonly shards: () => ShardRegistry;
+  readonly log: Log;
+}): HighAvailability | undefined {
+  const { config, upstream, shards, log } = dependencies;
+  const { sharedLog } = dependencies.storage;
+  if (sharedLog === undefined) return undefined;
+  const ownership = new ShardOwnership({
+    selfId: randomUUID(),
+    groupId: `${config.store.name}-instances`,
+    shardCount: config.shards.count,
+    sessionTimeoutMs: config.values['ha.session.timeout.ms'],
+    heartbeatIntervalMs: config.values['ha.heartbeat.interval.ms'],
+    upstream: { withCoordinator: (...args) => upstream().withCoordinator(...args) },
+    shards,
+    clock: systemClock,
+    log,
+  });
+  return {
+    ownership,
+    groups: groupOwnership(sharedLog, shards),
+    start(addresses) {
+      followClaims(sharedLog, shards());
+      return ownership.start({ ...addresses, settingsDigest: digestSharedSettings(config) });
+    },
+  };
+}
+
+function digestSharedSettings({ settings }: Config): string {
+  const texts = SHARED_SETTINGS.map((shared) => settings.find(({ name }) => name === shared)?.text);
+  return createHash('sha256').update(JSON.stringify(texts)).digest('base64url');
+}
