@@ -33,6 +33,49 @@ tests:
         eval_time: 6m
         exp_samples: [{ labels: '{alertname="HeadgateShardsUnavailable"}', value: 1 }]
 
+  - name: an unloaded shard counts only if it is assigned to the instance
+    interval: 1m
+    input_series:
+      - series: headgate_shards{state="active"}
+        values: 17x15
+      - series: headgate_shards{state="unloaded"}
+        values: 33x15
+      - series: headgate_shards_assigned
+        values: 17x6 18x8
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 11m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 12m
+        exp_samples: [{ labels: '{alertname="HeadgateShardsUnavailable"}', value: 1 }]
+
+  - name: an instance loses its lease
+    interval: 1m
+    input_series:
+      - series: headgate_lease_held
+        values: 1 0 1 0x3
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: [{ labels: '{alertname="HeadgateLeaseLost"}', value: 1 }]
+
+  - name: one handover is tolerated, continual unloading is not
+    interval: 1m
+    input_series:
+      - series: headgate_shard_unloads_total
+        values: 0 8x19 9+1x40
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 45m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 55m
+        exp_samples: [{ labels: '{alertname="HeadgateShardsFlapping"}', value: 1 }]
+
   - name: the cluster stops responding
     interval: 1m
     input_series:

@@ -12,13 +12,33 @@ groups:
           description: Check the process and its log.
 
       - alert: HeadgateShardsUnavailable
-        expr: sum without (state) (headgate_shards{state!="active"}) > 0
+        expr: |
+          sum without (state) (headgate_shards{state!~"active|unloaded"}) > 0
+          or headgate_shards_assigned - ignoring (state) headgate_shards{state="active"} > 0
         for: 5m
         labels:
           severity: critical
         annotations:
           summary: Some shards are not serving their groups
           description: Look for store or upstream errors in the log.
+
+      - alert: HeadgateLeaseLost
+        expr: headgate_lease_held == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: An instance cannot confirm its membership and serves no shards
+          description: Check the log, and the broker that coordinates the instance group.
+
+      - alert: HeadgateShardsFlapping
+        expr: rate(headgate_shard_unloads_total[5m]) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: An instance keeps unloading shards
+          description: Look for restarting instances, lost leases and failed writes in the logs.
 
       - alert: HeadgateUpstreamUnreachable
         expr: headgate_upstream_reachable == 0

@@ -1,3 +1,4 @@
+import type { ShardOptions } from '../../../actors/environment.ts';
 import type {
   AssignedRun,
   AssignorPort,
@@ -192,6 +193,8 @@ export type HarnessOptions = {
   readonly shortIntervalMembersMax?: number;
   readonly clock?: ManualClock;
   readonly topics?: FakeTopics;
+  /** Replaces any of the shards' dependencies. */
+  readonly overrides?: Partial<ShardOptions>;
   /** Called for each group in a commit or a load. */
   readonly onCommit?: (groupId: string) => void;
 };
@@ -258,6 +261,7 @@ export class Harness {
       commitTimeoutMs: 5000,
       shortIntervalMembersMax: options.shortIntervalMembersMax ?? 1000,
       offsetsRetentionCheckMs: 600_000,
+      ...options.overrides,
     });
     this.routerOptions = shared;
     this.router = new Router(this.shards, shared);
