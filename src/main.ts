@@ -1,7 +1,9 @@
 #!/usr/bin/env -S node --v8-pool-size=0
+import { isatty } from 'node:tty';
 import { setFlagsFromString } from 'node:v8';
 import { startCoordinator } from './app/coordinator.ts';
 import { runCommand } from './cli/run-command.ts';
+import { promptPassword } from './cli/users/prompt-password.ts';
 import { systemClock } from './lib/clock.ts';
 import { createLogger } from './observe/logger.ts';
 
@@ -19,6 +21,7 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 
 const code = await runCommand(process.argv.slice(2), {
   input: () => process.stdin,
+  promptPassword: isatty(0) ? promptPassword : undefined,
   out: (text) => {
     process.stdout.write(text);
   },

@@ -25,10 +25,17 @@ const CONTENT_SECURITY_POLICY = [
 ].join('; ');
 
 export const consoleAssetRoutes: readonly Route[] = [
-  { path: ['console'], description: 'web console', produces: ['text/html'], handle: handlePage },
+  {
+    path: ['console'],
+    description: 'web console',
+    isPublic: true,
+    produces: ['text/html'],
+    handle: handlePage,
+  },
   {
     path: ['console', ':file'],
     description: 'static file of the web console',
+    isPublic: true,
     produces: [...CONTENT_TYPES.values()],
     errors: { 404: 'The file does not exist' },
     handle: ({ path }) => readAsset(path[1] ?? ''),

@@ -6,12 +6,14 @@ import type { Log } from '../../actors/ports.ts';
 import { isLoopback } from '../config/security-checks.ts';
 import { systemClock } from '../lib/clock.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
+import { clientHost } from '../server/client-host.ts';
 import { checkHost } from './host-check.ts';
 import { HttpError } from './http-error.ts';
 import { HEADER_BYTES_MAX } from './request-limits.ts';
 import { json, type Route, type RouteRequest } from './route.ts';
 import { type HttpResponse, monitoringRoutes, routesFor } from './routes.ts';
 import type { AdminOptions } from './server.ts';
+import { tokenRejection } from './token-check.ts';
 import type { ErrorResponse } from './views.ts';
 
 const RESPONSE_TIMEOUT_MS = 10_000;
@@ -53,8 +55,9 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
         url,
         method: route.body ? 'POST' : ['GET', 'HEAD'],
         ...(route.body && { bodyLimit: route.body.maxBytes, schema: { body: route.body.schema } }),
-        onRequest: async ({ hostname }) => {
-          if (checksHost && isPrivate) checkHost(hostname, [listen.host, ...allowedHosts]);
+        onRequest: async (request, reply) => {
+          if (checksHost && isPrivate) checkHost(request.hostname, [listen.host, ...allowedHosts]);
+          if (!route.isPublic) checkToken(request, reply, options);
         },
         handler: async (request, reply) =>
           send(reply, await handleWithTimeout(route, toRouteRequest(request, reply), options), log),
@@ -62,6 +65,19 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
     }
   }
   await app.ready();
+}
+
+function checkToken(
+  { headers, ip }: FastifyRequest,
+  reply: FastifyReply,
+  { token, recorder }: AdminOptions,
+): void {
+  const detail = token && tokenRejection(headers.authorization, token);
+  if (detail === undefined) return;
+  const reason = headers.authorization === undefined ? 'protocol' : 'credentials';
+  recorder?.authenticationFailed({ port: 'admin', reason, client: clientHost(ip), detail });
+  reply.header('www-authenticate', 'Bearer realm="Headgate"');
+  throw new HttpError(401, detail);
 }
 
 /** Returns the Fastify URL patterns of a route. The path `a/**` matches both `/a` and `/a/...`. */

@@ -4,7 +4,7 @@ import type { Route } from './route.ts';
 const ERROR_CONTENT = { 'application/json': { schema: { $ref: '#/components/schemas/Error' } } };
 
 /** Builds the OpenAPI description from the table that also registers the routes. */
-export function describeApi(routes: readonly Route[]): object {
+export function describeApi(routes: readonly Route[], hasToken = false): object {
   const paths: Record<string, object> = {};
   for (const route of routes) {
     const segments = route.path.map((segment) => {
@@ -12,7 +12,8 @@ export function describeApi(routes: readonly Route[]): object {
       return name === undefined ? segment : `{${name}}`;
     });
     const path = `/${segments.join('/')}`;
-    paths[path] = { ...paths[path], [route.body ? 'post' : 'get']: describeOperation(route) };
+    const operation = describeOperation(route, hasToken && !route.isPublic);
+    paths[path] = { ...paths[path], [route.body ? 'post' : 'get']: operation };
   }
   return {
     openapi: '3.1.0',
@@ -23,6 +24,9 @@ export function describeApi(routes: readonly Route[]): object {
     },
     paths,
     components: {
+      securitySchemes: {
+        adminToken: { type: 'http', scheme: 'bearer', description: 'The admin.token setting' },
+      },
       schemas: { Error: { type: 'object', properties: { error: { type: 'string' } } } },
     },
   };
@@ -33,7 +37,7 @@ function parameterName(segment: string): string | undefined {
   return segment.startsWith(':') ? segment.slice(1) : undefined;
 }
 
-function describeOperation(route: Route): object {
+function describeOperation(route: Route, needsToken: boolean): object {
   const {
     path,
     description,
@@ -45,10 +49,12 @@ function describeOperation(route: Route): object {
   const schema = { type: 'string' };
   const failures = Object.entries({
     ...errors,
+    ...(needsToken && { 401: 'The token is missing or incorrect' }),
     default: 'The request is invalid, failed or timed out',
   });
   return {
     summary: description,
+    ...(needsToken && { security: [{ adminToken: [] }] }),
     parameters: [
       ...path
         .flatMap((segment) => parameterName(segment) ?? [])

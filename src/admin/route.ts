@@ -22,6 +22,8 @@ export type Route = {
   /** Path segments. `:name` matches any single segment, and a final `**` matches the rest. */
   readonly path: readonly string[];
   readonly description: string;
+  /** If true, the route is served without the admin token. */
+  readonly isPublic?: boolean;
   /** The meaning of each query parameter. */
   readonly query?: Readonly<Record<string, string>>;
   /** The meaning of each error status that is specific to this route. */

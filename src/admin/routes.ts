@@ -11,6 +11,7 @@ import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import type { DescriptionReader } from '../description/history.ts';
 import { containsWord } from '../history/contains-word.ts';
 import { searchJournal } from '../history/search.ts';
+import type { Secret } from '../lib/secret.ts';
 import { VERSION } from '../lib/version.ts';
 import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
 import type { TopicLookup } from '../topology-view/view.ts';
@@ -54,6 +55,8 @@ export type AdminSources = {
   /** Undefined if the store is in memory. */
   readonly backup?: BackupSource | undefined;
   readonly metrics: { readonly contentType: string; text(): Promise<string> };
+  /** If set, every route that is not public requires this bearer token. */
+  readonly token?: Secret | undefined;
   /** Whether the gateway can reach its cluster. Always true in standalone mode. */
   readonly upstreamReached: () => boolean;
   /** Whether this instance has joined the others and is not stopping. Undefined with a local store. */
@@ -85,10 +88,16 @@ export const monitoringRoutes: readonly Route[] = [
     produces: ['text/plain'],
     handle: handleMetrics,
   },
-  { path: ['health', 'live'], description: 'liveness check', handle: () => json({ live: true }) },
+  {
+    path: ['health', 'live'],
+    description: 'liveness check',
+    isPublic: true,
+    handle: () => json({ live: true }),
+  },
   {
     path: ['health', 'ready'],
     description: 'readiness check',
+    isPublic: true,
     errors: { 503: 'Not ready; the body has the same fields as when ready' },
     handle: handleReady,
   },
@@ -161,7 +170,8 @@ export function routesFor(scope: RouteScope, apiRoutes: readonly Route[] = []): 
     {
       path: ['openapi.json'],
       description: 'OpenAPI description',
-      handle: () => json(describeApi(served)),
+      isPublic: true,
+      handle: (_, { token }) => json(describeApi(served, token !== undefined)),
     },
     {
       path: [],

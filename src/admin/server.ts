@@ -1,7 +1,12 @@
-import { createServer, type Server } from 'node:http';
+import { createServer, type Server, type ServerOptions } from 'node:http';
+import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { Log } from '../../actors/ports.ts';
 import type { HostPort } from '../config/host-port.ts';
+import type { TlsContext } from '../security/listener/tls-context.ts';
+import { describeTlsFailure } from '../security/listener/tls-failure.ts';
+import type { SecurityRecorder } from '../security/security-recorder.ts';
+import { clientHost } from '../server/client-host.ts';
 import { HEADER_BYTES_MAX } from './request-limits.ts';
 import type { Route } from './route.ts';
 import type { AdminSources, RouteScope } from './routes.ts';
@@ -10,6 +15,9 @@ export type AdminOptions = AdminSources & {
   /** Port 0 selects a free port. */
   readonly listen: HostPort;
   readonly log: Log;
+  /** If set, the port serves HTTPS. */
+  readonly tls?: TlsContext | undefined;
+  readonly recorder?: SecurityRecorder;
   /** The default is `admin`. */
   readonly scope?: RouteScope;
   /** The routes under `/api/`. Unlike the others, they hold state, which the caller owns. */
@@ -42,7 +50,7 @@ const CLOSE_GRACE_MS = 1_000;
  * @throws {AdminListenError} If the address cannot be bound.
  */
 export async function openAdminServer(options: AdminOptions): Promise<AdminServer> {
-  const server = createServer({
+  const server = createWebServer(options, {
     maxHeaderSize: HEADER_BYTES_MAX,
     headersTimeout: HEADERS_TIMEOUT_MS,
     requestTimeout: HEADERS_TIMEOUT_MS,
@@ -58,6 +66,24 @@ export async function openAdminServer(options: AdminOptions): Promise<AdminServe
   await listen(server, options.listen, options.scope ?? 'admin');
   const { address, port } = server.address() as AddressInfo;
   return { address: { host: address, port }, close: () => close(server) };
+}
+
+function createWebServer({ tls, recorder }: AdminOptions, limits: ServerOptions): Server {
+  if (tls === undefined) return createServer(limits);
+  const server = createHttpsServer({
+    ...limits,
+    ...tls.current.options,
+    handshakeTimeout: HEADERS_TIMEOUT_MS,
+  });
+  tls.onChange(({ options }) => server.setSecureContext(options));
+  // This listener must run first, because the server's own one closes the socket.
+  server.prependListener('tlsClientError', (error, socket) => {
+    const detail = describeTlsFailure(error, socket);
+    if (detail === undefined) return;
+    const client = clientHost(socket.remoteAddress);
+    recorder?.authenticationFailed({ port: 'admin', reason: 'tls', client, detail });
+  });
+  return server;
 }
 
 function listen(server: Server, { host, port }: HostPort, scope: RouteScope): Promise<void> {

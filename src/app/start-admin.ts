@@ -8,6 +8,7 @@ import type { TopologyDescriptions } from '../description/topology-descriptions.
 import type { Metrics } from '../observe/metrics.ts';
 import type { DeploymentMode } from './deployment-mode.ts';
 import type { HighAvailability } from './high-availability.ts';
+import type { ListenerSecurity } from './listener-security.ts';
 import type { Listeners } from './listeners.ts';
 import type { Storage } from './storage.ts';
 
@@ -23,6 +24,7 @@ export async function startAdmin(
     mode: DeploymentMode;
     ha: HighAvailability | undefined;
     listeners: Listeners;
+    security: ListenerSecurity;
     log: Log;
   },
   closers: (() => Promise<void>)[],
@@ -56,6 +58,9 @@ export async function startAdmin(
     ...options,
     listen: config.admin,
     apiRoutes: dependencies.api.routes(),
+    token: config.security.admin.token,
+    tls: dependencies.security.adminTlsContext,
+    recorder: dependencies.security.recorder,
     allowedHosts: config.adminAllowedHosts,
   });
   closers.push(() => admin.close());

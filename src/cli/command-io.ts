@@ -16,6 +16,8 @@ export type CoordinatorHandle = {
 export type CommandIo = {
   /** Opens standard input, which may then keep the process alive until the input ends. */
   readonly input: () => AsyncIterable<Uint8Array>;
+  /** Reads a line without echoing it. Undefined unless standard input is a terminal. */
+  readonly promptPassword?: ((prompt: string) => Promise<string | undefined>) | undefined;
   /** Writes results to standard output. */
   readonly out: (text: string) => void;
   /** Writes diagnostics to standard error. */

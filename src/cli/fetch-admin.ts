@@ -1,12 +1,20 @@
 import { type IncomingMessage, request } from 'node:http';
+import { request as requestSecurely } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { HEADER_BYTES_MAX } from '../admin/request-limits.ts';
 import type { ErrorResponse } from '../admin/views.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
+import type { Secret } from '../lib/secret.ts';
 import { CommandError } from './command-io.ts';
 
 const TIMEOUT_MS = 15_000;
 const INCOMPLETE = 'the connection closed before the response was complete';
+
+export type AdminEndpoint = HostPort & {
+  /** If set, requests use HTTPS. Without `ca`, the default authorities of Node.js are trusted. */
+  readonly tls?: { readonly ca?: string };
+  readonly token?: Secret;
+};
 
 type HttpResponse = { readonly status: number; readonly body: string };
 
@@ -16,7 +24,7 @@ type HttpResponse = { readonly status: number; readonly body: string };
  * @param path The path and query, already percent-encoded.
  * @throws {CommandError} If the server is unreachable, times out or returns an error.
  */
-export async function fetchAdmin<T>(admin: HostPort, path: string): Promise<T> {
+export async function fetchAdmin<T>(admin: AdminEndpoint, path: string): Promise<T> {
   const { status, body: json } = await getWithTimeout(admin, path);
   const body = tryParseJson(json);
   if (status === 200 && body !== undefined) return body as T;
@@ -24,7 +32,7 @@ export async function fetchAdmin<T>(admin: HostPort, path: string): Promise<T> {
 }
 
 /** Like {@link fetchAdmin}, but streams the body. The timeout applies to each pause in the data. */
-export async function* streamAdmin(admin: HostPort, path: string): AsyncGenerator<Buffer> {
+export async function* streamAdmin(admin: AdminEndpoint, path: string): AsyncGenerator<Buffer> {
   const idle = new AbortController();
   const timer = setTimeout(() => idle.abort(), TIMEOUT_MS);
   let response: IncomingMessage | undefined;
@@ -45,7 +53,13 @@ export async function* streamAdmin(admin: HostPort, path: string): AsyncGenerato
   }
 }
 
-function responseError(admin: HostPort, status: number, body: unknown): CommandError {
+function responseError(admin: AdminEndpoint, status: number, body: unknown): CommandError {
+  if (status === 401) {
+    const problem = admin.token === undefined ? 'requires a token' : 'rejected the token';
+    return new CommandError(
+      `The admin server at ${formatHostPort(admin)} ${problem}. Pass the value of admin.token with --admin-token-file or HEADGATE_ADMIN_TOKEN.`,
+    );
+  }
   if (status === 431) {
     return new CommandError(
       `The id is too long for the admin API: the URL and headers are limited to ${HEADER_BYTES_MAX} bytes`,
@@ -57,7 +71,7 @@ function responseError(admin: HostPort, status: number, body: unknown): CommandE
   return new CommandError(`${reason} (--admin ${formatHostPort(admin)})`);
 }
 
-async function getWithTimeout(admin: HostPort, path: string): Promise<HttpResponse> {
+async function getWithTimeout(admin: AdminEndpoint, path: string): Promise<HttpResponse> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   try {
     return await get(admin, path, signal);
@@ -66,22 +80,25 @@ async function getWithTimeout(admin: HostPort, path: string): Promise<HttpRespon
   }
 }
 
-function connectionError(admin: HostPort, error: unknown, signal: AbortSignal): CommandError {
+function connectionError(admin: AdminEndpoint, error: unknown, signal: AbortSignal): CommandError {
   const reason = signal.aborted
     ? `no response within ${TIMEOUT_MS} ms`
-    : describeConnectionError(error);
+    : describeConnectionError(error, admin);
   const address = formatHostPort(admin);
   return new CommandError(`Cannot reach the admin server at ${address}: ${reason} (--admin)`);
 }
 
 /** Uses `node:http` because `fetch` rejects the ports that browsers block, such as 10080. */
-function send({ host, port }: HostPort, path: string, signal: AbortSignal) {
+function send({ host, port, tls, token }: AdminEndpoint, path: string, signal: AbortSignal) {
+  const headers = token === undefined ? {} : { authorization: `Bearer ${token.reveal()}` };
+  const options = { host, port, path, headers, signal, agent: false, ...tls };
+  const start = tls === undefined ? request : requestSecurely;
   return new Promise<IncomingMessage>((resolve, reject) => {
-    request({ host, port, path, signal, agent: false }, resolve).once('error', reject).end();
+    start(options, resolve).once('error', reject).end();
   });
 }
 
-async function get(admin: HostPort, path: string, signal: AbortSignal): Promise<HttpResponse> {
+async function get(admin: AdminEndpoint, path: string, signal: AbortSignal): Promise<HttpResponse> {
   const response = await send(admin, path, signal);
   const body = await text(response).catch((cause: unknown) => {
     throw new Error(INCOMPLETE, { cause });
@@ -100,13 +117,21 @@ function tryParseJson(json: string): unknown {
 /** Descriptions of socket error codes. Other errors use their own message. */
 const REASONS: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',
-  ECONNRESET: 'the server did not send an HTTP response',
+  EPROTO: 'the server does not use TLS. Use an http:// address without --admin-ca',
+  CERT_HAS_EXPIRED: 'its certificate has expired. Renew it',
+  ERR_TLS_CERT_ALTNAME_INVALID:
+    'its certificate is for another host. Use a name that the certificate lists',
 };
 
-function describeConnectionError(error: unknown): string {
+function describeConnectionError(error: unknown, { tls }: AdminEndpoint): string {
   if (!(error instanceof Error)) return String(error);
   const code = 'code' in error ? String(error.code) : '';
-  if (code.startsWith('HPE_')) return 'the server did not send an HTTP response';
+  if (code.startsWith('HPE_') || code === 'ECONNRESET') {
+    const hint = tls === undefined ? '. If it uses TLS, give an https:// address' : '';
+    return `the server did not send an HTTP response${hint}`;
+  }
+  if (/SELF_SIGNED|^UNABLE_TO_|CERT_SIGNATURE/.test(code))
+    return 'its certificate is not trusted. Pass the certificate of its issuer with --admin-ca';
   return REASONS[code] ?? error.message;
 }
 

@@ -5,6 +5,7 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { ADDRESS_VARIABLES } from '../config/entries.ts';
 import { type HostPort, parseHostPort } from '../config/host-port.ts';
 import type { CommandIo } from './command-io.ts';
+import type { AdminEndpoint } from './fetch-admin.ts';
 
 const DEFAULT_ADMIN: HostPort = { host: '127.0.0.1', port: 10_093 };
 
@@ -16,7 +17,7 @@ export function listOption(flags: string, description: string): RepeatableOption
 }
 
 export function adminOption(): Option {
-  return new Option('--admin <host:port>', 'address of the admin API')
+  return new Option('--admin <host:port>', 'address or URL of the admin API')
     .argParser(parseAdminAddress)
     .default(DEFAULT_ADMIN, `${DEFAULT_ADMIN.host}:${DEFAULT_ADMIN.port}`);
 }
@@ -50,7 +51,10 @@ export function applyAddressVariables(
 }
 
 /** Parses `host:port`, or the admin URL that the server prints at startup. */
-export function parseAdminAddress(text: string): HostPort {
+export function parseAdminAddress(text: string): AdminEndpoint {
+  const secure = /^https:\/\/([^/]*)\/?$/i.exec(text.trim())?.[1];
+  if (secure !== undefined)
+    return { ...parseAddress(/:\d+$/.test(secure) ? secure : `${secure}:443`), tls: {} };
   return parseAddress(text.trim().replace(/^http:\/\/([^/]*)\/?$/i, '$1'));
 }
 

@@ -6,6 +6,7 @@ import { type SettingName, settingsByName } from '../config/definitions.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { formatDefault } from '../config/settings-docs.ts';
 import { VERSION } from '../lib/version.ts';
+import { addAdminCredentialOptions, applyAdminCredentials } from './admin-credentials.ts';
 import { addAssignCommand } from './assign/command.ts';
 import { BENCHMARKS, runBenchmark } from './bench.ts';
 import { codecKeys, runCodec } from './codec.ts';
@@ -32,6 +33,7 @@ import { type PrintConfigFlags, printConfig } from './print-config.ts';
 import { serve } from './serve.ts';
 import { addStoreCommand } from './store.ts';
 import { addTopicsCommand } from './topics.ts';
+import { addUsersCommand } from './users/command.ts';
 import { visualize } from './visualize.ts';
 
 /** Builds the command tree. Its `parseAsync` rejects on any error instead of exiting. */
@@ -54,6 +56,7 @@ export function buildProgram(io: CommandIo): Command {
   addGroups(program, io);
   addTopicsCommand(program, io);
   addStoreCommand(program, io);
+  addUsersCommand(program, io);
   addVisualize(program, io);
   addBench(program);
   addAssignCommand(program, io);
@@ -70,8 +73,10 @@ export function buildProgram(io: CommandIo): Command {
       if (keys === true) io.out(`${JSON.stringify(codecKeys())}\n`);
       else await runCodec(process.stdin, process.stdout);
     });
+  addAdminCredentialOptions(program);
   rejectDuplicateOptions(program);
   program.hook('preAction', (_, command) => applyAddressVariables(command, io.environment));
+  program.hook('preAction', (_, command) => applyAdminCredentials(command, io.environment));
   return program;
 }
 

@@ -53,14 +53,15 @@ export async function serve(flags: ConfigFlags, io: CommandIo): Promise<void> {
   }
 }
 
-function consoleUrl(adminAddress: HostPort): string {
-  return `http://${formatHostPort(adminAddress)}/console/`;
+function adminUrl({ security }: Config, address: HostPort): string {
+  return `${security.admin.tls === undefined ? 'http' : 'https'}://${formatHostPort(address)}/`;
 }
 
 function readyLogFields(
-  { store, upstream, behaviour }: Config,
+  config: Config,
   { address, adminAddress, nodeAddresses }: CoordinatorHandle,
 ) {
+  const { store, upstream, behaviour } = config;
   const nodes = [...nodeAddresses].map(
     ([id, nodeAddress]) => `${id}=${formatHostPort(nodeAddress)}`,
   );
@@ -68,7 +69,7 @@ function readyLogFields(
     version: VERSION,
     address: formatHostPort(address),
     admin: adminAddress === undefined ? 'off' : formatHostPort(adminAddress),
-    ...(adminAddress && { console: consoleUrl(adminAddress) }),
+    ...(adminAddress && { console: `${adminUrl(config, adminAddress)}console/` }),
     store: store.kind === 'memory' ? 'memory' : store.dataDir,
     upstream: upstream?.bootstrapServers.map(formatHostPort).join(',') ?? 'none',
     ...(nodes.length === 0 ? {} : { nodes: nodes.join(',') }),
@@ -80,22 +81,24 @@ function formatNextSteps(config: Config, { address, adminAddress }: CoordinatorH
   const storage =
     config.store.kind === 'memory' ? 'in memory (lost on exit)' : `in ${config.store.dataDir}`;
   const bootstrap = formatHostPort(address);
+  const { protocol } = config.security;
+  const isSecured = protocol !== 'PLAINTEXT';
   const lines = [
     '',
-    `  Kafka clients   bootstrap.servers=${bootstrap}`,
+    `  Kafka clients   bootstrap.servers=${bootstrap}${isSecured ? ` security.protocol=${protocol}` : ''}`,
     `  Group state     ${storage}`,
     ...(adminAddress === undefined
       ? []
       : [
-          `  Console         ${consoleUrl(adminAddress)}`,
-          `  Admin API       http://${formatHostPort(adminAddress)}/`,
+          `  Console         ${adminUrl(config, adminAddress)}console/`,
+          `  Admin API       ${adminUrl(config, adminAddress)}`,
         ]),
     ...(config.upstream === undefined
       ? ['  Mode            standalone (Kafka Streams applications need --upstream HOST:PORT)']
       : []),
     '',
     '  Try these in another terminal:',
-    `    headgate groups list --bootstrap ${bootstrap}`,
+    `    headgate groups list --bootstrap ${bootstrap}${isSecured ? ' --command-config client.properties' : ''}`,
     '    headgate demo',
     '    headgate visualize group --out group.svg',
     '',

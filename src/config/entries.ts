@@ -38,6 +38,9 @@ const ENVIRONMENT_PREFIX = 'HEADGATE_';
  */
 export const ADDRESS_VARIABLES = { admin: 'HEADGATE_ADMIN', bootstrap: 'HEADGATE_BOOTSTRAP' };
 
+/** Names the file with the authorities that CLI commands trust for the admin API. */
+export const ADMIN_CA_VARIABLE = 'HEADGATE_ADMIN_CA';
+
 export function environmentKey(name: string): string {
   return ENVIRONMENT_PREFIX + name.toUpperCase().replaceAll('.', '_');
 }
@@ -50,6 +53,7 @@ export function* environmentEntries(environment: Environment): Iterable<Entry> {
   for (const [key, text] of Object.entries(environment)) {
     if (!key.startsWith(ENVIRONMENT_PREFIX) || text === undefined) continue;
     if (isServiceLink(key, text) || Object.values(ADDRESS_VARIABLES).includes(key)) continue;
+    if (key === ADMIN_CA_VARIABLE) continue;
     const guess = key.slice(ENVIRONMENT_PREFIX.length).toLowerCase().replaceAll('_', '.');
     const name = nameByEnvironmentKey.get(key) ?? guess;
     yield { name, key, text, source: 'environment', location: 'environment' };

@@ -1,4 +1,5 @@
+import { RequireSignIn } from './shell/sign-in.tsx';
 import { render } from 'preact';
 import { App } from './shell/app.tsx';
 
-render(<App />, document.body);
+render(<RequireSignIn><App /></RequireSignIn>, document.body);

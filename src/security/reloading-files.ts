@@ -2,6 +2,8 @@ import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
+import { decodeText } from '../lib/decode-text.ts';
+import { describeReadError } from '../lib/file-errors.ts';
 
 /** A certificate, key, users or ACL file cannot be used. The message is one line, without secrets. */
 export class SecurityFileError extends Error {
@@ -119,5 +121,12 @@ export class ReloadingFiles<T> {
 }
 
 function readAll(paths: readonly string[]): Promise<string[]> {
-  return Promise.all(paths.map((path) => readFile(path, 'utf8')));
+  const read = (path: string, index: number) =>
+    readFile(path)
+      .then(decodeText)
+      .catch((cause: unknown) => {
+        // Every message already names the first path.
+        throw new Error(`${index === 0 ? '' : `${path}: `}${describeReadError(cause)}`, { cause });
+      });
+  return Promise.all(paths.map(read));
 }

@@ -67,7 +67,10 @@ describe('fetchAdmin()', () => {
     for (const server of [disconnecting, smtp]) {
       const address = await listen(server);
       expect(await rejectionOf(fetchAdmin(address, '/'))).to.include(
-        connectionError(address.port, 'the server did not send an HTTP response'),
+        connectionError(
+          address.port,
+          'the server did not send an HTTP response. If it uses TLS, give an https:// address',
+        ),
       );
     }
   });

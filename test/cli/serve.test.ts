@@ -138,7 +138,7 @@ describe('headgate serve', () => {
     const warnings = io.log.lines.filter(({ level }) => level === 'warn');
     expect(warnings.map(({ text }) => text)).to.deep.equal([
       'Ignoring Kafka settings that do not apply to Headgate: log.dirs (use data.dir)',
-      'host is not limited to loopback, and connections are neither authenticated nor encrypted. Restrict network access to it.',
+      'host is not limited to loopback, and connections are neither authenticated nor encrypted. Restrict network access to it, or set security.protocol=SASL_SSL.',
     ]);
   });
 

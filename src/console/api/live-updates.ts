@@ -1,6 +1,7 @@
 import { createContext } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { LiveEvent } from '../../admin/api/types.ts';
+import { openEventStream, type ServerEvent } from './event-stream.ts';
 import { apiUrl } from './request.ts';
 
 export type Connection = 'connecting' | 'live' | 'paused' | 'disconnected';
@@ -23,7 +24,7 @@ export function useLiveUpdates(group: string | undefined, isPaused: boolean) {
 
   useEffect(() => {
     if (!isActive) return;
-    let source: EventSource;
+    let source: { close(): void };
     let openedAtMs = 0;
     let timer: number | undefined;
 
@@ -34,14 +35,11 @@ export function useLiveUpdates(group: string | undefined, isPaused: boolean) {
 
     function connect(): void {
       openedAtMs = performance.now();
-      source = new EventSource(apiUrl('events', { group }));
-      source.addEventListener('changed', onEvent);
-      source.addEventListener('ping', onEvent);
-      source.addEventListener('error', onEnd);
+      source = openEventStream(apiUrl('events', { group }), onEvent, onEnd);
       schedule(onFailure, SILENCE_TIMEOUT_MS);
     }
 
-    function onEvent({ type, data }: MessageEvent<string>): void {
+    function onEvent({ type, data }: ServerEvent): void {
       setConnection('live');
       setLastEventAtMs((JSON.parse(data) as LiveEvent).nowMs);
       schedule(onFailure, SILENCE_TIMEOUT_MS);
@@ -56,8 +54,6 @@ export function useLiveUpdates(group: string | undefined, isPaused: boolean) {
       else onFailure();
     }
 
-    // Reconnect explicitly, because EventSource gives up after an HTTP error status and does not
-    // detect a server that has stopped sending.
     function onFailure(): void {
       source.close();
       setConnection('disconnected');

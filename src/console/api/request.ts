@@ -1,5 +1,6 @@
 import type * as Api from '../../admin/api/types.ts';
 import { formatUrl, type UrlParameters } from '../lib/route.ts';
+import { fetchWithToken } from './token.ts';
 
 /** The response of each route under `/api/`. */
 export type Responses = {
@@ -35,7 +36,7 @@ export async function request<Data>(
   body?: string,
 ): Promise<Result<Data>> {
   try {
-    const response = await fetch(url, {
+    const response = await fetchWithToken(url, {
       signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
       ...(body !== undefined && {
         method: 'POST',

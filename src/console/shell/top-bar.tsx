@@ -1,3 +1,4 @@
+import { SignOut } from './sign-in.tsx';
 import type { Connection } from '../api/live-updates.ts';
 import { Id } from '../components/text.tsx';
 import { useShortcut } from '../lib/use-shortcut.ts';
@@ -48,6 +49,7 @@ export function TopBar({ groupId, connection, onTogglePause, onSkip }: Props) {
       </button>
       <ThemeSelect />
       <ShortcutHelp />
+<SignOut />
     </header>
   );
 }

@@ -17,7 +17,7 @@ export class WireClient {
   private waiters: (() => void)[] = [];
   private correlationId = 0;
 
-  private constructor(socket: Socket) {
+  constructor(socket: Socket) {
     this.socket = socket;
     socket.on('data', (chunk: Buffer) => {
       this.frames.push(...this.splitter.push(chunk));

@@ -1,0 +1,71 @@
+import { readFileSync } from 'node:fs';
+import type { Command } from 'commander';
+import { ADMIN_CA_VARIABLE, environmentKey } from '../config/entries.ts';
+import { decodeText } from '../lib/decode-text.ts';
+import { describeReadError } from '../lib/file-errors.ts';
+import { Secret } from '../lib/secret.ts';
+import { CommandError, type CommandIo, EXIT_USAGE } from './command-io.ts';
+import type { AdminEndpoint } from './fetch-admin.ts';
+
+/** The server reads `admin.token` from the same variable. */
+const TOKEN_VARIABLE = environmentKey('admin.token');
+
+type Flags = {
+  readonly admin?: AdminEndpoint;
+  readonly adminTokenFile?: string;
+  readonly adminCa?: string;
+};
+
+/** Adds the token and CA options to every command that has `--admin`. */
+export function addAdminCredentialOptions(command: Command): void {
+  if (command.options.some((option) => option.name() === 'admin')) {
+    command
+      .option(
+        '--admin-token-file <file>',
+        `file with the admin API's token (default: the token in ${TOKEN_VARIABLE})`,
+      )
+      .option(
+        '--admin-ca <file>',
+        `use HTTPS and trust the PEM certificates in this file (default: ${ADMIN_CA_VARIABLE})`,
+      );
+  }
+  for (const subcommand of command.commands) addAdminCredentialOptions(subcommand);
+}
+
+/** Attaches the token and the trusted certificates to the value of `--admin`. */
+export function applyAdminCredentials(
+  command: Command,
+  environment: CommandIo['environment'],
+): void {
+  const { admin, adminTokenFile, adminCa = environment[ADMIN_CA_VARIABLE] } = command.opts<Flags>();
+  if (admin === undefined) return;
+  const token =
+    adminTokenFile === undefined
+      ? environment[TOKEN_VARIABLE] || undefined
+      : read(adminTokenFile, '--admin-token-file');
+  const endpoint: AdminEndpoint = {
+    ...admin,
+    ...(token !== undefined && { token: parseToken(token) }),
+    ...(adminCa && { tls: { ca: read(adminCa, '--admin-ca') } }),
+  };
+  command.setOptionValueWithSource('admin', endpoint, command.getOptionValueSource('admin'));
+}
+
+function parseToken(text: string): Secret {
+  if (/^[!-~]+$/.test(text.trim())) return new Secret(text.trim());
+  throw new CommandError(
+    `Invalid admin token: expected one line of ASCII characters without spaces (--admin-token-file or ${TOKEN_VARIABLE})`,
+    { exitCode: EXIT_USAGE },
+  );
+}
+
+/** The error omits the path, in case the token itself was given in its place. */
+function read(path: string, flag: string): string {
+  try {
+    return decodeText(readFileSync(path));
+  } catch (error) {
+    throw new CommandError(`Cannot read the file given by ${flag}: ${describeReadError(error)}`, {
+      exitCode: EXIT_USAGE,
+    });
+  }
+}

@@ -1,0 +1,47 @@
+import { fetchWithToken } from './token.ts';
+
+export type ServerEvent = { readonly type: string; readonly data: string };
+
+/**
+ * Reads the coordinator's server-sent events. `EventSource` is not used because it cannot send an
+ * Authorization header.
+ *
+ * @param onEnd Called when the stream fails or ends, unless it was closed by the caller.
+ */
+export function openEventStream(
+  url: string,
+  onEvent: (event: ServerEvent) => void,
+  onEnd: () => void,
+): { close(): void } {
+  const controller = new AbortController();
+  const { signal } = controller;
+  const end = () => {
+    if (!signal.aborted) onEnd();
+  };
+  readEvents(url, signal, onEvent).then(end, end);
+  return { close: () => controller.abort() };
+}
+
+async function readEvents(
+  url: string,
+  signal: AbortSignal,
+  onEvent: (event: ServerEvent) => void,
+): Promise<void> {
+  const headers = { accept: 'text/event-stream' };
+  const { ok, body } = await fetchWithToken(url, { signal, headers, cache: 'no-store' });
+  if (!ok || body === null) return;
+  const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+  let incomplete = '';
+  for (
+    let chunk = await reader.read();
+    !chunk.done && !signal.aborted;
+    chunk = await reader.read()
+  ) {
+    const blocks = (incomplete + chunk.value).split('\n\n');
+    incomplete = blocks.pop() ?? '';
+    for (const block of blocks) {
+      const [, type, data] = /^event: (.+)\ndata: (.+)$/m.exec(block) ?? [];
+      if (type !== undefined && data !== undefined) onEvent({ type, data });
+    }
+  }
+}

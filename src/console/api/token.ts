@@ -1,0 +1,62 @@
+/**
+ * The admin token is kept in session storage and sent as a header. A cookie would also be sent to
+ * every other port of the same host.
+ */
+
+import { useLayoutEffect, useState } from 'preact/hooks';
+
+/** `anonymous` means that there is no token and that the server has not asked for one. */
+export type Access =
+  | { readonly state: 'anonymous' | 'signed-out' | 'rejected' }
+  | { readonly state: 'signed-in'; readonly token: string };
+
+/** Several coordinators can share an origin under different path prefixes. */
+const STORAGE_KEY = `headgate-token:${location.pathname}`;
+const UNAUTHORIZED = 401;
+
+const listeners = new Set<(access: Access) => void>();
+const storedToken = withStorage((storage) => storage.getItem(STORAGE_KEY));
+let current: Access = storedToken
+  ? { state: 'signed-in', token: storedToken }
+  : { state: 'anonymous' };
+
+export function setAccess(access: Access): void {
+  current = access;
+  withStorage((storage) =>
+    access.state === 'signed-in'
+      ? storage.setItem(STORAGE_KEY, access.token)
+      : storage.removeItem(STORAGE_KEY),
+  );
+  for (const listener of listeners) listener(access);
+}
+
+export function useAccess(): Access {
+  const [access, update] = useState(current);
+  useLayoutEffect(() => {
+    listeners.add(update);
+    return () => void listeners.delete(update);
+  }, []);
+  return access;
+}
+
+/** Like `fetch`, but sends the token, and asks the user to sign in if the server rejects the request. */
+export async function fetchWithToken(url: string, options: RequestInit): Promise<Response> {
+  const access = current;
+  const headers = new Headers(options.headers);
+  if (access.state === 'signed-in') headers.set('authorization', `Bearer ${access.token}`);
+  const response = await fetch(url, { ...options, headers });
+  if (response.status === UNAUTHORIZED && access === current) {
+    if (access.state === 'signed-in') setAccess({ state: 'rejected' });
+    else if (access.state === 'anonymous') setAccess({ state: 'signed-out' });
+  }
+  return response;
+}
+
+/** If the browser blocks storage, the token lasts until the page is reloaded. */
+function withStorage<T>(use: (storage: Storage) => T): T | undefined {
+  try {
+    return use(sessionStorage);
+  } catch {
+    return undefined;
+  }
+}

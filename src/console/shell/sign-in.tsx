@@ -1,0 +1,58 @@
+import type { ComponentChildren } from 'preact';
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import { setAccess, useAccess } from '../api/token.ts';
+
+/** Replaces its children with the sign-in form while the server requires a token. */
+export function RequireSignIn({ children }: { readonly children: ComponentChildren }) {
+  const { state } = useAccess();
+  if (state === 'anonymous' || state === 'signed-in') return children;
+  return <SignIn isRejected={state === 'rejected'} />;
+}
+
+export function SignOut() {
+  if (useAccess().state !== 'signed-in') return null;
+  return (
+    <button type="button" onClick={() => setAccess({ state: 'signed-out' })}>
+      Sign out
+    </button>
+  );
+}
+
+function SignIn({ isRejected }: { readonly isRejected: boolean }) {
+  const input = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => {
+    document.title = 'Sign in · Headgate';
+    input.current?.focus();
+  }, []);
+
+  function submit(event: Event): void {
+    event.preventDefault();
+    const token = input.current?.value.trim() ?? '';
+    // Other characters cannot be sent in a header, so no server has such a token.
+    setAccess(/^[!-~]+$/.test(token) ? { state: 'signed-in', token } : { state: 'rejected' });
+  }
+
+  return (
+    <main>
+      <form class="sign-in card stack" onSubmit={submit}>
+        <h1 class="brand">
+          <img src="icon.svg" alt="" width="26" height="26" />
+          Sign in to Headgate
+        </h1>
+        <p class="muted">
+          Enter the value of the <code>admin.token</code> setting. This tab keeps it until you sign out or close the tab.
+        </p>
+        {isRejected && (
+          <p class="notice error" role="alert">
+            The token is incorrect.
+          </p>
+        )}
+        <label>
+          Admin token
+          <input ref={input} type="password" autocomplete="current-password" required />
+        </label>
+        <button type="submit" class="primary">Sign in</button>
+      </form>
+    </main>
+  );
+}
