@@ -18,6 +18,7 @@ import type {
   OffsetFetchResponse,
   RequestedPartitions,
 } from '../machines/state/commands.ts';
+import type { MigrationCoordinator } from './migration-coordinator.ts';
 
 /** The filters of a ListGroups request. An empty list matches everything. */
 export type ListFilter = { readonly states: readonly string[]; readonly types: readonly string[] };
@@ -47,6 +48,7 @@ export type GroupView = { readonly group: Group; readonly transient: GroupTransi
  * if it failed to load or is closed.
  */
 export interface GroupCoordinator {
+  readonly migration: MigrationCoordinator;
   heartbeat(request: HeartbeatRequest, client: Client): Promise<HeartbeatResponse>;
   /**
    * Performs a dry run of a join to a new or empty group, and returns the error that it would get.

@@ -160,6 +160,11 @@ export interface ChangelogsPort {
    * {@link sizesOf} reports the sizes as unknown.
    */
   measure(groupId: string, query: ChangelogQuery): void;
+  /** Reads end offsets and returns a lookup, which gives undefined if one is unknown. Never rejects. */
+  endOffsets(
+    groupId: string,
+    query: Omit<ChangelogQuery, 'ttlMs'>,
+  ): Promise<(partition: ChangelogQuery['partitions'][number]) => bigint | undefined>;
 }
 
 /** Settings that may change while the process runs. */
@@ -189,6 +194,7 @@ export type DecisionCause =
   | 'offset delete'
   | 'expired'
   | 'delete'
+  | 'migration'
   | 'classic join';
 
 /**

@@ -40,6 +40,8 @@ import { heartbeatErrorResponse } from '../machines/state/commands.ts';
 import type { DecisionContext, GroupDecision } from '../machines/state/decision.ts';
 import { createDecisionContext, type ShardOptions } from './environment.ts';
 import type { GroupCoordinator, GroupView, ListFilter, ShardStatus } from './group-coordinator.ts';
+import type { MigrationCoordinator } from './migration-coordinator.ts';
+import { MigrationRouter } from './migration-router.ts';
 import type { DecisionCause } from './ports.ts';
 import type { GroupCommand, Query } from './shard/messages.ts';
 import type { ShardActor } from './shard/shard-actor.ts';
@@ -52,12 +54,18 @@ export type RouterOptions = Pick<
 
 /** Implements {@link GroupCoordinator} by sending each request to the shard that owns its group. */
 export class Router implements GroupCoordinator {
+  readonly migration: MigrationCoordinator;
   readonly #shards: ShardRegistry;
   readonly #options: RouterOptions;
 
   constructor(shards: ShardRegistry, options: RouterOptions) {
     this.#shards = shards;
     this.#options = options;
+    this.migration = new MigrationRouter({
+      groups: this,
+      env: shards.environment,
+      post: (command) => this.#shardFor(command.groupId).post(command),
+    });
   }
 
   heartbeat(request: HeartbeatRequest, client: Client): Promise<HeartbeatResponse> {

@@ -50,8 +50,8 @@ const MACHINE_FOLDERS = [
   'warmup',
   'membership',
   'admin',
-  'migration',
   'heartbeat',
+  'migration',
 ].map((name) => `machines/${name}/`);
 
 const MODEL = ['machines/lib/', 'machines/model/'];

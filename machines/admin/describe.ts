@@ -183,7 +183,7 @@ function describeMember(
     taskEndOffsets: reported?.taskEndOffsets ?? [],
     assignment: describeAssignment(member.assigned),
     targetAssignment: describeAssignment(target),
-    isClassic: false,
+    isClassic: member.classic !== undefined,
   };
 }
 

@@ -303,7 +303,10 @@ function validateCommitter(
   if (transactional && isAnonymous) return 'NONE';
   const member = group.members.get(memberId);
   if (member === undefined) return 'UNKNOWN_MEMBER_ID';
-  if (!transactional && apiVersion < MEMBER_EPOCH_COMMIT_VERSION) return 'UNSUPPORTED_VERSION';
+  // A classic member sends its generation as the epoch, and treats STALE_MEMBER_EPOCH as fatal.
+  const isClassic = member.classic !== undefined;
+  if (!isClassic && !transactional && apiVersion < MEMBER_EPOCH_COMMIT_VERSION)
+    return 'UNSUPPORTED_VERSION';
   if (memberEpoch === member.memberEpoch) return 'NONE';
   const topology = entry && effectiveTopology(group, entry.transient);
   const ownsAllPartitions =
@@ -312,7 +315,7 @@ function validateCommitter(
       hasOwnedSince(member, topology, topic, partition, memberEpoch),
     );
   if (ownsAllPartitions) return 'NONE';
-  return supportsMemberEpochs(request) ? 'STALE_MEMBER_EPOCH' : 'ILLEGAL_GENERATION';
+  return !isClassic && supportsMemberEpochs(request) ? 'STALE_MEMBER_EPOCH' : 'ILLEGAL_GENERATION';
 }
 
 function supportsMemberEpochs({ transactional, apiVersion }: CommitRequest): boolean {

@@ -2,12 +2,13 @@ import type { AnyStateMachine } from 'xstate';
 import { descriptionMachine } from './description-machine.ts';
 import { groupMachine } from './group-machine.ts';
 import { memberMachine } from './member-machine.ts';
+import { migrationMachine } from './migration-machine.ts';
 import { placeholderMachine } from './placeholder-machine.ts';
 import { shardMachine } from './shard-machine.ts';
 
 /** A state machine with its public name and display title. */
 export type Chart = {
-  readonly name: 'group' | 'member' | 'shard' | 'placeholder' | 'description';
+  readonly name: 'group' | 'member' | 'shard' | 'placeholder' | 'description' | 'migration';
   readonly title: string;
   readonly machine: AnyStateMachine;
 };
@@ -19,4 +20,5 @@ export const charts: readonly Chart[] = [
   { name: 'shard', title: 'Shard of groups', machine: shardMachine },
   { name: 'placeholder', title: 'Placeholder in an upstream group', machine: placeholderMachine },
   { name: 'description', title: 'Topology description', machine: descriptionMachine },
+  { name: 'migration', title: 'Online migration', machine: migrationMachine },
 ];

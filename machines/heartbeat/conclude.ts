@@ -13,6 +13,7 @@ import type { Client, HeartbeatResponse } from '../state/commands.ts';
 import type { DeferredHeartbeat } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentOf } from '../state/member-fields.ts';
+import { sessionTimerEffect } from '../state/session-timer.ts';
 import {
   expectsTasksSoon,
   intermediateTarget,
@@ -52,7 +53,7 @@ export function concludeHeartbeat(
   const stored = builder.member(memberId);
   const before = heartbeat.resumed ? resumeStaticMember(stored) : stored;
   const after = reconcileMember(builder, before, owned);
-  builder.addEffect({ type: 'armSession', memberId, delayMs: context.settings.sessionTimeoutMs });
+  builder.addEffect(sessionTimerEffect(after, context.settings));
 
   const tasksChanged = !sameTasksByRole(after.assigned, before.assigned);
   const { transient } = builder;
@@ -101,7 +102,7 @@ export function concludeHeartbeat(
     statuses,
     lists,
     endpointEpoch: storesEndpointEpoch ? endpointEpoch : 0,
-    topologyDescriptionRequired: solicitPush(builder, after, client),
+    topologyDescriptionRequired: after.classic === undefined && solicitPush(builder, after, client),
     endpoints:
       request.endpointInformationEpoch === expectedEndpointEpoch
         ? null

@@ -44,6 +44,15 @@ export function endpointMap(input: {
   return map;
 }
 
+/** Returns the partitions that the tasks read. There are none while the topology is unresolved. */
+export function inputPartitions(
+  tasks: TaskList,
+  configured: ConfiguredTopology | undefined,
+  topics: TopicsView,
+): readonly TopicPartitions[] {
+  return configured === undefined ? [] : partitionsRead(tasks, inputsOf(configured, topics));
+}
+
 const NO_ENDPOINTS: readonly EndpointToPartitions[] = [];
 
 /** Caches endpoint maps. A group's member map is immutable, so its identity is a valid key. */

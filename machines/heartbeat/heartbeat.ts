@@ -45,6 +45,7 @@ import { decideLeave, recordShutdownRequest } from './leave.ts';
 import { trimReport } from './report-size.ts';
 import { updateTarget } from './target.ts';
 import { validateHeartbeat, validateOwnedTasks, validateTaskOffsets } from './validate.ts';
+import { validateStreamsMember } from './validate-streams-member.ts';
 
 /**
  * Decides a StreamsGroupHeartbeat: a join (epoch 0), a leave (-1 or -2) or a regular heartbeat.
@@ -60,6 +61,7 @@ export function decideHeartbeat(
   context: DecisionContext,
 ): HeartbeatDecision {
   validateHeartbeat(request, context.behaviour);
+  if (entry?.group?.migration !== undefined) validateStreamsMember(entry.group, request);
   if (request.memberEpoch < JOIN_EPOCH) return decideLeave(entry, request, context);
   if (request.memberEpoch === JOIN_EPOCH) return decideJoin(entry, request, client, context);
 
@@ -161,7 +163,7 @@ type Admission = {
 };
 
 /** The common path of joins and regular heartbeats, once the member is identified. */
-function processHeartbeat(
+export function processHeartbeat(
   builder: DecisionBuilder,
   stored: Member,
   request: HeartbeatRequest,

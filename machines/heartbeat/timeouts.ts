@@ -2,23 +2,25 @@
 
 import { startRun } from '../assignment/assignment-run.ts';
 import { installEmptyTarget } from '../assignment/install.ts';
+import { isFrozen } from '../membership/migration-phase.ts';
 import { handleRemovalEvent } from '../membership/remove-member.ts';
 import type { GroupEntry } from '../model/group.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { withStoredConfigs } from '../state/group-epoch.ts';
+import { sessionTimeoutOf } from '../state/session-timer.ts';
 
 const NO_RESPONSE = { kind: 'response', value: undefined } as const;
 
-/** Removes a member whose session has expired. Returns undefined if it is already gone. */
+/** Removes a member whose session has expired. Returns undefined if it is gone or frozen. */
 export function decideSessionExpired(
   entry: GroupEntry | undefined,
   memberId: string,
   context: DecisionContext,
 ): GroupDecision<undefined> | undefined {
-  if (entry?.group?.members.has(memberId) !== true) return undefined;
+  if (entry?.group?.members.has(memberId) !== true || isFrozen(entry.group)) return undefined;
   const builder = new DecisionBuilder(entry, context);
-  const { sessionTimeoutMs } = context.settings;
+  const sessionTimeoutMs = sessionTimeoutOf(builder.member(memberId), context.settings);
   handleRemovalEvent(
     builder,
     memberId,
@@ -40,7 +42,7 @@ export function decideRebalanceExpired(
   context: DecisionContext,
 ): GroupDecision<undefined> | undefined {
   const member = entry?.group?.members.get(memberId);
-  if (entry === undefined || member === undefined) return undefined;
+  if (entry?.group === undefined || member === undefined || isFrozen(entry.group)) return undefined;
   const builder = new DecisionBuilder(entry, context);
   const reason = `${memberId} was removed because it did not revoke its tasks within ${member.rebalanceTimeoutMs} ms`;
   const event = { type: 'REBALANCE_TIMEOUT', timerEpoch, memberEpoch: member.memberEpoch } as const;

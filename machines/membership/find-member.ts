@@ -15,7 +15,10 @@ export function requireGroup(entry: GroupEntry | undefined, groupId: string): Gr
  *
  * @throws ApiError UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member has the instance id.
  */
-export function requireMember(group: Group, request: HeartbeatRequest): Member {
+export function requireMember(
+  group: Group,
+  request: Pick<HeartbeatRequest, 'memberId' | 'instanceId'>,
+): Member {
   const { memberId, instanceId } = request;
   if (instanceId !== null) {
     const holder = group.staticMembers.get(instanceId);

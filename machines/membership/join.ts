@@ -12,7 +12,7 @@ export type JoinKind =
   | { readonly kind: 'rejoin'; readonly member: Member }
   /** A static member returns from a temporary leave with the same member id. */
   | { readonly kind: 'resume'; readonly member: Member }
-  /** A member takes over the instance id of a static member that has temporarily left. */
+  /** A member takes over the instance id of a static member that is classic or has left. */
   | { readonly kind: 'replace'; readonly holder: Member };
 
 /**
@@ -37,6 +37,8 @@ export function classifyJoin(
     if (existing === undefined) return { kind: 'new' };
     return { kind: hasTemporarilyLeft(existing) ? 'resume' : 'rejoin', member: existing };
   }
+  // A classic static member never leaves. As in a classic group, its successor fences it.
+  if (holder.classic !== undefined) return { kind: 'replace', holder };
   const isHolder = staticJoinInPlace && holder.memberId === memberId;
   if (hasTemporarilyLeft(holder)) {
     return isHolder ? { kind: 'resume', member: holder } : { kind: 'replace', holder };
@@ -48,7 +50,8 @@ export function classifyJoin(
   );
 }
 
-function rejectIfFull({ groupId, members }: Group, { coordinator }: DecisionContext): void {
+/** @throws ApiError GROUP_MAX_SIZE_REACHED if the group has no room for another member. */
+export function rejectIfFull({ groupId, members }: Group, { coordinator }: DecisionContext): void {
   const { maxGroupSize } = coordinator;
   if (members.size < maxGroupSize) return;
   throw new ApiError(

@@ -1,8 +1,9 @@
 import { memberActions, type RemovalEvent } from '../charts/member-machine.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
-import { memberTombstones } from '../state/tombstones.ts';
+import { classicTombstones, memberTombstones } from '../state/tombstones.ts';
 import { forgetMember } from './forget-member.ts';
+import { sendMigrationEvent } from './migration-phase.ts';
 
 /**
  * Sends an event to the member machine and executes its `removeMember` action.
@@ -30,6 +31,7 @@ function removeMember(builder: DecisionBuilder, memberId: string, reason: string
   const { behaviour } = builder.context;
   const member = builder.member(memberId);
   const { groupId } = builder.group;
+  for (const record of classicTombstones(builder.group, memberId)) builder.write(record);
   for (const record of memberTombstones(groupId, memberId)) builder.write(record);
   bumpGroupEpoch(builder, [reason]);
   const { group } = builder;
@@ -40,6 +42,7 @@ function removeMember(builder: DecisionBuilder, memberId: string, reason: string
       groupId,
       value: { assignmentEpoch: group.groupEpoch, assignmentTimestampMs: 0 },
     });
+    sendMigrationEvent(builder, { type: 'EMPTIED' }, { reason: 'The group is empty' });
   }
   forgetMember(builder, memberId);
   if (isEmpty) builder.updateTransient({ shutdownRequestedBy: undefined });

@@ -6,7 +6,7 @@ import { withEpoch, withoutEpochs } from '../model/task-list.ts';
 import { NO_HELD_TASKS, NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentOf, metadataOf } from '../state/member-fields.ts';
-import { memberTombstones } from '../state/tombstones.ts';
+import { classicTombstones, memberTombstones } from '../state/tombstones.ts';
 import { renameInIntermediate } from '../warmup/intermediate.ts';
 import { forgetMember } from './forget-member.ts';
 
@@ -44,8 +44,8 @@ export function resumeStaticMember(member: Member): Member {
 }
 
 /**
- * Replaces a static member that has temporarily left. The new member inherits its metadata, state,
- * target and tasks, so the group epoch does not change.
+ * Replaces a static member that is classic or has temporarily left. The new member inherits its
+ * metadata, state, target and tasks, so the group epoch does not change.
  *
  * @returns The new member, at epoch 0.
  */
@@ -53,6 +53,7 @@ export function replaceMember(builder: DecisionBuilder, holder: Member, memberId
   const { groupId } = builder.group;
   const target = builder.group.targets.get(holder.memberId) ?? NO_TASKS_BY_ROLE;
   const member: Member = { ...resumeStaticMember(holder), memberId };
+  for (const record of classicTombstones(builder.group, holder.memberId)) builder.write(record);
   for (const record of memberTombstones(groupId, holder.memberId)) builder.write(record);
   builder.write({ type: 'memberMetadata', groupId, memberId, value: metadataOf(member) });
   builder.write({ type: 'targetMember', groupId, memberId, value: target });
@@ -60,5 +61,5 @@ export function replaceMember(builder: DecisionBuilder, holder: Member, memberId
   forgetMember(builder, holder.memberId);
   renameInIntermediate(builder, holder.memberId, memberId);
   builder.explain(`${memberId} replaced ${holder.memberId} as instance ${holder.instanceId}`);
-  return member;
+  return builder.member(memberId);
 }

@@ -1,5 +1,6 @@
 import type { PersistentMap } from '../lib/persistent-map.ts';
 import type { Member } from './member.ts';
+import type { Migration } from './migration.ts';
 import type { TasksByRole } from './tasks.ts';
 import type { KeyValue, Topology } from './topology.ts';
 import type { GroupTransientState } from './transient-state.ts';
@@ -52,6 +53,8 @@ export type Group = {
   readonly stableMembersByEpoch: PersistentMap<number>;
   /** Derived after every record and never set directly. */
   readonly state: GroupState;
+  /** Present from the arrival of the first classic member until the group is empty. */
+  readonly migration?: Migration;
 };
 
 /** A committed offset; the value of record type 1. */

@@ -1,3 +1,4 @@
+import type { ClassicMember } from './migration.ts';
 import type { HeldTasks } from './tasks.ts';
 import type { KeyValue } from './topology.ts';
 
@@ -33,4 +34,9 @@ export type CurrentAssignment = {
 };
 
 /** The durable state of a group member. */
-export type Member = { readonly memberId: string } & MemberMetadata & CurrentAssignment;
+export type Member = {
+  readonly memberId: string;
+  /** Present if the member uses the classic protocol. */
+  readonly classic?: ClassicMember;
+} & MemberMetadata &
+  CurrentAssignment;

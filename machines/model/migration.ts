@@ -11,7 +11,9 @@ export function policyAllows(policy: MigrationPolicy, direction: 'upgrade' | 'do
   return policy === direction || policy === 'bidirectional';
 }
 
-export type StoredPhase = 'TakingOver' | 'Hosted' | 'HandingBack';
+/** These names are part of the stored format. */
+export const STORED_PHASES = ['TakingOver', 'Hosted', 'HandingBack'] as const;
+export type StoredPhase = (typeof STORED_PHASES)[number];
 
 /** `Upstream` means that no streams group exists, and `Native` that it has no migration record. */
 export type MigrationPhase = 'Upstream' | 'Native' | StoredPhase;

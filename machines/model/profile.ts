@@ -1,3 +1,5 @@
+import type { MigrationPolicy } from './migration.ts';
+
 /**
  * Selects the behaviour where KIP-1071 and Apache Kafka differ. `kip` follows the KIP. `kafka`
  * matches Apache Kafka 4.4.0, except for its evident bugs.
@@ -79,6 +81,8 @@ export type Behaviour = {
   readonly listAllConfigs: boolean;
   /** Use warm-up tasks to restore state on the new owner before a stateful task moves. */
   readonly warmups: boolean;
+  /** The allowed directions of online migration. Setting: `group.streams.migration.policy`. */
+  readonly migrationPolicy: MigrationPolicy;
 };
 
 /** Overrides of individual flags. An undefined value keeps the profile's default. */
@@ -86,6 +90,7 @@ export type BehaviourSwitches = {
   readonly fenceRemovesMember?: boolean | undefined;
   readonly acceptStaleTopologyJoin?: boolean | undefined;
   readonly resolveSourceTopicRegex?: boolean | undefined;
+  readonly migrationPolicy?: MigrationPolicy | undefined;
 };
 
 /** Resolves a profile and its overrides to behaviour flags. */
@@ -117,5 +122,6 @@ export function resolveBehaviour(profile: Profile, switches: BehaviourSwitches =
     processIdDefaultsToMemberId: kip,
     listAllConfigs: kip,
     warmups: kip,
+    migrationPolicy: switches.migrationPolicy ?? (kip ? 'bidirectional' : 'disabled'),
   };
 }

@@ -8,6 +8,7 @@ import type { QualityMetrics } from './assignment-analysis.ts';
 import type { AssignorFallback } from './assignors.ts';
 import type { ChangelogQuery, ChangelogSizes } from './changelog-sizes.ts';
 import type { Group } from './group.ts';
+import type { ClassicOffer } from './migration.ts';
 import type { GroupPatterns } from './patterns.ts';
 import type { Refinement, RefinerLimits, RefinerState } from './refinement.ts';
 import type { TaskOffset } from './tasks.ts';
@@ -25,6 +26,8 @@ export type MemberTransientState = {
   readonly acknowledged: boolean;
   /** Whether the last response set the short interval (`handover.heartbeat.interval.ms`). */
   readonly onShortInterval: boolean;
+  /** Present once a classic member has sent JoinGroup. */
+  readonly offer?: ClassicOffer;
 };
 
 /** An assignor run that has started and not yet finished. */

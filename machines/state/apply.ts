@@ -8,6 +8,7 @@ import { NO_HELD_TASKS } from '../model/tasks.ts';
 import { updateHolders } from './holders.ts';
 import { type TargetState, trackAssignmentChange, trackTargetChanges } from './off-target.ts';
 import type {
+  ClassicMemberRecord,
   CurrentAssignmentRecord,
   GroupMetadataRecord,
   GroupRecord,
@@ -81,6 +82,12 @@ function applyToGroup(group: Group, record: StreamsRecord): Group | undefined {
       return applyCurrentAssignment(group, record);
     case 'topology':
       return { ...group, topology: record.value ?? undefined };
+    case 'migration': {
+      const { migration: _, ...rest } = group;
+      return record.value === null ? rest : { ...rest, migration: record.value };
+    }
+    case 'classicMember':
+      return applyClassicMember(group, record);
     default:
       return unreachable(record);
   }
@@ -110,6 +117,13 @@ function applyMemberMetadata(group: Group, { memberId, value }: MemberMetadataRe
   );
   invariant(!group.targets.has(memberId), 'a target must be deleted before its member');
   return withoutMember(group, before);
+}
+
+function applyClassicMember(group: Group, { memberId, value }: ClassicMemberRecord): Group {
+  const before = group.members.get(memberId);
+  if (before === undefined && value === null) return group;
+  const { classic: _, ...member } = before ?? newMember(memberId);
+  return withMember(group, value === null ? member : { ...member, classic: value });
 }
 
 function applyCurrentAssignment(group: Group, { memberId, value }: CurrentAssignmentRecord): Group {

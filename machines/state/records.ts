@@ -1,11 +1,13 @@
 import type { CommittedOffset } from '../model/group.ts';
 import type { CurrentAssignment, MemberMetadata } from '../model/member.ts';
+import type { ClassicMember, Migration } from '../model/migration.ts';
 import type { TasksByRole } from '../model/tasks.ts';
 import type { KeyValue, Topology } from '../model/topology.ts';
 
 /**
  * A decoded record of the group log. A null value is a tombstone. The record types and their
- * encoding (`src/wire/records`) are those of Kafka's `__consumer_offsets` topic.
+ * encoding (`src/wire/records`) are those of Kafka's `__consumer_offsets` topic, except for the two
+ * that Headgate adds for online migration.
  */
 export type GroupRecord =
   | GroupMetadataRecord
@@ -14,6 +16,8 @@ export type GroupRecord =
   | TargetMemberRecord
   | CurrentAssignmentRecord
   | TopologyRecord
+  | MigrationRecord
+  | ClassicMemberRecord
   | OffsetCommitRecord;
 
 /** Kafka record type 17. */
@@ -81,4 +85,19 @@ export type OffsetCommitRecord = {
   readonly topic: string;
   readonly partition: number;
   readonly value: CommittedOffset | null;
+};
+
+/** Headgate record type 30100. */
+export type MigrationRecord = {
+  readonly type: 'migration';
+  readonly groupId: string;
+  readonly value: Migration | null;
+};
+
+/** Headgate record type 30101. */
+export type ClassicMemberRecord = {
+  readonly type: 'classicMember';
+  readonly groupId: string;
+  readonly memberId: string;
+  readonly value: ClassicMember | null;
 };

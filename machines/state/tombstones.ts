@@ -1,4 +1,4 @@
-import type { GroupEntry } from '../model/group.ts';
+import type { Group, GroupEntry } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { GroupRecord } from './records.ts';
 
@@ -12,6 +12,10 @@ export function groupTombstones(entry: GroupEntry): readonly GroupRecord[] {
   const members = [...group.members.keys()].sort(byCodeUnits);
   const targets = [...group.targets.keys()].sort(byCodeUnits);
   return [
+    ...(group.migration === undefined
+      ? []
+      : [{ type: 'migration', groupId, value: null } as const]),
+    ...members.flatMap((memberId) => classicTombstones(group, memberId)),
     ...members.map((memberId) => tombstone('currentAssignment', groupId, memberId)),
     ...targets.map((memberId) => tombstone('targetMember', groupId, memberId)),
     { type: 'targetMetadata', groupId, value: null },
@@ -30,8 +34,18 @@ export function memberTombstones(groupId: string, memberId: string): readonly Gr
   ];
 }
 
+/** Returns the additional tombstone that deleting a member requires if the member is classic. */
+export function classicTombstones(
+  { groupId, members }: Group,
+  memberId: string,
+): readonly GroupRecord[] {
+  return members.get(memberId)?.classic === undefined
+    ? []
+    : [tombstone('classicMember', groupId, memberId)];
+}
+
 function tombstone(
-  type: 'currentAssignment' | 'targetMember' | 'memberMetadata',
+  type: 'classicMember' | 'currentAssignment' | 'targetMember' | 'memberMetadata',
   groupId: string,
   memberId: string,
 ): GroupRecord {

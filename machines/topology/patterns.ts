@@ -21,6 +21,7 @@ import type { HeartbeatRequest } from '../state/commands.ts';
 import { heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, GroupDecision, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
+import { sessionTimerEffect } from '../state/session-timer.ts';
 import { hasPatterns, isUnresolved, patternsOf, resolveTopology } from './resolve-topology.ts';
 import { sameTopology } from './topology.ts';
 
@@ -99,8 +100,9 @@ export function awaitPatterns(
   if (!isGroupUnresolved) throw new ApiError('COORDINATOR_LOAD_IN_PROGRESS', message);
   searchIfDue(builder);
   if (request.memberEpoch > JOIN_EPOCH) {
-    const delayMs = builder.context.settings.sessionTimeoutMs;
-    builder.addEffect({ type: 'armSession', memberId: request.memberId, delayMs });
+    builder.addEffect(
+      sessionTimerEffect(builder.member(request.memberId), builder.context.settings),
+    );
   }
   return builder.build({
     kind: 'response',

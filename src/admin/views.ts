@@ -7,6 +7,7 @@ import type { GroupView, ShardStatus } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
 import type { Chart } from '../../machines/charts/index.ts';
 import { descriptionState } from '../../machines/description/description-state.ts';
+import { phaseOf } from '../../machines/membership/migration-phase.ts';
 import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts';
 import type { AssignorFallback } from '../../machines/model/assignors.ts';
 import type { Group, GroupState } from '../../machines/model/group.ts';
@@ -296,6 +297,8 @@ export function chartMarks(
     case 'placeholder':
       // The placeholder's state is not part of the group.
       return {};
+    case 'migration':
+      return { [phaseOf(group)]: group.groupId };
     case 'description':
       return { [descriptionState(group)]: group.groupId };
   }

@@ -11,6 +11,7 @@ import type { TopicPartition, UpstreamClient } from '../upstream/client.ts';
 import { EARLIEST, LATEST, type ListedOffset, listOffsets } from '../upstream/list-offsets.ts';
 
 const UNKNOWN_SIZE = 'Cannot read the size of a changelog, so its task needs a warm-up';
+const UNKNOWN_END = "Cannot read the end of a changelog, so a classic member's lag is unknown";
 
 type Dependencies = {
   readonly upstream: Pick<UpstreamClient, 'requestLeaders'>;
@@ -45,6 +46,20 @@ export class UpstreamChangelogs implements ChangelogsPort {
     if (this.#isClosed || this.#measuring.has(groupId)) return;
     this.#measuring.add(groupId);
     void this.#measure(groupId, query).finally(() => this.#measuring.delete(groupId));
+  }
+
+  async endOffsets(groupId: string, { partitions, timeoutMs }: Omit<ChangelogQuery, 'ttlMs'>) {
+    const { upstream, clock } = this.#deps;
+    const listed = listOffsets(upstream, partitions, LATEST).catch((error: unknown) => () => ({
+      reason: errorMessage(error),
+    }));
+    const endOf = await withTimeout(clock, timeoutMs, listed);
+    return (partition: TopicPartition): bigint | undefined => {
+      const end = endOf?.(partition) ?? { reason: `no response within ${timeoutMs} ms` };
+      if (typeof end === 'bigint') return end;
+      this.#log.warn({ groupId, ...partition, ...end }, UNKNOWN_END);
+      return undefined;
+    };
   }
 
   close(): void {

@@ -5,6 +5,7 @@ import { apiVersionsHandler, type Capabilities } from './api-versions.ts';
 import type { Handler, VersionRange } from './dispatch.ts';
 import type { HandlerDependencies } from './handler-dependencies.ts';
 import { handleAlterConfigs, handleIncrementalAlterConfigs } from './handlers/alter-configs.ts';
+import { classicMemberHandlers } from './handlers/classic-members.ts';
 import { handleDescribe, handleTopologyDescription } from './handlers/describe.ts';
 import { handleDescribeConfigs, handleListConfigResources } from './handlers/describe-configs.ts';
 import { handleFindCoordinator } from './handlers/find-coordinator.ts';
@@ -80,6 +81,8 @@ export function createStandalone(dependencies: HandlerDependencies): Standalone 
     bindHandler('StreamsGroupHeartbeat', heartbeats),
     bindHandler('StreamsGroupDescribe', handleDescribe(dependencies)),
     bindHandler('StreamsGroupTopologyDescriptionUpdate', handleTopologyDescription(dependencies)),
+    // A gateway hosts classic members, so these replace the handlers above that reject them.
+    ...(dependencies.hasUpstream ? classicMemberHandlers(dependencies) : []),
   ]);
   const saslKeys = dependencies.requiresSasl
     ? [apis.SaslHandshake.key, apis.SaslAuthenticate.key]

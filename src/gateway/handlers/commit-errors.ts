@@ -65,9 +65,8 @@ export function translateValidationError(
   error: ErrorName,
   request: { readonly transactional: boolean; readonly apiVersion: number },
 ): WireErrorName {
-  if (!request.transactional) {
-    return error === 'ILLEGAL_GENERATION' ? 'STALE_MEMBER_EPOCH' : error;
-  }
+  // For OffsetCommit, the coordinator has already chosen the error by the member's protocol.
+  if (!request.transactional) return error;
   const isNew = error === 'STALE_MEMBER_EPOCH' || error === 'GROUP_ID_NOT_FOUND';
   return isNew && request.apiVersion < TXN_NEW_ERRORS_SINCE ? 'ILLEGAL_GENERATION' : error;
 }

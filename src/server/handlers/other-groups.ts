@@ -14,9 +14,9 @@ type OtherHeartbeat = 'ConsumerGroupHeartbeat' | 'ShareGroupHeartbeat';
 const UNSUPPORTED_GROUP_MESSAGE =
   'Rejected a member: classic, consumer and share groups require --upstream';
 /** From this version, LeaveGroup lists several members and each gets its own error code. */
-const MIN_VERSION_WITH_BATCH_LEAVE = 3;
+export const MIN_VERSION_WITH_BATCH_LEAVE = 3;
 /** From this version, a rejected JoinGroup has a null protocol name instead of an empty one. */
-const MIN_VERSION_WITH_NULL_PROTOCOL = 7;
+export const MIN_VERSION_WITH_NULL_PROTOCOL = 7;
 /** From this version, SyncGroup must include the protocol type and name. */
 const MIN_VERSION_WITH_SYNC_PROTOCOL = 5;
 

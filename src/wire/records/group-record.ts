@@ -3,6 +3,7 @@
 import { unreachable } from '../../../machines/model/errors.ts';
 import { byCodeUnits } from '../../../machines/model/ids.ts';
 import type { MemberState } from '../../../machines/model/member.ts';
+import { type Migration, STORED_PHASES } from '../../../machines/model/migration.ts';
 import type { ActiveTaskIds, TaskIds } from '../../../machines/model/tasks.ts';
 import type { KeyValue } from '../../../machines/model/topology.ts';
 import type {
@@ -84,6 +85,14 @@ function encodeKey(record: GroupRecord, prefix: Uint8Array | undefined): Buffer 
     }
     case 'topology':
       return encodeRecordKey('StreamsGroupTopology', { groupId }, prefix);
+    case 'migration':
+      return encodeRecordKey('HeadgateGroupMigration', { groupId }, prefix);
+    case 'classicMember':
+      return encodeRecordKey(
+        'HeadgateClassicMember',
+        { groupId, memberId: record.memberId },
+        prefix,
+      );
     case 'offsetCommit': {
       const { topic, partition } = record;
       return encodeRecordKey('OffsetCommit', { group: groupId, topic, partition }, prefix);
@@ -122,6 +131,12 @@ function encodeValue(record: GroupRecord): Buffer | null {
       return record.value && encodeCurrentAssignment(record.value);
     case 'topology':
       return record.value && encodeRecordValue('StreamsGroupTopology', VALUE_VERSION, record.value);
+    case 'migration':
+      return record.value && encodeMigration(record.value);
+    case 'classicMember':
+      return (
+        record.value && encodeRecordValue('HeadgateClassicMember', VALUE_VERSION, record.value)
+      );
     case 'offsetCommit':
       return record.value && encodeOffset(record.value);
     default:
@@ -146,6 +161,13 @@ function encodeCurrentAssignment(value: NonNullable<CurrentAssignmentRecord['val
     activeTasksPendingRevocation: pendingRevocation.active,
     standbyTasksPendingRevocation: pendingRevocation.standby,
     warmupTasksPendingRevocation: pendingRevocation.warmup,
+  });
+}
+
+function encodeMigration({ sinceMs, ...rest }: Migration): Buffer {
+  return encodeRecordValue('HeadgateGroupMigration', VALUE_VERSION, {
+    ...rest,
+    sinceTimestamp: BigInt(sinceMs),
   });
 }
 
@@ -207,6 +229,16 @@ export function decodeRecord(
         value: value && decodeRecordValue('StreamsGroupTopology', new Reader(value)).value,
       };
     }
+    case 'HeadgateGroupMigration': {
+      const { groupId } = decodeRecordKey(recordType.name, new Reader(key));
+      return { type: 'migration', groupId, value: value && decodeMigration(value) };
+    }
+    case 'HeadgateClassicMember':
+      return {
+        type: 'classicMember',
+        ...decodeRecordKey(recordType.name, new Reader(key)),
+        value: value && decodeRecordValue(recordType.name, new Reader(value)).value,
+      };
     default:
       return decodeForeign(recordType, key, value);
   }
@@ -264,6 +296,16 @@ function decodeGroupMetadata(bytes: Buffer): GroupMetadataRecord['value'] {
     ...rest,
     lastAssignmentConfigs: sortByKey(rest.lastAssignmentConfigs ?? []),
   };
+}
+
+function decodeMigration(bytes: Buffer): Migration {
+  const { sinceTimestamp, ...rest } = decodeRecordValue(
+    'HeadgateGroupMigration',
+    new Reader(bytes),
+  ).value;
+  const phase = STORED_PHASES.find((name) => name === rest.phase);
+  if (phase === undefined) throw new WireError(`Unknown migration phase "${rest.phase}"`, 0);
+  return { ...rest, phase, sinceMs: toTimestampMs(sinceTimestamp, 'sinceTimestamp') };
 }
 
 function decodeMember(bytes: Buffer) {

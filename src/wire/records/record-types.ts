@@ -13,6 +13,7 @@ import {
   consumerGroupTargetAssignmentMemberValue,
   consumerGroupTargetAssignmentMetadataValue,
 } from './consumer-values.ts';
+import { classicMemberValue, groupMigrationValue } from './migration-values.ts';
 import {
   groupMetadataValue,
   legacyOffsetCommitValue,
@@ -113,6 +114,8 @@ const schemas = {
     value: streamsGroupCurrentMemberAssignmentValue,
   },
   StreamsGroupTopology: { type: 23, key: groupKey, value: streamsGroupTopologyValue },
+  HeadgateGroupMigration: { type: 30100, key: groupKey, value: groupMigrationValue },
+  HeadgateClassicMember: { type: 30101, key: memberKey, value: classicMemberValue },
 } as const;
 
 type Schemas = typeof schemas;
@@ -130,7 +133,7 @@ export type RecordType = {
   readonly value: AnyMessage;
 };
 
-/** Every record type in `__consumer_offsets`. Types 9, 18, and 24 and above are unassigned. */
+/** Kafka's record types and Headgate's own. Kafka has not assigned 9, 18, or 24 and above. */
 export const recordTypes = Object.fromEntries(
   Object.entries(schemas).map(([name, table]) => [name, { name, ...table }]),
 ) as { readonly [N in RecordName]: RecordType };

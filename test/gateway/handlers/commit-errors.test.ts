@@ -83,10 +83,10 @@ describe('translateValidationError()', () => {
   const old = { transactional: true, apiVersion: 5 };
   const recent = { transactional: true, apiVersion: 6 };
 
-  it('maps ILLEGAL_GENERATION to STALE_MEMBER_EPOCH for OffsetCommit', () => {
+  it('keeps OffsetCommit errors, because STALE_MEMBER_EPOCH is fatal to a classic member', () => {
     expect(translateValidationError('UNKNOWN_MEMBER_ID', plain)).to.equal('UNKNOWN_MEMBER_ID');
     expect(translateValidationError('STALE_MEMBER_EPOCH', plain)).to.equal('STALE_MEMBER_EPOCH');
-    expect(translateValidationError('ILLEGAL_GENERATION', plain)).to.equal('STALE_MEMBER_EPOCH');
+    expect(translateValidationError('ILLEGAL_GENERATION', plain)).to.equal('ILLEGAL_GENERATION');
   });
 
   it('maps newer errors to ILLEGAL_GENERATION for TxnOffsetCommit before version 6', () => {

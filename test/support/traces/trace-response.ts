@@ -171,6 +171,9 @@ function showRecord(record: GroupRecord): string {
         : `target-epoch ${record.value.assignmentEpoch}`;
     case 'offsetCommit':
       return `${record.value === null ? '-' : ''}offset ${record.topic}-${record.partition}`;
+    case 'migration':
+    case 'classicMember':
+      return `${record.value === null ? '-' : ''}${record.type}`;
     case 'currentAssignment': {
       if (record.value === null) return `-current ${record.memberId}`;
       const { memberEpoch, previousMemberEpoch, state } = record.value;

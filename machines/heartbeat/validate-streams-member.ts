@@ -1,0 +1,26 @@
+import { hasClassicMembers, rejectIfFrozen } from '../membership/migration-phase.ts';
+import { ApiError } from '../model/errors.ts';
+import type { Group } from '../model/group.ts';
+import type { HeartbeatRequest } from '../state/commands.ts';
+
+/** Applies the additional rules for a StreamsGroupHeartbeat to a group with a migration record. */
+export function validateStreamsMember(
+  group: Group,
+  { memberId, topology }: HeartbeatRequest,
+): void {
+  rejectIfFrozen(group);
+  if (group.members.get(memberId)?.classic !== undefined) {
+    throw new ApiError('UNKNOWN_MEMBER_ID', `Member "${memberId}" uses the classic protocol`);
+  }
+  // A classic member cannot tell the coordinator which topology it runs.
+  if (
+    topology !== null &&
+    topology.epoch > (group.topology?.epoch ?? 0) &&
+    hasClassicMembers(group)
+  ) {
+    throw new ApiError(
+      'STREAMS_INVALID_TOPOLOGY_EPOCH',
+      'Cannot update the topology while the group has classic members. Finish the migration first.',
+    );
+  }
+}

@@ -1,0 +1,20 @@
+/** Value schemas of the records that Headgate adds to Kafka's for online migration. */
+
+import { i32, i64, message, str, struct } from '../schema.ts';
+
+/** Record type 30100. */
+export const groupMigrationValue = message(
+  { versions: [0, 0], flexibleSince: 0 },
+  {
+    phase: str,
+    sinceTimestamp: i64,
+    placeholderProtocolType: str.nullable(),
+    placeholder: struct({ generationId: i32, memberId: str, instanceId: str }).nullable(),
+  },
+);
+
+/** Record type 30101. */
+export const classicMemberValue = message(
+  { versions: [0, 0], flexibleSince: 0 },
+  { sessionTimeoutMs: i32, metadataVersion: i32 },
+);
