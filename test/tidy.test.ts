@@ -68,6 +68,8 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
   'src/wire/': [...MODEL, 'machines/state/records.ts', 'node:'],
   'src/config/': [...MODEL, 'machines/config/', 'src/lib/', 'src/security/', 'node:'],
   'src/store/': [
+    'src/lib/',
+    'src/upstream/upstream-error.ts',
     'src/wire/',
     'src/config/',
     'actors/ports.ts',

@@ -1,20 +1,25 @@
 import { randomBytes } from 'node:crypto';
 import type { JournalPort, Log, RecordLog } from '../../actors/ports.ts';
-import type { Config } from '../config/config.ts';
+import type { Config, UpstreamConfig } from '../config/config.ts';
 import { systemClock } from '../lib/clock.ts';
 import { ConfigOverrides } from '../store/config-overrides.ts';
 import { type Identity, loadIdentity, loadStoreId } from '../store/identity.ts';
+import { readAsLevelEntries } from '../store/kafka/export-store.ts';
+import { openKafkaStore } from '../store/kafka/kafka-store.ts';
 import type { SharedLog } from '../store/kafka/shared-log.ts';
+import { StoreClient } from '../store/kafka/store-client.ts';
 import type { KeyValues } from '../store/key-values.ts';
 import { type JournalReader, LevelJournal } from '../store/level/level-journal.ts';
 import { LevelKeyValues } from '../store/level/level-key-values.ts';
 import { LevelLog } from '../store/level/level-log.ts';
 import { MemoryKeyValues } from '../store/memory-key-values.ts';
 import { streamBackup } from '../store/recovery/backup.ts';
+import { encodeBackup } from '../store/recovery/backup-format.ts';
 import { StoredAddresses } from '../store/stored-addresses.ts';
 import { StoredCluster } from '../store/stored-cluster.ts';
+import { StoreConnections } from '../upstream/store-connections.ts';
 
-/** All persistent state, backed by one key-value store. */
+/** All persistent state. */
 export type Storage = {
   readonly keyValues: KeyValues;
   readonly recordLog: RecordLog;
@@ -35,8 +40,58 @@ export type Storage = {
 export async function openStorage(
   config: Config,
   log: Log,
-  _signal?: AbortSignal,
+  signal?: AbortSignal,
 ): Promise<Storage> {
+  return config.store.kind === 'kafka' && config.upstream !== undefined
+    ? openKafkaStorage(config, config.upstream, log, signal)
+    : openLocalStorage(config, log);
+}
+
+/** Waits for the cluster, and never touches the data directory. */
+async function openKafkaStorage(
+  config: Config,
+  upstream: UpstreamConfig,
+  log: Log,
+  signal: AbortSignal | undefined,
+): Promise<Storage> {
+  const brokers = new StoreConnections(upstream, systemClock, log);
+  const client = new StoreClient({
+    brokers,
+    clock: systemClock,
+    name: config.store.name,
+    shardCount: config.shards.count,
+  });
+  const disconnect = (): void => {
+    client.close();
+    brokers.close();
+  };
+  signal?.addEventListener('abort', disconnect);
+  try {
+    const clusterId = await brokers.connect(signal);
+    const store = await openKafkaStore(client, config.journal, log);
+    const { keyValues } = store;
+    return {
+      ...store,
+      sharedLog: store.recordLog,
+      overrides: keyValues.overrides,
+      identity: { clusterId, nodeId: config.identity.nodeId, mode: 'gateway' },
+      addresses: new StoredAddresses(keyValues),
+      cluster: new StoredCluster(keyValues, client.names.stateTopic),
+      async *backup() {
+        yield* encodeBackup(await readAsLevelEntries(client, clusterId));
+      },
+      close: () => store.close().finally(disconnect),
+    };
+  } catch (cause) {
+    disconnect();
+    signal?.throwIfAborted();
+    throw cause;
+  } finally {
+    signal?.removeEventListener('abort', disconnect);
+  }
+}
+
+async function openLocalStorage(config: Config, log: Log): Promise<Storage> {
   const keyValues =
     config.store.kind === 'memory'
       ? new MemoryKeyValues()

@@ -9,10 +9,11 @@ import { CommandError, type CommandIo } from './command-io.ts';
 import { streamAdmin } from './fetch-admin.ts';
 import { adminOption, listOption } from './flags.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
+import { addTransferCommands } from './store-transfer.ts';
 
-/** Registers `headgate store`, whose subcommands back up, verify, restore and salvage the store. */
+/** Registers `headgate store`, whose subcommands back up, verify, recover and move the store. */
 export function addStoreCommand(program: Command, io: CommandIo): void {
-  const store = program.command('store').description('back up, verify and recover the store');
+  const store = program.command('store').description('back up, verify, recover and move the store');
   store
     .command('backup <file>')
     .description('save a consistent backup of a running server to a new file')
@@ -50,6 +51,7 @@ export function addStoreCommand(program: Command, io: CommandIo): void {
       );
       io.out('Members, assignments and the journal were not copied. Restart the applications.\n');
     });
+  addTransferCommands(store, io);
 }
 
 async function verify(path: string): Promise<string> {

@@ -1,5 +1,6 @@
+import { isDeepStrictEqual } from 'node:util';
 import { byCodeUnits } from '../../machines/model/ids.ts';
-import { type KeyValues, keysUnder } from './key-values.ts';
+import { type Entry, type KeyValues, keysUnder } from './key-values.ts';
 import { keyOf, prefixes, toJson } from './layout.ts';
 import { SerialQueue } from './serial-queue.ts';
 
@@ -9,6 +10,8 @@ export type OverrideKind = 'broker' | 'group';
 /** Kafka's resource type ids, which are part of the stored keys. */
 const RESOURCE_TYPES: Readonly<Record<OverrideKind, number>> = { broker: 4, group: 32 };
 
+/** The name follows the prefix and the resource type in a key. */
+const NAME_OFFSET = 2;
 const NO_OVERRIDES: ReadonlyMap<string, string> = new Map();
 
 /** Unparsed config values by name. */
@@ -22,23 +25,48 @@ export type Overrides = ReadonlyMap<string, string>;
 export class ConfigOverrides {
   readonly #keyValues: KeyValues;
   readonly #changes = new SerialQueue();
-  readonly #values: Readonly<Record<OverrideKind, Map<string, Overrides>>>;
+  readonly #values: Readonly<Record<OverrideKind, Map<string, Overrides>>> = {
+    broker: new Map(),
+    group: new Map(),
+  };
   readonly #listeners: ((kind: OverrideKind, name: string) => void)[] = [];
 
-  private constructor(
-    keyValues: KeyValues,
-    values: Readonly<Record<OverrideKind, Map<string, Overrides>>>,
-  ) {
+  /** Starts without any overrides. */
+  constructor(keyValues: KeyValues) {
     this.#keyValues = keyValues;
-    this.#values = values;
   }
 
   /** Loads all stored overrides. Rejects with `StoreError`. */
   static async open(keyValues: KeyValues): Promise<ConfigOverrides> {
-    return new ConfigOverrides(keyValues, {
-      broker: await readKind(keyValues, 'broker'),
-      group: await readKind(keyValues, 'group'),
-    });
+    const overrides = new ConfigOverrides(keyValues);
+    for (const kind of ['broker', 'group'] as const) {
+      const range = keysUnder(keyOf(prefixes.overrides, Buffer.of(RESOURCE_TYPES[kind])));
+      const entries: Entry[] = [];
+      for await (const chunk of keyValues.scan(range)) entries.push(...chunk);
+      overrides.replace(kind, entries);
+    }
+    return overrides;
+  }
+
+  /**
+   * Replaces the overrides in memory with entries that are already stored, and reports the changes.
+   *
+   * @param isCovered selects the resources to remove if they have no entry.
+   */
+  replace(
+    kind: OverrideKind,
+    entries: readonly Entry[],
+    isCovered = (_name: string) => true,
+  ): void {
+    const values = this.#values[kind];
+    const stored = new Map(entries.map(decodeEntry));
+    for (const name of new Set([...[...values.keys()].filter(isCovered), ...stored.keys()])) {
+      const updated = stored.get(name);
+      if (isDeepStrictEqual(updated, values.get(name))) continue;
+      if (updated === undefined) values.delete(name);
+      else values.set(name, updated);
+      for (const listener of this.#listeners) listener(kind, name);
+    }
   }
 
   /** Returns a resource's overrides. The map is the same object until they change. */
@@ -113,14 +141,7 @@ export function withChanges(
   return after;
 }
 
-async function readKind(keyValues: KeyValues, kind: OverrideKind): Promise<Map<string, Overrides>> {
-  const prefix = keyOf(prefixes.overrides, Buffer.of(RESOURCE_TYPES[kind]));
-  const values = new Map<string, Overrides>();
-  for await (const entries of keyValues.scan(keysUnder(prefix))) {
-    for (const [key, value] of entries) {
-      const pairs: [string, string][] = JSON.parse(value.toString('utf8'));
-      values.set(key.toString('utf8', prefix.length), new Map(pairs));
-    }
-  }
-  return values;
+function decodeEntry([key, value]: Entry): [name: string, Overrides] {
+  const pairs: [string, string][] = JSON.parse(value.toString('utf8'));
+  return [key.toString('utf8', NAME_OFFSET), new Map(pairs)];
 }

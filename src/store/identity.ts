@@ -1,4 +1,4 @@
-import type { KeyValues } from './key-values.ts';
+import type { Entry, KeyValues } from './key-values.ts';
 import { keyOf, prefixes, toJson } from './layout.ts';
 import { StoreError } from './store-error.ts';
 import { generateUuid, type RandomBytes } from './uuid.ts';
@@ -38,7 +38,7 @@ export async function loadIdentity(
 ): Promise<Identity> {
   const { mode, dataDir } = options;
   // An older store has no mode and adopts the one that it is opened in.
-  const previous = await readRecord(keyValues);
+  const previous = await readIdentityRecord(keyValues);
   if (previous.mode !== undefined && previous.mode !== mode) {
     const reason = `it was created in ${previous.mode} mode, but Headgate is running in ${mode} mode`;
     const text = `Cannot open the store in ${dataDir}: ${reason}. Use a different --data-dir.`;
@@ -65,7 +65,7 @@ export async function bindToCluster(
   keyValues: KeyValues,
   { clusterId, dataDir }: { readonly clusterId: string; readonly dataDir: string },
 ): Promise<void> {
-  const previous = await readRecord(keyValues);
+  const previous = await readIdentityRecord(keyValues);
   if (previous.upstream === clusterId) return;
   if (previous.upstream !== undefined) {
     const reason = `it belongs to cluster ${previous.upstream}, but the upstream cluster is ${clusterId}`;
@@ -77,14 +77,23 @@ export async function bindToCluster(
 
 /** Loads the store's random id, creating it on first use. Backups and copies share it. */
 export async function loadStoreId(keyValues: KeyValues, random: RandomBytes): Promise<string> {
-  const previous = await readRecord(keyValues);
+  const previous = await readIdentityRecord(keyValues);
   if (previous.storeId !== undefined) return previous.storeId;
   const storeId = generateUuid(random);
   await writeRecord(keyValues, { ...previous, storeId });
   return storeId;
 }
 
-async function readRecord(keyValues: KeyValues): Promise<IdentityRecord> {
+/** Returns the identity entry for a new store that continues a gateway's existing one. */
+export function encodeGatewayIdentity(ids: {
+  readonly upstream: string;
+  readonly storeId: string;
+}): Entry {
+  const record: IdentityRecord = { mode: 'gateway', ...ids };
+  return [keyOf(prefixes.identity), toJson(record)];
+}
+
+export async function readIdentityRecord(keyValues: KeyValues): Promise<IdentityRecord> {
   const stored = await keyValues.get(keyOf(prefixes.identity));
   return stored === undefined ? {} : JSON.parse(stored.toString('utf8'));
 }

@@ -40,6 +40,14 @@ export function encodeHeader(shardCount: number): Buffer {
   return toJson({ format: FORMAT_VERSION, shards: shardCount });
 }
 
+/**
+ * The header of a store that was imported into a Kafka topic. The usual fields are nested, so that
+ * releases that do not know `movedTo` also refuse to open the store.
+ */
+export function encodeMovedHeader(shardCount: number, topic: string): Buffer {
+  return toJson({ movedTo: topic, original: { format: FORMAT_VERSION, shards: shardCount } });
+}
+
 /** Builds a key from one of the {@link prefixes} and the given parts. */
 export function keyOf(prefix: number, ...parts: readonly Uint8Array[]): Buffer {
   return Buffer.concat([Buffer.of(prefix), ...parts]);

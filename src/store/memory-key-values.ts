@@ -9,6 +9,10 @@ export class MemoryKeyValues implements KeyValues {
   readonly #values = new Map<string, Buffer>();
   #closed = false;
 
+  constructor(entries: readonly Entry[] = []) {
+    for (const [key, value] of entries) this.#values.set(key.toString('latin1'), value);
+  }
+
   async get(key: Buffer): Promise<Buffer | undefined> {
     this.#throwIfClosed();
     return this.#values.get(key.toString('latin1'));

@@ -1,14 +1,15 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { LogError, type RecordBatch, type RecordLog } from '../../actors/ports.ts';
-import type { GroupRecord } from '../../machines/state/records.ts';
 import { LevelKeyValues } from '../../src/store/level/level-key-values.ts';
 import { LevelLog } from '../../src/store/level/level-log.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
 import { immediateClock } from '../support/immediate-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
+import { FakeKafka } from '../support/store/fake-kafka.ts';
 import { FaultyLog } from '../support/store/faulty-log.ts';
 import { anyRecord, batchOf, compacted, epochRecord } from '../support/store/group-records.ts';
+import { KafkaInstance, loadRecords } from '../support/store/kafka-instance.ts';
 import { MemoryLog } from '../support/store/memory-log.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
@@ -22,17 +23,11 @@ const logs: Record<string, (use: (log: RecordLog) => Promise<void>) => Promise<v
       await use(new LevelLog(keyValues, immediateClock));
       await keyValues.close();
     }),
+  KafkaLog: async (use) => {
+    const store = await new KafkaInstance(new FakeKafka(), 257).open([0, 1, 3, 255, 256]);
+    await use(store.recordLog);
+  },
 };
-
-async function loaded(log: RecordLog, shard: number): Promise<GroupRecord[]> {
-  const records: GroupRecord[] = [];
-  await log.load(
-    shard,
-    (record) => records.push(record),
-    () => expect.fail('unexpected record type'),
-  );
-  return records;
-}
 
 for (const [name, withLog] of Object.entries(logs)) {
   describe(`RecordLog: ${name}`, () => {
@@ -43,7 +38,7 @@ for (const [name, withLog] of Object.entries(logs)) {
           batchOf(3, epochRecord('g', 2)),
           batchOf(3, { ...epochRecord('h', 0), value: null }),
         ]);
-        expect(compacted(await loaded(log, 3))).to.deep.equal([epochRecord('g', 2)]);
+        expect(compacted(await loadRecords(log, 3))).to.deep.equal([epochRecord('g', 2)]);
       }));
 
     it('load() returns only the records of the requested shard', () =>
@@ -53,10 +48,10 @@ for (const [name, withLog] of Object.entries(logs)) {
           log.append([batchOf(255, epochRecord('shard-255', 1))]),
           log.append([batchOf(256, epochRecord('shard-256', 1))]),
         ]);
-        expect(await loaded(log, 0)).to.deep.equal([epochRecord('zero', 1)]);
-        expect(await loaded(log, 1)).to.deep.equal([]);
-        expect(await loaded(log, 255)).to.deep.equal([epochRecord('shard-255', 1)]);
-        expect(await loaded(log, 256)).to.deep.equal([epochRecord('shard-256', 1)]);
+        expect(await loadRecords(log, 0)).to.deep.equal([epochRecord('zero', 1)]);
+        expect(await loadRecords(log, 1)).to.deep.equal([]);
+        expect(await loadRecords(log, 255)).to.deep.equal([epochRecord('shard-255', 1)]);
+        expect(await loadRecords(log, 256)).to.deep.equal([epochRecord('shard-256', 1)]);
       }));
 
     it('append() resolves concurrent calls in order', () =>
@@ -69,7 +64,7 @@ for (const [name, withLog] of Object.entries(logs)) {
           }),
         );
         expect(order).to.deep.equal([1, 2, 3, 4]);
-        expect((await loaded(log, 1)).at(-1)).to.deep.equal(epochRecord('g', 4));
+        expect((await loadRecords(log, 1)).at(-1)).to.deep.equal(epochRecord('g', 4));
       }));
 
     it('append() accepts an empty list', () => withLog((log) => log.append([])));
@@ -112,8 +107,8 @@ describe('LevelLog and MemoryLog', () => {
     for (const batch of batches) void memory.append([batch]);
     await Promise.all(batches.map((batch) => keyed.append([batch])));
     for (const shard of [0, 1, 2]) {
-      const expected = compacted(await loaded(memory, shard));
-      const records = await loaded(keyed, shard);
+      const expected = compacted(await loadRecords(memory, shard));
+      const records = await loadRecords(keyed, shard);
       expect(records).to.have.length(expected.length);
       expect(compacted(records)).to.deep.equal(expected);
     }

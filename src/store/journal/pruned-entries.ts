@@ -28,7 +28,7 @@ export class PrunedEntries {
 
   add({ groupId, atMs, kind }: Pick<IndexEntry, 'groupId' | 'atMs' | 'kind'>): void {
     if (this.#groups.size >= GROUPS_MAX && !this.#groups.has(groupId)) return;
-    const total = sum({ count: 1, latestAtMs: atMs }, this.#groups.get(groupId));
+    const total = addPruned({ count: 1, latestAtMs: atMs }, this.#groups.get(groupId));
     this.#groups.set(groupId, kind === 'deletion' ? null : total);
   }
 
@@ -37,17 +37,21 @@ export class PrunedEntries {
     const changes = Array.from(this.#groups, async ([groupId, pruned]): Promise<Change> => {
       const key = prunedKey(groupId);
       if (pruned === null) return { type: 'del', key };
-      return { type: 'put', key, value: toJson(sum(pruned, await readPruned(keyValues, groupId))) };
+      return {
+        type: 'put',
+        key,
+        value: toJson(addPruned(pruned, await readPruned(keyValues, groupId))),
+      };
     });
     this.#groups.clear();
     return Promise.all(changes);
   }
 }
 
-function sum(a: Pruned, b: Pruned | null | undefined): Pruned {
+export function addPruned(a: Pruned, b: Pruned | null | undefined): Pruned {
   return b ? { count: a.count + b.count, latestAtMs: Math.max(a.latestAtMs, b.latestAtMs) } : a;
 }
 
-function prunedKey(groupId: string): Buffer {
+export function prunedKey(groupId: string): Buffer {
   return keyOf(prefixes.journalPruned, Buffer.from(groupId, 'utf8'));
 }

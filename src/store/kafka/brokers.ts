@@ -1,3 +1,4 @@
+import { UpstreamError } from '../../upstream/upstream-error.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 
 /**
@@ -36,3 +37,8 @@ export const VERSION_CAPS: Readonly<Partial<Record<ApiName, number>>> = {
   Fetch: 12,
   DescribeGroups: 5,
 };
+
+/** Whether a request that failed with this error may nevertheless have reached the broker. */
+export function mayHaveBeenExecuted(error: unknown): boolean {
+  return error instanceof UpstreamError && error.fault !== 'unreachable' && error.fault !== 'full';
+}

@@ -38,6 +38,8 @@ export type LevelOptions = {
   readonly folder: string;
   /** Must match the stored count, because it determines which shard holds each group. */
   readonly shardCount: number;
+  /** Opens the store even if it has been imported into Kafka. */
+  readonly allowsMoved?: boolean;
   /** Without a clock, opening has no timeout and large writes do not yield to the event loop. */
   readonly clock?: Pick<Clock, 'after' | 'soon'>;
   readonly log?: Log;

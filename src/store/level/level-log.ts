@@ -9,6 +9,8 @@ import { WorkBudget } from './work-budget.ts';
 
 /** The size limits of a {@link LevelLog}, in bytes of keys and values. */
 export type LevelLogBounds = {
+  /** A batch with a larger record is rejected with MESSAGE_TOO_LARGE. The default is no limit. */
+  readonly recordBytesMax?: number;
   /** A larger batch is rejected with MESSAGE_TOO_LARGE. */
   readonly batchBytesMax: number;
   /** Appends are combined into one write up to this size. A larger append is written alone. */
@@ -45,21 +47,30 @@ class AdmittedBatch implements RecordBatch {
    * Encodes the records, but defers the target assignment records that exceed
    * {@link TARGET_ENCODING_BUDGET}. Throws {@link LogError} on failure.
    */
-  constructor({ shard, timestampMs, records }: RecordBatch) {
+  constructor(
+    { shard, timestampMs, records }: RecordBatch,
+    recordBytesMax = Number.POSITIVE_INFINITY,
+  ) {
     this.shard = shard;
     this.timestampMs = timestampMs;
     this.records = records;
     const budget = new WorkBudget(TARGET_ENCODING_BUDGET);
     let bytes = 0;
     for (const record of records) {
-      if (isTarget(record) && budget.isExhausted) {
+      const deferredBytes =
+        isTarget(record) && budget.isExhausted ? targetBytesMax(record) : undefined;
+      if (deferredBytes !== undefined && deferredBytes <= recordBytesMax) {
         this.changes.push(undefined);
         this.unencodedCount++;
-        bytes += targetBytesMax(record);
+        bytes += deferredBytes;
         continue;
       }
       const change = toChange(shard, record);
       const size = sizeOf(change);
+      if (size > recordBytesMax) {
+        const text = `Cannot append to shard ${shard}: a record of group "${record.groupId}" has ${size} bytes, but the limit is ${recordBytesMax}. Raise max.message.bytes of the state topic.`;
+        throw new LogError('MESSAGE_TOO_LARGE', text);
+      }
       if (isTarget(record)) budget.add(size);
       this.changes.push(change);
       bytes += size;
@@ -88,7 +99,7 @@ type Append = {
  * caller would not know whether it was stored.
  */
 export class LevelLog implements RecordLog {
-  readonly #keyValues: KeyValues;
+  readonly #keyValues: Pick<KeyValues, 'scan' | 'write'>;
   readonly #clock: Pick<Clock, 'soon'>;
   readonly #bounds: LevelLogBounds;
   #queue: Append[] = [];
@@ -98,7 +109,7 @@ export class LevelLog implements RecordLog {
   #idle: Promise<void> = Promise.resolve();
 
   constructor(
-    keyValues: KeyValues,
+    keyValues: Pick<KeyValues, 'scan' | 'write'>,
     clock: Pick<Clock, 'soon'>,
     bounds: LevelLogBounds = defaultLevelLogBounds,
   ) {
@@ -181,7 +192,7 @@ export class LevelLog implements RecordLog {
 
   #admit(batch: RecordBatch): AdmittedBatch {
     if (batch instanceof AdmittedBatch) return batch;
-    const admitted = new AdmittedBatch(batch);
+    const admitted = new AdmittedBatch(batch, this.#bounds.recordBytesMax);
     const { batchBytesMax } = this.#bounds;
     if (admitted.bytes > batchBytesMax) {
       const text = `Cannot append to shard ${batch.shard}: the batch has ${admitted.bytes} bytes, but the limit is ${batchBytesMax}`;

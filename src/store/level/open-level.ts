@@ -11,16 +11,21 @@ export type OpenStore = { readonly level: Level; readonly watermark: Watermark }
 
 export const encodings = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
 
-type CheckedOptions = { readonly folder: string; readonly shardCount: number };
+type CheckedOptions = {
+  readonly folder: string;
+  readonly shardCount: number;
+  readonly allowsMoved?: boolean;
+};
 
 /** Verifies the files, opens or creates the database, and validates its header. */
-export async function openChecked({ folder, shardCount }: CheckedOptions): Promise<OpenStore> {
+export async function openChecked(options: CheckedOptions): Promise<OpenStore> {
+  const { folder } = options;
   let level: Level | undefined;
   try {
     await makeFolder(folder);
     await requireIntact(folder);
     level = await openLevel(folder, { createIfMissing: true });
-    await checkHeader(level, { folder, shardCount });
+    await checkHeader(level, options);
     return { level, watermark: await Watermark.open(folder) };
   } catch (thrown) {
     await level?.close();
@@ -86,7 +91,10 @@ export async function openLevel(
 }
 
 /** Writes the header of a new store, or checks the format and shard count of an existing one. */
-async function checkHeader(level: Level, { folder, shardCount }: CheckedOptions): Promise<void> {
+async function checkHeader(
+  level: Level,
+  { folder, shardCount, allowsMoved }: CheckedOptions,
+): Promise<void> {
   const stored = await level.get(HEADER_KEY, encodings);
   if (stored === undefined) {
     for await (const _ of level.keys({ ...encodings, limit: 1 })) {
@@ -105,6 +113,12 @@ async function checkHeader(level: Level, { folder, shardCount }: CheckedOptions)
       `Cannot open the store in ${folder}: it is not a Headgate store. Use a different --data-dir.`,
     );
   }
+  if (header.movedTo !== undefined && !allowsMoved) {
+    throw new StoreError(
+      'moved',
+      `Cannot open the store in ${folder}: it was imported into the topic ${header.movedTo}. Set store=kafka, or create a new directory with "headgate store export".`,
+    );
+  }
   if (header.format > FORMAT_VERSION) {
     throw new StoreError(
       'newerFormat',
@@ -119,10 +133,15 @@ async function checkHeader(level: Level, { folder, shardCount }: CheckedOptions)
   }
 }
 
-function parseHeader(stored: Buffer): { format: number; shards: number } | undefined {
+function parseHeader(
+  stored: Buffer,
+): { format: number; shards: number; movedTo?: string } | undefined {
   try {
-    const { format, shards } = JSON.parse(stored.toString('utf8'));
-    return Number.isInteger(format) && Number.isInteger(shards) ? { format, shards } : undefined;
+    const header = JSON.parse(stored.toString('utf8'));
+    const { format, shards } = header.original ?? header;
+    return Number.isInteger(format) && Number.isInteger(shards)
+      ? { format, shards, movedTo: header.movedTo }
+      : undefined;
   } catch {
     return undefined;
   }

@@ -1,0 +1,108 @@
+import type { Command } from 'commander';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import type { Config } from '../config/config.ts';
+import { formatHostPort } from '../config/host-port.ts';
+import { systemClock } from '../lib/clock.ts';
+import { exportStore } from '../store/kafka/export-store.ts';
+import { importStore } from '../store/kafka/import-store.ts';
+import { StoreClient } from '../store/kafka/store-client.ts';
+import { StoreError } from '../store/store-error.ts';
+import type { StoredAddress } from '../store/stored-addresses.ts';
+import { StoreConnections } from '../upstream/store-connections.ts';
+import { CommandError, type CommandIo } from './command-io.ts';
+import { listOption } from './flags.ts';
+import { type ConfigFlags, loadConfig } from './load-config.ts';
+
+/** Registers `store import` and `store export`, which move state between LevelDB and Kafka. */
+export function addTransferCommands(store: Command, io: CommandIo): void {
+  withConfigOptions(store.command('import'), 'the data directory of the stopped gateway')
+    .description('move a data directory to the Kafka store')
+    .action(async (flags: ConfigFlags) => {
+      const { config } = loadConfig(flags, io);
+      const folder = config.store.dataDir;
+      await withClient(config, `import ${folder}`, async (client, clusterId) => {
+        const { stateRecords, journalRecords, addresses } = await importStore(client, {
+          folder,
+          clusterId,
+          journalBounds: config.journal,
+        });
+        const { stateTopic, journalTopic } = client.names;
+        io.out(
+          `Imported and verified ${stateRecords} records in ${stateTopic} and ${journalRecords} in ${journalTopic}.\n`,
+        );
+        io.out(`${folder} is marked as moved and can no longer be served.\n`);
+        io.out(`Start the instances with these settings:\n${formatSettings(config, addresses)}`);
+      });
+    });
+  withConfigOptions(store.command('export'), 'the new or empty directory to create the store in')
+    .description('copy the Kafka store to a new data directory')
+    .action(async (flags: ConfigFlags) => {
+      const { config } = loadConfig(flags, io);
+      const folder = config.store.dataDir;
+      await withClient(config, `export to ${folder}`, async (client, clusterId) => {
+        io.out(
+          `Exported and verified ${await exportStore(client, clusterId, folder)} entries in ${folder}.\n`,
+        );
+        io.out('The topics are unchanged. Do not serve this directory while instances use them.\n');
+      });
+    });
+}
+
+function withConfigOptions(command: Command, dataDirHelp: string): Command {
+  return command
+    .option('--data-dir <directory>', dataDirHelp)
+    .option('--upstream <servers>', 'the bootstrap servers of the Kafka cluster')
+    .option('--config <file>', "the server's settings")
+    .addOption(listOption('--set <key=value>', 'override a setting (repeatable)'));
+}
+
+async function withClient(
+  { upstream, store, shards }: Config,
+  action: string,
+  work: (client: StoreClient, clusterId: string) => Promise<void>,
+): Promise<void> {
+  if (upstream === undefined) {
+    throw new CommandError(
+      `Cannot ${action}: no cluster is configured. Use --upstream or --config.`,
+    );
+  }
+  // Every failure that matters ends the command with an error, so nothing needs to be logged.
+  const brokers = new StoreConnections({ ...upstream, failFast: true }, systemClock, {
+    warn() {},
+    error() {},
+  });
+  const client = new StoreClient({
+    brokers,
+    clock: systemClock,
+    name: store.name,
+    shardCount: shards.count,
+  });
+  try {
+    await work(client, await brokers.connect());
+  } catch (error) {
+    throw error instanceof StoreError
+      ? error
+      : new CommandError(`Cannot ${action}: ${errorMessage(error)}`);
+  } finally {
+    client.close();
+    brokers.close();
+  }
+}
+
+/** The settings include `gateway.addresses`, so that clients find each broker at its old port. */
+function formatSettings(
+  { store, listen, upstream }: Config,
+  stored: readonly StoredAddress[],
+): string {
+  const addresses = new Map([
+    ...stored.map(({ nodeId, port }) => [nodeId, { host: listen.host, port }] as const),
+    ...(upstream?.gatewayAddresses ?? []),
+  ]);
+  const pairs = Array.from(
+    addresses,
+    ([nodeId, address]) => `${nodeId}=${formatHostPort(address)}`,
+  );
+  const lines = ['store=kafka', `ha.name=${store.name}`];
+  if (pairs.length > 0) lines.push(`gateway.addresses=${pairs.join(',')}`);
+  return lines.map((line) => `  ${line}\n`).join('');
+}

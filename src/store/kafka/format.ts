@@ -1,0 +1,148 @@
+/**
+ * The stored format of the Kafka store, which is described in docs/kafka-store.md. Every later
+ * release must be able to read it.
+ *
+ * The rest of Headgate uses the keys of `layout.ts`. This file converts between them and records.
+ */
+
+import { gunzipSync, gzipSync } from 'node:zlib';
+import type { JournalEntry } from '../../../actors/ports.ts';
+import { shardOf } from '../../../machines/model/ids.ts';
+import type { Change } from '../key-values.ts';
+import { keyOf, prefixes, toJson, uint16Key } from '../layout.ts';
+import { StoreError } from '../store-error.ts';
+
+/** Increment this when older builds can no longer read the state topic. */
+export const KAFKA_FORMAT_VERSION = 1;
+
+/** This shard also holds the broker configs, so every instance reads it. */
+export const FIRST_SHARD = 0;
+
+/** A key starts with its record type (int16). All other types are group records. */
+const RECORD_TYPES = { claim: 30_000, overrides: 30_001, description: 30_002 } as const;
+const TYPE_BYTES = 2;
+/** The size of the prefix and the shard number in the layout key of a group record. */
+const SHARD_PREFIX_BYTES = 3;
+const BROKER_RESOURCE_TYPE = 4;
+const DESCRIPTION_BYTES_MAX = 256 * 1024 * 1024;
+
+export const CLAIM_KEY = uint16Key(RECORD_TYPES.claim);
+
+/** A null value is a tombstone. */
+export type StoredRecord = { readonly key: Buffer; readonly value: Buffer | null };
+
+/** The JSON value of a claim record. */
+export type Claim = { readonly format: number; readonly shards: number; readonly storeId: string };
+
+/** The JSON value of a journal record: an entry, or a count of entries that are missing. */
+export type JournalValue = {
+  readonly entry?: JournalEntry;
+  readonly missing?: { readonly count: number; readonly latestAtMs: number };
+};
+
+export type StoreNames = ReturnType<typeof storeNames>;
+
+/** Derives the names that a deployment uses in Kafka from `ha.name`. */
+export function storeNames(name: string) {
+  return {
+    stateTopic: `${name}-state`,
+    journalTopic: `${name}-journal`,
+    instanceGroup: `${name}-instances`,
+    importTransaction: `${name}-import`,
+    shardTransaction: (shard: number) => `${name}-shard-${shard}`,
+    /** Instances that start together agree on this id without having to communicate. */
+    defaultStoreId: `kafka:${name}`,
+  };
+}
+
+export function encodeClaim(shards: number, storeId: string): StoredRecord {
+  const claim: Claim = { format: KAFKA_FORMAT_VERSION, shards, storeId };
+  return { key: CLAIM_KEY, value: toJson(claim) };
+}
+
+/** @throws StoreError if the claim is invalid, or has a newer format or another shard count. */
+export function decodeClaim(value: Buffer | undefined, topic: string, shardCount: number): Claim {
+  const { format, shards, storeId } = parseObject<Claim>(value);
+  if (typeof format === 'number' && format > KAFKA_FORMAT_VERSION) {
+    const text = `Cannot use the topic ${topic}: it has format version ${format}, but this build supports up to ${KAFKA_FORMAT_VERSION}. Upgrade Headgate.`;
+    throw new StoreError('newerFormat', text);
+  }
+  if (typeof format !== 'number' || typeof shards !== 'number' || typeof storeId !== 'string') {
+    const text = `Cannot use the topic ${topic}: it holds records, but it is not a Headgate store. Use a different ha.name.`;
+    throw new StoreError('foreign', text);
+  }
+  if (shards !== shardCount) {
+    const text = `Cannot use the topic ${topic}: it was written with offsets.topic.num.partitions=${shards}, not ${shardCount}. Restore the setting or use a different ha.name.`;
+    throw new StoreError('wrongShardCount', text);
+  }
+  return { format, shards, storeId };
+}
+
+/** Returns the shard that stores a layout key, or undefined if the state topic does not hold it. */
+export function shardOfKey(key: Buffer, shardCount: number): number | undefined {
+  switch (key[0]) {
+    case prefixes.records:
+      return key.readUInt16BE(1);
+    case prefixes.overrides:
+      return isBrokerConfig(key) ? FIRST_SHARD : shardOf(key.toString('utf8', 2), shardCount);
+    case prefixes.descriptions:
+      return shardOf(key.toString('utf8', 3, 3 + key.readUInt16BE(1)), shardCount);
+    default:
+      return undefined;
+  }
+}
+
+export function isBrokerConfig(layoutKey: Buffer): boolean {
+  return layoutKey[0] === prefixes.overrides && layoutKey[1] === BROKER_RESOURCE_TYPE;
+}
+
+export function toStoredRecord(change: Change): StoredRecord {
+  const { key } = change;
+  const value = change.type === 'put' ? change.value : null;
+  const withType = (type: number) => Buffer.concat([uint16Key(type), key.subarray(1)]);
+  switch (key[0]) {
+    case prefixes.records:
+      return { key: key.subarray(SHARD_PREFIX_BYTES), value };
+    case prefixes.overrides:
+      return { key: withType(RECORD_TYPES.overrides), value };
+    case prefixes.descriptions:
+      return { key: withType(RECORD_TYPES.description), value: value && gzipSync(value) };
+    default:
+      throw new RangeError(`The state topic cannot hold the key ${key.toString('hex')}`);
+  }
+}
+
+export function toLayoutKey(shard: number, recordKey: Buffer): Buffer {
+  switch (recordKey.length < TYPE_BYTES ? undefined : recordKey.readUInt16BE()) {
+    case RECORD_TYPES.overrides:
+      return keyOf(prefixes.overrides, recordKey.subarray(TYPE_BYTES));
+    case RECORD_TYPES.description:
+      return keyOf(prefixes.descriptions, recordKey.subarray(TYPE_BYTES));
+    default:
+      return keyOf(prefixes.records, uint16Key(shard), recordKey);
+  }
+}
+
+export function toLayoutValue(layoutKey: Buffer, recordValue: Buffer): Buffer {
+  if (layoutKey[0] !== prefixes.descriptions) return recordValue;
+  return gunzipSync(recordValue, { maxOutputLength: DESCRIPTION_BYTES_MAX });
+}
+
+export function encodeJournalRecord(groupId: string, value: JournalValue): StoredRecord {
+  return { key: Buffer.from(groupId, 'utf8'), value: toJson(value) };
+}
+
+/** Returns neither field for a value that this build does not understand. */
+export function decodeJournalValue(value: Buffer | null): JournalValue {
+  const { entry, missing } = parseObject<JournalValue>(value);
+  if (typeof entry?.groupId === 'string') return { entry };
+  return typeof missing?.count === 'number' ? { missing } : {};
+}
+
+function parseObject<T>(value: Buffer | null | undefined): Partial<T> {
+  try {
+    return JSON.parse(value?.toString('utf8') ?? '{}') ?? {};
+  } catch {
+    return {};
+  }
+}

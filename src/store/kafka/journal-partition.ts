@@ -1,0 +1,101 @@
+import type { LogRecord } from '../../wire/record-batch.ts';
+import { addPruned, type Pruned } from '../journal/pruned-entries.ts';
+import type { SequencedEntry } from '../level/level-journal.ts';
+import { SerialQueue } from '../serial-queue.ts';
+import { decodeJournalValue } from './format.ts';
+import { PartitionReader } from './partition-reader.ts';
+import type { StoreClient } from './store-client.ts';
+
+type CachedRecord = { readonly groupId: string; readonly value: Buffer };
+
+/** An estimate of the memory that a cached record uses in addition to its value. */
+const RECORD_OVERHEAD_BYTES = 200;
+/** The first member's join takes a new group to at most this epoch. */
+const FIRST_GROUP_EPOCH_MAX = 2;
+
+/** The latest records of a journal partition, up to a size limit. An entry's sequence is its offset. */
+export class JournalPartition {
+  readonly #reader: PartitionReader;
+  readonly #bytesMax: number;
+  readonly #updates = new SerialQueue();
+  /** The records by offset, oldest first. */
+  readonly #records = new Map<number, CachedRecord>();
+  #bytes = 0;
+  #hasEvicted = false;
+
+  constructor(client: StoreClient, partition: number, bytesMax: number) {
+    const source = { topic: client.names.journalTopic, partition };
+    this.#reader = new PartitionReader(client, source, (record) => this.#add(record));
+    this.#bytesMax = bytesMax;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Reads the records that were added since the last update, and drops those that have expired. */
+  update(): Promise<void> {
+    return this.#updates.run(async () => {
+      await this.#reader.read('stable');
+      this.#evict();
+    });
+  }
+
+  entries(
+    groupId: string,
+    { limit, after }: { readonly limit: number; readonly after?: number },
+  ): SequencedEntry[] {
+    const records = this.#recordsOf(groupId).filter(([sequence]) => sequence > (after ?? -1));
+    const entries: SequencedEntry[] = [];
+    for (const [sequence, value] of after === undefined ? records.reverse() : records) {
+      if (entries.length >= limit) break;
+      const { entry } = decodeJournalValue(value);
+      if (entry !== undefined) entries.push({ sequence, ...entry });
+    }
+    return after === undefined ? entries.reverse() : entries;
+  }
+
+  /** The count is a lower bound, because Kafka does not report whose records it has deleted. */
+  pruned(groupId: string): Pruned | undefined {
+    const [oldest] = this.entries(groupId, { limit: 1, after: -1 });
+    const isTruncated = this.#hasEvicted || this.#reader.startOffset > 0n;
+    let pruned: Pruned | undefined;
+    if (
+      isTruncated &&
+      oldest &&
+      (oldest.cause !== 'join' || oldest.groupEpoch > FIRST_GROUP_EPOCH_MAX)
+    ) {
+      pruned = { count: 1, latestAtMs: oldest.atMs };
+    }
+    for (const [, value] of this.#recordsOf(groupId)) {
+      // Searching the bytes first avoids parsing every entry.
+      const missing = value.includes('"missing"') && decodeJournalValue(value).missing;
+      if (missing) pruned = addPruned(missing, pruned);
+    }
+    return pruned;
+  }
+
+  #recordsOf(groupId: string): [offset: number, value: Buffer][] {
+    const records: [number, Buffer][] = [];
+    for (const [offset, record] of this.#records) {
+      if (record.groupId === groupId) records.push([offset, record.value]);
+    }
+    return records;
+  }
+
+  #add({ offset, key, value }: LogRecord): void {
+    if (key === null || value === null) return;
+    this.#records.set(Number(offset), { groupId: key.toString('utf8'), value: Buffer.from(value) });
+    this.#bytes += value.length + RECORD_OVERHEAD_BYTES;
+    if (this.#bytes > this.#bytesMax) this.#evict();
+  }
+
+  #evict(): void {
+    for (const [offset, { value }] of this.#records) {
+      if (this.#bytes <= this.#bytesMax && offset >= this.#reader.startOffset) return;
+      this.#records.delete(offset);
+      this.#bytes -= value.length + RECORD_OVERHEAD_BYTES;
+      this.#hasEvicted = true;
+    }
+  }
+}

@@ -1,0 +1,178 @@
+import type { JournalEntry, JournalPort, Log } from '../../../actors/ports.ts';
+import { shardOf } from '../../../machines/model/ids.ts';
+import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
+import { withTimeout } from '../../lib/with-timeout.ts';
+import { addPruned, type Pruned } from '../journal/pruned-entries.ts';
+import { WriteBuffer } from '../journal/write-buffer.ts';
+import type { JournalReader, SequencedEntry } from '../level/level-journal.ts';
+import { SerialQueue } from '../serial-queue.ts';
+import { singleLineMessage } from '../store-error.ts';
+import { encodeJournalRecord, type StoredRecord } from './format.ts';
+import { JournalPartition } from './journal-partition.ts';
+import { produce, recordBytes, recordBytesMax, splitIntoBatches } from './produce.ts';
+import type { StoreClient } from './store-client.ts';
+
+export type KafkaJournalOptions = {
+  readonly client: StoreClient;
+  readonly log: Log;
+  /** `journal.max.bytes` */
+  readonly bytesMax: number;
+  readonly messageBytesMax: number;
+};
+
+/** `ifDropped` counts the entries that are missing if the record cannot be written. */
+type PendingRecord = StoredRecord & { readonly groupId: string; readonly ifDropped: Pruned };
+
+const CACHE_BYTES_MAX = 64 * 1024 * 1024;
+/** The maximum number of entries that are encoded without yielding. */
+const WRITE_MAX = 250;
+const FLUSH_AFTER_MS = 100;
+/** How long a read or a shutdown waits for buffered entries to be written. */
+const FLUSH_TIMEOUT_MS = 2_000;
+const DROPPED_GROUPS_MAX = 10_000;
+
+/**
+ * Stores the journal in the journal topic.
+ *
+ * Entries are written in the background without a transaction, so a crash can lose the latest ones.
+ * A partition is read only on demand. The journal therefore does not delay a takeover, and any
+ * instance can read any group's entries.
+ */
+export class KafkaJournal implements JournalPort, JournalReader {
+  readonly #options: KafkaJournalOptions;
+  readonly #warnings: Pick<Log, 'warn'>;
+  readonly #pending = new WriteBuffer();
+  /** The counts of dropped entries by group. They are written with the next entries. */
+  readonly #dropped = new Map<string, Pruned>();
+  /** The cached partitions, least recently used first. */
+  readonly #partitions = new Map<number, JournalPartition>();
+  /** Reads run one at a time, so that only one partition grows before the cache is trimmed. */
+  readonly #reads = new SerialQueue();
+  #cancelTimer: (() => void) | undefined;
+  #flushing: Promise<void> | undefined;
+  #isClosed = false;
+
+  constructor(options: KafkaJournalOptions) {
+    this.#options = options;
+    this.#warnings = rateLimitedWarnings(options.log, options.client.clock);
+  }
+
+  /** The size of the cached entries. */
+  get bytes(): number {
+    return [...this.#partitions.values()].reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  write(entry: JournalEntry): void {
+    if (this.#isClosed || this.#options.bytesMax === 0) return;
+    const dropped = this.#pending.add(entry);
+    if (dropped !== undefined) this.#drop([lossOf(dropped)], 'the write buffer is full');
+    this.#cancelTimer ??= this.#options.client.clock.after(
+      FLUSH_AFTER_MS,
+      () => void this.#flush(),
+    );
+  }
+
+  async read(
+    groupId: string,
+    options: { readonly limit: number; readonly after?: number },
+  ): Promise<readonly SequencedEntry[]> {
+    return (await this.#partitionOf(groupId)).entries(groupId, options);
+  }
+
+  async pruned(groupId: string): Promise<Pruned | undefined> {
+    const stored = (await this.#partitionOf(groupId)).pruned(groupId);
+    const dropped = this.#dropped.get(groupId);
+    return dropped === undefined ? stored : addPruned(dropped, stored);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await withTimeout(this.#options.client.clock, FLUSH_TIMEOUT_MS, this.#flush());
+  }
+
+  async #partitionOf(groupId: string): Promise<JournalPartition> {
+    const { client } = this.#options;
+    const bytesMax = Math.min(this.#options.bytesMax, CACHE_BYTES_MAX);
+    const shard = shardOf(groupId, client.shardCount);
+    await withTimeout(client.clock, FLUSH_TIMEOUT_MS, this.#flush());
+    return this.#reads.run(async () => {
+      const partition =
+        this.#partitions.get(shard) ?? new JournalPartition(client, shard, bytesMax);
+      // If the update fails, the partition stays out of the cache and the next read starts afresh.
+      this.#partitions.delete(shard);
+      await partition.update();
+      this.#partitions.set(shard, partition);
+      for (const cached of this.#partitions.keys()) {
+        if (this.bytes <= bytesMax) break;
+        this.#partitions.delete(cached);
+      }
+      return partition;
+    });
+  }
+
+  /** Resolves when the buffer is empty. Never rejects. */
+  async #flush(): Promise<void> {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    while (this.#pending.size > 0 || this.#flushing !== undefined) {
+      this.#flushing ??= this.#writeEntries(this.#pending.take(WRITE_MAX)).finally(() => {
+        this.#flushing = undefined;
+      });
+      await this.#flushing;
+    }
+  }
+
+  async #writeEntries(entries: readonly JournalEntry[]): Promise<void> {
+    const { client, messageBytesMax } = this.#options;
+    const records: PendingRecord[] = [
+      ...Array.from(this.#dropped, ([groupId, missing]) => ({
+        ...encodeJournalRecord(groupId, { missing }),
+        groupId,
+        ifDropped: missing,
+      })),
+      ...entries.map((entry) => ({
+        ...encodeJournalRecord(entry.groupId, { entry }),
+        ...lossOf(entry),
+      })),
+    ];
+    this.#dropped.clear();
+    const byShard = new Map<number, PendingRecord[]>();
+    for (const record of records) {
+      if (recordBytes(record) > recordBytesMax(messageBytesMax)) {
+        this.#drop([record], `an entry exceeds max.message.bytes of ${client.names.journalTopic}`);
+        continue;
+      }
+      const shard = shardOf(record.groupId, client.shardCount);
+      const shardRecords = byShard.get(shard) ?? [];
+      shardRecords.push(record);
+      byShard.set(shard, shardRecords);
+    }
+    await Promise.all(
+      Array.from(byShard, ([shard, shardRecords]) => this.#send(shard, shardRecords)),
+    );
+  }
+
+  async #send(partition: number, records: readonly PendingRecord[]): Promise<void> {
+    const { client, messageBytesMax } = this.#options;
+    const topic = client.names.journalTopic;
+    for (const batch of splitIntoBatches(records, messageBytesMax)) {
+      await client
+        .retry(`write to ${topic}-${partition}`, () => produce(client, { topic, partition }, batch))
+        .catch((error: unknown) => this.#drop(batch, singleLineMessage(error)));
+    }
+  }
+
+  #drop(losses: readonly Loss[], reason: string): void {
+    this.#warnings.warn({ reason }, 'Dropping journal entries');
+    for (const { groupId, ifDropped } of losses) {
+      if (this.#dropped.size >= DROPPED_GROUPS_MAX && !this.#dropped.has(groupId)) continue;
+      this.#dropped.set(groupId, addPruned(ifDropped, this.#dropped.get(groupId)));
+    }
+  }
+}
+
+type Loss = Pick<PendingRecord, 'groupId' | 'ifDropped'>;
+
+function lossOf({ groupId, atMs }: JournalEntry): Loss {
+  return { groupId, ifDropped: { count: 1, latestAtMs: atMs } };
+}

@@ -1,0 +1,157 @@
+import { ERROR_CODES } from '../../wire/errors.ts';
+import { StoreError, singleLineMessage } from '../store-error.ts';
+import type { Destination } from './brokers.ts';
+import { mayHaveBeenExecuted } from './brokers.ts';
+import type { StoredRecord } from './format.ts';
+import { CHANNEL_COUNT, produce, splitIntoBatches } from './produce.ts';
+import { checkErrorCode, type StoreClient, type TopicPartition, topicAcl } from './store-client.ts';
+
+export type ProducerOptions = {
+  readonly transactionalId: string;
+  /** The broker aborts a transaction that stays open for longer. */
+  readonly transactionTimeoutMs: number;
+  /** Spreads producers over the connections to their coordinator. */
+  readonly channel: number;
+  readonly signal?: AbortSignal | undefined;
+};
+
+/** Sequence numbers wrap around after the largest int32. */
+const SEQUENCE_MODULUS = 2 ** 31;
+const SHARD_TRANSACTION_TIMEOUT_MS = 30_000;
+
+/** Creates the producer of a shard. All owners of the shard use the same transactional id. */
+export function shardProducer(
+  client: StoreClient,
+  shard: number,
+  signal?: AbortSignal,
+): TransactionalProducer {
+  return new TransactionalProducer(client, {
+    transactionalId: client.names.shardTransaction(shard),
+    transactionTimeoutMs: SHARD_TRANSACTION_TIMEOUT_MS,
+    channel: shard,
+    signal,
+  });
+}
+
+/**
+ * Writes transactions under one producer epoch. Methods reject with `StoreError`, after which the
+ * producer must not be used again.
+ */
+export class TransactionalProducer {
+  readonly #client: StoreClient;
+  readonly #options: ProducerOptions;
+  readonly #acl: string;
+  readonly #positions = new Map<string, { sequence: number; offset: bigint }>();
+  #identity = { producerId: -1n, producerEpoch: -1 };
+  #coordinatorId: number | undefined;
+
+  constructor(client: StoreClient, options: ProducerOptions) {
+    this.#client = client;
+    this.#options = options;
+    this.#acl = `Write on the transactional id ${options.transactionalId}`;
+  }
+
+  /** Checks that the transactional id is authorized, without fencing its current producer. */
+  checkAccess(): Promise<void> {
+    return this.#requestCoordinator('find the coordinator', async () => ERROR_CODES.NONE);
+  }
+
+  /** Fences all earlier producers with this transactional id, and aborts their open transaction. */
+  initialize(): Promise<void> {
+    const { transactionalId, transactionTimeoutMs } = this.#options;
+    return this.#requestCoordinator('initialize the producer', async (coordinator) => {
+      const body = { transactionalId, transactionTimeoutMs };
+      const { errorCode, producerId, producerEpoch } = await this.#client.brokers.request(
+        coordinator,
+        'InitProducerId',
+        body,
+      );
+      this.#identity = { producerId, producerEpoch };
+      return errorCode;
+    });
+  }
+
+  /** Adds a topic's partitions to the transaction, which begins with the first such call. */
+  addPartitions(topic: string, partitions: readonly number[]): Promise<void> {
+    return this.#requestCoordinator('begin a transaction', async (coordinator) => {
+      const response = await this.#client.brokers.request(coordinator, 'AddPartitionsToTxn', {
+        v3AndBelowTransactionalId: this.#options.transactionalId,
+        v3AndBelowProducerId: this.#identity.producerId,
+        v3AndBelowProducerEpoch: this.#identity.producerEpoch,
+        v3AndBelowTopics: [{ name: topic, partitions }],
+      });
+      const code = response.resultsByTopicV3AndBelow
+        .flatMap(({ resultsByPartition }) => resultsByPartition)
+        .map(({ partitionErrorCode }) => partitionErrorCode)
+        .find((code) => code !== ERROR_CODES.NONE && code !== ERROR_CODES.OPERATION_NOT_ATTEMPTED);
+      if (code === ERROR_CODES.TOPIC_AUTHORIZATION_FAILED) checkErrorCode(code, topicAcl(topic));
+      // The lookup throws a clearer error if the topic has been deleted.
+      if (code === ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION) await this.#client.describeTopic(topic);
+      return code ?? ERROR_CODES.NONE;
+    });
+  }
+
+  /** Writes to a partition of the transaction, and returns the offset after the last record. */
+  async send(
+    target: TopicPartition,
+    records: readonly StoredRecord[],
+    messageBytesMax: number,
+  ): Promise<bigint> {
+    const { transactionalId, signal } = this.#options;
+    const name = `${target.topic}-${target.partition}`;
+    const position = this.#positions.get(name) ?? { sequence: 0, offset: 0n };
+    this.#positions.set(name, position);
+    for (const batch of splitIntoBatches(records, messageBytesMax)) {
+      // A retry has the same sequence number, so the broker does not append the batch twice.
+      const identity = { transactionalId, ...this.#identity, baseSequence: position.sequence };
+      const offset = await this.#client.retry(
+        `write to ${name}`,
+        () => produce(this.#client, target, batch, identity),
+        signal,
+      );
+      if (offset < position.offset) {
+        const text = `Cannot write to ${name}: the partition has lost records, because it was truncated or its topic was created again.`;
+        throw new StoreError('failed', text);
+      }
+      position.sequence = (position.sequence + batch.length) % SEQUENCE_MODULUS;
+      position.offset = offset + BigInt(batch.length);
+    }
+    return position.offset;
+  }
+
+  commit(): Promise<void> {
+    const { transactionalId } = this.#options;
+    return this.#requestCoordinator('commit a transaction', async (coordinator) => {
+      try {
+        const body = { transactionalId, ...this.#identity, committed: true };
+        return (await this.#client.brokers.request(coordinator, 'EndTxn', body)).errorCode;
+      } catch (cause) {
+        if (!mayHaveBeenExecuted(cause)) throw cause;
+        // Do not retry: the unanswered request could arrive later and commit half of the next
+        // transaction (KIP-890). Only a new producer epoch makes it harmless.
+        throw new Error(`its outcome is unknown (${singleLineMessage(cause)})`, { cause });
+      }
+    });
+  }
+
+  /** @param send makes one attempt and returns the error code of the response. */
+  #requestCoordinator(
+    action: string,
+    send: (coordinator: Destination) => Promise<number>,
+  ): Promise<void> {
+    const { transactionalId, channel, signal } = this.#options;
+    const attempt = async (): Promise<void> => {
+      const nodeId =
+        this.#coordinatorId ??
+        (await this.#client.findCoordinator('transaction', transactionalId, this.#acl));
+      signal?.throwIfAborted();
+      this.#coordinatorId = undefined;
+      const code = await send({ nodeId, channel: `transactions ${channel % CHANNEL_COUNT}` });
+      if (code === ERROR_CODES.NONE || code === ERROR_CODES.CONCURRENT_TRANSACTIONS) {
+        this.#coordinatorId = nodeId;
+      }
+      checkErrorCode(code, this.#acl);
+    };
+    return this.#client.retry(`${action} of ${transactionalId}`, attempt, signal);
+  }
+}

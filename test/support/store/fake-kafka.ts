@@ -1,0 +1,295 @@
+import { type Brokers, type Destination, VERSION_CAPS } from '../../../src/store/kafka/brokers.ts';
+import {
+  type ApiName,
+  apis,
+  decodeRequest,
+  decodeResponse,
+  encodeRequest,
+  encodeResponse,
+  type RequestInput,
+  type RequestOf,
+  type ResponseInput,
+  type ResponseOf,
+} from '../../../src/wire/apis.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { Reader } from '../../../src/wire/reader.ts';
+import { decodeRecordBatches } from '../../../src/wire/record-batch.ts';
+import { Writer } from '../../../src/wire/writer.ts';
+import type { FakeCluster } from '../gateway/fake-cluster.ts';
+import { FakePartition } from './fake-partition.ts';
+
+type Topic = {
+  readonly topicId: string;
+  readonly configs: Record<string, string | null>;
+  readonly partitions: FakePartition[];
+};
+type Transaction = {
+  readonly producerId: bigint;
+  epoch: number;
+  state: 'empty' | 'open' | 'committing' | 'committed';
+  readonly partitions: Set<FakePartition>;
+};
+type Handlers = { readonly [N in ApiName]?: (body: RequestOf<N>) => ResponseInput<N> };
+
+const DEFAULT_CONFIGS = {
+  'cleanup.policy': 'delete',
+  'compression.type': 'producer',
+  'max.message.bytes': '1048588',
+};
+const UNKNOWN_TOPIC = { errorCode: ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION };
+
+/**
+ * An in-memory Kafka with topics and transactions. It has no sockets, timers or randomness. To
+ * inject delays and failures, wrap {@link request}.
+ */
+export class FakeKafka implements Brokers {
+  readonly topics = new Map<string, Topic>();
+  readonly transactions = new Map<string, Transaction>();
+  /** If set, a commit is acknowledged but stays invisible until {@link writeMarkers} is called. */
+  defersMarkers = false;
+  fetchBytesMax = Number.MAX_SAFE_INTEGER;
+  #lastId = 0;
+
+  /** Executes the request at once. Both messages pass through the codec. */
+  async request<N extends ApiName>(
+    _destination: Destination,
+    name: N,
+    body: RequestInput<N>,
+  ): Promise<ResponseOf<N>> {
+    const version = VERSION_CAPS[name] ?? apis[name].maxVersion;
+    const request = new Writer();
+    encodeRequest(name, version, body, request);
+    const response = new Writer();
+    encodeResponse(
+      name,
+      version,
+      this.handle(name, decodeRequest(name, version, new Reader(request.finish()))),
+      response,
+    );
+    return decodeResponse(name, version, new Reader(response.finish()));
+  }
+
+  handle<N extends ApiName>(name: N, body: RequestOf<N>): ResponseInput<N> {
+    const handler: Handlers[N] = this.#handlers[name];
+    if (handler === undefined) throw new Error(`FakeKafka does not implement ${name}`);
+    return handler(body);
+  }
+
+  createTopic(name: string, partitionCount: number, configs: Topic['configs'] = {}): void {
+    this.topics.set(name, {
+      topicId: `${String(++this.#lastId).padStart(21, 't')}A`,
+      configs: { ...DEFAULT_CONFIGS, ...configs },
+      partitions: Array.from({ length: partitionCount }, () => new FakePartition()),
+    });
+  }
+
+  partition(topic: string, index: number): FakePartition {
+    const partition = this.topics.get(topic)?.partitions[index];
+    if (partition === undefined) throw new Error(`No partition ${topic}-${index}`);
+    return partition;
+  }
+
+  compact(): void {
+    for (const { configs, partitions } of this.topics.values()) {
+      if (configs['cleanup.policy'] === 'compact')
+        for (const partition of partitions) partition.compact();
+    }
+  }
+
+  writeMarkers(): void {
+    for (const transaction of this.transactions.values()) {
+      if (transaction.state === 'committing') complete(transaction, true);
+    }
+  }
+
+  readonly #handlers: Handlers = {
+    Metadata: ({ topics }) => ({
+      brokers: [{ nodeId: 1, host: 'localhost', port: 0 }],
+      topics: (topics ?? []).map(({ name }) => {
+        const topic = this.topics.get(name ?? '');
+        if (topic === undefined) return { name, ...UNKNOWN_TOPIC };
+        const partitions = topic.partitions.map((_, partitionIndex) => ({
+          partitionIndex,
+          leaderId: 1,
+        }));
+        return { name, topicId: topic.topicId, partitions };
+      }),
+    }),
+    FindCoordinator: () => ({ nodeId: 1 }),
+    DescribeGroups: ({ groups }) => ({ groups: groups.map((groupId) => ({ groupId })) }),
+    CreateTopics: ({ topics }) => ({
+      topics: topics.map(({ name, numPartitions, configs }) => {
+        if (this.topics.has(name)) return { name, errorCode: ERROR_CODES.TOPIC_ALREADY_EXISTS };
+        this.createTopic(
+          name,
+          numPartitions,
+          Object.fromEntries(configs.map((config) => [config.name, config.value])),
+        );
+        return { name, numPartitions };
+      }),
+    }),
+    DescribeConfigs: ({ resources }) => ({
+      results: resources.map(({ resourceType, resourceName }) => ({
+        resourceType,
+        resourceName,
+        configs: Object.entries(this.topics.get(resourceName)?.configs ?? {}).map(
+          ([name, value]) => ({ name, value }),
+        ),
+      })),
+    }),
+    InitProducerId: ({ transactionalId }) => this.#initProducerId(transactionalId ?? ''),
+    AddPartitionsToTxn: (body) => ({
+      resultsByTopicV3AndBelow: body.v3AndBelowTopics.map(({ name, partitions }) => ({
+        name,
+        resultsByPartition: partitions.map((partitionIndex) => ({
+          partitionIndex,
+          partitionErrorCode: this.#addPartition(
+            body,
+            this.topics.get(name)?.partitions[partitionIndex],
+          ),
+        })),
+      })),
+    }),
+    EndTxn: (body) => ({ errorCode: this.#endTransaction(body) }),
+    Produce: ({ topicData }) => ({
+      responses: topicData.map(({ name, partitionData }) => ({
+        name,
+        partitionResponses: partitionData.map(({ index, records }) => ({
+          index,
+          ...this.#produce(name, index, Buffer.from(records ?? [])),
+        })),
+      })),
+    }),
+    Fetch: ({ topics }) => ({
+      responses: topics.map(({ topic, partitions }) => ({
+        topic,
+        partitions: partitions.map(({ partition, fetchOffset, partitionMaxBytes }) => {
+          const bytesMax = Math.min(partitionMaxBytes, this.fetchBytesMax);
+          const fetched = this.topics
+            .get(topic)
+            ?.partitions[partition]?.fetch(fetchOffset, bytesMax);
+          return { partitionIndex: partition, ...(fetched ?? UNKNOWN_TOPIC) };
+        }),
+      })),
+    }),
+    ListOffsets: ({ topics }) => ({
+      topics: topics.map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.map(({ partitionIndex, timestamp }) => {
+          const partition = this.topics.get(name)?.partitions[partitionIndex];
+          return {
+            partitionIndex,
+            offset: (timestamp === -2n ? partition?.startOffset : partition?.endOffset) ?? 0n,
+          };
+        }),
+      })),
+    }),
+  };
+
+  #initProducerId(transactionalId: string): ResponseInput<'InitProducerId'> {
+    const transaction = this.transactions.get(transactionalId) ?? {
+      producerId: BigInt(++this.#lastId),
+      epoch: -1,
+      state: 'empty',
+      partitions: new Set(),
+    };
+    this.transactions.set(transactionalId, transaction);
+    if (transaction.state === 'committing')
+      return { errorCode: ERROR_CODES.CONCURRENT_TRANSACTIONS };
+    transaction.epoch++;
+    if (transaction.state === 'open') {
+      complete(transaction, false);
+      return { errorCode: ERROR_CODES.CONCURRENT_TRANSACTIONS };
+    }
+    transaction.state = 'empty';
+    return { producerId: transaction.producerId, producerEpoch: transaction.epoch };
+  }
+
+  #addPartition(
+    body: RequestOf<'AddPartitionsToTxn'>,
+    partition: FakePartition | undefined,
+  ): number {
+    if (partition === undefined) return UNKNOWN_TOPIC.errorCode;
+    const transaction = this.#find(
+      body.v3AndBelowTransactionalId,
+      body.v3AndBelowProducerId,
+      body.v3AndBelowProducerEpoch,
+    );
+    if (typeof transaction === 'number') return transaction;
+    transaction.state = 'open';
+    transaction.partitions.add(partition);
+    return ERROR_CODES.NONE;
+  }
+
+  #endTransaction({
+    transactionalId,
+    producerId,
+    producerEpoch,
+    committed,
+  }: RequestOf<'EndTxn'>): number {
+    const transaction = this.#find(transactionalId, producerId, producerEpoch);
+    if (typeof transaction === 'number') return transaction;
+    if (transaction.state === 'empty') return ERROR_CODES.INVALID_TXN_STATE;
+    if (committed && this.defersMarkers) transaction.state = 'committing';
+    else complete(transaction, committed);
+    return ERROR_CODES.NONE;
+  }
+
+  /** Returns the producer's transaction, or an error code. */
+  #find(transactionalId: string, producerId: bigint, epoch: number): Transaction | number {
+    const transaction = this.transactions.get(transactionalId);
+    if (transaction?.producerId !== producerId) return ERROR_CODES.INVALID_PRODUCER_ID_MAPPING;
+    if (transaction.epoch !== epoch) return ERROR_CODES.PRODUCER_FENCED;
+    return transaction.state === 'committing' ? ERROR_CODES.CONCURRENT_TRANSACTIONS : transaction;
+  }
+
+  #produce(name: string, index: number, bytes: Buffer): ReturnType<FakePartition['produce']> {
+    const topic = this.topics.get(name);
+    const partition = topic?.partitions[index];
+    if (partition === undefined) return UNKNOWN_TOPIC;
+    if (bytes.length > Number(topic?.configs['max.message.bytes']))
+      return { errorCode: ERROR_CODES.MESSAGE_TOO_LARGE };
+    const [batch] = decodeRecordBatches(bytes);
+    return batch === undefined
+      ? { errorCode: ERROR_CODES.INVALID_REQUEST }
+      : partition.produce(batch);
+  }
+}
+
+function complete(transaction: Transaction, committed: boolean): void {
+  for (const partition of transaction.partitions)
+    partition.writeMarker(transaction.producerId, transaction.epoch, committed);
+  transaction.partitions.clear();
+  transaction.state = committed ? 'committed' : 'empty';
+}
+
+const MOUNTED_APIS = [
+  'DescribeConfigs',
+  'InitProducerId',
+  'AddPartitionsToTxn',
+  'EndTxn',
+  'Produce',
+  'Fetch',
+  'ListOffsets',
+] as const;
+
+/** Gives the brokers of a fake cluster partitions and transactions, so that `store=kafka` works. */
+export function mountFakeKafka(cluster: FakeCluster, kafka = new FakeKafka()): FakeKafka {
+  const publishTopics = (): void => {
+    for (const [name, { partitions }] of kafka.topics) {
+      if (!cluster.topics.has(name)) cluster.setTopic(name, partitions.length);
+    }
+  };
+  publishTopics();
+  for (const broker of cluster.brokers) {
+    const mount = <N extends ApiName>(name: N) =>
+      broker.on(name, (body) => kafka.handle(name, body));
+    for (const name of MOUNTED_APIS) mount(name);
+    broker.on('CreateTopics', (body) => {
+      const response = kafka.handle('CreateTopics', body);
+      publishTopics();
+      return response;
+    });
+  }
+  return kafka;
+}
