@@ -23,6 +23,7 @@ import { EffectiveGroupSettings } from './group-settings.ts';
 import { createHighAvailability } from './high-availability.ts';
 import { openListenerSecurity } from './listener-security.ts';
 import { Listeners } from './listeners.ts';
+import { Relay } from './relay.ts';
 import { createRequestDispatch } from './request-dispatch.ts';
 import { startAdmin } from './start-admin.ts';
 import { startShards } from './start-shards.ts';
@@ -130,7 +131,7 @@ async function start(
   const ha = createHighAvailability({
     config,
     storage,
-    upstream: () => requireStarted(mode.upstream, 'upstream client'),
+    upstream: () => requireStarted(mode.gateway, 'gateway').upstream,
     shards: (): ShardRegistry => shards,
     log,
   });
@@ -161,6 +162,10 @@ async function start(
     closers,
   );
   lateBound.router = router;
+  const { gateway } = mode;
+  const relay =
+    ha && gateway && new Relay({ config, ha, gateway, shards, listeners, security, metrics, log });
+  closers.push(async () => relay?.close());
   // Closers run in reverse, so the listeners finish their requests before the shards close.
   closers.push(() => listeners.stop(config.stopTimeoutMs));
   metrics.watchShards(() => router.shards());
@@ -181,6 +186,7 @@ async function start(
     patterns,
     catalogue,
     authorizer,
+    relay,
     security,
     metrics,
     log,
@@ -206,6 +212,7 @@ async function start(
     metrics,
     mode,
     ha,
+    relay,
     listeners,
     security,
     log,
@@ -213,16 +220,12 @@ async function start(
   const admin = await startAdmin(config, dependencies, closers);
   closers.push(async () => api.close());
   // The handover comes first in a shutdown, so that it does not wait for slow clients.
-  if (ha !== undefined) closers.push(() => ha.ownership.handOver());
+  closers.push(async () => relay?.leave());
   const address = { host: listener.info.host, port: listener.info.port };
   // Loading a shard starts its members' session timers. Wait for the upstream cluster first, or
   // sessions could expire while heartbeats cannot be served. Meanwhile clients get retriable
   // errors.
-  const loading = mode
-    .ready()
-    .then(() =>
-      ha === undefined ? shards.load() : ha.start({ peer: address, advertised: address }),
-    );
+  const loading = mode.ready().then(() => relay?.join(address) ?? shards.load());
   // This wait depends on the cluster and the disk, so it must be abortable.
   await unlessAborted(loading, signal);
   const internalTopics = new InternalTopicMonitor({

@@ -17,7 +17,7 @@ import { catalogueConfigReader } from '../cluster/topic-config-resources.ts';
 import { TopicCreator } from '../cluster/topic-creator.ts';
 import type { Config, UpstreamConfig } from '../config/config.ts';
 import type { HostPort } from '../config/host-port.ts';
-import { createGateway } from '../gateway/gateway.ts';
+import { createGateway, type Gateway } from '../gateway/gateway.ts';
 import type { GroupOwnership } from '../gateway/placeholder/placeholder.ts';
 import { systemClock } from '../lib/clock.ts';
 import type { Metrics } from '../observe/metrics.ts';
@@ -26,7 +26,6 @@ import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts'
 import type { Listener } from '../server/listener.ts';
 import type { Standalone } from '../server/standalone.ts';
 import type { StoredAddresses } from '../store/stored-addresses.ts';
-import type { UpstreamClient } from '../upstream/client.ts';
 import type { ClusterStore } from '../upstream/cluster-monitor.ts';
 import type { LagReader } from '../upstream/group-lag.ts';
 
@@ -38,7 +37,7 @@ export type DeploymentMode = {
   readonly topicCreator: TopicCreatorPort;
   readonly readTopicConfigs: TopicConfigReader;
   readonly changelogs?: ChangelogsPort;
-  readonly upstream?: UpstreamClient;
+  readonly gateway?: Gateway;
   readonly readLag?: LagReader;
   /** Passes clients' credentials to the upstream cluster. */
   readonly saslBackend?: SaslBackend | undefined;
@@ -133,7 +132,7 @@ export function createGatewayMode(dependencies: {
     topicCreator: gateway.topicCreator,
     readTopicConfigs: gateway.readTopicConfigs,
     changelogs: gateway.changelogs,
-    upstream: gateway.upstream,
+    gateway,
     readLag: gateway.readLag,
     watcher: gateway.groupWatcher,
     nodeId: 'bootstrap',

@@ -12,6 +12,8 @@ import type { Storage } from './storage.ts';
 
 /** The components with which an instance shares its shards. See docs/high-availability.md. */
 export type HighAvailability = {
+  /** The id of the Kafka group that the instances form. */
+  readonly groupId: string;
   readonly ownership: ShardOwnership;
   readonly groups: GroupOwnership;
   /** Joins the other instances and loads this instance's shards. */
@@ -32,9 +34,10 @@ export function createHighAvailability(dependencies: {
   const { config, upstream, shards, log } = dependencies;
   const { sharedLog } = dependencies.storage;
   if (sharedLog === undefined) return undefined;
+  const groupId = `${config.store.name}-instances`;
   const ownership = new ShardOwnership({
     selfId: randomUUID(),
-    groupId: `${config.store.name}-instances`,
+    groupId,
     shardCount: config.shards.count,
     sessionTimeoutMs: config.values['ha.session.timeout.ms'],
     heartbeatIntervalMs: config.values['ha.heartbeat.interval.ms'],
@@ -44,6 +47,7 @@ export function createHighAvailability(dependencies: {
     log,
   });
   return {
+    groupId,
     ownership,
     groups: groupOwnership(sharedLog, shards),
     start(addresses) {

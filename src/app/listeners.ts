@@ -42,7 +42,12 @@ export class Listeners {
     const { server } = config;
     const brokerId = config.upstream === undefined || nodeId === 'bootstrap' ? undefined : nodeId;
     if (brokerId !== undefined && listen.port !== 0) {
-      checkPort(listen.port, 'listen on', 'gateway.port.base or gateway.addresses');
+      checkNodeId(config, brokerId);
+      checkPort(
+        listen.port,
+        'listen on',
+        'gateway.first.node.id, gateway.port.base or gateway.addresses',
+      );
       const { port } = advertisedAddress(config, listen, brokerId);
       checkPort(port, 'advertise', 'advertised.port or gateway.advertised.addresses');
     }
@@ -121,6 +126,16 @@ function advertisedAddress(
   const isInRange = listen.port !== 0 && !upstream?.gatewayAddresses.has(brokerId);
   const shift = isInRange && advertised.port !== undefined ? advertised.port - listen.port : 0;
   return { host, port: bound.port + shift };
+}
+
+/** A broker below `gateway.first.node.id` would get the bootstrap port or one before it. */
+function checkNodeId({ values }: Config, nodeId: number): void {
+  const first = values['gateway.first.node.id'] ?? 0;
+  const hasOwnPort =
+    values['gateway.port.base'] !== undefined || values['gateway.addresses']?.has(nodeId);
+  if (nodeId >= first || hasOwnPort) return;
+  const text = `Node id ${nodeId} is below gateway.first.node.id (${first}). Lower that setting, or list the broker in gateway.addresses.`;
+  throw new ListenError('ERANGE', text, { cause: undefined });
 }
 
 function checkPort(port: number, action: string, settings: string): void {

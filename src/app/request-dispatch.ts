@@ -16,6 +16,7 @@ import { createStandalone } from '../server/standalone.ts';
 import type { DeploymentMode } from './deployment-mode.ts';
 import type { EffectiveGroupSettings } from './group-settings.ts';
 import type { ListenerSecurity } from './listener-security.ts';
+import type { Relay } from './relay.ts';
 import type { Storage } from './storage.ts';
 
 /** Builds the table of request handlers and the dispatcher that serves it. */
@@ -29,12 +30,13 @@ export function createRequestDispatch(dependencies: {
   readonly patterns: TopicPatterns;
   readonly catalogue: Catalogue;
   readonly authorizer: Authorizer;
+  readonly relay: Relay | undefined;
   readonly security: ListenerSecurity;
   readonly metrics: Metrics;
   readonly log: Log;
 }): Dispatch {
   const { config, storage, settings, mode, router, descriptions } = dependencies;
-  const { patterns, catalogue, security, metrics, log } = dependencies;
+  const { patterns, catalogue, relay, security, metrics, log } = dependencies;
   const authorizer = security.aclAuthorizer ?? dependencies.authorizer;
   const configs = createConfigResources(config, storage, settings);
   const standalone = createStandalone({
@@ -52,8 +54,9 @@ export function createRequestDispatch(dependencies: {
     hasUpstream: config.upstream !== undefined,
     log,
   });
+  const handlers = mode.handlers(standalone);
   return createDispatch({
-    handlers: withAuthentication(mode.handlers(standalone), security, mode),
+    handlers: withAuthentication(relay?.wrapHandlers(handlers) ?? handlers, security, mode),
     versions: mode.versions(standalone),
     log,
     limits: config.limits.request,

@@ -9,6 +9,7 @@ const OPERATIONAL_ERRORS: ReadonlySet<string> = new Set([
   'ClientError',
   'StoreError',
   'ListenError',
+  'PeerError',
   'SecurityFileError',
   'AdminListenError',
   'UpstreamError',

@@ -251,8 +251,14 @@ function buildUpstreamConfig(values: SettingValues): UpstreamConfig | undefined 
     failFast: values['upstream.fail.fast'],
     gatewayAddresses: values['gateway.addresses'] ?? new Map(),
     advertisedAddresses: values['gateway.advertised.addresses'] ?? new Map(),
-    portBase: values['gateway.port.base'],
+    portBase: values['gateway.port.base'] ?? derivePortBase(values),
   };
+}
+
+/** Instances that share a Kafka store keep no ports, so each derives them from the node ids. */
+function derivePortBase(values: SettingValues): number | undefined {
+  const firstNodeId = values['gateway.first.node.id'] ?? (values.store === 'kafka' ? 0 : undefined);
+  return firstNodeId === undefined || values.port === 0 ? undefined : values.port + 1 - firstNodeId;
 }
 
 function buildDescriptionsConfig(values: SettingValues, directory: string): DescriptionsConfig {

@@ -2,6 +2,7 @@ import { headgateSettings } from './headgate-settings.ts';
 import { brokerSettings, streamsSettings } from './kafka-settings.ts';
 import { listenerSecuritySettings } from './listener-security-settings.ts';
 import { ownershipSettings } from './ownership-settings.ts';
+import { peerSettings } from './peer-settings.ts';
 import type { Setting } from './setting.ts';
 
 /** A section of the settings reference. */
@@ -15,6 +16,7 @@ export const definitions = {
   ...headgateSettings,
   ...listenerSecuritySettings,
   ...ownershipSettings,
+  ...peerSettings,
   ...streamsSettings,
   ...brokerSettings,
 } as const;
@@ -40,6 +42,7 @@ export const sections: readonly SettingSection[] = [
   { title: 'Headgate', settings: headgateSettings },
   { title: 'Listener security', settings: listenerSecuritySettings },
   { title: 'Failure detection', settings: ownershipSettings },
+  { title: 'Connections between instances', settings: peerSettings },
   { title: 'Streams groups', settings: streamsSettings },
   { title: 'Broker', settings: brokerSettings },
 ];

@@ -22,12 +22,12 @@ const ms = { unit: 'ms', min: 1 };
 const msOrZero = { unit: 'ms', min: 0 };
 const port = { min: 0, max: 65_535 };
 
-const host = {
+export const host = {
   allowed: 'a host name or IP address',
   parse: (text: string) => (/^[^\s,=/]+$/.test(text) ? text : undefined),
 };
 
-function integerRange(min: number, max: number) {
+export function integerRange(min: number, max: number) {
   return {
     type: 'int',
     allowed: `an integer from ${min} to ${max}`,

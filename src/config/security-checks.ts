@@ -22,6 +22,7 @@ export function* securityProblems(
   yield* tlsProblems(values);
   yield* saslProblems(values);
   yield* accessProblems(values);
+  yield* peerProblems(values);
   // These two names are both Kafka's and Headgate's.
   const shared = [
     { name: 'sasl.enabled.mechanisms', text: values['sasl.enabled.mechanisms'].join() },
@@ -76,6 +77,18 @@ function* saslProblems(values: SettingValues): Iterable<Problem> {
   const unsupported = values['sasl.enabled.mechanisms'].find((name) => !supported.includes(name));
   if (unsupported !== undefined)
     yield ['sasl.enabled.mechanisms', `${unsupported} is not supported. Use ${orList(supported)}.`];
+}
+
+/** Whoever can connect to the peer port can act as any client and read the admin API. */
+function* peerProblems(values: SettingValues): Iterable<Problem> {
+  if (values.store !== 'kafka' || values['ha.peer.secret'] !== undefined) return;
+  const isSecured = usesTls(values) || usesSasl(values) || values['admin.token'] !== undefined;
+  if (!isSecured && isLoopback(values['ha.peer.host'] ?? values.host)) return;
+  const reason = isSecured ? 'other ports are secured' : 'the peer port is not on loopback';
+  yield [
+    'store',
+    `ha.peer.secret is required, because ${reason}. Generate it with "openssl rand -hex 32" and set it on all instances.`,
+  ];
 }
 
 function* accessProblems(values: SettingValues): Iterable<Problem> {

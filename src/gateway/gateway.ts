@@ -88,6 +88,8 @@ export type GatewayDependencies = {
  */
 export interface Gateway {
   readonly upstream: UpstreamClient;
+  readonly forwarder: Forwarder;
+  readonly clusterMap: ClusterMap;
   readonly topics: TopicsPort;
   readonly topicCreator: TopicCreatorPort;
   readonly readTopicConfigs: TopicConfigReader;
@@ -238,6 +240,8 @@ export function createGateway(deps: GatewayDependencies): Gateway {
 
   return {
     upstream,
+    forwarder,
+    clusterMap,
     topics,
     topicCreator,
     readTopicConfigs: (wanted) =>

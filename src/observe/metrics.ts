@@ -19,6 +19,7 @@ import { addGauge } from './gauges.ts';
 import { type GroupLookup, GroupMetrics } from './group-metrics.ts';
 import { LEGACY_PROCESS_METRICS, withLegacyNames } from './legacy-names.ts';
 import { addOwnershipMetrics, type OwnershipSource } from './ownership-metrics.ts';
+import { addRelayMetrics, type RelayStatistics } from './relay-metrics.ts';
 import { SecondsHistogram, type SecondsSeries } from './seconds-histogram.ts';
 import { type SecurityMetrics, securityMetrics } from './security-metrics.ts';
 import { addShardMetrics } from './shard-metrics.ts';
@@ -51,6 +52,7 @@ export type Metrics = {
   /** Registers the gauge of the gateway's placeholders by state. */
   watchPlaceholders(counts: () => PlaceholderCounts): void;
   watchUpstream(upstream: UpstreamHealth): void;
+  watchRelay(statistics: RelayStatistics): void;
   watchOwnership(source: OwnershipSource): void;
   watchStore(store: StoreSource): void;
   /** Sets the function that a scrape uses to look up a group by id. */
@@ -93,6 +95,7 @@ export function createMetrics({
     },
     watchPlaceholders: (counts) => addPlaceholderMetrics(registry, counts),
     watchUpstream: (upstream) => addUpstreamMetrics(registry, upstream),
+    watchRelay: (statistics) => addRelayMetrics(registry, statistics),
     watchOwnership: (source) => addOwnershipMetrics(registry, source),
     watchStore: (store) => addStoreMetrics(registry, store),
     watchGroups: (lookUp) => {

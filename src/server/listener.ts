@@ -82,7 +82,10 @@ export async function openListener(options: ListenerOptions): Promise<Listener> 
   return new OpenListener(server, bound, options);
 }
 
-function listen(server: Server, options: ListenerOptions): Promise<AddressInfo> {
+type BindOptions = Pick<ListenerOptions, 'host' | 'port' | 'setBy'>;
+
+/** Binds a server. Rejects with {@link ListenError}. */
+export function listen(server: Server, options: BindOptions): Promise<AddressInfo> {
   const { host, port } = options;
   return new Promise((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => reject(listenError(error, options)));
@@ -95,7 +98,7 @@ function listen(server: Server, options: ListenerOptions): Promise<AddressInfo> 
 
 function listenError(
   error: NodeJS.ErrnoException,
-  { host, port, setBy }: ListenerOptions,
+  { host, port, setBy }: BindOptions,
 ): ListenError {
   const code = error.code ?? 'UNKNOWN';
   const reasons: Record<string, string> = {

@@ -33,6 +33,9 @@ export type OpenListener = (options: {
   readonly port: number;
 }) => Promise<Address & { readonly boundPort?: number }>;
 
+/** Returns the address to advertise for a broker, or undefined for this gateway's own listener. */
+export type ChooseAddress = (nodeId: number, aliveIds: readonly number[]) => Address | undefined;
+
 export type ClusterMapDependencies = {
   /** `gateway.addresses`, by node id. */
   readonly addresses: ReadonlyMap<number, Address>;
@@ -68,6 +71,7 @@ export class ClusterMap {
   private readonly opening = new Map<number, Promise<Address>>();
   private readonly stored = new Map<number, StoredAddress>();
   private loading: Promise<void> | undefined;
+  private chooseAddress: ChooseAddress | undefined;
   private controller = -1;
   private cluster: string | null = null;
 
@@ -99,7 +103,13 @@ export class ClusterMap {
 
   /** Returns the address advertised for a node, or undefined until its listener is open. */
   gatewayAddress(nodeId: number): Address | undefined {
-    return this.gatewayAddresses.get(nodeId);
+    const own = this.gatewayAddresses.get(nodeId);
+    return own && (this.chooseAddress?.(nodeId, this.alive) ?? own);
+  }
+
+  /** Lets brokers be advertised at the addresses of other instances. */
+  advertiseWith(chooseAddress: ChooseAddress): void {
+    this.chooseAddress = chooseAddress;
   }
 
   /**

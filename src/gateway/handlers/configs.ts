@@ -32,7 +32,7 @@ const LOCAL_PREFIXES: ReadonlyMap<number, string> = new Map([
 
 type Resource = { readonly resourceType: number; readonly resourceName: string };
 
-function isLocalConfig({ resourceType }: Resource, name: string): boolean {
+export function isLocalConfig({ resourceType }: Resource, name: string): boolean {
   const prefix = LOCAL_PREFIXES.get(resourceType);
   return prefix !== undefined && name.startsWith(prefix);
 }

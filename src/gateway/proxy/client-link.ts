@@ -7,13 +7,15 @@ import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { type ApiName, apis, type RequestInput, type ResponseOf } from '../../wire/apis.ts';
 import { versionForBroker } from '../broker-support.ts';
 
+export type RawRequest = Pick<IncomingRequest, 'frame' | 'apiKey' | 'apiVersion'>;
+
 /**
  * Sends requests on a client's own upstream connection, and therefore with the client's rights.
  * Requests are sent in call order. Every method rejects with an {@link UpstreamError}.
  */
 export interface ClientLink {
   /** Forwards a request and returns the response frame without its length prefix. */
-  forward(request: IncomingRequest): Promise<Buffer>;
+  forward(request: RawRequest): Promise<Buffer>;
   /**
    * Sends a request that the gateway has rebuilt on the client's behalf. The fault is `unsupported`
    * if the broker lacks the version.
@@ -75,7 +77,7 @@ export class DirectLink implements ClientLink {
     client.onClose(() => this.scheduleEnd());
   }
 
-  forward(request: IncomingRequest): Promise<Buffer> {
+  forward(request: RawRequest): Promise<Buffer> {
     this.forwardedInFlight += 1;
     return this.pauseClientIfFull(
       this.sendFrame(request).finally(() => {
@@ -84,7 +86,7 @@ export class DirectLink implements ClientLink {
     );
   }
 
-  private async sendFrame({ frame, apiKey, apiVersion }: IncomingRequest): Promise<Buffer> {
+  private async sendFrame({ frame, apiKey, apiVersion }: RawRequest): Promise<Buffer> {
     const upstream = this.touch() ?? (await this.open());
     frame.writeInt16BE(versionForBroker(upstream.versions, apiKey, apiVersion), API_VERSION_OFFSET);
     const response = upstream.forward(frame);

@@ -1,4 +1,4 @@
-import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
+import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { decodeResponseFrame } from '../../upstream/decode-response.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 import { decodeRequestHeader, encodeRequestFrame } from '../../wire/headers.ts';
@@ -16,11 +16,28 @@ export async function respondLocally<N extends ApiName>(
   request: IncomingRequest,
   body: RequestInput<N>,
 ): Promise<ResponseOf<N>> {
+  return responseBody(name, request, await handler(withBody(name, request, body)));
+}
+
+/** Returns a copy of a request with another body. */
+export function withBody<N extends ApiName>(
+  name: N,
+  request: IncomingRequest,
+  body: RequestInput<N>,
+): IncomingRequest {
   const { apiVersion, correlationId, clientId } = request;
   const framed = encodeRequestFrame(name, apiVersion, { correlationId, clientId }, body);
   const frame = framed.subarray(LENGTH_BYTES);
   const { bodyOffset } = decodeRequestHeader(frame);
-  const result = await handler({ ...request, frame, bodyOffset });
+  return { ...request, frame, bodyOffset };
+}
+
+/** Decodes a handler's result. @throws Error if the result is not a response. */
+export function responseBody<N extends ApiName>(
+  name: N,
+  { apiVersion }: IncomingRequest,
+  result: HandlerResult,
+): ResponseOf<N> {
   if (typeof result === 'string') throw new Error(`The local ${name} handler returned no response`);
   const bytes = Buffer.isBuffer(result) ? result : Buffer.concat([...result]);
   const response = bytes.subarray(LENGTH_BYTES);

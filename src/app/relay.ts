@@ -1,0 +1,174 @@
+import { createSecureContext, type SecureContext } from 'node:tls';
+import type { Log } from '../../actors/ports.ts';
+import type { ShardRegistry } from '../../actors/shard-registry.ts';
+import type { Config } from '../config/config.ts';
+import { formatHostPort, type HostPort } from '../config/host-port.ts';
+import type { Gateway } from '../gateway/gateway.ts';
+import { routes } from '../gateway/routing.ts';
+import { advertisedPeerHost } from '../ha/peer/advertised-peer-host.ts';
+import { checkRunningInstances } from '../ha/peer/check-running-instances.ts';
+import { type ConnectOptions, connectToPeer } from '../ha/peer/connect-to-peer.ts';
+import type { PeerHandlers } from '../ha/peer/peer-channel.ts';
+import { PeerServer } from '../ha/peer/peer-server.ts';
+import { DRAIN_MS, Peers } from '../ha/peer/peers.ts';
+import { AdvertisedBrokers } from '../ha/relay/advertised-brokers.ts';
+import { GROUP_APIS } from '../ha/relay/group-apis.ts';
+import { RelayedClients } from '../ha/relay/relayed-clients.ts';
+import { RemoteClients } from '../ha/relay/remote-clients.ts';
+import { RequestRelay } from '../ha/relay/request-relay.ts';
+import { ShardOwners } from '../ha/relay/shard-owners.ts';
+import { SPLIT_APIS } from '../ha/relay/split-apis.ts';
+import { systemClock as clock } from '../lib/clock.ts';
+import type { Metrics } from '../observe/metrics.ts';
+import type { TlsContext } from '../security/listener/tls-context.ts';
+import { createDispatch, type Handler, type VersionTable } from '../server/dispatch.ts';
+import type { HighAvailability } from './high-availability.ts';
+import type { ListenerSecurity } from './listener-security.ts';
+import type { Listeners } from './listeners.ts';
+
+export type RelayDependencies = {
+  readonly config: Config;
+  readonly ha: HighAvailability;
+  readonly gateway: Pick<Gateway, 'forwarder' | 'clusterMap' | 'upstream'>;
+  readonly shards: ShardRegistry;
+  readonly listeners: Listeners;
+  readonly security: ListenerSecurity;
+  readonly metrics: Metrics;
+  readonly log: Log;
+};
+
+/** The receiver has already checked a relayed request against the versions of its broker. */
+const RELAYED_VERSIONS: VersionTable = new Map(
+  [...routes]
+    .filter(([key]) => GROUP_APIS.has(key) || SPLIT_APIS.has(key))
+    .map(([key, { range }]) => [key, range]),
+);
+const RECOMMENDED_SECRET_LENGTH = 16;
+
+/** Connects the components that let any instance serve any client. */
+export class Relay {
+  readonly #deps: RelayDependencies;
+  readonly #clients = new RelayedClients();
+  readonly #requestCounts = { relayed: 0, lost: 0, unavailable: 0 };
+  /** The methods of the peer port. They are complete before the port opens. */
+  readonly #served: PeerHandlers;
+  readonly #connectOptions: ConnectOptions;
+  readonly #server: PeerServer;
+  readonly #peers: Peers;
+  readonly #owners: ShardOwners;
+
+  constructor(deps: RelayDependencies) {
+    const { config, gateway, shards, listeners, security, metrics, log } = deps;
+    const directory = deps.ha.ownership;
+    const brokers = new AdvertisedBrokers(() => listeners.nodeAddresses(), clock);
+    gateway.clusterMap.advertiseWith((nodeId, aliveIds) => brokers.choose(nodeId, aliveIds));
+    this.#deps = deps;
+    this.#served = brokers.handlers();
+    const common = {
+      secrets: readSecrets(config, log),
+      silenceMaxMs: config.values['ha.session.timeout.ms'],
+      clock,
+    };
+    this.#connectOptions = {
+      ...common,
+      usesTls: security.tlsContext !== undefined,
+      handlers: this.#clients.handlers(gateway.forwarder),
+    };
+    this.#server = new PeerServer({
+      ...common,
+      instanceId: directory.selfId,
+      secureContext: security.tlsContext && followCertificate(security.tlsContext),
+      handlers: this.#served,
+      recorder: security.recorder,
+      log,
+    });
+    this.#peers = new Peers({
+      directory,
+      connect: (instance, signal) => connectToPeer(instance, this.#connectOptions, signal),
+      onConnected: (channel) => {
+        void brokers.follow(channel);
+        void channel.closed.then(() => this.#clients.channelClosed(channel));
+      },
+      clock,
+      log,
+    });
+    this.#owners = new ShardOwners({
+      shardCount: config.shards.count,
+      directory,
+      peers: this.#peers,
+      isServing: (shard) => shards.all[shard]?.state === 'active',
+      clock,
+    });
+    metrics.watchRelay({ requests: () => this.#requestCounts, peers: () => this.#peers.counts() });
+  }
+
+  /** Serves `handlers` to the other instances, and returns the table for this one's clients. */
+  wrapHandlers(handlers: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
+    const { config, gateway, metrics, log } = this.#deps;
+    const dispatch = createDispatch({
+      handlers,
+      versions: () => RELAYED_VERSIONS,
+      limits: config.limits.request,
+      errorCounter: metrics.server,
+      log,
+    });
+    const common = { owners: this.#owners, forwarder: gateway.forwarder };
+    Object.assign(this.#served, new RemoteClients({ ...common, dispatch }).handlers());
+    return new RequestRelay({
+      ...common,
+      clients: this.#clients,
+      counts: this.#requestCounts,
+      clock,
+      log,
+    }).wrap(handlers);
+  }
+
+  /**
+   * Opens the peer port and joins the other instances.
+   *
+   * @throws `ListenError`, or `PeerError` if the running instances reject this one.
+   */
+  async join(advertised: HostPort): Promise<void> {
+    const { config, ha, gateway, log } = this.#deps;
+    const { values } = config;
+    const group = { groupId: ha.groupId, shardCount: config.shards.count };
+    await checkRunningInstances(gateway.upstream, group, this.#connectOptions);
+    const host = values['ha.peer.host'] ?? config.listen.host;
+    const port = await this.#server.listen({ host, port: values['ha.peer.port'] });
+    const peer = { host: values['ha.peer.advertised.host'] ?? advertisedPeerHost(host), port };
+    log.info({ address: formatHostPort(peer) }, 'Accepting connections from other instances');
+    await ha.start({ peer, advertised });
+  }
+
+  /** Hands the shards over and closes the peer port. This instance's clients are still relayed. */
+  async leave(): Promise<void> {
+    this.#owners.stopWaiting();
+    await this.#deps.ha.ownership.handOver();
+    void this.#server.close(DRAIN_MS);
+  }
+
+  async close(): Promise<void> {
+    this.#peers.close();
+    await this.#server.close(DRAIN_MS);
+  }
+}
+
+function readSecrets({ values }: Config, log: Log): readonly [string, string] {
+  const current = values['ha.peer.secret']?.reveal() ?? '';
+  if (current !== '' && current.length < RECOMMENDED_SECRET_LENGTH) {
+    log.warn(
+      {},
+      'ha.peer.secret is short enough to be guessed. Generate one with "openssl rand -hex 32".',
+    );
+  }
+  return [current, values['ha.peer.previous.secret']?.reveal() ?? current];
+}
+
+function followCertificate(context: TlsContext): () => SecureContext {
+  const create = () => createSecureContext({ ...context.current.options, minVersion: 'TLSv1.3' });
+  let current = create();
+  context.onChange(() => {
+    current = create();
+  });
+  return () => current;
+}

@@ -1,0 +1,84 @@
+import type { Forwarder } from '../../gateway/proxy/forward.ts';
+import type { Session } from '../../security/session.ts';
+import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts';
+import type { PeerChannel, PeerHandlers } from '../peer/peer-channel.ts';
+import type { Result } from '../peer/protocol.ts';
+import { callTimeoutMs } from './group-apis.ts';
+import { describeClient } from './remote-connection.ts';
+import { remoteLinkHandlers } from './remote-link.ts';
+
+type RelayedClient = {
+  readonly connection: ClientConnection;
+  /** The owners that have had a request of this client, and the session that each one knows. */
+  readonly sessions: Map<PeerChannel, Session | undefined>;
+  requestsInFlight: number;
+};
+
+/** The clients of this instance that have sent requests to other instances. */
+export class RelayedClients {
+  readonly #clients = new Map<number, RelayedClient>();
+
+  /** Returns the methods that owners call. An owner can use only the clients relayed to it. */
+  handlers(forwarder: Pick<Forwarder, 'link'>): PeerHandlers {
+    const find = (connectionId: number, channel: PeerChannel) => {
+      const client = this.#clients.get(connectionId);
+      return client?.sessions.has(channel) ? client.connection : undefined;
+    };
+    return {
+      ...remoteLinkHandlers((connectionId, channel) => {
+        const connection = find(connectionId, channel);
+        return connection && forwarder.link(connection);
+      }),
+      closeClient: ({ connectionId, reason }, channel) => {
+        find(connectionId, channel)?.closeSoon(reason);
+        return {};
+      },
+    };
+  }
+
+  /** Sends a request to the owner of `shards`. Rejects with `PeerError`. */
+  async relay(
+    channel: PeerChannel,
+    { connection, frame, apiKey }: IncomingRequest,
+    shards: readonly number[],
+  ): Promise<Result<'relay'>> {
+    const { id: connectionId, session } = connection;
+    const relayed = this.#clients.get(connectionId) ?? this.#add(connection);
+    const client = relayed.sessions.get(channel) === session ? null : describeClient(connection);
+    relayed.sessions.set(channel, session);
+    relayed.requestsInFlight += 1;
+    try {
+      return await channel.call(
+        'relay',
+        { connectionId, client, shards, frame },
+        callTimeoutMs(apiKey),
+      );
+    } catch (error) {
+      // The owner may have missed the client's description.
+      if (relayed.sessions.has(channel)) relayed.sessions.set(channel, undefined);
+      throw error;
+    } finally {
+      relayed.requestsInFlight -= 1;
+      this.#removeIfDone(relayed);
+    }
+  }
+
+  channelClosed(channel: PeerChannel): void {
+    for (const { sessions } of this.#clients.values()) sessions.delete(channel);
+  }
+
+  #add(connection: ClientConnection): RelayedClient {
+    const client: RelayedClient = { connection, sessions: new Map(), requestsInFlight: 0 };
+    this.#clients.set(connection.id, client);
+    if (!connection.isClosed) connection.onClose(() => this.#removeIfDone(client));
+    return client;
+  }
+
+  /** A request is completed even if its client has disconnected, so that a last commit counts. */
+  #removeIfDone({ connection, sessions, requestsInFlight }: RelayedClient): void {
+    if (!connection.isClosed || requestsInFlight > 0) return;
+    this.#clients.delete(connection.id);
+    const params = { connectionId: connection.id, reason: 'The client has disconnected' };
+    for (const channel of sessions.keys()) channel.notify('closeClient', params);
+  }
+}

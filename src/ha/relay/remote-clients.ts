@@ -1,0 +1,82 @@
+import type { Forwarder } from '../../gateway/proxy/forward.ts';
+import type { Dispatch } from '../../server/dispatch.ts';
+import type { PeerChannel, PeerHandlers } from '../peer/peer-channel.ts';
+import type { Params, Result } from '../peer/protocol.ts';
+import { RemoteConnection, sessionOf } from './remote-connection.ts';
+import { RemoteLink } from './remote-link.ts';
+import type { ShardOwners } from './shard-owners.ts';
+import { isListing } from './split-apis.ts';
+
+export type RemoteClientsDependencies = {
+  /** Dispatches to the handlers below the relay, so that a request never takes a second hop. */
+  readonly dispatch: Dispatch;
+  readonly owners: Pick<ShardOwners, 'servesAll'>;
+  readonly forwarder: Pick<Forwarder, 'setRemoteLink'>;
+};
+
+const NOT_SERVED = { isServed: false, response: null };
+const CLIENTS_PER_CHANNEL_MAX = 1_000_000;
+
+/** Serves the Kafka requests that other instances relay to this one. */
+export class RemoteClients {
+  readonly #deps: RemoteClientsDependencies;
+  readonly #connections = new Map<PeerChannel, Map<number, RemoteConnection>>();
+
+  constructor(deps: RemoteClientsDependencies) {
+    this.#deps = deps;
+  }
+
+  handlers(): PeerHandlers {
+    return {
+      relay: (params, channel) => {
+        const connection =
+          this.#connectionsOf(channel).get(params.connectionId) ?? this.#add(params, channel);
+        return connection.inOrder(() => this.#serve(params, connection));
+      },
+      closeClient: ({ connectionId }, channel) => {
+        const connections = this.#connectionsOf(channel);
+        connections.get(connectionId)?.markClosed();
+        connections.delete(connectionId);
+        return {};
+      },
+    };
+  }
+
+  async #serve(
+    { client, shards, frame }: Params<'relay'>,
+    connection: RemoteConnection,
+  ): Promise<Result<'relay'>> {
+    const { dispatch, owners } = this.#deps;
+    if (client !== null) connection.session = sessionOf(client);
+    if (connection.isClosed || !owners.servesAll(shards)) return NOT_SERVED;
+    const result = await dispatch.handle(frame, connection);
+    if (typeof result === 'string') return { isServed: true, response: null };
+    if (isListing(frame.readInt16BE(0)) && !owners.servesAll(shards)) return NOT_SERVED;
+    return { isServed: true, response: Buffer.isBuffer(result) ? result : Buffer.concat(result) };
+  }
+
+  #add({ connectionId, client }: Params<'relay'>, channel: PeerChannel): RemoteConnection {
+    const connections = this.#connectionsOf(channel);
+    if (client === null) throw new Error('The owner does not know the client');
+    if (connections.size >= CLIENTS_PER_CHANNEL_MAX)
+      throw new Error('The owner has too many clients');
+    const connection = new RemoteConnection(client, (reason) =>
+      channel.notify('closeClient', { connectionId, reason }),
+    );
+    this.#deps.forwarder.setRemoteLink(connection, new RemoteLink(channel, connectionId));
+    connections.set(connectionId, connection);
+    return connection;
+  }
+
+  #connectionsOf(channel: PeerChannel): Map<number, RemoteConnection> {
+    const existing = this.#connections.get(channel);
+    if (existing !== undefined) return existing;
+    const connections = new Map<number, RemoteConnection>();
+    this.#connections.set(channel, connections);
+    void channel.closed.then(() => {
+      this.#connections.delete(channel);
+      for (const connection of connections.values()) connection.markClosed();
+    });
+    return connections;
+  }
+}
