@@ -1,6 +1,7 @@
 import type { Config } from '../config/config.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { VERSION } from '../lib/version.ts';
+import { storeNames } from '../store/kafka/format.ts';
 import type { CommandIo, CoordinatorHandle } from './command-io.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
 import { stopSignal, waitForAbort } from './stop-signal.ts';
@@ -70,7 +71,7 @@ function readyLogFields(
     address: formatHostPort(address),
     admin: adminAddress === undefined ? 'off' : formatHostPort(adminAddress),
     ...(adminAddress && { console: `${adminUrl(config, adminAddress)}console/` }),
-    store: store.kind === 'memory' ? 'memory' : store.dataDir,
+    store: store.kind === 'level' ? store.dataDir : store.kind,
     upstream: upstream?.bootstrapServers.map(formatHostPort).join(',') ?? 'none',
     ...(nodes.length === 0 ? {} : { nodes: nodes.join(',') }),
     profile: behaviour.profile,
@@ -78,8 +79,11 @@ function readyLogFields(
 }
 
 function formatNextSteps(config: Config, { address, adminAddress }: CoordinatorHandle): string {
-  const storage =
-    config.store.kind === 'memory' ? 'in memory (lost on exit)' : `in ${config.store.dataDir}`;
+  const storage = {
+    level: `in ${config.store.dataDir}`,
+    kafka: `in the topic ${storeNames(config.store.name).stateTopic}`,
+    memory: 'in memory (lost on exit)',
+  }[config.store.kind];
   const bootstrap = formatHostPort(address);
   const { protocol } = config.security;
   const isSecured = protocol !== 'PLAINTEXT';
