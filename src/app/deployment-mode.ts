@@ -100,6 +100,7 @@ export function createGatewayMode(dependencies: {
   const { config, upstream, openListener } = dependencies;
   const gateway = createGateway({
     bootstrap: upstream.bootstrapServers,
+    upstreamSecurity: upstream.security,
     addresses: upstream.gatewayAddresses,
     bootstrapPort: config.listen.port,
     portBase: upstream.portBase,

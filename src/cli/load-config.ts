@@ -14,6 +14,7 @@ export type ConfigFlags = {
   readonly adminPort?: string;
   readonly dataDir?: string;
   readonly upstream?: string;
+  readonly upstreamConfig?: string;
   readonly failFast?: boolean;
 };
 
@@ -85,6 +86,7 @@ function dedicatedFlags(flags: ConfigFlags): readonly (readonly [string, string]
     ['admin.port', flags.adminPort],
     ['data.dir', flags.dataDir],
     ['upstream.bootstrap.servers', flags.upstream],
+    ['upstream.config', flags.upstreamConfig],
     ['upstream.fail.fast', flags.failFast === true ? 'true' : undefined],
   ];
   return named.flatMap(([key, value]) => (value === undefined ? [] : [[key, value]]));

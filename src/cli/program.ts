@@ -10,6 +10,7 @@ import { addAdminCredentialOptions, applyAdminCredentials } from './admin-creden
 import { addAssignCommand } from './assign/command.ts';
 import { BENCHMARKS, runBenchmark } from './bench.ts';
 import { codecKeys, runCodec } from './codec.ts';
+import { applyCommandConfig } from './command-config.ts';
 import type { CommandIo } from './command-io.ts';
 import { type DemoFlags, demo } from './demo.ts';
 import { adminOption, applyAddressVariables, listOption, rejectDuplicateOptions } from './flags.ts';
@@ -77,6 +78,7 @@ export function buildProgram(io: CommandIo): Command {
   rejectDuplicateOptions(program);
   program.hook('preAction', (_, command) => applyAddressVariables(command, io.environment));
   program.hook('preAction', (_, command) => applyAdminCredentials(command, io.environment));
+  program.hook('preAction', (_, command) => applyCommandConfig(command, io));
   return program;
 }
 
@@ -97,6 +99,7 @@ function withConfigFlags(command: Command): Command {
   addSettingFlag('--admin-port <number|off>', 'admin.port');
   addSettingFlag('--data-dir <directory>', 'data.dir');
   addSettingFlag('--upstream <host:port,..>', 'upstream.bootstrap.servers');
+  addSettingFlag('--upstream-config <file>', 'upstream.config');
   addSettingFlag('--fail-fast', 'upstream.fail.fast');
   return command.addHelpText('after', '\nRun "headgate config --markdown" to list all settings.');
 }

@@ -5,6 +5,37 @@ export interface ClientOptions {
   readonly bootstrap: string;
   /** Defaults to `headgate-client`. */
   readonly clientId?: string;
+  /** The path of a Java client properties file. Only its TLS and SASL properties are used. */
+  readonly configFile?: string;
+  /** TLS and SASL properties, which override those in `configFile`. */
+  readonly security?: SecurityProperties;
+}
+
+/** The security properties of Kafka's clients. See docs/client-security.md. */
+export interface SecurityProperties {
+  readonly 'security.protocol'?: 'PLAINTEXT' | 'SSL' | 'SASL_PLAINTEXT' | 'SASL_SSL';
+  readonly 'sasl.mechanism'?: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512' | 'OAUTHBEARER';
+  readonly 'sasl.jaas.config'?: string | undefined;
+  readonly 'sasl.username'?: string | undefined;
+  readonly 'sasl.password'?: string | undefined;
+  readonly 'sasl.oauthbearer.token.endpoint.url'?: string | undefined;
+  readonly 'sasl.oauthbearer.client.credentials.client.id'?: string | undefined;
+  readonly 'sasl.oauthbearer.client.credentials.client.secret'?: string | undefined;
+  readonly 'sasl.oauthbearer.scope'?: string | undefined;
+  readonly 'sasl.oauthbearer.header.urlencode'?: 'true' | 'false';
+  readonly 'ssl.truststore.location'?: string | undefined;
+  readonly 'ssl.truststore.password'?: string | undefined;
+  readonly 'ssl.truststore.type'?: 'JKS' | 'PKCS12' | 'PEM';
+  readonly 'ssl.truststore.certificates'?: string | undefined;
+  readonly 'ssl.keystore.location'?: string | undefined;
+  readonly 'ssl.keystore.password'?: string | undefined;
+  readonly 'ssl.keystore.type'?: 'JKS' | 'PKCS12' | 'PEM';
+  readonly 'ssl.keystore.key'?: string | undefined;
+  readonly 'ssl.keystore.certificate.chain'?: string | undefined;
+  readonly 'ssl.key.password'?: string | undefined;
+  readonly 'ssl.endpoint.identification.algorithm'?: 'https' | '';
+  readonly 'ssl.enabled.protocols'?: string | undefined;
+  readonly 'ssl.cipher.suites'?: string | undefined;
 }
 
 /** A failed request. */

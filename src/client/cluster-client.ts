@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { findSecurityError } from '../security/client/errors.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../wire/apis.ts';
 import { ClientError, firstEntry, isRetriable, throwIfError } from './client-error.ts';
 import {
@@ -70,7 +71,8 @@ export class ClusterClient {
         this.#nextBootstrapIndex = this.#bootstrap.indexOf(address) + 1;
         return this.#bootstrapConnection;
       } catch (error) {
-        failure = error;
+        // A broker that is down must not hide a wrong password or certificate.
+        if (findSecurityError(failure) === undefined) failure = error;
       }
     }
     throw failure;

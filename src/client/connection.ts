@@ -1,6 +1,8 @@
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { systemClock } from '../lib/clock.ts';
 import { VERSION } from '../lib/version.ts';
+import type { ClientSecurity } from '../security/client/client-security.ts';
+import { SecurityError } from '../security/client/errors.ts';
 import {
   type ApiName,
   apis,
@@ -18,6 +20,8 @@ export { type BrokerAddress, formatAddress };
 
 export type ConnectionOptions = {
   readonly clientId: string;
+  /** Defaults to PLAINTEXT. */
+  readonly security?: ClientSecurity;
   /** Applies separately to connecting and to each handshake request. */
   readonly connectTimeoutMs?: number;
   /** The default timeout of a request. */
@@ -51,6 +55,7 @@ export class ClientConnection extends Transport {
       inFlightMax: IN_FLIGHT_MAX,
       responseBytesMax: RESPONSE_BYTES_MAX,
       clientId: options.clientId,
+      security: options.security,
       software: { name: 'headgate', version: VERSION },
     });
     this.#options = options;
@@ -59,7 +64,8 @@ export class ClientConnection extends Transport {
   /**
    * Connects and negotiates API versions.
    *
-   * @throws {ClientError} `unreachable`, or `protocol` if the handshake fails.
+   * @throws {ClientError} `unreachable`, `protocol` if the handshake fails, or `rejected` if the
+   *   login does.
    */
   static async open(address: BrokerAddress, options: ConnectionOptions): Promise<ClientConnection> {
     const connection = new ClientConnection(address, options);
@@ -110,7 +116,8 @@ export class ClientConnection extends Transport {
   }
 
   protected override createError(failure: ClientFailure, message: string, cause?: unknown): Error {
-    return new ClientError(failure, message, { cause });
+    const error = cause instanceof SecurityError ? cause.error : undefined;
+    return new ClientError(failure, message, { cause, ...(error && { error }) });
   }
 
   #decode<N extends ApiName>(name: N, version: number, frame: Buffer): ResponseOf<N> {

@@ -1,5 +1,19 @@
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { errorMessage } from '../../machines/lib/error-message.ts';
+import {
+  authenticate,
+  SASL_API_VERSION,
+  type SaslRequester,
+  withoutSasl,
+} from '../security/client/authenticate.ts';
+import {
+  type ClientSecurity,
+  PLAINTEXT,
+  type SaslLogin,
+} from '../security/client/client-security.ts';
+import { diagnoseTlsError, firstRequestHint, handshakeHint } from '../security/client/diagnose.ts';
+import { SecurityError } from '../security/client/errors.ts';
+import { openSocket } from '../security/client/open-socket.ts';
 import {
   type ApiName,
   apis,
@@ -19,7 +33,14 @@ export type BrokerAddress = { readonly host: string; readonly port: number };
 export type Software = { readonly name: string; readonly version: string };
 
 export type TransportOptions = {
-  readonly clock: { after(delayMs: number, callback: () => void): () => void };
+  readonly clock: {
+    after(delayMs: number, callback: () => void): () => void;
+    monotonicMs(): number;
+  };
+  /** Defaults to PLAINTEXT. */
+  readonly security?: ClientSecurity | undefined;
+  /** Reports a problem that does not prevent the connection. */
+  readonly warn?: (message: string) => void;
   /** Applies separately to connecting and to each handshake request. */
   readonly connectTimeoutMs: number;
   /** Requests beyond this limit are rejected. */
@@ -40,6 +61,15 @@ type PendingRequest = {
   readonly stopDeadline: (() => void) | undefined;
 };
 
+/**
+ * The SASL session. A broker disconnects at any other request during re-authentication, so requests
+ * are held until it ends (KIP-368).
+ */
+type Session =
+  | { readonly state: 'unlimited' }
+  | { readonly state: 'expiring'; readonly login: SaslLogin; readonly renewAtMs: number }
+  | { readonly state: 'renewing' };
+
 /** The position of the correlation id in a request frame without its length prefix. */
 export const REQUEST_CORRELATION_OFFSET = 4;
 /** ApiVersions v5 adds cluster and node ids (KIP-1242), which Headgate does not send. */
@@ -49,10 +79,12 @@ const API_VERSIONS_MAX = 4;
  * when read as a frame length, so a wrong protocol is detected immediately.
  */
 const HANDSHAKE_BYTES_MAX = 1 << 20;
-const KEEP_ALIVE_DELAY_MS = 30_000;
 const INT32_BYTES = 4;
-const TLS_HINT =
-  'The listener may require TLS, which Headgate does not support; use a PLAINTEXT listener';
+/** The first byte of the record with which a TLS listener rejects a plaintext request. */
+const TLS_ALERT = 0x15;
+const SESSION_RENEW_FRACTION = 0.8;
+/** A broker rejects more frequent re-authentication. */
+const SESSION_RENEW_INTERVAL_MIN_MS = 1_000;
 
 /**
  * The socket, handshake, framing and pipelining of every connection that Headgate makes to a broker.
@@ -64,12 +96,17 @@ const TLS_HINT =
 export abstract class Transport {
   readonly address: BrokerAddress;
   readonly #options: TransportOptions;
+  readonly #security: ClientSecurity;
   readonly #socket: Socket;
+  readonly #held: { readonly frame: Buffer; readonly request: PendingRequest }[] = [];
   readonly #pending: PendingRequest[] = [];
   readonly #closeListeners: (() => void)[] = [];
   readonly #drainWaiters: (() => void)[] = [];
   #splitter = new FrameSplitter(HANDSHAKE_BYTES_MAX);
   #nextCorrelationId: number;
+  #session: Session = { state: 'unlimited' };
+  /** The likely cause if the peer disconnects before its next response. */
+  #disconnectHint: string | undefined;
   #isCorked = false;
   #isEnding = false;
   #isClosedByPeer = false;
@@ -80,13 +117,8 @@ export abstract class Transport {
     this.address = address;
     this.#options = options;
     this.#nextCorrelationId = options.firstCorrelationId ?? 0;
-    this.#socket = connect({
-      host: address.host,
-      port: address.port,
-      noDelay: true,
-      keepAlive: true,
-      keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
-    });
+    this.#security = options.security ?? PLAINTEXT;
+    this.#socket = openSocket(address, this.#security.tls, options.warn);
   }
 
   /** Creates the error type that the subclass's callers expect. */
@@ -101,7 +133,7 @@ export abstract class Transport {
   }
 
   get inFlight(): number {
-    return this.#pending.length;
+    return this.#pending.length + this.#held.length;
   }
 
   /** Whether the socket's write buffer is full. */
@@ -143,13 +175,13 @@ export abstract class Transport {
   protected closeWhenIdle(timeoutMs: number): void {
     if (this.#isEnding) return;
     this.#isEnding = true;
-    if (this.#pending.length === 0) this.close();
+    if (this.inFlight === 0) this.close();
     else this.onClose(this.#options.clock.after(timeoutMs, () => this.close()));
   }
 
   /**
    * Completes the connection and the handshake, and returns the broker's API versions. Fails as
-   * `unreachable`, or as `protocol` during the handshake.
+   * `unreachable`, as `protocol` during the handshake, or as `rejected` if the login is rejected.
    */
   protected async establish(): Promise<ResponseOf<'ApiVersions'>> {
     const { signal } = this.#options;
@@ -159,7 +191,12 @@ export abstract class Transport {
     signal?.addEventListener('abort', abort);
     try {
       await connected;
-      return await this.#handshake();
+      const versions = await this.#handshake();
+      if (this.#security.sasl !== undefined) await this.#logIn(this.#security.sasl, versions);
+      if (this.#failure !== undefined) throw this.#failure;
+      this.#splitter = new FrameSplitter(this.#options.responseBytesMax);
+      this.#disconnectHint = firstRequestHint(this.#security);
+      return versions;
     } finally {
       signal?.removeEventListener('abort', abort);
     }
@@ -204,23 +241,40 @@ export abstract class Transport {
   ): Promise<Buffer> {
     return new Promise<Buffer>((resolve, reject) => {
       const { inFlightMax } = this.#options;
-      if (this.#pending.length >= inFlightMax) {
+      if (this.inFlight >= inFlightMax) {
         throw this.#error('rejected', `already has ${inFlightMax} requests in flight`);
       }
-      const correlationId = this.#nextCorrelationId;
-      // The id wraps around as an int32. Brokers accept negative ids.
-      this.#nextCorrelationId = (correlationId + 1) | 0;
-      frame.writeInt32BE(correlationId, REQUEST_CORRELATION_OFFSET);
-      this.write(frame);
+      this.#requireOpen();
+      const correlationId = this.#assignCorrelationId(frame);
       const stopDeadline =
         timeoutMs === undefined ? undefined : this.#startDeadline(timeoutMs, awaited);
-      this.#pending.push({ correlationId, resolve, reject, stopDeadline });
+      const request = { correlationId, resolve, reject, stopDeadline };
+      this.#renewSessionIfDue();
+      if (this.#session.state === 'renewing') this.#held.push({ frame, request });
+      else this.#transmit(frame, request);
     });
   }
 
   /** Sends a frame without expecting a response. Throws if the connection is not open. */
   protected write(frame: Buffer): void {
+    this.#requireOpen();
+    this.#transmit(frame);
+  }
+
+  #requireOpen(): void {
     if (!this.isOpen) throw this.#failure ?? this.#error('lost', 'is being closed');
+  }
+
+  #assignCorrelationId(frame: Buffer): number {
+    const correlationId = this.#nextCorrelationId;
+    // The id wraps around as an int32. Brokers accept negative ids.
+    this.#nextCorrelationId = (correlationId + 1) | 0;
+    frame.writeInt32BE(correlationId, REQUEST_CORRELATION_OFFSET);
+    return correlationId;
+  }
+
+  #transmit(frame: Buffer, request?: PendingRequest): void {
+    if (request !== undefined) this.#pending.push(request);
     if (!this.#isCorked) {
       // Batch all writes of this tick.
       this.#isCorked = true;
@@ -243,18 +297,26 @@ export abstract class Transport {
       const message = `Cannot connect to ${formatAddress(this.address)}: ${reason}`;
       this.#destroy(this.createError('unreachable', message, cause));
     };
-    const onError = (error: NodeJS.ErrnoException): void =>
-      fail(error.code === 'ECONNREFUSED' ? 'connection refused' : error.message, error);
+    const onError = (cause: Error): void => {
+      const diagnosis = diagnoseTlsError(cause, this.#security);
+      if (diagnosis === undefined) fail(describeSocketError(cause), cause);
+      else fail(diagnosis, new SecurityError(diagnosis, { cause }));
+    };
     const stopDeadline = clock.after(connectTimeoutMs, () =>
       fail(`timed out after ${connectTimeoutMs} ms`),
     );
     return new Promise<void>((resolve, reject) => {
       this.onClose(() => reject(this.#failure));
       socket.on('error', onError);
-      socket.once('connect', () => {
+      socket.once(this.#security.tls === undefined ? 'connect' : 'secureConnect', () => {
         socket.off('error', onError);
-        socket.on('error', (error) => this.#handleLoss(`was lost: ${error.message}`, error));
+        socket.on('error', (error) =>
+          this.#handleLoss(`was lost: ${describeSocketError(error)}`, error),
+        );
         socket.on('end', () => this.#handleLoss('was closed by the peer'));
+        socket.once('data', ([first]: Buffer) => {
+          if (first === TLS_ALERT) this.#handleLoss('was refused by the peer');
+        });
         socket.on('data', (chunk: Buffer) => this.#handleData(chunk));
         socket.on('drain', () => this.#notifyDrained());
         resolve();
@@ -264,15 +326,80 @@ export abstract class Transport {
 
   async #handshake(): Promise<ResponseOf<'ApiVersions'>> {
     try {
-      const versions = await this.negotiate(this.#options.connectTimeoutMs);
-      this.#splitter = new FrameSplitter(this.#options.responseBytesMax);
-      return versions;
+      return await this.negotiate(this.#options.connectTimeoutMs);
     } catch (cause) {
       this.close();
-      const hint = this.#isClosedByPeer ? `. ${TLS_HINT}` : '';
+      const hint = this.#isClosedByPeer ? `. ${handshakeHint(this.#security)}` : '';
       const message = `Kafka handshake with ${formatAddress(this.address)} failed: ${errorMessage(cause)}${hint}`;
       throw this.createError('protocol', message, cause);
     }
+  }
+
+  /** Resolves when the first login has succeeded or the connection has closed. */
+  #logIn(login: SaslLogin, { apiKeys }: ResponseOf<'ApiVersions'>): Promise<void> {
+    return new Promise((resolve) => {
+      this.onClose(resolve);
+      if (apiKeys.some(({ apiKey }) => apiKey === apis.SaslAuthenticate.key)) {
+        void this.#startSession(login, this.#options.connectTimeoutMs).then(resolve);
+      } else {
+        this.#failLogin(
+          login,
+          new SecurityError(withoutSasl(this.#security), { error: 'ILLEGAL_SASL_STATE' }),
+        );
+      }
+    });
+  }
+
+  /**
+   * A broker accepts re-authentication even after a session has expired, so an idle connection needs
+   * no timer. The deadlines of the held requests limit how long it may take.
+   */
+  #renewSessionIfDue(): void {
+    const session = this.#session;
+    if (session.state !== 'expiring' || this.#options.clock.monotonicMs() < session.renewAtMs)
+      return;
+    this.#session = { state: 'renewing' };
+    void this.#startSession(session.login, undefined);
+  }
+
+  /** Authenticates and sends the held requests. A failure closes the connection. Never rejects. */
+  async #startSession(login: SaslLogin, timeoutMs: number | undefined): Promise<void> {
+    try {
+      const lifetimeMs = await authenticate(this.#saslRequester(timeoutMs), login, this.#security);
+      const delayMs = Math.max(SESSION_RENEW_FRACTION * lifetimeMs, SESSION_RENEW_INTERVAL_MIN_MS);
+      this.#session = Number.isFinite(delayMs)
+        ? { state: 'expiring', login, renewAtMs: this.#options.clock.monotonicMs() + delayMs }
+        : { state: 'unlimited' };
+      for (const { frame, request } of this.#held.splice(0)) this.#transmit(frame, request);
+    } catch (cause) {
+      this.#failLogin(login, cause);
+    }
+  }
+
+  /** Returns a function that sends SASL requests ahead of the held ones. */
+  #saslRequester(timeoutMs: number | undefined): SaslRequester {
+    const header = { correlationId: 0, clientId: this.#options.clientId };
+    return async (name, body) => {
+      if (this.#failure !== undefined) throw this.#failure;
+      const frame = encodeRequestFrame(name, SASL_API_VERSION, header, body).subarray(INT32_BYTES);
+      const correlationId = this.#assignCorrelationId(frame);
+      const stopDeadline =
+        timeoutMs === undefined
+          ? undefined
+          : this.#startDeadline(timeoutMs, `the ${name} response`);
+      const response = await new Promise<Buffer>((resolve, reject) => {
+        this.#transmit(frame, { correlationId, resolve, reject, stopDeadline });
+      });
+      return decodeResponse(name, SASL_API_VERSION, new Reader(response, INT32_BYTES));
+    };
+  }
+
+  #failLogin({ mechanism }: SaslLogin, cause: unknown): void {
+    const message = `Cannot log in to ${formatAddress(this.address)} with ${mechanism}: ${errorMessage(cause)}`;
+    const isRejected = cause instanceof SecurityError && cause.error !== undefined;
+    // Requests that were sent before a re-authentication began may have been executed.
+    const failure = this.#pending.length > 0 ? 'lost' : 'unreachable';
+    this.#destroy(this.createError(isRejected ? 'rejected' : failure, message, cause));
   }
 
   /**
@@ -300,14 +427,16 @@ export abstract class Transport {
       throw new Error(`correlation id ${received}, expected ${head?.correlationId ?? 'none'}`);
     }
     this.#pending.shift();
+    this.#disconnectHint = undefined;
     head.stopDeadline?.();
     head.resolve(frame);
-    if (this.#isEnding && this.#pending.length === 0) this.close();
+    if (this.#isEnding && this.inFlight === 0) this.close();
   }
 
   #handleLoss(description: string, cause?: unknown): void {
     if (this.#failure === undefined) this.#isClosedByPeer = true;
-    this.#fail('lost', description, cause);
+    const hint = this.#pending.length > 0 ? this.#disconnectHint : undefined;
+    this.#fail('lost', hint === undefined ? description : `${description}. ${hint}`, cause);
   }
 
   #notifyDrained(): void {
@@ -327,13 +456,20 @@ export abstract class Transport {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     this.#socket.destroy();
-    for (const { reject, stopDeadline } of this.#pending.splice(0)) {
+    const held = this.#held.splice(0).map(({ request }) => request);
+    for (const { reject, stopDeadline } of [...this.#pending.splice(0), ...held]) {
       stopDeadline?.();
       reject(error);
     }
     this.#notifyDrained();
     for (const listener of this.#closeListeners.splice(0)) listener();
   }
+}
+
+/** OpenSSL's messages span lines and name its source files, so its short reason is preferred. */
+function describeSocketError(error: NodeJS.ErrnoException & { readonly reason?: string }): string {
+  if (error.code === 'ECONNREFUSED') return 'connection refused';
+  return error.reason ?? error.message.trim();
 }
 
 /** Formats an address as `host:port`, with brackets around an IPv6 host. */

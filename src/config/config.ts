@@ -4,7 +4,7 @@ import type { BrokerGroupSettings } from '../../machines/config/group-config.ts'
 import type { GroupLimits } from '../../machines/model/group-limits.ts';
 import { type Behaviour, resolveBehaviour } from '../../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../../machines/model/settings.ts';
-import { type ClientSecurity, PLAINTEXT } from '../security/client/client-security.ts';
+import type { ClientSecurity } from '../security/client/client-security.ts';
 import { type AssignorModule, resolveModulePaths } from './assignor-modules.ts';
 import { brokerGroupSettings } from './broker-group-settings.ts';
 import {
@@ -25,7 +25,7 @@ const DEFAULT_THREADS_MAX = 4;
 const DESCRIPTION_PLUGIN = 'group.streams.topology.description.plugin.class';
 
 /** The source of a setting's value, from highest to lowest precedence. */
-export type ConfigSource = 'flag' | 'environment' | 'file' | 'default';
+export type ConfigSource = 'flag' | 'environment' | 'file' | 'upstream.config' | 'default';
 
 /** A setting's value and source, as shown by `headgate config` and DescribeConfigs. */
 export type ResolvedSetting = {
@@ -153,6 +153,7 @@ export function buildConfig(
   origin: {
     readonly sourceOf: (name: SettingName) => ConfigSource;
     readonly file: string | undefined;
+    readonly upstreamSecurity: ClientSecurity;
   },
 ): Config {
   const { sourceOf, file = '' } = origin;
@@ -179,7 +180,7 @@ export function buildConfig(
     },
     store: { kind: values.store, dataDir: resolve(values['data.dir']), name: values['ha.name'] },
     identity: { clusterId: values['cluster.id'], nodeId: values['node.id'] },
-    upstream: buildUpstreamConfig(values),
+    upstream: buildUpstreamConfig(values, origin.upstreamSecurity),
     security: buildListenerSecurity(values, directoryOf),
     server: {
       connectionsMax: values['connections.max'],
@@ -239,12 +240,15 @@ export function defaultAssignorThreads(cores: number): number {
   return Math.max(1, Math.min(cores - 1, DEFAULT_THREADS_MAX));
 }
 
-function buildUpstreamConfig(values: SettingValues): UpstreamConfig | undefined {
+function buildUpstreamConfig(
+  values: SettingValues,
+  security: ClientSecurity,
+): UpstreamConfig | undefined {
   const bootstrapServers = values['upstream.bootstrap.servers'];
   if (bootstrapServers === undefined) return undefined;
   return {
     bootstrapServers,
-    security: PLAINTEXT,
+    security,
     metadataPollMs: values['upstream.metadata.poll.ms'],
     topicListPollMs: values['upstream.topic.list.poll.ms'],
     placeholderSessionTimeoutMs: values['gateway.placeholder.session.timeout.ms'],

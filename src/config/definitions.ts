@@ -1,3 +1,4 @@
+import { upstreamSecuritySettings } from './client-settings.ts';
 import { headgateSettings } from './headgate-settings.ts';
 import { brokerSettings, streamsSettings } from './kafka-settings.ts';
 import { listenerSecuritySettings } from './listener-security-settings.ts';
@@ -14,6 +15,7 @@ export type SettingSection = {
 /** All settings. Validation, help, the docs and DescribeConfigs are derived from this table. */
 export const definitions = {
   ...headgateSettings,
+  ...upstreamSecuritySettings,
   ...listenerSecuritySettings,
   ...ownershipSettings,
   ...peerSettings,
@@ -40,6 +42,7 @@ export function isSettingName(name: string): name is SettingName {
 /** The sections in the order of `docs/settings.md`. */
 export const sections: readonly SettingSection[] = [
   { title: 'Headgate', settings: headgateSettings },
+  { title: 'Upstream security', settings: upstreamSecuritySettings },
   { title: 'Listener security', settings: listenerSecuritySettings },
   { title: 'Failure detection', settings: ownershipSettings },
   { title: 'Connections between instances', settings: peerSettings },

@@ -1,6 +1,7 @@
 import type { Profile } from '../../machines/model/profile.ts';
+import { isClientSetting } from './client-settings.ts';
 import { buildConfig, type Config } from './config.ts';
-import { ConfigProviderError, expandReferences } from './config-providers.ts';
+import { expandReferences } from './config-providers.ts';
 import { findConflicts } from './constraints.ts';
 import {
   isSettingName,
@@ -18,8 +19,8 @@ import {
   flagEntries,
 } from './entries.ts';
 import { isIgnoredSetting } from './ignored-settings.ts';
+import { isSecret, type ParsedEntry, parseEntry, parseWithReferences } from './parse-entry.ts';
 import { PropertiesError } from './properties.ts';
-import { containsSecret } from './secrets.ts';
 import {
   exposureWarnings,
   ineffectiveSettingWarnings,
@@ -27,12 +28,15 @@ import {
 } from './security-checks.ts';
 import { syntaxHints } from './syntax-hints.ts';
 import { describeUnknownSetting, ignoredSettingWarnings } from './unused-settings.ts';
+import { resolveUpstreamSecurity } from './upstream-security.ts';
 
 export type ConfigInput = {
   /** Command-line values by setting name. If a name is repeated, the last value wins. */
   readonly flags?: Flags;
-  /** Variables that start with `HEADGATE_` are settings. Secrets can refer to any variable. */
+  /** Variables that start with `HEADGATE_` are settings. */
   readonly environment?: Environment;
+  /** The variables that secrets can refer to. Defaults to `environment`. */
+  readonly secretVariables?: Environment;
   /** The contents of a properties file, and its path. */
   readonly properties?: { readonly file: string; readonly text: string };
 };
@@ -91,28 +95,38 @@ export function resolveConfig(input: ConfigInput): {
   const issues: ConfigIssue[] = [];
   const ignored = new Map<string, Entry>();
   const entries = new Map<SettingName, ParsedEntry>();
+  const overrides: Entry[] = [];
+  const { environment = {}, secretVariables = environment } = input;
   // Later sources override earlier ones. Overridden values are validated too, so that removing an
   // override cannot reveal an error.
   for (const entry of [
     ...parseFile(input.properties, issues),
-    ...environmentEntries(input.environment ?? {}),
+    ...environmentEntries(environment),
     ...flagEntries(input.flags ?? {}),
   ]) {
-    if (isSettingName(entry.name)) entries.set(entry.name, parseEntry(entry, entry.name, issues));
+    if (isClientSetting(entry.name)) overrides.push(entry);
+    else if (isSettingName(entry.name))
+      entries.set(entry.name, parseEntry(entry, entry.name, issues));
     else if (isIgnoredSetting(entry.name)) ignored.set(entry.name, entry);
     else issues.push({ ...describeUnknownSetting(entry), location: entry.location, actual: null });
   }
   const expand = (text: string) =>
-    expandReferences(text, input.environment ?? {}, (name) => ignored.get(name)?.text);
+    expandReferences(text, secretVariables, (name) => ignored.get(name)?.text);
   for (const [name, entry] of entries) {
-    if (isSecret(name)) entries.set(name, parseSecret(entry, name, expand, issues));
+    if (isSecret(name)) entries.set(name, parseWithReferences(entry, name, expand, issues));
   }
+  const upstream = resolveUpstreamSecurity(
+    { overrides, entries, ignored, environment: secretVariables },
+    issues,
+  );
+  for (const [name, entry] of upstream.parsed) entries.set(name, entry);
   const values = resolveValues(entries);
   issues.push(...conflictIssues(values, entries), ...securityIssues(values, entries, ignored));
   if (issues.length > 0) throw new ConfigError(issues);
   const config = buildConfig(values, {
     sourceOf: (name) => entries.get(name)?.source ?? 'default',
     file: input.properties?.file,
+    upstreamSecurity: upstream.security,
   });
   const warnings = [
     ...ignoredSettingWarnings([...ignored.values()]),
@@ -122,15 +136,11 @@ export function resolveConfig(input: ConfigInput): {
         syntaxHints(entry).map((hint) => `Check ${entry.key} (${entry.location}): ${hint}`),
       ),
     ...ineffectiveSettingWarnings(config),
+    ...upstream.warnings,
     ...exposureWarnings(config),
   ];
   return { config, warnings };
 }
-
-type ParsedEntry = Entry & {
-  /** Undefined if the text is invalid. */
-  readonly parsed: { readonly value: unknown } | undefined;
-};
 
 function parseFile(properties: ConfigInput['properties'], issues: ConfigIssue[]): readonly Entry[] {
   if (properties === undefined) return [];
@@ -142,76 +152,6 @@ function parseFile(properties: ConfigInput['properties'], issues: ConfigIssue[])
     issues.push({ key: 'Syntax error', location, actual: null, reason: error.message });
     return [];
   }
-}
-
-function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[]): ParsedEntry {
-  const { key, location, text } = entry;
-  // A secret is parsed later, so that an overridden reference does not have to resolve.
-  if (isSecret(name)) return { ...entry, parsed: undefined };
-  // Reject a value that may contain a secret, even if it is valid for the setting, because accepted
-  // values appear in logs and in DescribeConfigs.
-  if (containsSecret(text) || includesNextSetting(entry)) {
-    const reason =
-      'the value appears to contain credentials or another setting. Remove them, or check for a trailing backslash or a missing line break.';
-    issues.push({ key, location, actual: null, reason });
-    return { ...entry, parsed: undefined };
-  }
-  const parsed = settingsByName[name].parse(text.trim());
-  if (parsed === undefined) issues.push(invalidValueIssue(entry, name));
-  return { ...entry, parsed };
-}
-
-function isSecret(name: SettingName): boolean {
-  return settingsByName[name].type === 'password';
-}
-
-function parseSecret(
-  entry: Entry,
-  name: SettingName,
-  expand: (text: string) => string,
-  issues: ConfigIssue[],
-): ParsedEntry {
-  const { parse, allowed } = settingsByName[name];
-  const origin = { key: entry.key, location: entry.location, actual: null };
-  try {
-    const text = expand(entry.text).trim();
-    // An empty file or variable must not turn off the protection that the secret provides.
-    if (text === '' && entry.text.trim() !== '') {
-      throw new ConfigProviderError('the value that it refers to is empty');
-    }
-    const parsed = parse(text);
-    if (parsed === undefined) issues.push({ ...origin, expected: allowed });
-    return { ...entry, parsed };
-  } catch (error) {
-    if (!(error instanceof ConfigProviderError)) throw error;
-    issues.push({ ...origin, reason: error.message });
-    return { ...entry, parsed: undefined };
-  }
-}
-
-function includesNextSetting({ name, text, property }: Entry): boolean {
-  const isMultiline = property?.isContinued === true || text.includes('\n');
-  // Exempt `assignors.modules`, whose `name=path` entries could be mistaken for settings.
-  return isMultiline && name !== 'assignors.modules' && /\.[a-z]+\s*=/.test(text);
-}
-
-function invalidValueIssue(entry: Entry, name: SettingName): ConfigIssue {
-  const { key, location, text, property } = entry;
-  const { allowed, unit, diagnose } = settingsByName[name];
-  const expected = unit === undefined ? allowed : `${allowed} (${unit})`;
-  if (property?.isContinued) {
-    return {
-      key,
-      location,
-      actual: null,
-      expected,
-      detail: 'the value continues on the next line',
-    };
-  }
-  const mayContainSecret = /@|\.[a-z]+\s*=/.test(text);
-  if (mayContainSecret) return { key, location, actual: null, expected };
-  const detail = syntaxHints(entry)[0] ?? diagnose?.(text.trim());
-  return { key, location, actual: text, expected, detail };
 }
 
 function* securityIssues(

@@ -16,6 +16,7 @@ import type { TopicConfigReader } from '../cluster/internal-topic-check.ts';
 import { TopicCreator } from '../cluster/topic-creator.ts';
 import { UpstreamChangelogs } from '../cluster/upstream-changelogs.ts';
 import { UpstreamTopics } from '../cluster/upstream-topics.ts';
+import type { ClientSecurity } from '../security/client/client-security.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import { UpstreamClient } from '../upstream/client.ts';
 import { type AddressBook, ClusterMap, type OpenListener } from '../upstream/cluster-map.ts';
@@ -44,6 +45,7 @@ import { routes } from './routing.ts';
 export type GatewayDependencies = {
   /** `upstream.bootstrap.servers`. */
   readonly bootstrap: readonly Address[];
+  readonly upstreamSecurity?: ClientSecurity;
   /** `gateway.addresses`, by node id. */
   readonly addresses: ReadonlyMap<number, Address>;
   /** The configured port of the bootstrap listener; 0 selects an ephemeral port. */
@@ -136,7 +138,13 @@ const localVersions: VersionTable = new Map(
 export function createGateway(deps: GatewayDependencies): Gateway {
   const { coordinator, clock, log } = deps;
   const clusterMap = new ClusterMap(deps);
-  const pool = new UpstreamPool({ bootstrap: deps.bootstrap, clusterMap, clock, log });
+  const pool = new UpstreamPool({
+    bootstrap: deps.bootstrap,
+    security: deps.upstreamSecurity,
+    clusterMap,
+    clock,
+    log,
+  });
   const upstream = new UpstreamClient({ pool, clusterMap, clock });
   const apiVersions = new GatewayApiVersions({
     pool,

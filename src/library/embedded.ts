@@ -31,7 +31,7 @@ function resolveSettings(settings: api.CoordinatorOptions['settings'] = {}) {
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => [name, String(value)] as const);
   try {
-    return resolveConfig({ flags });
+    return resolveConfig({ flags, secretVariables: process.env });
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     throw new ConfigError(

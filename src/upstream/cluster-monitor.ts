@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
+import { findSecurityError } from '../security/client/errors.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import type { KnownCluster, UpstreamPool } from './pool.ts';
 import { UpstreamError } from './upstream-error.ts';
@@ -62,7 +63,8 @@ export class ClusterMonitor {
       } catch (error) {
         if (this.#isClosed) break;
         if (!(error instanceof UpstreamError)) throw error;
-        const advice = error.fault === 'unreachable' ? '. Check upstream.bootstrap.servers.' : '';
+        const needsAdvice = error.fault === 'unreachable' && findSecurityError(error) === undefined;
+        const advice = needsAdvice ? '. Check upstream.bootstrap.servers.' : '';
         const failure = new UpstreamError(error.fault, error.message + advice, { cause: error });
         if (failFast) throw failure;
         this.#warn(failure, 'Upstream cannot be reached yet');

@@ -7,6 +7,7 @@ import {
   Transport,
   type TransportOptions,
 } from '../client/transport.ts';
+import { SecurityError } from '../security/client/errors.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../wire/apis.ts';
 import type { BrokerVersions } from './broker-versions.ts';
 import { brokerVersions, highestCommonVersion, NO_VERSIONS } from './broker-versions.ts';
@@ -131,7 +132,8 @@ export class UpstreamConnection extends Transport {
   }
 
   protected override createError(failure: ClientFailure, message: string, cause?: unknown): Error {
-    return new UpstreamError(FAULTS[failure], message, { cause });
+    const isLoginRejected = failure === 'rejected' && cause instanceof SecurityError;
+    return new UpstreamError(isLoginRejected ? 'unreachable' : FAULTS[failure], message, { cause });
   }
 
   #startThrottle(throttleTimeMs: number): void {

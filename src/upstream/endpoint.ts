@@ -1,13 +1,17 @@
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { formatAddress, type Software } from '../client/transport.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { VERSION } from '../lib/version.ts';
+import type { ClientSecurity } from '../security/client/client-security.ts';
+import { findSecurityError } from '../security/client/errors.ts';
 import { type Address, type ConnectionOptions, UpstreamConnection } from './connection.ts';
 import { UpstreamError } from './upstream-error.ts';
 
 export type EndpointDependencies = {
   readonly clock: Clock;
   readonly log: Log;
+  readonly security: ClientSecurity;
   /** Aborted when the gateway closes. */
   readonly signal: AbortSignal;
   /** Returns the cluster id that the broker must report, or null to accept any. */
@@ -29,8 +33,6 @@ const OWN_OPTIONS = {
 const CLIENT_IN_FLIGHT_MAX = 10_000;
 const BACK_OFF_FIRST_MS = 100;
 const BACK_OFF_MAX_MS = 5_000;
-const SASL_HINT =
-  'The listener may require SASL, which Headgate does not support; use a PLAINTEXT listener';
 
 /**
  * The connections to one upstream address, and that address's health.
@@ -46,6 +48,7 @@ export class Endpoint {
   /** Whether a broker has ever advertised this address. A bootstrap address may be an alias. */
   isAdvertised = false;
   readonly #deps: EndpointDependencies;
+  readonly #warnings: Pick<Log, 'warn'>;
   readonly #ownConnections = new Set<UpstreamConnection>();
   readonly #clientConnections = new Set<UpstreamConnection>();
   #shared: UpstreamConnection | undefined;
@@ -56,6 +59,7 @@ export class Endpoint {
   constructor(address: Address, deps: EndpointDependencies) {
     this.address = { host: address.host, port: address.port };
     this.#deps = deps;
+    this.#warnings = rateLimitedWarnings(deps.log, deps.clock);
   }
 
   get isIdle(): boolean {
@@ -86,6 +90,8 @@ export class Endpoint {
       inFlightMax: CLIENT_IN_FLIGHT_MAX,
       software: software.name === '' ? OWN_OPTIONS.software : software,
       waitsWhenThrottled: false,
+      // The client logs in by itself. With Headgate's login, it would have Headgate's rights.
+      security: { ...this.#deps.security, sasl: undefined },
     });
   }
 
@@ -132,9 +138,7 @@ export class Endpoint {
       return connection;
     } catch (cause) {
       connection?.close();
-      // A SASL listener responds to ApiVersions, and disconnects at any other request.
-      const hint = connection?.isClosedByPeer ? ` after the handshake. ${SASL_HINT}` : '';
-      const error = new UpstreamError('unreachable', errorMessage(cause) + hint, { cause });
+      const error = new UpstreamError('unreachable', errorMessage(cause), { cause });
       this.#startBackOff(error);
       throw error;
     }
@@ -157,9 +161,16 @@ export class Endpoint {
     registry: Set<UpstreamConnection>,
     overrides: Partial<ConnectionOptions> = {},
   ): Promise<UpstreamConnection> {
-    const { clock, signal } = this.#deps;
-    const options = { ...OWN_OPTIONS, clock, signal, ...overrides };
-    const connection = await UpstreamConnection.open(this.address, options);
+    const { clock, signal, security } = this.#deps;
+    const warn = (message: string) => this.#warnings.warn(this.address, message);
+    const options = { ...OWN_OPTIONS, clock, signal, security, warn, ...overrides };
+    const connection = await UpstreamConnection.open(this.address, options).catch(
+      (error: unknown) => {
+        // The cluster monitor does not notice this failure while any other connection works.
+        if (this.isAdvertised && findSecurityError(error) !== undefined) warn(errorMessage(error));
+        throw error;
+      },
+    );
     if (signal.aborted) connection.close();
     registry.add(connection);
     connection.onClose(() => registry.delete(connection));

@@ -3,6 +3,8 @@ import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { formatAddress, type Software } from '../client/transport.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
+import { type ClientSecurity, PLAINTEXT } from '../security/client/client-security.ts';
+import { findSecurityError } from '../security/client/errors.ts';
 import type { ResponseOf } from '../wire/apis.ts';
 import type { BrokerVersions } from './broker-versions.ts';
 import type { ClusterMap } from './cluster-map.ts';
@@ -13,6 +15,8 @@ import { UpstreamError } from './upstream-error.ts';
 
 export type PoolDependencies = {
   readonly bootstrap: readonly Address[];
+  /** Defaults to PLAINTEXT. */
+  readonly security?: ClientSecurity | undefined;
   readonly clusterMap: ClusterMap;
   readonly clock: Clock;
   readonly log: Log;
@@ -197,6 +201,7 @@ export class UpstreamPool {
     const endpoint = new Endpoint(address, {
       clock,
       log,
+      security: this.#deps.security ?? PLAINTEXT,
       signal: this.#closing.signal,
       expectedClusterId: () =>
         clusterMap.clusterId ?? (isConfigured ? null : (this.#stored?.clusterId ?? null)),
@@ -245,7 +250,12 @@ export class UpstreamPool {
     };
     return hedge(candidates, { clock: this.#deps.clock, attempt, onSlow, discard }).catch(
       (cause: AggregateError) => {
-        const reasons = cause.errors.slice(0, REPORTED_FAILURES_MAX).map(errorMessage).join('; ');
+        // A security failure usually repeats at every broker, and matters more than the others.
+        const securityFailure = cause.errors.find(findSecurityError);
+        const reported = securityFailure
+          ? [securityFailure]
+          : cause.errors.slice(0, REPORTED_FAILURES_MAX);
+        const reasons = reported.map(errorMessage).join('; ');
         throw new UpstreamError('unreachable', `No upstream broker is reachable: ${reasons}`, {
           cause,
         });

@@ -41,7 +41,13 @@ export class StoreConnections implements Brokers {
       log,
     });
     const store = { load: async () => undefined, save: async () => {} };
-    const pool = new UpstreamPool({ bootstrap: upstream.bootstrapServers, clusterMap, clock, log });
+    const pool = new UpstreamPool({
+      bootstrap: upstream.bootstrapServers,
+      security: upstream.security,
+      clusterMap,
+      clock,
+      log,
+    });
     this.#upstream = upstream;
     this.#clusterMap = clusterMap;
     this.#pool = pool;

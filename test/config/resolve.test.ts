@@ -258,7 +258,9 @@ describe('resolveConfig()', () => {
       expect(configErrors({ flags: { 'gateway.addresses': text } }), text).to.have.length(1);
     }
     const { config } = resolveConfig({ flags: { 'upstream.bootstrap.servers': 'a:1,b:2' } });
+    expect(config.upstream?.security.protocol).to.equal('PLAINTEXT');
     expect(config.upstream).to.deep.equal({
+      security: config.upstream?.security,
       bootstrapServers: [
         { host: 'a', port: 1 },
         { host: 'b', port: 2 },

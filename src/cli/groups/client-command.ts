@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { AdminClient } from '../../client/admin.ts';
+import { commandConfigOption } from '../command-config.ts';
 import { bootstrapOption, parseAdminAddress } from '../flags.ts';
 import { type AddressFlags, connectToCoordinator, DEFAULT_BOOTSTRAP_TEXT } from './connect.ts';
 
@@ -14,6 +15,7 @@ export function addClientCommand(parent: Command, usage: string, description: st
     .description(description)
     .addOption(bootstrapOption(BOOTSTRAP_HELP))
     .addOption(optionalAdminOption())
+    .addOption(commandConfigOption())
     .option('--json', 'print JSON instead of a table');
 }
 

@@ -2,6 +2,9 @@ import type { StatusResponse } from '../../admin/views.ts';
 import { AdminClient } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { formatHostPort, type HostPort, parseHostPort } from '../../config/host-port.ts';
+import type { ClientSecurity } from '../../security/client/client-security.ts';
+import { findSecurityError } from '../../security/client/errors.ts';
+import { WITHOUT_COMMAND_CONFIG } from '../command-config.ts';
 import { CommandError, EXIT_USAGE } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
 
@@ -13,6 +16,8 @@ export const DEFAULT_BOOTSTRAP_TEXT = formatHostPort(DEFAULT_BOOTSTRAP);
 export type AddressFlags = {
   /** Defaults to the addresses that `admin` reports, or else to {@link DEFAULT_BOOTSTRAP}. */
   readonly bootstrap?: readonly HostPort[];
+  /** Loaded from `--command-config`. */
+  readonly security?: ClientSecurity | undefined;
   readonly admin?: HostPort;
 };
 
@@ -26,11 +31,13 @@ export type AddressFlags = {
 export async function connectToCoordinator({
   bootstrap,
   admin,
+  security = WITHOUT_COMMAND_CONFIG,
 }: AddressFlags): Promise<AdminClient> {
-  if (admin === undefined) return connect(bootstrap ?? [DEFAULT_BOOTSTRAP], '--bootstrap');
+  if (admin === undefined)
+    return connect(bootstrap ?? [DEFAULT_BOOTSTRAP], '--bootstrap', security);
   const { addresses } = await fetchAdmin<StatusResponse>(admin, '/status');
-  if (bootstrap === undefined) return connect(addresses.flatMap(parseIfValid), '--admin');
-  const client = await connect(bootstrap, '--bootstrap');
+  if (bootstrap === undefined) return connect(addresses.flatMap(parseIfValid), '--admin', security);
+  const client = await connect(bootstrap, '--bootstrap', security);
   try {
     const brokers = (await client.brokers()).map(formatHostPort);
     if (!brokers.some((broker) => addresses.includes(broker))) {
@@ -50,11 +57,15 @@ function parseIfValid(address: string): readonly HostPort[] {
   return parsed === undefined ? [] : [parsed];
 }
 
-async function connect(addresses: readonly HostPort[], flag: string): Promise<AdminClient> {
+async function connect(
+  addresses: readonly HostPort[],
+  flag: string,
+  security: ClientSecurity,
+): Promise<AdminClient> {
   try {
-    return await AdminClient.connect(addresses, { clientId: CLIENT_ID });
+    return await AdminClient.connect(addresses, { clientId: CLIENT_ID, security });
   } catch (cause) {
-    if (!(cause instanceof ClientError)) throw cause;
+    if (!(cause instanceof ClientError) || findSecurityError(cause) !== undefined) throw cause;
     throw new ClientError(cause.failure, `${cause.message} (${flag})`, { cause });
   }
 }

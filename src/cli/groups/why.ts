@@ -8,6 +8,7 @@ import { entryLines } from '../../history/entry-text.ts';
 import { type JournalFilter, searchJournal } from '../../history/search.ts';
 import { taskHistory } from '../../history/task-history.ts';
 import { escapeLine } from '../../lib/escape.ts';
+import { commandConfigOption } from '../command-config.ts';
 import type { CommandIo } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
 import { adminOption, bootstrapOption, parsePositiveInteger } from '../flags.ts';
@@ -27,6 +28,7 @@ export function addWhyCommand(groups: Command, io: CommandIo): void {
     .addOption(
       bootstrapOption('Kafka address of a coordinator whose admin API is on the default port'),
     )
+    .addOption(commandConfigOption())
     .option('--task <task>', 'show only entries about this task, such as 0_2', parseTaskId)
     .option(
       '--member <member>',
@@ -73,14 +75,14 @@ function noEntriesMessage(group: string, { task, member }: JournalFilter): strin
  * this tries the default admin port on that host and checks that both belong to the same server.
  */
 async function findAdmin(
-  { admin, bootstrap = [] }: WhyOptions & ClientFlags,
+  { admin, bootstrap = [], security }: WhyOptions & ClientFlags,
   command: Command,
 ): Promise<HostPort> {
   const [first] = bootstrap;
   if (first === undefined) return admin;
   const address =
     command.getOptionValueSource('admin') === 'default' ? { ...admin, host: first.host } : admin;
-  return withAdminClient({ bootstrap, admin: address }, async () => address);
+  return withAdminClient({ bootstrap, admin: address, security }, async () => address);
 }
 
 /** Fetches a group's latest matching journal entries, oldest first. */

@@ -1,3 +1,4 @@
+import type { X509Certificate } from 'node:crypto';
 import type { SecureContext } from 'node:tls';
 import { SCRAM_MECHANISMS } from '../scram.ts';
 
@@ -6,6 +7,12 @@ export type SecurityProtocol = (typeof SECURITY_PROTOCOLS)[number];
 
 export const SASL_MECHANISMS = ['PLAIN', ...SCRAM_MECHANISMS, 'OAUTHBEARER'] as const;
 export type SaslMechanism = (typeof SASL_MECHANISMS)[number];
+
+/** Validated Java client properties. */
+export type ClientProperties = {
+  readonly get: (property: string) => string | undefined;
+  readonly nameOf: ClientSecurity['nameOf'];
+};
 
 /** How connections to brokers are secured. Secrets stay in closures, so it is safe to log. */
 export type ClientSecurity = {
@@ -18,8 +25,9 @@ export type ClientSecurity = {
 };
 
 export type ClientTls = {
-  /** Returns the current keys and trusted certificates. */
-  readonly context: () => SecureContext;
+  /** Returns the current keys and trusted certificates. `warn` reports a failed reload. */
+  readonly context: (warn?: (message: string) => void) => SecureContext;
+  readonly clientCertificate: () => X509Certificate | undefined;
   readonly hasClientCertificate: boolean;
   readonly verifiesHostName: boolean;
 };
@@ -27,10 +35,14 @@ export type ClientTls = {
 /** Sends one SASL message and returns the broker's. Rejects if the broker returns an error. */
 export type SaslRoundTrip = (message: string) => Promise<string>;
 
+export type SaslExchange = (roundTrip: SaslRoundTrip) => Promise<void>;
+
 export type SaslLogin = {
   readonly mechanism: SaslMechanism;
+  /** Says where the credentials come from. Completes the phrase "Check ...". */
+  readonly source: string;
   /** Obtains the credentials, which may take time, and returns a function that logs in once. */
-  readonly prepare: () => Promise<(roundTrip: SaslRoundTrip) => Promise<void>>;
+  readonly prepare: () => Promise<SaslExchange>;
 };
 
 export const PLAINTEXT: ClientSecurity = {

@@ -1,0 +1,58 @@
+import { readFileSync } from 'node:fs';
+import { decodeText } from '../lib/decode-text.ts';
+import { describeReadError } from '../lib/file-errors.ts';
+import { clientSettings, isClientSetting, UPSTREAM_PREFIX } from './client-settings.ts';
+import { type Entry, fileEntries } from './entries.ts';
+import { nearestName } from './nearest-name.ts';
+import { PropertiesError } from './properties.ts';
+import type { ConfigIssue } from './resolve.ts';
+
+export const CLIENT_PROPERTIES = Object.keys(clientSettings).map((name) =>
+  name.slice(UPSTREAM_PREFIX.length),
+);
+
+/** Properties that tune the Java implementation and do not affect what is trusted or presented. */
+const JAVA_TUNING =
+  /^(ssl\.(protocol|provider|(key|trust)manager\.algorithm|secure\.random\.implementation)$|sasl\.(kerberos|login\.(refresh|retry|connect|read))\.|sasl\.oauthbearer\.\w+\.claim\.name$)/;
+/** The classes of Apache Kafka whose behaviour is built in. */
+const BUILT_IN_CLASS =
+  /\.(OAuthBearer(Unsecured)?LoginCallbackHandler|(Default|File|ClientCredentials)JwtRetriever)$/;
+
+/** Reads a Java client properties file. Each entry is named like the setting that it stands for. */
+export function readClientFile(
+  file: string,
+  option: string,
+  issues: ConfigIssue[],
+): readonly Entry[] {
+  try {
+    return fileEntries(file, decodeText(readFileSync(file))).map((entry) => ({
+      ...entry,
+      name: UPSTREAM_PREFIX + entry.key,
+      source: 'upstream.config',
+    }));
+  } catch (error) {
+    const location = error instanceof PropertiesError ? `line ${error.line}` : option;
+    issues.push({
+      key: `Cannot read ${file}`,
+      location,
+      actual: null,
+      reason: describeReadError(error),
+    });
+    return [];
+  }
+}
+
+/**
+ * Warns about entries that appear to concern security but have no effect. Their keys are not shown,
+ * because a missing separator makes a password part of its key.
+ */
+export function clientFileWarnings(entries: readonly Entry[]): readonly string[] {
+  return entries.flatMap(({ name, key, text, location }) => {
+    if (isClientSetting(name) || JAVA_TUNING.test(key) || BUILT_IN_CLASS.test(text.trim()))
+      return [];
+    if (!/^\W*(ssl|sasl|security)[._-]/i.test(key)) return [];
+    const nearest = nearestName(key.toLowerCase(), CLIENT_PROPERTIES);
+    const suggestion = nearest === undefined ? '' : ` Did you mean ${nearest}?`;
+    return [`Ignoring an unsupported security property (${location}).${suggestion}`];
+  });
+}

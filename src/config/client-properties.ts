@@ -1,0 +1,56 @@
+/** The security settings of the CLI and of the library client. */
+
+import type { ClientSecurity } from '../security/client/client-security.ts';
+import { readClientFile } from './client-file.ts';
+import { UPSTREAM_PREFIX } from './client-settings.ts';
+import { expandReferences } from './config-providers.ts';
+import type { Entry, Environment } from './entries.ts';
+import { ConfigError, type ConfigIssue } from './resolve.ts';
+import { resolveClientSecurity } from './resolve-client-security.ts';
+
+type Properties = Readonly<Record<string, string | undefined>>;
+
+export type ClientPropertiesInput = {
+  readonly file?: string | undefined;
+  /** Java client properties, which override those in the file. */
+  readonly properties?: Properties;
+  readonly environment?: Environment;
+  /** The name of the option that gave the file, for messages. */
+  readonly fileOption?: string;
+};
+
+/** @throws {ConfigError} */
+export function loadClientProperties({
+  file,
+  properties = {},
+  environment = process.env,
+  fileOption = 'configFile',
+}: ClientPropertiesInput): {
+  readonly security: ClientSecurity;
+  readonly warnings: readonly string[];
+} {
+  const issues: ConfigIssue[] = [];
+  const entries = [
+    ...(file === undefined ? [] : readClientFile(file, fileOption, issues)),
+    ...Object.entries(properties).flatMap(([key, text]): Entry[] =>
+      text === undefined
+        ? []
+        : [{ name: UPSTREAM_PREFIX + key, key, text, source: 'flag', location: 'security option' }],
+    ),
+  ];
+  const expand = (text: string) =>
+    expandReferences(text, environment, (name) => entries.find(({ key }) => key === name)?.text);
+  const nameOf = (property: string) =>
+    file === undefined || property in properties ? property : `${property} in ${file}`;
+  const { security, warnings } = resolveClientSecurity({ entries, expand, nameOf }, issues);
+  if (issues.length > 0) throw new ConfigError(issues);
+  return { security, warnings };
+}
+
+export function clientSecurityOf(properties: Properties): ClientSecurity {
+  return loadClientProperties({ properties }).security;
+}
+
+export function readClientSecurity(file: string): ClientSecurity {
+  return loadClientProperties({ file }).security;
+}

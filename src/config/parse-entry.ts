@@ -1,0 +1,86 @@
+import { ConfigProviderError } from './config-providers.ts';
+import { type SettingName, settingsByName } from './definitions.ts';
+import type { Entry } from './entries.ts';
+import type { ConfigIssue } from './resolve.ts';
+import { containsSecret } from './secrets.ts';
+import { syntaxHints } from './syntax-hints.ts';
+
+export type ParsedEntry = Entry & {
+  /** Undefined if the text is invalid. */
+  readonly parsed: { readonly value: unknown } | undefined;
+};
+
+/** Replaces the references to config providers in a value. */
+export type Expand = (text: string) => string;
+
+export function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[]): ParsedEntry {
+  const { key, location, text } = entry;
+  // A secret is parsed later, so that an overridden reference does not have to resolve.
+  if (isSecret(name)) return { ...entry, parsed: undefined };
+  // Reject a value that may contain a secret, even if it is valid for the setting, because accepted
+  // values appear in logs and in DescribeConfigs.
+  if (containsSecret(text) || includesNextSetting(entry)) {
+    const reason =
+      'the value appears to contain credentials or another setting. Remove them, or check for a trailing backslash or a missing line break.';
+    issues.push({ key, location, actual: null, reason });
+    return { ...entry, parsed: undefined };
+  }
+  const parsed = settingsByName[name].parse(text.trim());
+  if (parsed === undefined) issues.push(invalidValueIssue(entry, name));
+  return { ...entry, parsed };
+}
+
+export function isSecret(name: SettingName): boolean {
+  return settingsByName[name].type === 'password';
+}
+
+/** Parses an entry that may refer to files or environment variables. */
+export function parseWithReferences(
+  entry: Entry,
+  name: SettingName,
+  expand: Expand,
+  issues: ConfigIssue[],
+): ParsedEntry {
+  const { parse, allowed } = settingsByName[name];
+  const origin = { key: entry.key, location: entry.location, actual: null };
+  try {
+    const text = expand(entry.text).trim();
+    // An empty file or variable must not turn off the protection that the setting provides.
+    if (text === '' && entry.text.trim() !== '') {
+      throw new ConfigProviderError('the value that it refers to is empty');
+    }
+    if (!isSecret(name)) return parseEntry({ ...entry, text }, name, issues);
+    const parsed = parse(text);
+    if (parsed === undefined) issues.push({ ...origin, expected: allowed });
+    return { ...entry, parsed };
+  } catch (error) {
+    if (!(error instanceof ConfigProviderError)) throw error;
+    issues.push({ ...origin, reason: error.message });
+    return { ...entry, parsed: undefined };
+  }
+}
+
+function includesNextSetting({ name, text, property }: Entry): boolean {
+  const isMultiline = property?.isContinued === true || text.includes('\n');
+  // Exempt `assignors.modules`, whose `name=path` entries could be mistaken for settings.
+  return isMultiline && name !== 'assignors.modules' && /\.[a-z]+\s*=/.test(text);
+}
+
+function invalidValueIssue(entry: Entry, name: SettingName): ConfigIssue {
+  const { key, location, text, property } = entry;
+  const { allowed, unit, diagnose } = settingsByName[name];
+  const expected = unit === undefined ? allowed : `${allowed} (${unit})`;
+  if (property?.isContinued) {
+    return {
+      key,
+      location,
+      actual: null,
+      expected,
+      detail: 'the value continues on the next line',
+    };
+  }
+  const mayContainSecret = /@|\.[a-z]+\s*=/.test(text);
+  if (mayContainSecret) return { key, location, actual: null, expected };
+  const detail = syntaxHints(entry)[0] ?? diagnose?.(text.trim());
+  return { key, location, actual: text, expected, detail };
+}

@@ -1,0 +1,145 @@
+import { readFileSync, statSync } from 'node:fs';
+import { createSecureContext, getCiphers, type SecureContextOptions } from 'node:tls';
+import { errorMessage } from '../../../machines/lib/error-message.ts';
+import { describeReadError } from '../../lib/file-errors.ts';
+import { readKeyStore, readTrustStore } from '../keystore/read-store.ts';
+import { KeyStoreError } from '../keystore/store-contents.ts';
+import type { ClientProperties, ClientTls } from './client-security.ts';
+import { PropertyError } from './errors.ts';
+
+/** The properties that describe each store. */
+const KEY_STORE = {
+  location: 'ssl.keystore.location',
+  password: 'ssl.keystore.password',
+  inline: ['ssl.keystore.key', 'ssl.keystore.certificate.chain'],
+} as const;
+const TRUST_STORE = {
+  location: 'ssl.truststore.location',
+  password: 'ssl.truststore.password',
+  inline: ['ssl.truststore.certificates'],
+} as const;
+
+const TLS_VERSIONS = ['TLSv1.2', 'TLSv1.3'] as const;
+
+/**
+ * Loads the stores that the `ssl.*` properties name. A store file that changes is loaded again for
+ * the next connection.
+ *
+ * @throws {PropertyError}
+ */
+export function createClientTls(properties: ClientProperties): ClientTls {
+  const { get } = properties;
+  const stampFiles = () =>
+    [KEY_STORE, TRUST_STORE]
+      .flatMap(({ location }) => get(location) ?? [])
+      .map(stampOf)
+      .join();
+  let stamp = stampFiles();
+  let loaded = load(properties);
+  return {
+    context(warn) {
+      const previous = stamp;
+      stamp = stampFiles();
+      try {
+        if (stamp !== previous) loaded = load(properties);
+      } catch (error) {
+        warn?.(`The previous TLS stores stay in use: ${errorMessage(error)}`);
+      }
+      return loaded.context;
+    },
+    clientCertificate: () => loaded.certificate,
+    hasClientCertificate: loaded.certificate !== undefined,
+    verifiesHostName: get('ssl.endpoint.identification.algorithm') !== '',
+  };
+}
+
+function stampOf(file: string): string {
+  try {
+    const { ino, size, ctimeMs } = statSync(file);
+    return `${ino}/${size}/${ctimeMs}`;
+  } catch {
+    return 'unreadable';
+  }
+}
+
+function load(properties: ClientProperties) {
+  const trusted = loadStore(properties, TRUST_STORE, readTrustStore);
+  const identity = loadStore(properties, KEY_STORE, (bytes, password) =>
+    readKeyStore(bytes, password, properties.get('ssl.key.password')),
+  );
+  const options = {
+    ...protocolOptions(properties),
+    ca: trusted?.map(String),
+    // Java trusts every certificate in a trust store, and not only self-signed ones.
+    allowPartialTrustChain: trusted !== undefined,
+    key: identity?.key.export({ type: 'pkcs8', format: 'pem' }),
+    cert: identity?.chain.join(''),
+  };
+  try {
+    return { context: createSecureContext(options), certificate: identity?.chain[0] };
+  } catch (error) {
+    throw new PropertyError(
+      'security.protocol',
+      `OpenSSL rejects the TLS settings: ${errorMessage(error)}`,
+    );
+  }
+}
+
+function loadStore<T>(
+  { get, nameOf }: ClientProperties,
+  store: typeof KEY_STORE | typeof TRUST_STORE,
+  read: (bytes: Buffer, password: string | undefined) => T,
+): T | undefined {
+  const file = get(store.location);
+  const inline = store.inline.find((name) => get(name) !== undefined);
+  if (file === undefined && inline === undefined) return undefined;
+  if (file !== undefined && inline !== undefined) {
+    throw new PropertyError(inline, `${nameOf(store.location)} is also set; remove one of them`);
+  }
+  try {
+    const bytes =
+      file === undefined ? Buffer.from(store.inline.map(get).join('\n')) : readFileSync(file);
+    return read(bytes, get(store.password));
+  } catch (error) {
+    const propertyByFault = {
+      contents: inline ?? store.location,
+      storePassword: store.password,
+      keyPassword: 'ssl.key.password',
+    };
+    throw new PropertyError(
+      propertyByFault[error instanceof KeyStoreError ? error.fault : 'contents'],
+      `cannot read ${file ?? 'the PEM text'}: ${describeReadError(error)}`,
+    );
+  }
+}
+
+function protocolOptions({ get }: ClientProperties): SecureContextOptions {
+  const listOf = (name: string) => get(name)?.split(/\s*,\s*/);
+  const enabled = TLS_VERSIONS.filter(
+    (version) => listOf('ssl.enabled.protocols')?.includes(version) ?? true,
+  );
+  if (enabled.length === 0) {
+    throw new PropertyError('ssl.enabled.protocols', 'expected a list with TLSv1.2 or TLSv1.3');
+  }
+  const ciphers = listOf('ssl.cipher.suites')
+    ?.map(toOpenSslName)
+    .filter((name) => getCiphers().includes(name.toLowerCase()));
+  const versionOf = (cipher: string) => (cipher.startsWith('TLS_') ? 'TLSv1.3' : 'TLSv1.2');
+  const usable = enabled.filter((version) => ciphers?.map(versionOf).includes(version) ?? true);
+  if (usable.length === 0) {
+    throw new PropertyError(
+      'ssl.cipher.suites',
+      'none of these suites is available in the enabled protocols',
+    );
+  }
+  return { minVersion: usable[0], maxVersion: usable.at(-1), ciphers: ciphers?.join(':') };
+}
+
+/** Java uses the IANA names of cipher suites, whereas OpenSSL does so only for TLS 1.3. */
+function toOpenSslName(suite: string): string {
+  if (!suite.includes('_WITH_')) return suite;
+  return suite
+    .replace(/^TLS_(RSA_)?|WITH_|CBC_|(?<=POLY1305)_SHA256/g, '')
+    .replace('AES_', 'AES')
+    .replaceAll('_', '-');
+}
