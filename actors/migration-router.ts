@@ -20,7 +20,7 @@ import { replicasOf } from '../machines/migration/offer.ts';
 import { decideTakeover } from '../machines/migration/takeover.ts';
 import { emptyGroupEntry } from '../machines/model/empty.ts';
 import { ApiError } from '../machines/model/errors.ts';
-import type { GroupEntry } from '../machines/model/group.ts';
+import type { Group, GroupEntry } from '../machines/model/group.ts';
 import type { StoredPlaceholder } from '../machines/model/migration.ts';
 import type { TaskOffset } from '../machines/model/tasks.ts';
 import type { DecisionContext, GroupDecision } from '../machines/state/decision.ts';
@@ -42,6 +42,7 @@ type Dependencies = {
   readonly groups: Pick<GroupCoordinator, 'view' | 'extendSession'>;
   readonly env: Pick<ShardOptions, 'topics' | 'patterns' | 'changelogs' | 'behaviour'>;
   readonly post: <T>(command: GroupCommand<T>) => void;
+  readonly onHandedBack: (deleted: Group) => void;
 };
 
 /** Fetches what a migration decision needs from the cluster, then sends it to the group's shard. */
@@ -88,8 +89,11 @@ export class MigrationRouter implements MigrationCoordinator {
     return this.#finish({ groupId, type: 'ABORT_HAND_BACK', reason });
   }
 
-  completeHandBack(groupId: string) {
-    return this.#finish({ groupId, type: 'HANDED_BACK' });
+  async completeHandBack(groupId: string) {
+    const group = this.#deps.groups.view(groupId)?.group;
+    const error = await this.#finish({ groupId, type: 'HANDED_BACK' });
+    if (error === undefined && group !== undefined) this.#deps.onHandedBack(group);
+    return error;
   }
 
   async join(request: ClassicJoinRequest) {
@@ -112,7 +116,8 @@ export class MigrationRouter implements MigrationCoordinator {
   }
 
   leave(request: ClassicLeaveRequest) {
-    return this.#send(request, 'leave', (entry, context) =>
+    const cause = request.removalReason === undefined ? 'leave' : 'migration';
+    return this.#send(request, cause, (entry, context) =>
       decideClassicLeave(entry, request, context),
     );
   }

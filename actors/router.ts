@@ -20,7 +20,7 @@ import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
 import { decideConvertToClassic } from '../machines/migration/convert-to-classic.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
 import { ApiError, type ErrorName } from '../machines/model/errors.ts';
-import type { GroupEntry, GroupState } from '../machines/model/group.ts';
+import type { Group, GroupEntry, GroupState } from '../machines/model/group.ts';
 import { byCodeUnits, shardOf } from '../machines/model/ids.ts';
 import type {
   Client,
@@ -65,6 +65,7 @@ export class Router implements GroupCoordinator {
       groups: this,
       env: shards.environment,
       post: (command) => this.#shardFor(command.groupId).post(command),
+      onHandedBack: (group) => this.onHandedBack(group),
     });
   }
 
@@ -356,6 +357,9 @@ export class Router implements GroupCoordinator {
   shards(): readonly ShardStatus[] {
     return this.#shards.all.map((shard) => shard.status());
   }
+
+  /** Lets a subclass clean up after a hand-back has deleted a group. */
+  protected onHandedBack(_deleted: Group): void {}
 
   #shardFor(groupId: string): ShardActor {
     const shard = this.#shards.all[shardOf(groupId, this.#shards.all.length)];

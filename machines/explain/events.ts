@@ -4,6 +4,7 @@
  */
 
 import type { GroupState } from '../model/group.ts';
+import type { MigrationPhase } from '../model/migration.ts';
 import type { Role } from '../model/tasks.ts';
 
 /** A member id with its display name at the time of the event. */
@@ -90,6 +91,11 @@ export type JournalEvent =
       /** States of the member machine. */
       readonly from: string;
       readonly to: string;
+    }
+  | {
+      readonly type: 'migrationPhaseChanged';
+      readonly from: MigrationPhase;
+      readonly to: MigrationPhase;
     }
   | { readonly type: 'rebalanceStarted' }
   | { readonly type: 'rebalanceEnded'; readonly rebalance: Rebalance };

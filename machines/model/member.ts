@@ -40,3 +40,10 @@ export type Member = {
   readonly classic?: ClassicMember;
 } & MemberMetadata &
   CurrentAssignment;
+
+/** The value of `group.protocol` in a member's application. */
+export type MemberProtocol = 'classic' | 'streams';
+
+export function protocolOf({ classic }: Member): MemberProtocol {
+  return classic === undefined ? 'streams' : 'classic';
+}

@@ -13,6 +13,7 @@ import type { AssignorFallback } from '../../machines/model/assignors.ts';
 import type { Group, GroupState } from '../../machines/model/group.ts';
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import type { Endpoint, Member, MemberState } from '../../machines/model/member.ts';
+import { type MemberProtocol, protocolOf } from '../../machines/model/member.ts';
 import type { WarmupStatus } from '../../machines/model/refinement.ts';
 import { taskKey } from '../../machines/model/task-list.ts';
 import {
@@ -44,6 +45,7 @@ export type TaskNames = Readonly<Record<Role, readonly string[]>>;
 
 export type MemberView = {
   readonly memberId: string;
+  readonly protocol: MemberProtocol;
   readonly state: MemberState;
   readonly memberEpoch: number;
   readonly previousMemberEpoch: number;
@@ -216,6 +218,7 @@ function memberView(
   const memberTransient = transient.members.get(memberId);
   return {
     memberId,
+    protocol: protocolOf(member),
     state: member.state,
     memberEpoch: member.memberEpoch,
     previousMemberEpoch: member.previousMemberEpoch,

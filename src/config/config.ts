@@ -168,6 +168,7 @@ export function buildConfig(
       fenceRemovesMember: values['fence.removes.member'],
       acceptStaleTopologyJoin: values['join.with.stale.topology'],
       resolveSourceTopicRegex: values['source.topic.regex'],
+      migrationPolicy: values['group.streams.migration.policy'],
     }),
     listen: { host: values.host, port: values.port },
     advertised: { host: values['advertised.host'], port: values['advertised.port'] },

@@ -1,3 +1,4 @@
+import { MIGRATION_POLICIES } from '../../machines/model/migration.ts';
 import {
   ALLOWED_MODULES,
   findModulesError,
@@ -104,6 +105,12 @@ export const headgateSettings = {
     { kip: false, kafka: true },
     {},
     "Whether a member may join with a topology epoch lower than the group's.",
+  ),
+  'group.streams.migration.policy': choice(
+    MIGRATION_POLICIES,
+    { kip: 'bidirectional', kafka: 'disabled' },
+    {},
+    'The directions in which a gateway migrates a running application: upgrade is from the classic to the streams protocol, and downgrade is the reverse.',
   ),
   'source.topic.regex': flag(
     { kip: true, kafka: false },

@@ -3,6 +3,7 @@ import type { ShardRegistry } from '../../actors/shard-registry.ts';
 import { decideExpiredWithoutOffsets } from '../../machines/admin/delete.ts';
 import { mayHaveDescription } from '../../machines/description/description-state.ts';
 import { ApiError, type ErrorName } from '../../machines/model/errors.ts';
+import type { Group } from '../../machines/model/group.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { type DescriptionOptions, TopologyDescriptions } from './topology-descriptions.ts';
@@ -72,6 +73,11 @@ export class DescribingRouter extends Router {
       this.#conversionRetryAtMs.set(topology, clock.monotonicMs() + CONVERSION_BACKOFF_MS);
     }
     return error === 'NON_EMPTY_GROUP' ? 'INCONSISTENT_GROUP_PROTOCOL' : error;
+  }
+
+  /** A running application waits for a hand-back, so its description is deleted afterwards. */
+  protected override onHandedBack(deleted: Group): void {
+    if (mayHaveDescription(deleted)) void this.descriptions.deleteAfter(deleted.groupId);
   }
 
   /**

@@ -142,6 +142,13 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
     );
   }
 
+  /** Deletes the description of a deleted group, unless the group has been recreated. */
+  async deleteAfter(groupId: string): Promise<void> {
+    while (this.#changes.has(groupId)) await this.#changes.get(groupId);
+    if (this.#groups.view(groupId) !== undefined) return;
+    await this.#exclusively(groupId, () => this.#erase(groupId));
+  }
+
   /** Waits for the changes in progress, then closes the plugin. */
   async close(): Promise<void> {
     await Promise.all(this.#changes.values());

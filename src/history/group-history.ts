@@ -1,6 +1,7 @@
 import type { GroupChange, JournalEntry, SettingsPort } from '../../actors/ports.ts';
 import type { JournalEvent, MemberRef, TaskIdsByRole } from '../../machines/explain/events.ts';
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
+import { phaseOf } from '../../machines/membership/migration-phase.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
 import { subtractTasks, taskKeys, unionTasks } from '../../machines/model/task-list.ts';
@@ -103,6 +104,9 @@ export class GroupHistory {
     ) {
       const cause = this.#moves.plan(before, after);
       if (canRunTasks(after)) events.push({ type: 'targetPlanned', cause });
+    }
+    if (before?.migration?.phase !== after?.migration?.phase) {
+      events.push({ type: 'migrationPhaseChanged', from: phaseOf(before), to: phaseOf(after) });
     }
     if (before?.state !== entry.state) {
       events.push({ type: 'stateChanged', from: before?.state ?? null, to: entry.state });

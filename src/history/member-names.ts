@@ -5,8 +5,10 @@ import type { Member } from '../../machines/model/member.ts';
 
 const UUID = /([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
 const STREAM_THREAD = /-StreamThread-(\d+)-consumer$/;
-/** A UUID in Kafka's base64 form or in the standard form. */
-const GENERATED_ID = /(?<![\w-])(?:[\w-]{22}|[0-9a-f-]{36})(?![\w-])/g;
+/** A UUID in Kafka's base64 form or standard form, or a classic member id, which ends in a UUID. */
+const GENERATED_ID =
+  /(?<![\w-])(?:\w[\w.-]{0,255}-[0-9a-f-]{36}|[\w-]{22}|[0-9a-f-]{36})(?![\w-])/g;
+const UUID_LENGTH = 36;
 const NAME_LENGTH_MAX = 48;
 const ID_PREFIX_LENGTH = 6;
 
@@ -64,9 +66,11 @@ export function nameMembers(members: readonly Nameable[]): MemberRef[] {
   return members.map(({ memberId }) => names.refOf(memberId));
 }
 
-/** Appends the start of the member id, to tell a member from another of the same name. */
+/** Appends the start of the member's UUID, to tell it from another of the same name. */
 export function qualify({ memberId, name }: MemberRef): MemberRef {
-  const suffix = isGenerated(memberId) ? memberId.slice(0, ID_PREFIX_LENGTH) : memberId;
+  const suffix = isGenerated(memberId)
+    ? memberId.slice(-UUID_LENGTH).slice(0, ID_PREFIX_LENGTH)
+    : memberId;
   return { memberId, name: `${name}#${suffix}` };
 }
 

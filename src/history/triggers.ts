@@ -5,6 +5,7 @@ import type { RemovalReason, Trigger } from '../../machines/explain/events.ts';
 import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
 import type { Member } from '../../machines/model/member.ts';
 import type { GroupSettings } from '../../machines/model/settings.ts';
+import { sessionTimeoutOf } from '../../machines/state/session-timer.ts';
 import { formatDuration } from './entry-text.ts';
 import { withNames } from './member-names.ts';
 
@@ -12,12 +13,12 @@ import { withNames } from './member-names.ts';
 export function describeRemoval(
   cause: DecisionCause,
   member: Member,
-  { sessionTimeoutMs }: GroupSettings,
+  settings: GroupSettings,
 ): { readonly reason: RemovalReason; readonly predicate: string } {
   switch (cause) {
     case 'session expired': {
       const verb = hasTemporarilyLeft(member) ? 'shut down and did not return within' : 'missed';
-      const predicate = `${verb} its session timeout (${formatDuration(sessionTimeoutMs)})`;
+      const predicate = `${verb} its session timeout (${formatDuration(sessionTimeoutOf(member, settings))})`;
       return { reason: 'sessionTimeout', predicate };
     }
     case 'rebalance timed out': {
@@ -27,6 +28,8 @@ export function describeRemoval(
     }
     case 'leave':
       return { reason: 'left', predicate: 'left the group' };
+    case 'migration':
+      return { reason: 'left', predicate: 'left the streams group during a migration' };
     case 'join':
       return { reason: 'replaced', predicate: 'restarted' };
     default:

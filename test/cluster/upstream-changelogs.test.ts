@@ -37,6 +37,17 @@ describe('UpstreamChangelogs', () => {
   });
   afterEach(() => fixture.stop());
 
+  it('reads end offsets, and leaves that of a failing partition unknown', async () => {
+    const denied = { offset: -1n, errorCode: ERROR_CODES.TOPIC_AUTHORIZATION_FAILED };
+    respondWith([{ offset: 5n }, { offset: 12n }], [denied, denied]);
+    const partitions = [0, 1].map((partition) => ({ topic: 'log', partition }));
+    const endOf = await fixture.running.gateway.changelogs.endOffsets('g', {
+      partitions,
+      timeoutMs: 200,
+    });
+    expect(partitions.map(endOf)).to.deep.equal([12n, undefined]);
+  });
+
   it('subtracts the start offset from the end offset, and expires the result', async () => {
     respondWith([{ offset: 0n }, { offset: 0n }], [{ offset: 90_000n }, { offset: 90_007n }]);
     expect(await measure(0, 1)).to.deep.equal([0n, 7n]);

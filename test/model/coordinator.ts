@@ -145,6 +145,21 @@ export class CoordinatorStep {
     return this.outcome();
   }
 
+  /** Executes any other decision, and returns its response or the error that rejected it. */
+  decide<T>(
+    decide: (entry: GroupEntry | undefined, context: DecisionContext) => GroupDecision<T>,
+  ): T | ApiError {
+    try {
+      const decision = decide(this.#existingEntry, this.#context());
+      if (decision.reply.kind === 'deferred') throw new Error('Only a heartbeat can be deferred');
+      this.#execute(decision);
+      return decision.reply.value;
+    } catch (cause) {
+      if (cause instanceof ApiError) return cause;
+      throw cause;
+    }
+  }
+
   delete(): Outcome {
     this.#execute(this.#setup.decisions.delete(this.#existingEntry));
     return this.outcome();

@@ -19,7 +19,7 @@ type SetupOptions = Partial<Omit<Setup, 'faults'>> & {
   readonly faults: Partial<Faults>;
 };
 
-function setup({ faults, ...options }: SetupOptions): Setup {
+export function setup({ faults, ...options }: SetupOptions): Setup {
   return {
     profile: 'kip',
     processes: ['pA', 'pB', 'pC'],

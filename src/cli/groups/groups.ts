@@ -245,7 +245,21 @@ export async function showMembers(
       ? '(same)'
       : formatTasks(member.targetAssignment),
   ]);
-  io.out(formatTable([...IDENTITY_HEADINGS, 'EPOCH', 'TASKS', 'TARGET'], rows));
+  const protocols = group.members.map(({ isClassic }) => (isClassic ? 'classic' : 'streams'));
+  io.out(formatMembers([...IDENTITY_HEADINGS, 'EPOCH', 'TASKS', 'TARGET'], rows, protocols));
+}
+
+/** Formats a member table, with a PROTOCOL column if any member is classic. */
+function formatMembers(
+  headings: string[],
+  rows: string[][],
+  protocols: readonly MemberView['protocol'][],
+): string {
+  if (!protocols.includes('classic')) return formatTable(headings, rows);
+  return formatTable(
+    [...headings, 'PROTOCOL'],
+    protocols.map((protocol, index) => [...(rows[index] ?? []), protocol]),
+  );
 }
 
 function identityCells(
@@ -281,7 +295,8 @@ function showLiveMembers(
     member.waitingFor.length === 0 ? '-' : withNames(formatWaitingFor(member), names),
   ]);
   const headings = [...IDENTITY_HEADINGS, 'STATE', 'EPOCH', 'TASKS', 'REVOKING'];
-  io.out(formatTable([...headings, 'WAITING-FOR'], rows));
+  const protocols = members.map(({ protocol }) => protocol);
+  io.out(formatMembers([...headings, 'WAITING-FOR'], rows, protocols));
 }
 
 /** Prints committed offsets and lag, including source partitions that have no commit yet. */

@@ -147,9 +147,14 @@ function handleLeave(dependencies: Dependencies): ApiHandler<'LeaveGroup'> {
   return async (request, incoming) => {
     const { groupId } = request;
     if (!mayRead(dependencies, incoming, groupId)) return respond('GROUP_AUTHORIZATION_FAILED');
-    const leave = async (memberId: string, instanceId: string | null) =>
-      (await dependencies.coordinator.migration.leave({ groupId, memberId, instanceId }))?.error ??
-      'NONE';
+    const leave = async (memberId: string, instanceId: string | null) => {
+      const error = await dependencies.coordinator.migration.leave({
+        groupId,
+        memberId,
+        instanceId,
+      });
+      return error === undefined ? 'NONE' : replaceLoading(error, 'COORDINATOR_NOT_AVAILABLE');
+    };
     if (incoming.apiVersion < MIN_VERSION_WITH_BATCH_LEAVE)
       return respond(await leave(request.memberId, null));
     const members = [];
@@ -165,7 +170,7 @@ function handleLeave(dependencies: Dependencies): ApiHandler<'LeaveGroup'> {
   };
 }
 
-/** Clients do not expect COORDINATOR_LOAD_IN_PROGRESS from SyncGroup or Heartbeat. */
+/** Of these four APIs, clients expect COORDINATOR_LOAD_IN_PROGRESS only from JoinGroup. */
 function replaceLoading({ error }: ApiError, replacement: WireErrorName): WireErrorName {
   return error === 'COORDINATOR_LOAD_IN_PROGRESS' ? replacement : error;
 }
