@@ -4,11 +4,13 @@ import { COORDINATOR_ERRORS, type UpstreamClient } from '../../upstream/client.t
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { rejection, toFailure } from './failure.ts';
+import { consumerProtocol } from './protocols.ts';
 import {
   type JoinOptions,
   type JoinOutcome,
   type JoinResult,
   joinAsPlaceholder,
+  joinWithProtocol,
 } from './requests.ts';
 import type { PlaceholderOwner } from './upstream-group.ts';
 
@@ -18,6 +20,8 @@ export type PlaceholderJoinerDependencies = {
   readonly log: Log;
   readonly shardCount: number;
   readonly storeId: string;
+  /** Returns the topics of a group's topology. Only a migrated group needs them. */
+  readonly topicsOf?: (groupId: string) => readonly string[];
   /** `gateway.placeholder.session.timeout.ms`. */
   readonly sessionTimeoutMs?: number | undefined;
 };
@@ -72,13 +76,21 @@ export class PlaceholderJoiner {
   ): Promise<JoinOutcome> {
     await this.acquirePermit();
     try {
-      const { sessionTimeoutsMs } = this;
-      const options = { ...this.owner(groupId), sessionTimeoutsMs, mayTakeOver };
-      return await this.joinWithRetries(options, isCancelled);
+      return await this.joinWithRetries(this.options(groupId, mayTakeOver), isCancelled);
     } finally {
       this.activeJoins -= 1;
       this.waiting.shift()?.();
     }
+  }
+
+  /** Makes one attempt to join beside classic Streams members, for a migration. Never rejects. */
+  async joinOpen(groupId: string): Promise<JoinOutcome> {
+    const options = this.options(groupId, false);
+    const protocol = consumerProtocol(options.storeId, options.topics, 'open');
+    const { outcome } = await this.attempt(options, (broker) =>
+      joinWithProtocol(broker, options, protocol),
+    );
+    return outcome;
   }
 
   /**
@@ -93,6 +105,12 @@ export class PlaceholderJoiner {
   /** Stops further attempts. */
   close(): void {
     this.isClosed = true;
+  }
+
+  private options(groupId: string, mayTakeOver: boolean): JoinOptions {
+    const { sessionTimeoutsMs } = this;
+    const topics = this.deps.topicsOf?.(groupId) ?? [];
+    return { ...this.owner(groupId), sessionTimeoutsMs, mayTakeOver, topics };
   }
 
   private async acquirePermit(): Promise<void> {
@@ -116,12 +134,12 @@ export class PlaceholderJoiner {
     return { kind: 'unavailable', reason: 'The gateway no longer serves the group' };
   }
 
-  private async attempt(options: JoinOptions): Promise<Attempt> {
+  private async attempt(options: JoinOptions, join = joinAsPlaceholder): Promise<Attempt> {
     const { groupId } = options;
     try {
       const result = await this.deps.upstream.withCoordinator(
         groupId,
-        (coordinator) => joinAsPlaceholder(coordinator, options),
+        (coordinator) => join(coordinator, options),
         { dedicated: true },
       );
       return this.interpretResult(groupId, result);

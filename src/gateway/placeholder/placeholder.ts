@@ -100,6 +100,11 @@ export class Placeholder {
     return this.#state === 'joined' ? this.#membership?.identity : undefined;
   }
 
+  /** Undefined unless the placeholder has joined with the protocol type `consumer`. */
+  get subscribedTopics(): ReadonlySet<string> | undefined {
+    return this.#state === 'joined' ? this.#membership?.topics : undefined;
+  }
+
   get joinDurationMs(): number {
     return this.#joinDurationMs;
   }

@@ -27,6 +27,8 @@ type Entry = {
   pendingJoin: Promise<PlaceholderStatus> | undefined;
   /** Until this monotonic time a member may be joining, so sweeps keep the placeholder. */
   neededUntilMs: number;
+  /** Set while a migration manages the upstream membership. The placeholder is then closed. */
+  suspension?: { readonly identity: PlaceholderIdentity | undefined };
 };
 
 const PENDING_MEMBER_GRACE_MS = 10_000;
@@ -53,9 +55,14 @@ export class Placeholders implements GroupWatcher {
     };
   }
 
+  get joiner(): PlaceholderJoiner {
+    return this.deps.joiner;
+  }
+
   /** Returns the identity to send with commits, or undefined while not joined. */
   identity(groupId: string): PlaceholderIdentity | undefined {
-    return this.byGroup.get(groupId)?.placeholder.identity;
+    const entry = this.byGroup.get(groupId);
+    return (entry?.suspension ?? entry?.placeholder)?.identity;
   }
 
   /** Returns how long the latest successful join took. */
@@ -119,6 +126,37 @@ export class Placeholders implements GroupWatcher {
     } finally {
       this.joinInBackground(groupId);
     }
+  }
+
+  /**
+   * Leaves the group's upstream membership to a migration, until {@link resume}. Takes effect at
+   * once, and resolves when an earlier join or leave has ended.
+   *
+   * @param identity The identity for commits in the meantime.
+   */
+  async suspend(groupId: string, identity?: PlaceholderIdentity): Promise<void> {
+    this.byGroup.get(groupId)?.placeholder.close();
+    this.byGroup.delete(groupId);
+    const entry = this.entry(groupId);
+    entry.placeholder.close();
+    entry.suspension = { identity };
+    await this.withLock(groupId, async () => undefined);
+  }
+
+  resume(groupId: string): void {
+    if (this.byGroup.get(groupId)?.suspension === undefined) return;
+    this.byGroup.delete(groupId);
+    this.joinInBackground(groupId);
+  }
+
+  /** Returns the groups whose placeholder has a subscription that lacks one of their topics. */
+  withOutdatedTopics(): readonly string[] {
+    return [...this.byGroup].flatMap(([groupId, { placeholder }]) => {
+      const subscribed = placeholder.subscribedTopics;
+      const isOutdated =
+        subscribed && this.deps.topicsOf?.(groupId).some((topic) => !subscribed.has(topic));
+      return isOutdated ? [groupId] : [];
+    });
   }
 
   /** Runs `work` while joins are locked out, but only if the placeholder has already left. */

@@ -3,12 +3,19 @@
  * in an upstream group in order to commit offsets. See docs/gateway.md#placeholders.
  */
 
+import { CLASSIC_PROTOCOL_TYPE } from '../../../machines/model/classic-metadata.ts';
 import { type BrokerRequester, COORDINATOR_ERRORS } from '../../upstream/client.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { apis } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { type Failure, rejection } from './failure.ts';
-import { findPlaceholder, type PlaceholderOwner } from './upstream-group.ts';
+import {
+  consumerProtocol,
+  gatewayProtocol,
+  type PlaceholderProtocol,
+  PROTOCOL_NAME,
+} from './protocols.ts';
+import { describeMembership, type PlaceholderOwner } from './upstream-group.ts';
 
 /** The placeholder's upstream membership, which is sent with offset commits. */
 export type PlaceholderIdentity = {
@@ -22,6 +29,8 @@ export type Joined = {
   readonly identity: PlaceholderIdentity;
   /** The session timeout that the broker accepted. */
   readonly sessionTimeoutMs: number;
+  /** The subscription of a placeholder with the protocol type `consumer`. */
+  readonly topics?: ReadonlySet<string>;
 };
 
 export type JoinOutcome = Joined | Failure | { readonly kind: 'fenced' };
@@ -36,17 +45,10 @@ export type JoinOptions = PlaceholderOwner & {
   readonly mayTakeOver: boolean;
   /** Tried in order until the broker accepts one. */
   readonly sessionTimeoutsMs: readonly number[];
+  /** The topics whose offsets must not expire. */
+  readonly topics: readonly string[];
 };
 
-/**
- * The protocol type is not `consumer`, so consumers cannot join the upstream group and the broker
- * does not expire its offsets while the placeholder is a member.
- */
-export const PROTOCOL_TYPE = 'streams-gateway';
-/** All gateways use this name, so that one placeholder can replace another without a rebalance. */
-const PROTOCOL_NAME = 'placeholder';
-const NO_BYTES = Buffer.alloc(0);
-const REBALANCE_TIMEOUT_MS = 20_000;
 /** Covers the broker's initial rebalance delay, or a rebalance that waits for a former member. */
 const JOIN_TIMEOUT_MS = 40_000;
 const CONSUMER_GROUP_DESCRIBE_KEY = apis.ConsumerGroupDescribe.key;
@@ -77,11 +79,31 @@ export async function joinAsPlaceholder(
   if (await isConsumerGroup(connection, options.groupId)) {
     return { kind: 'conflict', reason: 'The group id is in use by a consumer group' };
   }
-  if (!options.mayTakeOver && (await findPlaceholder(connection, options))?.isForeign) {
+  if (
+    !options.mayTakeOver &&
+    (await describeMembership(connection, options)).placeholder?.isForeign
+  ) {
     return { kind: 'fenced' };
   }
+  const result = await joinWithProtocol(connection, options, gatewayProtocol(options.storeId));
+  if (result.kind !== 'rejected' || result.code !== ERROR_CODES.INCONSISTENT_GROUP_PROTOCOL)
+    return result;
+  // A group that was taken over keeps the protocol type `consumer` until its placeholder leaves.
+  const { placeholder, protocolType } = await describeMembership(connection, options);
+  if (placeholder === undefined || protocolType !== CLASSIC_PROTOCOL_TYPE) return result;
+  // Earlier topics stay subscribed, because patterns have no matches right after a restart.
+  const topics = [...new Set([...placeholder.topics, ...options.topics])];
+  return joinWithProtocol(connection, options, consumerProtocol(options.storeId, topics, 'closed'));
+}
+
+/** Joins with the first session timeout that the broker accepts. @throws UpstreamError */
+export async function joinWithProtocol(
+  connection: BrokerRequester,
+  options: JoinOptions,
+  protocol: PlaceholderProtocol,
+): Promise<JoinResult> {
   for (const sessionTimeoutMs of options.sessionTimeoutsMs) {
-    const result = await joinAndSync(connection, options, sessionTimeoutMs);
+    const result = await joinAndSync(connection, options, protocol, sessionTimeoutMs);
     if (result.kind !== 'rejected' || result.code !== ERROR_CODES.INVALID_SESSION_TIMEOUT) {
       return result;
     }
@@ -96,23 +118,30 @@ export async function joinAsPlaceholder(
 
 async function joinAndSync(
   connection: BrokerRequester,
-  { groupId, instanceId, storeId }: JoinOptions,
+  { groupId, instanceId }: JoinOptions,
+  { protocolType, protocols, assignment, rebalanceTimeoutMs, topics }: PlaceholderProtocol,
   sessionTimeoutMs: number,
 ): Promise<JoinResult> {
-  const joined = await connection.request(
-    'JoinGroup',
-    {
-      groupId,
-      sessionTimeoutMs,
-      rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS,
-      memberId: '',
-      groupInstanceId: instanceId,
-      protocolType: PROTOCOL_TYPE,
-      protocols: [{ name: PROTOCOL_NAME, metadata: Buffer.from(storeId) }],
-      reason: 'This group is coordinated by Headgate',
-    },
-    { timeoutMs: JOIN_TIMEOUT_MS },
-  );
+  const join = (memberId: string) =>
+    connection.request(
+      'JoinGroup',
+      {
+        groupId,
+        sessionTimeoutMs,
+        rebalanceTimeoutMs,
+        memberId,
+        groupInstanceId: instanceId,
+        protocolType,
+        protocols,
+        reason: 'This group is coordinated by Headgate',
+      },
+      { timeoutMs: JOIN_TIMEOUT_MS },
+    );
+  let joined = await join('');
+  // Replacing a static member starts no generation, and a broker accepts a new subscription and
+  // assignment only with a new generation. A second join under the member id starts one.
+  if (topics !== undefined && joined.errorCode === ERROR_CODES.NONE)
+    joined = await join(joined.memberId);
   if (joined.errorCode !== ERROR_CODES.NONE) {
     return { kind: 'rejected', api: 'JoinGroup', code: joined.errorCode };
   }
@@ -123,14 +152,19 @@ async function joinAndSync(
     generationId,
     memberId,
     groupInstanceId: instanceId,
-    protocolType: PROTOCOL_TYPE,
+    protocolType,
     protocolName: PROTOCOL_NAME,
-    assignments: isLeader ? [{ memberId, assignment: NO_BYTES }] : [],
+    assignments: isLeader ? [{ memberId, assignment }] : [],
   });
   if (synced.errorCode !== ERROR_CODES.NONE) {
     return { kind: 'rejected', api: 'SyncGroup', code: synced.errorCode };
   }
-  return { kind: 'joined', identity: { generationId, memberId, instanceId }, sessionTimeoutMs };
+  return {
+    kind: 'joined',
+    identity: { generationId, memberId, instanceId },
+    sessionTimeoutMs,
+    ...(topics && { topics: new Set(topics) }),
+  };
 }
 
 /** Returns the heartbeat's error code. @throws UpstreamError */
@@ -166,7 +200,7 @@ export async function removePlaceholder(
   const { groupId, instanceId } = owner;
   let memberId = knownMemberId;
   if (memberId === undefined) {
-    const placeholder = await findPlaceholder(connection, owner);
+    const { placeholder } = await describeMembership(connection, owner);
     if (placeholder === undefined || placeholder.isForeign) return 'absent';
     await confirmOwnership?.();
     memberId = placeholder.memberId;

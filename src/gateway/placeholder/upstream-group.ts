@@ -2,6 +2,7 @@ import type { BrokerRequester, UpstreamClient } from '../../upstream/client.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { rejection } from './failure.ts';
+import { readPlaceholder } from './protocols.ts';
 
 /** The classic group that holds a streams group's offsets in the cluster. */
 export type UpstreamGroup = { readonly hasMembers: boolean; readonly mayDelete: boolean };
@@ -39,28 +40,57 @@ export async function describeUpstreamGroup(
 export type PlaceholderOwner = {
   readonly groupId: string;
   readonly instanceId: string;
-  /** Identifies the gateway that owns the placeholder. It is sent as the member's metadata. */
+  /** Identifies the gateway that owns the placeholder. */
   readonly storeId: string;
 };
 
+export type UpstreamMember = ResponseOf<'DescribeGroups'>['groups'][number]['members'][number];
+
+export type UpstreamMembership = {
+  readonly exists: boolean;
+  /** The protocol name, and the members' metadata and assignments, are empty unless this is true. */
+  readonly isStable: boolean;
+  readonly protocolType: string;
+  readonly protocolName: string;
+  readonly placeholder:
+    | (UpstreamMember & { readonly isForeign: boolean; readonly topics: readonly string[] })
+    | undefined;
+  /** The members other than the placeholder. */
+  readonly members: readonly UpstreamMember[];
+};
+
 /**
- * Finds the group's current placeholder, and reports in `isForeign` whether another gateway owns
- * it. A placeholder without metadata counts as this gateway's, because it comes from an earlier
- * Headgate release or from an incomplete join.
+ * Lists the group's members, and reports in `isForeign` whether another gateway owns its
+ * placeholder. A placeholder without a store id counts as this gateway's, because it comes from an
+ * earlier Headgate release or from an incomplete join.
  *
  * @throws UpstreamError
  */
-export async function findPlaceholder(
+export async function describeMembership(
   coordinator: BrokerRequester,
-  { groupId, instanceId, storeId }: PlaceholderOwner,
-): Promise<{ readonly memberId: string; readonly isForeign: boolean } | undefined> {
-  const { groups } = await coordinator.request('DescribeGroups', { groups: [groupId] });
-  const member = existingGroup(groups)?.members.find(
-    ({ groupInstanceId }) => groupInstanceId === instanceId,
-  );
-  if (member === undefined) return undefined;
-  const owner = member.memberMetadata.toString();
-  return { memberId: member.memberId, isForeign: owner !== '' && owner !== storeId };
+  owner: PlaceholderOwner,
+): Promise<UpstreamMembership> {
+  const { groups } = await coordinator.request('DescribeGroups', { groups: [owner.groupId] });
+  const {
+    members = [],
+    protocolType = '',
+    protocolData = '',
+    groupState,
+  } = existingGroup(groups) ?? {};
+  const found = members.find(({ groupInstanceId }) => groupInstanceId === owner.instanceId);
+  const { storeId = '', topics = [] } = found ? readPlaceholder(protocolType, found) : {};
+  return {
+    exists: groupState !== undefined,
+    isStable: groupState === 'Stable',
+    protocolType,
+    protocolName: protocolData,
+    placeholder: found && {
+      ...found,
+      topics,
+      isForeign: storeId !== '' && storeId !== owner.storeId,
+    },
+    members: members.filter((member) => member !== found),
+  };
 }
 
 function existingGroup([group]: ResponseOf<'DescribeGroups'>['groups']) {

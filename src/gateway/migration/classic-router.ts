@@ -1,0 +1,151 @@
+import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
+import type { Clock } from '../../../actors/ports.ts';
+import { withTimeout } from '../../lib/with-timeout.ts';
+import { decodeBody } from '../../server/api-handler.ts';
+import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import { apis } from '../../wire/apis.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
+import type { Forwarder } from '../proxy/forward.ts';
+import { withBody } from '../proxy/local-response.ts';
+import {
+  GATED_APIS,
+  type GatedApi,
+  isCommit,
+  isDecodable,
+  readGroupId,
+  replyWithCode,
+  retryLater,
+} from './gated-requests.ts';
+import type { HandBack } from './hand-back.ts';
+import type { Migrations } from './migrations.ts';
+
+export type ClassicRouterDependencies = {
+  readonly coordinator: () => GroupCoordinator;
+  readonly migrations: Migrations;
+  readonly forwarder: Forwarder;
+  readonly clock: Clock;
+  /** The handlers that serve the classic members of a streams group. */
+  readonly local: ReadonlyMap<number, Handler>;
+  /** The gateway's handlers for a group that is not migrating. */
+  readonly ordinary: ReadonlyMap<number, Handler>;
+  /** Resolves to the error code that a client without READ on the group must get. */
+  readonly requireRead: (request: IncomingRequest, groupId: string) => Promise<number>;
+  /** Whether the group's topic metadata is loaded and no other gateway has taken the group over. */
+  readonly canServe: (groupId: string) => Promise<boolean>;
+};
+
+type Call = { readonly api: GatedApi; readonly groupId: string; readonly request: IncomingRequest };
+type Response = ReturnType<Handler>;
+
+/** This covers the broker's initial rebalance delay, and is below Streams' transaction timeout. */
+const HOLD_MAX_MS = 8_000;
+
+/**
+ * Sends each classic group request and each commit to whoever coordinates its sender: the cluster,
+ * the group's shard, or nobody while a migration holds the group.
+ */
+export class ClassicRouter {
+  readonly #deps: ClassicRouterDependencies;
+
+  constructor(deps: ClassicRouterDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Returns the handlers by API key. */
+  handlers(): ReadonlyMap<number, Handler> {
+    return new Map(
+      GATED_APIS.map((api): [number, Handler] => [
+        apis[api].key,
+        (request) => this.#route({ api, request, groupId: readGroupId(api, request) }),
+      ]),
+    );
+  }
+
+  #route(call: Call): Response {
+    const { migrations, forwarder } = this.#deps;
+    const { api, groupId, request } = call;
+    const isOrdinary = isCommit(api) || migrations.isUpstream(groupId);
+    if (isOrdinary && !migrations.isMigrating(groupId)) return this.#send(call, 'ordinary');
+    return forwarder.inOrder(request, (releaseNext) => this.#routeWhenReady(call, releaseNext));
+  }
+
+  async #routeWhenReady(call: Call, releaseNext: () => void): Promise<HandlerResult> {
+    const { coordinator, migrations, clock, requireRead, canServe } = this.#deps;
+    const { api, groupId, request } = call;
+    // The authorization layer covers a request only if its streams group existed when it arrived.
+    const isCovered = coordinator().view(groupId) !== undefined && !migrations.isMigrating(groupId);
+    const denial = isCovered ? ERROR_CODES.NONE : await requireRead(request, groupId);
+    if (denial !== ERROR_CODES.NONE) return replyWithCode(api, request, denial);
+    const deadlineMs = clock.monotonicMs() + HOLD_MAX_MS;
+    while (clock.monotonicMs() < deadlineMs) {
+      // Without its shard, a hosted member cannot be recognized. The cluster would reject its id.
+      const { error, state = 'Empty' } = await coordinator().streamsGroup(groupId);
+      if (error !== 'NONE') return api === 'JoinGroup' ? 'close' : retryLater(api, request);
+      const isHosted = state !== 'Empty' && !isCommit(api);
+      if (isHosted && !(await canServe(groupId))) break;
+      // Nothing is awaited between this check and the dispatch, so a hold misses no request.
+      const released = migrations.gate.released(groupId);
+      if (released === undefined) {
+        const response = this.#dispatch(call);
+        releaseNext();
+        return response;
+      }
+      if (this.#isHostedHeartbeat(call)) return replyWithCode(api, request, ERROR_CODES.NONE);
+      await withTimeout(clock, deadlineMs - clock.monotonicMs(), released);
+    }
+    if (!isCommit(api)) coordinator().extendSession(groupId, decodeBody(api, request).memberId);
+    return retryLater(api, request);
+  }
+
+  #dispatch(call: Call): Response {
+    const { coordinator, migrations } = this.#deps;
+    const { api, groupId, request } = call;
+    if (migrations.isUnloaded(groupId)) return retryLater(api, request);
+    const handBack = migrations.handBackOf(groupId);
+    if (handBack !== undefined && isDecodable(api, request))
+      return this.#duringHandBack(call, handBack);
+    const state = coordinator().view(groupId)?.group.state ?? 'Empty';
+    return this.#send(call, state === 'Empty' || isCommit(api) ? 'ordinary' : 'local');
+  }
+
+  #duringHandBack(call: Call, handBack: HandBack): Response {
+    const { api, request } = call;
+    if (api === 'LeaveGroup') {
+      const { memberId, members } = decodeBody(api, request);
+      for (const member of [{ memberId, groupInstanceId: null }, ...members])
+        handBack.forget(member);
+      return this.#send(call, 'cluster');
+    }
+    const sender = handBack.classify(decodeBody(api, request));
+    if (sender === 'upstream') return this.#send(call, 'cluster');
+    if (isCommit(api)) return this.#send(call, 'ordinary');
+    if (sender === 'newcomer') return retryLater(api, request);
+    if (api !== 'JoinGroup') return replyWithCode(api, request, ERROR_CODES.REBALANCE_IN_PROGRESS);
+    // The cluster would answer the hosted id with UNKNOWN_MEMBER_ID, and the client would drop its
+    // tasks. Without an id, the client is given a new one and keeps them.
+    const anonymous = withBody(api, request, { ...decodeBody(api, request), memberId: '' });
+    return this.#send({ ...call, request: anonymous }, 'cluster');
+  }
+
+  #isHostedHeartbeat({ api, groupId, request }: Call): boolean {
+    const members = this.#deps.coordinator().view(groupId)?.group.members;
+    return api === 'Heartbeat' && members?.has(decodeBody(api, request).memberId) === true;
+  }
+
+  #send({ api, groupId, request }: Call, target: 'ordinary' | 'local' | 'cluster'): Response {
+    const { forwarder, migrations } = this.#deps;
+    const handler =
+      target === 'cluster' ? forwarder.opaqueHandler() : this.#deps[target].get(request.apiKey);
+    if (handler === undefined) throw new Error(`Missing ${target} handler for ${api}`);
+    const response = isCommit(api)
+      ? Promise.resolve(handler(request))
+      : migrations.observer.observe(
+          api,
+          request,
+          handler(request),
+          target === 'local' ? 'local' : 'upstream',
+        );
+    migrations.gate.track(groupId, api, response);
+    return response;
+  }
+}

@@ -1,0 +1,186 @@
+import { CLASSIC_PROTOCOL_TYPE } from '../../../machines/model/classic-metadata.ts';
+import type { Member } from '../../../machines/model/member.ts';
+import { type PlaceholderIdentity, sendPlaceholderHeartbeat } from '../placeholder/requests.ts';
+import type { UpstreamMember, UpstreamMembership } from '../placeholder/upstream-group.ts';
+import { blockersText, memberBlocker } from './blockers.ts';
+import { COMMIT_APIS, type Sender } from './gated-requests.ts';
+import {
+  COMPLETED,
+  failureBlocker,
+  joinBlocker,
+  type MigrationRun,
+  type RunResult,
+} from './migration-run.ts';
+import type { Blocker } from './status.ts';
+
+/** A broker rejects the JoinGroup of a new member that has waited for five minutes. */
+const WAIT_MAX_MS = 240_000;
+
+/** A member whose hosted member id is still honoured. */
+type Expected = { readonly member: Member; heardAtMs: number };
+
+/**
+ * Returns a group of classic members to the cluster. The members rejoin upstream while the
+ * placeholder keeps the rebalance open, so that the leader sees who owns every task. See
+ * docs/migration.md#hand-back.
+ */
+export class HandBack {
+  readonly #run: MigrationRun;
+  readonly #expected = new Map<string, Expected>();
+  /** The members that the cluster has listed at any time, by instance id or new member id. */
+  readonly #arrived = new Map<string, UpstreamMember>();
+  #stage: 'rejoining' | 'released' = 'rejoining';
+  #deadlineBaseMs = 0;
+
+  constructor(run: MigrationRun) {
+    this.#run = run;
+  }
+
+  /** Drives a group in the phase HandingBack to the end, from any step. */
+  async drive(): Promise<RunResult> {
+    const run = this.#run;
+    const { groupId, deps } = run;
+    const identity = await deps.gate.hold(groupId, () => this.#prepare());
+    if ('kind' in identity) return { outcome: 'aborted', blockers: [identity] };
+    await run.until(() => this.#haveAllRejoined(identity));
+    await deps.gate.hold(groupId, async () => {
+      // A commit that takes longer is fenced when the placeholder leaves.
+      await deps.gate.drain(groupId, COMMIT_APIS);
+      this.#release(await run.removePlaceholder('The group was handed back'));
+    });
+    await run.until(async () => this.#awaitsNone([...this.#expected.values()]));
+    await run.store(() => run.commands.completeHandBack(groupId));
+    return COMPLETED;
+  }
+
+  /**
+   * Notes a request and classifies its sender. A `newcomer` has to wait, because it could be
+   * mistaken for a member that has yet to rejoin.
+   */
+  classify({ memberId, groupInstanceId }: Sender): 'hosted' | 'newcomer' | 'upstream' {
+    const expected = this.#expected.get(memberId);
+    if (expected !== undefined) {
+      expected.heardAtMs = this.#run.deps.clock.monotonicMs();
+      return 'hosted';
+    }
+    const isAnonymous = memberId === '' && groupInstanceId === null;
+    if (this.#stage === 'rejoining' && isAnonymous) return 'newcomer';
+    // A static member that uses another id has either rejoined or restarted.
+    this.forget({ memberId: '', groupInstanceId });
+    return 'upstream';
+  }
+
+  /** Stops waiting for a member. A static member may be named by its instance id alone. */
+  forget({ memberId, groupInstanceId }: Sender): void {
+    this.#expected.delete(memberId);
+    if (memberId !== '' || groupInstanceId === null) return;
+    for (const [id, { member }] of this.#expected) {
+      if (member.instanceId === groupInstanceId) this.#expected.delete(id);
+    }
+  }
+
+  async #prepare(): Promise<PlaceholderIdentity | Blocker> {
+    const run = this.#run;
+    const { groupId, deps } = run;
+    // Commits in flight still need the current identity. A group that was just loaded has none.
+    await run.placeholders.suspend(groupId, run.placeholders.identity(groupId));
+    await deps.gate.drain(groupId, COMMIT_APIS);
+    const identity = run.group?.migration?.placeholder ?? (await run.until(() => this.#open()));
+    if ('kind' in identity) {
+      await run.store(() => run.commands.abortHandBack(groupId, blockersText([identity])));
+      return identity;
+    }
+    await run.placeholders.suspend(groupId, identity);
+    const upstream = await run.until(() => run.describe());
+    this.#deadlineBaseMs = deps.clock.monotonicMs();
+    for (const member of run.group?.members.values() ?? []) {
+      this.#expected.set(member.memberId, { member, heardAtMs: this.#deadlineBaseMs });
+    }
+    if (upstream.placeholder === undefined) this.#release(upstream);
+    return identity;
+  }
+
+  /** Opens the placeholder and stores its identity. No hosted member has been sent upstream yet. */
+  async #open(): Promise<PlaceholderIdentity | Blocker> {
+    const run = this.#run;
+    const { placeholder, members, protocolType } = await run.describe();
+    if (placeholder?.isForeign) return joinBlocker({ kind: 'fenced' });
+    if (members.length > 0) {
+      if (placeholder === undefined) return failureBlocker('Other members use the upstream group');
+      await run.remove(members, 'Headgate coordinates this group');
+    }
+    // Only an empty group can change its protocol type.
+    if (protocolType !== CLASSIC_PROTOCOL_TYPE)
+      await run.removePlaceholder('A hand-back has begun');
+    const outcome = await run.joinOpen();
+    if (outcome.kind !== 'joined') return joinBlocker(outcome);
+    await run.store(() => run.commands.beginHandBack(run.groupId, outcome.identity));
+    return outcome.identity;
+  }
+
+  async #haveAllRejoined(identity: PlaceholderIdentity): Promise<true | undefined> {
+    const { groupId, deps } = this.#run;
+    const { placeholder, members } = await this.#run.describe();
+    if (placeholder?.memberId !== identity.memberId) return true;
+    // The heartbeat only extends the session. The placeholder must ignore the request to rejoin.
+    await deps.upstream.withCoordinator(groupId, (broker) =>
+      sendPlaceholderHeartbeat(broker, groupId, identity),
+    );
+    for (const member of members)
+      this.#arrived.set(member.groupInstanceId ?? member.memberId, member);
+    return this.#awaitsNone(this.#missing());
+  }
+
+  /**
+   * Returns the members that may not have rejoined. They get new member ids, so they are recognized
+   * by instance id or client id. Members that share a client id are missing until all have rejoined.
+   */
+  #missing(): readonly Expected[] {
+    const shortfalls = new Map<string, number>();
+    const add = (key: string, count: number) =>
+      shortfalls.set(key, (shortfalls.get(key) ?? 0) + count);
+    const expected = [...this.#expected.values()];
+    for (const { member } of expected) add(keyOf(member.instanceId, member), 1);
+    for (const member of this.#arrived.values()) add(keyOf(member.groupInstanceId, member), -1);
+    return expected.filter(
+      ({ member }) => (shortfalls.get(keyOf(member.instanceId, member)) ?? 0) > 0,
+    );
+  }
+
+  /** A member is awaited until its session or its rebalance timeout ends, as in any rebalance. */
+  #awaitsNone(missing: readonly Expected[]): true | undefined {
+    const nowMs = this.#run.deps.clock.monotonicMs();
+    const awaited = missing.filter(
+      ({ member, heardAtMs }) =>
+        nowMs - heardAtMs < (member.classic?.sessionTimeoutMs ?? 0) &&
+        nowMs - this.#deadlineBaseMs < Math.min(member.rebalanceTimeoutMs, WAIT_MAX_MS),
+    );
+    const remedy = 'Resume the instance, or wait until it is fenced.';
+    this.#run.blockers = awaited.map(({ member }) =>
+      memberBlocker('awaitedMember', member, 'has not rejoined', remedy),
+    );
+    return awaited.length === 0 || undefined;
+  }
+
+  /**
+   * Fences the members that are late, because the cluster rejects their hosted ids from now on.
+   *
+   * A static member that has rejoined stays expected until it uses its new id. If its JoinGroup
+   * response is lost, it repeats its hosted id, and the cluster's FENCED_INSTANCE_ID would stop it.
+   */
+  #release({ members }: UpstreamMembership): void {
+    this.#stage = 'released';
+    this.#deadlineBaseMs = this.#run.deps.clock.monotonicMs();
+    const instanceIds = new Set(members.map(({ groupInstanceId }) => groupInstanceId));
+    for (const [memberId, expected] of this.#expected) {
+      const { instanceId } = expected.member;
+      if (instanceId !== null && instanceIds.has(instanceId))
+        expected.heardAtMs = this.#deadlineBaseMs;
+      else this.#expected.delete(memberId);
+    }
+  }
+}
+
+function keyOf(instanceId: string | null, { clientId }: { readonly clientId: string }): string {
+  return instanceId === null ? `client ${clientId}` : `instance ${instanceId}`;
+}

@@ -1,0 +1,346 @@
+import type { GroupWatcher, Log, SettingsPort } from '../../../actors/ports.ts';
+import type { Group } from '../../../machines/model/group.ts';
+import { shardOf } from '../../../machines/model/ids.ts';
+import { type MigrationPolicy, policyAllows } from '../../../machines/model/migration.ts';
+import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
+import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
+import { withTimeout } from '../../lib/with-timeout.ts';
+import { toFailure } from '../placeholder/failure.ts';
+import {
+  blockersText,
+  handBackBlockers,
+  isClassicApplication,
+  policyBlockers,
+} from './blockers.ts';
+import { ClassicObserver, isDisconnected } from './classic-observer.ts';
+import { COMMIT_APIS } from './gated-requests.ts';
+import { HandBack } from './hand-back.ts';
+import {
+  COMPLETED,
+  describeGroup,
+  failureBlocker,
+  MigrationRun,
+  type RunDependencies,
+  type RunResult,
+} from './migration-run.ts';
+import { RequestGate } from './request-gate.ts';
+import type { Blocker, MigrationAdmin, MigrationStatus } from './status.ts';
+import { streamsGroupStatus, upstreamGroupStatus } from './status-report.ts';
+import { resumeTakeover, takeOver, takeoverBlockers } from './takeover.ts';
+
+export type MigrationsDependencies = Omit<RunDependencies, 'observer' | 'gate' | 'warnings'> & {
+  /** `group.streams.migration.policy`. */
+  readonly migrationPolicy: MigrationPolicy;
+  readonly settings: Pick<SettingsPort, 'group'>;
+  readonly shardCount: number;
+  readonly log: Log;
+};
+
+export type Operation = 'takeover' | 'hand_back';
+type Running = {
+  readonly run: MigrationRun;
+  readonly done: Promise<void>;
+  readonly handBack: HandBack | undefined;
+};
+/** Why the latest attempt did not succeed. The time is monotonic. */
+type Setback = { readonly blockers: readonly Blocker[]; readonly retryAtMs: number };
+
+/** A waiting client retries about 30 times a second, unless each response is delayed. */
+const JOIN_DELAY_MS = 1_000;
+/** An attempt holds commits, and an aborted one makes the members rebalance. */
+const BACK_OFF_MS = { blocked: 2_000, aborted: 15_000 };
+/** If no attempt follows within this time, the streams member is no longer waiting. */
+const SETBACK_RETENTION_MS = 10_000;
+
+/** Decides when groups are taken over and handed back, and runs at most one driver per group. */
+export class Migrations implements GroupWatcher, MigrationAdmin {
+  readonly observer: ClassicObserver;
+  readonly gate: RequestGate;
+  /** Called when a takeover or a hand-back ends. */
+  onResult: (operation: Operation, outcome: 'completed' | 'aborted') => void = () => undefined;
+  readonly #deps: MigrationsDependencies & RunDependencies;
+  readonly #running = new Map<string, Running>();
+  readonly #setbacks = new Map<string, Setback>();
+  /** The monotonic time since which each hosted group has had only classic members. */
+  readonly #classicSinceMs = new Map<string, number>();
+  readonly #shards = new Map<number, 'loaded' | 'unloaded'>();
+
+  constructor(deps: MigrationsDependencies) {
+    const { clock, log } = deps;
+    this.observer = new ClassicObserver(deps);
+    this.gate = new RequestGate(clock);
+    const { observer, gate } = this;
+    this.#deps = { ...deps, observer, gate, warnings: rateLimitedWarnings(log, clock) };
+  }
+
+  isMigrating(groupId: string): boolean {
+    return this.#running.has(groupId);
+  }
+
+  /** Whether it is certain that no streams group has this id. */
+  isUpstream(groupId: string): boolean {
+    return (
+      this.#shards.get(this.#shardOf(groupId)) === 'loaded' && this.#group(groupId) === undefined
+    );
+  }
+
+  isUnloaded(groupId: string): boolean {
+    return this.#shards.get(this.#shardOf(groupId)) === 'unloaded';
+  }
+
+  handBackOf(groupId: string): HandBack | undefined {
+    return this.#running.get(groupId)?.handBack;
+  }
+
+  /**
+   * Prepares the group for an authorized streams member, by taking it over if it is a running
+   * classic application. Resolves to a message if the member has to retry.
+   *
+   * @throws UpstreamError
+   */
+  async admit(join: HeartbeatRequest): Promise<string | undefined> {
+    const { groupId } = join;
+    const { clock } = this.#deps;
+    if (this.#mayTakeOver(groupId)) await this.#attemptTakeover(join);
+    const running = this.#running.get(groupId);
+    if (running !== undefined) await withTimeout(clock, JOIN_DELAY_MS, running.done);
+    if (this.isMigrating(groupId))
+      return `The group is being migrated. ${blockersText(this.blockers(groupId))}`.trim();
+    const message = this.waitingMessage(groupId);
+    if (message !== undefined)
+      await new Promise<void>((resolve) => clock.after(JOIN_DELAY_MS, resolve));
+    return message;
+  }
+
+  /**
+   * Removes the classic members of a process that has restarted with the streams protocol. A classic
+   * client does not leave when it closes, so its tasks would stand still until its session expires.
+   */
+  removePredecessors(groupId: string, memberId: string): void {
+    const group = this.#group(groupId);
+    const successor = group?.migration && group.members.get(memberId);
+    if (group === undefined || successor === undefined) return;
+    for (const { memberId, instanceId, processId, classic } of group.members.values()) {
+      const observed = this.observer.members(groupId).get(memberId);
+      if (classic === undefined || processId !== successor.processId) continue;
+      // A static member is replaced by its own successor, which keeps its tasks.
+      if (instanceId !== null && successor.instanceId !== null) continue;
+      if (observed === undefined || !isDisconnected(observed)) continue;
+      const removalReason = 'its process restarted with the streams protocol';
+      void this.#deps
+        .coordinator()
+        .migration.leave({ groupId, memberId, instanceId, removalReason });
+    }
+  }
+
+  async handBack(groupId: string): Promise<readonly Blocker[]> {
+    const group = this.#group(groupId);
+    if (group === undefined || group.migration?.phase === 'HandingBack') return [];
+    const blockers = this.#handBackBlockers(group);
+    if (blockers.length > 0) return blockers;
+    // The stored phase starts the driver, just as it does after a restart.
+    const error = await this.#deps.coordinator().migration.beginHandBack(groupId, null);
+    return error === undefined ? [] : [failureBlocker(error.text ?? error.error)];
+  }
+
+  async status(groupId: string): Promise<MigrationStatus | undefined> {
+    const { migrationPolicy: policy, settings } = this.#deps;
+    const upstream = this.#hasMembers(groupId)
+      ? undefined
+      : await describeGroup(this.#deps, groupId);
+    const group = this.#group(groupId);
+    const context = {
+      groupId,
+      policy,
+      settings: settings.group(groupId),
+      blockers: this.blockers(groupId),
+    };
+    if (group !== undefined && (group.members.size > 0 || !upstream?.members.length))
+      return streamsGroupStatus(group, context);
+    return upstream?.exists
+      ? upstreamGroupStatus(upstream, this.observer.members(groupId), context)
+      : undefined;
+  }
+
+  blockers(groupId: string): readonly Blocker[] {
+    const known = this.#running.get(groupId)?.run ?? this.#setbacks.get(groupId);
+    if (known !== undefined) return known.blockers;
+    const group = this.#classicSinceMs.has(groupId) ? this.#group(groupId) : undefined;
+    return group === undefined ? [] : this.#handBackBlockers(group);
+  }
+
+  waitingGroupIds(): readonly string[] {
+    return [...this.#setbacks.keys()].filter((groupId) => !this.#hasMembers(groupId));
+  }
+
+  waitingMessage(groupId: string): string | undefined {
+    const setback = this.#hasMembers(groupId) ? undefined : this.#setbacks.get(groupId);
+    return (
+      setback &&
+      `The migration from the classic protocol is blocked. ${blockersText(setback.blockers)}`
+    );
+  }
+
+  groupChanged(groupId: string): void {
+    const group = this.#group(groupId);
+    const phase = group?.migration?.phase;
+    if (group === undefined || phase !== 'Hosted' || hasStreamsMember(group))
+      this.#classicSinceMs.delete(groupId);
+    else if (!this.#classicSinceMs.has(groupId))
+      this.#classicSinceMs.set(groupId, this.#deps.clock.monotonicMs());
+    if (phase === undefined || phase === 'Hosted' || this.isMigrating(groupId)) return;
+    const run = new MigrationRun(groupId, this.#deps);
+    if (phase === 'TakingOver') this.#start(run, resumeTakeover(run), 'takeover');
+    else {
+      const handBack = new HandBack(run);
+      this.#start(run, handBack.drive(), 'hand_back', handBack);
+    }
+  }
+
+  shardLoaded(shard: number, groupIds: readonly string[]): void {
+    this.#shards.set(shard, 'loaded');
+    for (const groupId of groupIds) this.groupChanged(groupId);
+  }
+
+  shardUnloaded(shard: number): void {
+    this.#shards.set(shard, 'unloaded');
+    this.#forget((groupId) => this.#shardOf(groupId) === shard);
+  }
+
+  /** Starts the hand-backs that are due, and drops outdated state. */
+  sweep(): void {
+    const { clock, settings, placeholders } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    this.observer.sweep();
+    for (const [groupId, { retryAtMs }] of this.#setbacks) {
+      if (nowMs - retryAtMs > SETBACK_RETENTION_MS) this.#setbacks.delete(groupId);
+    }
+    for (const groupId of placeholders.withOutdatedTopics()) this.#resubscribe(groupId);
+    for (const [groupId, sinceMs] of this.#classicSinceMs) {
+      if (nowMs - sinceMs >= settings.group(groupId).sessionTimeoutMs) void this.handBack(groupId);
+    }
+  }
+
+  close(): void {
+    this.#forget(() => true);
+  }
+
+  #mayTakeOver(groupId: string): boolean {
+    const { migrationPolicy, placeholders, clock } = this.#deps;
+    return (
+      policyAllows(migrationPolicy, 'upgrade') &&
+      !this.isMigrating(groupId) &&
+      !this.isUnloaded(groupId) &&
+      !this.#hasMembers(groupId) &&
+      placeholders.identity(groupId) === undefined &&
+      clock.monotonicMs() >= (this.#setbacks.get(groupId)?.retryAtMs ?? 0)
+    );
+  }
+
+  async #attemptTakeover(join: HeartbeatRequest): Promise<void> {
+    const { groupId } = join;
+    const group = await describeGroup(this.#deps, groupId);
+    if (!isClassicApplication(group)) {
+      this.#setbacks.delete(groupId);
+      return;
+    }
+    const blockers = await takeoverBlockers(this.#deps, join, group);
+    if (!this.#mayTakeOver(groupId)) return;
+    if (blockers.length > 0) this.#recordSetback(groupId, blockers, 0);
+    else {
+      const run = new MigrationRun(groupId, this.#deps);
+      this.#start(run, takeOver(run, join), 'takeover');
+    }
+  }
+
+  /** Makes a `consumer` placeholder subscribe to the group's current topics. */
+  #resubscribe(groupId: string): void {
+    if (this.isMigrating(groupId)) return;
+    const run = new MigrationRun(groupId, this.#deps);
+    const work = this.gate.hold(groupId, async () => {
+      await this.gate.drain(groupId, COMMIT_APIS);
+      await run.placeholders.suspend(groupId);
+      run.placeholders.resume(groupId);
+      await run.placeholders.ensureJoined(groupId);
+      return COMPLETED;
+    });
+    this.#start(run, work);
+  }
+
+  #start(
+    run: MigrationRun,
+    work: Promise<RunResult>,
+    operation?: Operation,
+    handBack?: HandBack,
+  ): void {
+    const { groupId } = run;
+    const done = work
+      .catch(
+        (error: unknown): RunResult => ({
+          outcome: 'blocked',
+          blockers: [failureBlocker(toFailure(groupId, error).reason)],
+        }),
+      )
+      .then((result) => {
+        if (!run.isCancelled) this.#finish(groupId, result, operation);
+      });
+    this.#running.set(groupId, { run, done, handBack });
+  }
+
+  #finish(
+    groupId: string,
+    { outcome, blockers }: RunResult,
+    operation: Operation | undefined,
+  ): void {
+    this.#running.delete(groupId);
+    this.#deps.placeholders.resume(groupId);
+    if (outcome === 'completed') this.#setbacks.delete(groupId);
+    else this.#recordSetback(groupId, blockers, BACK_OFF_MS[outcome]);
+    if (operation !== undefined && outcome !== 'blocked') this.onResult(operation, outcome);
+    // A phase that was stored while this run was busy has no driver yet.
+    this.groupChanged(groupId);
+  }
+
+  #recordSetback(groupId: string, blockers: readonly Blocker[], backOffMs: number): void {
+    const { clock, warnings } = this.#deps;
+    this.#setbacks.set(groupId, { blockers, retryAtMs: clock.monotonicMs() + backOffMs });
+    if (blockers.every(({ kind }) => kind === 'rebalancing')) return;
+    warnings.warn({ groupId, reason: blockersText(blockers) }, 'A migration is blocked');
+  }
+
+  #handBackBlockers(group: Group): readonly Blocker[] {
+    const { migrationPolicy, placeholders, clock } = this.#deps;
+    const { groupId } = group;
+    const isJoined = !this.isMigrating(groupId) && placeholders.identity(groupId) !== undefined;
+    return [
+      ...policyBlockers(migrationPolicy, 'downgrade'),
+      ...handBackBlockers(group, this.observer.members(groupId), clock.monotonicMs()),
+      ...(isJoined ? [] : [failureBlocker('The placeholder has not joined the upstream group')]),
+    ];
+  }
+
+  #forget(matches: (groupId: string) => boolean): void {
+    for (const [groupId, { run }] of this.#running) if (matches(groupId)) run.cancel();
+    for (const byGroup of [this.#running, this.#setbacks, this.#classicSinceMs]) {
+      for (const groupId of byGroup.keys()) if (matches(groupId)) byGroup.delete(groupId);
+    }
+    this.observer.forget(matches);
+  }
+
+  #group(groupId: string): Group | undefined {
+    return this.#deps.coordinator().view(groupId)?.group;
+  }
+
+  #hasMembers(groupId: string): boolean {
+    return (this.#group(groupId)?.state ?? 'Empty') !== 'Empty';
+  }
+
+  #shardOf(groupId: string): number {
+    return shardOf(groupId, this.#deps.shardCount);
+  }
+}
+
+function hasStreamsMember({ members }: Group): boolean {
+  for (const { classic } of members.values()) if (classic === undefined) return true;
+  return false;
+}

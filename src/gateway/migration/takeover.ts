@@ -1,0 +1,159 @@
+/** Moves a running classic group from the cluster to the gateway. See docs/migration.md#takeover. */
+
+import type { TakeoverRequest } from '../../../machines/migration/commands.ts';
+import type { ApiError } from '../../../machines/model/errors.ts';
+import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
+import { withTimeout } from '../../lib/with-timeout.ts';
+import { toFailure } from '../placeholder/failure.ts';
+import type { JoinOutcome } from '../placeholder/requests.ts';
+import type { UpstreamMember, UpstreamMembership } from '../placeholder/upstream-group.ts';
+import {
+  blockersText,
+  groupBlocker,
+  inspectClassicGroup,
+  isClassicApplication,
+  memberBlocker,
+  REBALANCING,
+} from './blockers.ts';
+import { GATED_APIS } from './gated-requests.ts';
+import {
+  COMPLETED,
+  failureBlocker,
+  joinBlocker,
+  type MigrationRun,
+  type RunDependencies,
+  type RunResult,
+} from './migration-run.ts';
+import type { Blocker } from './status.ts';
+
+/** How long each poll waits for the response to the placeholder's JoinGroup. */
+const JOIN_POLL_MS = 10;
+
+/** Checks every precondition without affecting the group. */
+export async function takeoverBlockers(
+  deps: RunDependencies,
+  join: HeartbeatRequest,
+  group: UpstreamMembership,
+): Promise<readonly Blocker[]> {
+  return submit(deps, join, group, (request) =>
+    deps.coordinator().migration.validateTakeover(request),
+  );
+}
+
+/** Imports the group and takes it over. The group's requests wait meanwhile. */
+export function takeOver(run: MigrationRun, join: HeartbeatRequest): Promise<RunResult> {
+  const { groupId, deps } = run;
+  return deps.gate.hold(groupId, async () => {
+    await run.placeholders.suspend(groupId);
+    // The preconditions are checked again, because only now can no member change the group.
+    const blockers = (await deps.gate.drain(groupId, GATED_APIS))
+      ? await submit(deps, join, await run.describe(), (request) =>
+          run.commands.beginTakeover(request),
+        )
+      : [failureBlocker("The cluster has not answered the group's earlier requests")];
+    return blockers.length > 0 ? { outcome: 'blocked', blockers } : finish(run);
+  });
+}
+
+/** Continues with a group that was loaded in the phase TakingOver. */
+export function resumeTakeover(run: MigrationRun): Promise<RunResult> {
+  return run.deps.gate.hold(run.groupId, () => finish(run));
+}
+
+async function submit(
+  { observer, gate }: RunDependencies,
+  join: HeartbeatRequest,
+  group: UpstreamMembership,
+  command: (request: TakeoverRequest) => Promise<ApiError | undefined>,
+): Promise<readonly Blocker[]> {
+  const { groupId } = join;
+  const isRejoining = gate.inFlight(groupId, ['JoinGroup', 'SyncGroup']).length > 0;
+  if (isRejoining || !isClassicApplication(group)) return [REBALANCING];
+  const { blockers, ...imported } = inspectClassicGroup(group, observer.members(groupId));
+  if (blockers.length > 0) return blockers;
+  const error = await command({ groupId, join, ...imported });
+  if (error === undefined) return [];
+  return [
+    error.text === null
+      ? failureBlocker(`The group cannot be stored: ${error.error}`)
+      : groupBlocker('incompatible', error.text, null),
+  ];
+}
+
+async function finish(run: MigrationRun): Promise<RunResult> {
+  const { groupId } = run;
+  const blockers = await run.until(() => replaceMembers(run));
+  if (blockers.length === 0) {
+    await run.store(() => run.commands.completeTakeover(groupId));
+    return COMPLETED;
+  }
+  // The phase outlives the placeholder, so that a restart cannot leave it among classic members.
+  await run.removePlaceholder('The takeover was aborted');
+  await run.store(() => run.commands.abortTakeover(groupId, blockersText(blockers)));
+  return { outcome: 'aborted', blockers };
+}
+
+/**
+ * Takes the next step towards an upstream group whose only member is a closed placeholder. The step
+ * depends only on what the cluster lists, so the same code resumes an interrupted takeover.
+ *
+ * @returns No blockers on success, the reasons to abort, or undefined if steps remain.
+ */
+async function replaceMembers(run: MigrationRun): Promise<readonly Blocker[] | undefined> {
+  const { groupId } = run;
+  await run.placeholders.suspend(groupId);
+  const { members, placeholder } = await run.describe();
+  if (placeholder?.isForeign) return [joinBlocker({ kind: 'fenced' })];
+  const newcomers = members.filter(({ memberId }) => !run.group?.members.has(memberId));
+  const hasImportedMembers = members.length > newcomers.length;
+  // Once the imported members are gone, an abort would cost them their tasks. A newcomer is then
+  // removed instead. It has no tasks, because no leader can assign any beside the placeholder.
+  if (hasImportedMembers && newcomers.length > 0) return newcomers.map(newcomerBlocker);
+  if (placeholder === undefined) {
+    return hasImportedMembers
+      ? addPlaceholder(run)
+      : [failureBlocker('The sessions of all classic members have expired')];
+  }
+  if (members.length > 0) {
+    await run.remove(
+      [...members, ...pendingMembers(run, members)],
+      'Headgate coordinates this group',
+    );
+    return undefined;
+  }
+  run.placeholders.resume(groupId);
+  const status = await run.placeholders.ensureJoined(groupId);
+  if (status !== 'joined') throw new Error(`The placeholder cannot close the group (${status})`);
+  return [];
+}
+
+/**
+ * Sends the placeholder's JoinGroup and waits until the cluster lists it. The response arrives only
+ * after the other members have been removed, unless the join fails.
+ */
+async function addPlaceholder(run: MigrationRun): Promise<readonly Blocker[] | undefined> {
+  const join = run.joinOpen().catch((error: unknown) => toFailure(run.groupId, error));
+  const outcome = await run.until<JoinOutcome | 'listed'>(async () => {
+    const answered = await withTimeout(run.deps.clock, JOIN_POLL_MS, join);
+    return answered ?? ((await run.describe()).placeholder && 'listed');
+  });
+  return outcome === 'listed' || outcome.kind === 'joined' ? undefined : [joinBlocker(outcome)];
+}
+
+/** The broker would also wait for clients that were given a member id but have not joined with it. */
+function pendingMembers({ deps, groupId }: MigrationRun, listed: readonly UpstreamMember[]) {
+  const listedIds = new Set(listed.map(({ memberId }) => memberId));
+  return [...deps.observer.members(groupId).keys()]
+    .filter((memberId) => !listedIds.has(memberId))
+    .map((memberId) => ({ memberId, groupInstanceId: null }));
+}
+
+function newcomerBlocker(member: UpstreamMember): Blocker {
+  const remedy = 'Restart the instance with the gateway as bootstrap.servers.';
+  return memberBlocker(
+    'directMember',
+    member,
+    'joined without the gateway during the takeover',
+    remedy,
+  );
+}
