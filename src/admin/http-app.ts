@@ -128,7 +128,9 @@ async function handleWithTimeout(
   options: AdminOptions,
 ): Promise<HttpResponse> {
   const timeoutMs = options.responseTimeoutMs ?? RESPONSE_TIMEOUT_MS;
-  const pending = Promise.resolve(route.handle(request, options));
+  const pending = Promise.resolve(
+    options.relay?.(route, request) ?? route.handle(request, options),
+  );
   const response = await withTimeout(systemClock, timeoutMs, pending);
   if (response !== undefined) return response;
   // A stream that becomes ready after the timeout has no reader to release it.

@@ -18,6 +18,7 @@ import type { TopicLookup } from '../topology-view/view.ts';
 import { type BackupSource, openBackupStream } from './backup-stream.ts';
 import { consoleAssetRoutes } from './console-assets.ts';
 import { HttpError } from './http-error.ts';
+import { instanceRoutes } from './instance-routes.ts';
 import { describeApi } from './openapi.ts';
 import { compilePattern } from './pattern.ts';
 import {
@@ -73,8 +74,7 @@ export type HttpResponse = {
   readonly headers?: Readonly<Record<string, string>>;
 };
 
-const GROUPS_LIMIT = 1_000;
-const GROUPS_LIMIT_MAX = 10_000;
+export const GROUPS_LIMIT = { defaultLimit: 1_000, max: 10_000 };
 const JOURNAL_LIMIT = 100;
 const JOURNAL_LIMIT_MAX = 1_000;
 /** The number of recent entries that a journal search examines. */
@@ -112,7 +112,7 @@ const routes: readonly Route[] = [
     query: {
       match: 'An RE2 pattern that group ids must match',
       after: 'The last group id of the previous page',
-      limit: `From 1 to ${GROUPS_LIMIT_MAX}; ${GROUPS_LIMIT} by default`,
+      limit: `From 1 to ${GROUPS_LIMIT.max}; ${GROUPS_LIMIT.defaultLimit} by default`,
     },
     handle: handleGroups,
   },
@@ -141,6 +141,7 @@ const routes: readonly Route[] = [
     errors: { 404: 'The group does not exist and has no journal entries' },
     handle: handleJournal,
   },
+  ...instanceRoutes,
   ...topologyRoutes,
   ...consoleAssetRoutes,
   {
@@ -224,7 +225,7 @@ async function handleGroups(
   { query }: RouteRequest,
   { coordinator }: AdminSources,
 ): Promise<HttpResponse> {
-  const limit = parseLimit(query, { defaultLimit: GROUPS_LIMIT, max: GROUPS_LIMIT_MAX });
+  const limit = parseLimit(query, GROUPS_LIMIT);
   const matches = await compilePattern(query.get('match'));
   const after = query.get('after');
   const ids = coordinator.groupIds().filter((id) => matches(id));

@@ -8,7 +8,7 @@ import { describeTlsFailure } from '../security/listener/tls-failure.ts';
 import type { SecurityRecorder } from '../security/security-recorder.ts';
 import { clientHost } from '../server/client-host.ts';
 import { HEADER_BYTES_MAX } from './request-limits.ts';
-import type { Route } from './route.ts';
+import type { Route, RouteRequest } from './route.ts';
 import type { AdminSources, RouteScope } from './routes.ts';
 
 export type AdminOptions = AdminSources & {
@@ -22,6 +22,10 @@ export type AdminOptions = AdminSources & {
   readonly scope?: RouteScope;
   /** The routes under `/api/`. Unlike the others, they hold state, which the caller owns. */
   readonly apiRoutes?: readonly Route[];
+  /** Handles the requests that involve other instances, and returns undefined for the rest. */
+  readonly relay?:
+    | ((route: Route, request: RouteRequest) => ReturnType<Route['handle']> | undefined)
+    | undefined;
   /** Extra names to accept in the Host header. If there are none, only loopback ports check it. */
   readonly allowedHosts?: readonly string[];
   /** A request that takes longer receives a 503 response. */

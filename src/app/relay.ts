@@ -11,6 +11,8 @@ import { type ConnectOptions, connectToPeer } from '../ha/peer/connect-to-peer.t
 import type { PeerHandlers } from '../ha/peer/peer-channel.ts';
 import { PeerServer } from '../ha/peer/peer-server.ts';
 import { DRAIN_MS, Peers } from '../ha/peer/peers.ts';
+import { AdminCalls, type LocalAdmin } from '../ha/relay/admin-calls.ts';
+import { AdminRelay } from '../ha/relay/admin-relay.ts';
 import { AdvertisedBrokers } from '../ha/relay/advertised-brokers.ts';
 import { GROUP_APIS } from '../ha/relay/group-apis.ts';
 import { RelayedClients } from '../ha/relay/relayed-clients.ts';
@@ -121,6 +123,22 @@ export class Relay {
       clock,
       log,
     }).wrap(handlers);
+  }
+
+  /** Serves the admin API to the other instances, and returns the relay for this one's port. */
+  serveAdmin(local: LocalAdmin): AdminRelay {
+    const { ha, log } = this.#deps;
+    const owners = this.#owners;
+    const calls = new AdminCalls(local, owners, log);
+    Object.assign(this.#served, calls.handlers());
+    return new AdminRelay({
+      calls,
+      owners,
+      directory: ha.ownership,
+      peers: this.#peers,
+      clock,
+      log,
+    });
   }
 
   /**

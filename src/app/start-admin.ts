@@ -1,6 +1,7 @@
 import type { Log } from '../../actors/ports.ts';
 import type { Router } from '../../actors/router.ts';
 import type { ConsoleApi } from '../admin/api/console-api.ts';
+import { routesFor } from '../admin/routes.ts';
 import { type AdminServer, openAdminServer } from '../admin/server.ts';
 import type { Config } from '../config/config.ts';
 import { formatHostPort } from '../config/host-port.ts';
@@ -10,6 +11,7 @@ import type { DeploymentMode } from './deployment-mode.ts';
 import type { HighAvailability } from './high-availability.ts';
 import type { ListenerSecurity } from './listener-security.ts';
 import type { Listeners } from './listeners.ts';
+import type { Relay } from './relay.ts';
 import type { Storage } from './storage.ts';
 
 /** Opens the HTTP ports that are enabled, and returns the admin port's server. */
@@ -23,6 +25,7 @@ export async function startAdmin(
     metrics: Metrics;
     mode: DeploymentMode;
     ha: HighAvailability | undefined;
+    relay: Relay | undefined;
     listeners: Listeners;
     security: ListenerSecurity;
     log: Log;
@@ -53,16 +56,25 @@ export async function startAdmin(
       'Serving metrics and health checks',
     );
   }
+  const { api } = dependencies;
+  // Other instances read this one's groups even if its own admin port is off.
+  const relay = dependencies.relay?.serveAdmin({
+    routes: routesFor('admin', api.routes()),
+    sources: options,
+    fingerprint: (subject) => api.fingerprint(subject),
+  });
   if (config.admin === undefined) return undefined;
   const admin = await openAdminServer({
     ...options,
     listen: config.admin,
-    apiRoutes: dependencies.api.routes(),
+    apiRoutes: api.routes(),
+    relay: relay && ((route, request) => relay.handle(route, request)),
     token: config.security.admin.token,
     tls: dependencies.security.adminTlsContext,
     recorder: dependencies.security.recorder,
     allowedHosts: config.adminAllowedHosts,
   });
   closers.push(() => admin.close());
+  closers.push(async () => relay?.close());
   return admin;
 }

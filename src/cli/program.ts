@@ -28,6 +28,7 @@ import {
 import { addResetOffsetsCommand } from './groups/reset-offsets.ts';
 import { addTopologyCommand } from './groups/topology.ts';
 import { addWhyCommand } from './groups/why.ts';
+import { addInstancesCommand } from './instances.ts';
 import type { ConfigFlags } from './load-config.ts';
 import { redactUsageError } from './output/redact-usage-error.ts';
 import { type PrintConfigFlags, printConfig } from './print-config.ts';
@@ -56,6 +57,7 @@ export function buildProgram(io: CommandIo): Command {
   addConfig(program, io);
   addGroups(program, io);
   addTopicsCommand(program, io);
+  addInstancesCommand(program, io);
   addStoreCommand(program, io);
   addUsersCommand(program, io);
   addVisualize(program, io);

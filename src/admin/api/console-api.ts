@@ -3,9 +3,9 @@ import { setImmediate } from 'node:timers/promises';
 import { formatHostPort } from '../../config/host-port.ts';
 import { HttpError } from '../http-error.ts';
 import { GROUP_ERRORS, json, parseLimit, type Route, requireGroup } from '../route.ts';
-import type { AdminSources, HttpResponse } from '../routes.ts';
+import { type AdminSources, GROUPS_LIMIT, type HttpResponse } from '../routes.ts';
 import { type ApiDependencies, shardFor } from './dependencies.ts';
-import { LiveUpdates, type Subject } from './live-updates.ts';
+import { type Fingerprint, LiveUpdates, type Subject } from './live-updates.ts';
 import { serialize } from './serialize.ts';
 import { TimeSlicer } from './time-slicer.ts';
 import type { GroupListResponse, WhatIfRequest } from './types.ts';
@@ -17,7 +17,6 @@ import { tasksView } from './views/tasks.ts';
 import { topologyView } from './views/topology.ts';
 import { Simulator, WHAT_IF_BODY } from './what-if/simulator.ts';
 
-const GROUPS_LIMIT = { defaultLimit: 1_000, max: 10_000 };
 const BUILDS_MAX = 32;
 const CHUNK_BYTES = 64 * 1_024;
 const GROUP_QUERY = { group: 'The group id (required)' };
@@ -49,11 +48,17 @@ export class ConsoleApi {
     this.#groups = new GroupViews(dependencies);
     this.#history = new HistoryViews(dependencies, this.#slicer);
     this.#simulator = new Simulator(dependencies, this.#slicer);
-    const fingerprint = (subject: Subject) =>
-      this.#slicer.run(
-        subject === null ? this.#groups.listFingerprint() : this.#groups.groupFingerprint(subject),
-      );
-    this.#live = new LiveUpdates({ fingerprint, clock, log });
+    this.#live = new LiveUpdates({
+      fingerprint: (subject) => this.fingerprint(subject),
+      clock,
+      log,
+    });
+  }
+
+  fingerprint(subject: Subject): Promise<Fingerprint> {
+    return this.#slicer.run(
+      subject === null ? this.#groups.listFingerprint() : this.#groups.groupFingerprint(subject),
+    );
   }
 
   routes(): readonly Route[] {
@@ -93,13 +98,7 @@ export class ConsoleApi {
         query: { group: 'The group to follow; the group list by default' },
         produces: ['text/event-stream'],
         errors: { 429: 'Too many streams are open' },
-        handle: ({ query }) => ({
-          status: 200,
-          contentType: 'text/event-stream',
-          // Without this header, nginx holds events back in its buffer.
-          headers: { 'x-accel-buffering': 'no' },
-          body: this.#live.subscribe(query.get('group')),
-        }),
+        handle: ({ query }) => eventStream(this.#live.subscribe(query.get('group'))),
       },
     ];
   }
@@ -218,9 +217,22 @@ export class ConsoleApi {
   }
 }
 
-/** Streams a large body, so that the server disconnects a client that stops reading it. */
+export function eventStream(body: Readable): HttpResponse {
+  // Without this header, nginx holds events back in its buffer.
+  const headers = { 'x-accel-buffering': 'no' };
+  return { status: 200, contentType: 'text/event-stream', headers, body };
+}
+
 function toResponse(body: Buffer): HttpResponse {
-  return { ...json({}), body: body.length <= CHUNK_BYTES ? body : Readable.from(chunksOf(body)) };
+  return streamIfLarge({ ...json({}), body });
+}
+
+/** Streams a large body, so that the server disconnects a client that stops reading it. */
+export function streamIfLarge(response: HttpResponse & { readonly body: Buffer }): HttpResponse {
+  const { body } = response;
+  return body.length <= CHUNK_BYTES
+    ? response
+    : { ...response, body: Readable.from(chunksOf(body)) };
 }
 
 async function* chunksOf(body: Buffer): AsyncGenerator<Buffer> {

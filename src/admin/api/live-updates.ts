@@ -22,9 +22,9 @@ export type Subject = string | null;
 /** A list of values that is compared between polls to detect whether a subject has changed. */
 export type Fingerprint = readonly unknown[];
 
-type Watch = {
+type Watch<Response> = {
   readonly streams: Set<Readable>;
-  readonly responses: RecentCache<Buffer>;
+  readonly responses: RecentCache<Response>;
   fingerprint?: Fingerprint;
   idlePolls: number;
   cancelPoll?: () => void;
@@ -40,9 +40,9 @@ type Dependencies = {
  * Notifies web consoles when the subject that they watch has changed. Consoles with the same
  * subject share one poll, so the cost depends neither on their number nor on the rate of change.
  */
-export class LiveUpdates {
+export class LiveUpdates<Response = Buffer> {
   readonly #dependencies: Dependencies;
-  readonly #watches = new Map<Subject, Watch>();
+  readonly #watches = new Map<Subject, Watch<Response>>();
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
@@ -56,7 +56,7 @@ export class LiveUpdates {
         `The limit of ${STREAMS_MAX} live consoles has been reached. Close one and try again.`,
       );
     }
-    const watch: Watch = this.#watches.get(subject) ?? {
+    const watch: Watch<Response> = this.#watches.get(subject) ?? {
       streams: new Set(),
       responses: new RecentCache(SHARED_RESPONSES_MAX),
       idlePolls: 0,
@@ -82,7 +82,7 @@ export class LiveUpdates {
   }
 
   /** While a subject is watched, equal requests between two polls share one response. */
-  share(subject: Subject, url: string, build: () => Promise<Buffer>): Promise<Buffer> {
+  share(subject: Subject, url: string, build: () => Promise<Response>): Promise<Response> {
     return this.#watches.get(subject)?.responses.get(url, build) ?? build();
   }
 
@@ -94,7 +94,7 @@ export class LiveUpdates {
     return [...this.#watches.values()].flatMap(({ streams }) => [...streams]);
   }
 
-  async #poll(subject: Subject, watch: Watch): Promise<void> {
+  async #poll(subject: Subject, watch: Watch<Response>): Promise<void> {
     const { fingerprint, clock, log } = this.#dependencies;
     try {
       this.#publish(watch, await fingerprint(subject));
@@ -106,7 +106,7 @@ export class LiveUpdates {
       watch.cancelPoll = clock.after(POLL_INTERVAL_MS, () => void this.#poll(subject, watch));
   }
 
-  #publish(watch: Watch, current: Fingerprint): void {
+  #publish(watch: Watch<Response>, current: Fingerprint): void {
     const previous = watch.fingerprint;
     const isUnchanged =
       previous?.length === current.length &&

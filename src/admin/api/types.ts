@@ -274,3 +274,36 @@ export type WhatIfResponse = {
  * then at most once a second. `ping` is sent after five idle seconds.
  */
 export type LiveEvent = { readonly nowMs: number };
+
+/** The version and the counts are null if the instance cannot be reached. */
+export type InstanceRow = {
+  readonly id: string;
+  /** The bootstrap address that the instance advertises. */
+  readonly address: string;
+  /** Null unless the store is in Kafka. */
+  readonly peerAddress: string | null;
+  readonly version: string | null;
+  /** The shards that are assigned to the instance, whether or not it has loaded them. */
+  readonly shards: readonly number[];
+  readonly groups: number | null;
+  readonly members: number | null;
+  /** Why the responding instance cannot reach this one, or null if it can. */
+  readonly error: string | null;
+};
+
+export type ShardRow = {
+  readonly shard: number;
+  readonly owner: string | null;
+  /** The shard's state on its owner, or else `unassigned` or `unreachable`. */
+  readonly state: string;
+  readonly groups: number | null;
+  readonly members: number | null;
+};
+
+/** `GET /api/instances` and `GET /instances` */
+export type InstancesResponse = {
+  /** The id of the responding instance. */
+  readonly selfId: string;
+  readonly instances: readonly InstanceRow[];
+  readonly shards: readonly ShardRow[];
+};

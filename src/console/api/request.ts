@@ -5,6 +5,7 @@ import { fetchWithToken } from './token.ts';
 /** The response of each route under `/api/`. */
 export type Responses = {
   groups: Api.GroupListResponse;
+  instances: Api.InstancesResponse;
   group: Api.OverviewResponse;
   members: Api.MembersResponse;
   tasks: Api.TasksResponse;

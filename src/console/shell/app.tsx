@@ -6,10 +6,12 @@ import { Time } from '../components/time.tsx';
 import { useRoute } from '../lib/route.ts';
 import { GroupPage } from '../views/group-page.tsx';
 import { GroupsPage } from '../views/groups/groups-page.tsx';
+import { InstancesPage } from '../views/instances-page.tsx';
 import { TopBar } from './top-bar.tsx';
 
 export function App() {
-  const [, groupId, view = 'overview'] = useRoute().path;
+  const [section, groupId, view = 'overview'] = useRoute().path;
+  const [title, ListPage] = section === 'instances' ? ['Instances', InstancesPage] : ['Groups', GroupsPage];
   const [isPaused, setIsPaused] = useState(false);
   const { connection, lastEventAtMs } = useLiveUpdates(groupId, isPaused);
   const [error] = useErrorBoundary((cause) => reportError(cause));
@@ -17,14 +19,14 @@ export function App() {
   const focusContent = () => main.current?.focus({ preventScroll: true });
 
   useLayoutEffect(() => {
-    document.title = `${escapeLine(groupId ?? 'Groups')} · Headgate`;
+    document.title = `${escapeLine(groupId ?? title)} · Headgate`;
     focusContent();
     scrollTo(0, 0);
-  }, [groupId]);
+  }, [groupId, title]);
 
   const page =
     groupId === undefined ? (
-      <GroupsPage />
+      <ListPage />
     ) : (
       <GroupPage key={groupId} groupId={groupId} view={view} />
     );

@@ -41,6 +41,7 @@ export function TopBar({ groupId, connection, onTogglePause, onSkip }: Props) {
           </>
         )}
       </nav>
+      <a href="#/instances">Instances</a>
       <span class={`badge ${tone}`} role="status">
         {label}
       </span>

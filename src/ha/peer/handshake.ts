@@ -116,15 +116,15 @@ export function read(socket: Duplex, length: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const attempt = () => {
       const bytes: Buffer | null = socket.read(length);
-      if (bytes === null && !socket.destroyed) return;
-      socket.off('readable', attempt).off('close', attempt);
+      if (bytes === null && socket.readable) return;
+      socket.off('readable', attempt).off('end', attempt).off('close', attempt);
       if (bytes?.length === length) resolve(bytes);
       else
         reject(
           socket.errored ?? new PeerError('unsent', 'The connection closed during the handshake'),
         );
     };
-    socket.on('readable', attempt).on('close', attempt);
+    socket.on('readable', attempt).on('end', attempt).on('close', attempt);
     attempt();
   });
 }

@@ -75,8 +75,7 @@ export class PeerServer {
       socket = await this.#secure(raw);
       await acceptHandshake(socket, this.#options);
     } catch (error) {
-      socket.destroySoon();
-      this.#reportRejection(client, error);
+      this.#reject(socket, client, error);
       return;
     }
     liftLimits();
@@ -87,13 +86,17 @@ export class PeerServer {
   }
 
   /** Connections that are not from an instance, such as health checks, are not worth a warning. */
-  #reportRejection(client: string, error: unknown): void {
+  #reject(socket: Socket, client: string, error: unknown): void {
     const { recorder, log } = this.#options;
     const detail = errorMessage(error);
     if (error instanceof PeerError && error.fault === 'incompatible') {
       const reason = detail === WRONG_SECRET ? 'credentials' : 'protocol';
       recorder.authenticationFailed({ port: 'peer', reason, client, detail });
-    } else log.debug({ client, detail }, 'Rejected a connection to the peer port');
+      socket.destroySoon();
+    } else {
+      log.debug({ client, detail }, 'Rejected a connection to the peer port');
+      socket.destroy();
+    }
   }
 
   /** Applies the limits on unauthenticated connections until the returned function is called. */

@@ -83,6 +83,22 @@ const METHODS = {
       finalizedFeaturesEpoch: i64,
     },
   },
+  /** Runs a route of the admin API. The request is JSON with the keys `path`, `url` and `body`. */
+  admin: {
+    key: 7,
+    params: { shards: array(i32), route: str, request: bytes },
+    result: {
+      /** Null if the instance does not serve all of the shards. */
+      response: struct({
+        status: i16,
+        contentType: str,
+        headers: array(struct({ name: str, value: str })),
+        body: bytes,
+      }).nullable(),
+    },
+  },
+  /** Returns a text that changes with the console's view of a group, or of all groups. */
+  revision: { key: 8, params: { groupId: str.nullable() }, result: { revision: str } },
 } as const;
 
 type Methods = typeof METHODS;
