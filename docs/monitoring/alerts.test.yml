@@ -251,3 +251,55 @@ tests:
       - expr: *firing
         eval_time: 4m
         exp_samples: [{ labels: '{alertname="HeadgateConnectionsRejected"}', value: 1 }]
+
+  - name: clients keep failing to authenticate
+    interval: 1m
+    input_series:
+      - series: headgate_authentication_failures_total
+        values: 0+1x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 16m
+        exp_samples: [{ labels: '{alertname="HeadgateAuthenticationFailures"}', value: 1 }]
+
+  - name: requests keep being denied
+    interval: 1m
+    input_series:
+      - series: headgate_authorization_denials_total
+        values: 0+1x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 16m
+        exp_samples: [{ labels: '{alertname="HeadgateAuthorizationDenials"}', value: 1 }]
+
+  - name: a TLS certificate expires within 7 days
+    interval: 1m
+    input_series:
+      - series: headgate_certificate_expiry_timestamp_seconds
+        values: 605100x10
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: [{ labels: '{alertname="HeadgateCertificateExpiring"}', value: 1 }]
+
+  - name: a certificate, users or ACL file cannot be reloaded
+    interval: 1m
+    input_series:
+      - series: headgate_security_file_stale
+        values: 0 1x10
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: [{ labels: '{alertname="HeadgateSecurityFileStale"}', value: 1 }]

@@ -152,3 +152,38 @@ groups:
         annotations:
           summary: Client connections were rejected
           description: Look for a client that leaks connections, or raise connections.max.
+
+      - alert: HeadgateAuthenticationFailures
+        expr: rate(headgate_authentication_failures_total[5m]) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Clients keep failing to authenticate
+          description: Find the client and the cause under "Authentication failed" in the log.
+
+      - alert: HeadgateAuthorizationDenials
+        expr: rate(headgate_authorization_denials_total[5m]) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Requests keep being denied
+          description: Find the principal and the missing right under "Authorization denied" in the log.
+
+      - alert: HeadgateCertificateExpiring
+        expr: headgate_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: A TLS certificate expires within 7 days
+          description: Replace its files. No restart is needed.
+
+      - alert: HeadgateSecurityFileStale
+        expr: headgate_security_file_stale == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A certificate, users or ACL file cannot be reloaded
+          description: Fix the file that the log names. Until then, a restart would fail.

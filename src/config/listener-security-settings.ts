@@ -1,6 +1,13 @@
-import { choice, flag, int, list, long, optional, secret } from './setting.ts';
+import { choice, flag, int, list, long, optional, type Setting, secret } from './setting.ts';
 
 const file = { allowed: 'a file path', parse: (text: string) => text };
+
+/** An empty value selects the default, so that `--set NAME=` can override a broker's file. */
+function orEmpty<T>(setting: Setting<T>): Setting<T> {
+  const parse = (text: string) =>
+    text === '' ? { value: setting.defaultFor('kip') } : setting.parse(text);
+  return { ...setting, parse };
+}
 
 /** The settings that protect the ports on which Headgate listens. */
 export const listenerSecuritySettings = {
@@ -20,11 +27,13 @@ export const listenerSecuritySettings = {
     file,
     'The PEM file with the authorities that issue client certificates.',
   ),
-  'ssl.client.auth': choice(
-    ['none', 'requested', 'required'],
-    'none',
-    {},
-    'Whether clients must present a certificate. With "requested", a client may omit it, but an invalid one is rejected.',
+  'ssl.client.auth': orEmpty(
+    choice(
+      ['none', 'requested', 'required'],
+      'none',
+      {},
+      'Whether clients must present a certificate. With "requested", a client may omit it, but an invalid one is rejected.',
+    ),
   ),
   'sasl.enabled.mechanisms': list<string>(
     [],

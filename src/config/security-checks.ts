@@ -32,10 +32,9 @@ export function* securityProblems(
     const value = text.trim().toUpperCase();
     const missing = value === '' ? undefined : missingProtection(name, value, values, ignored);
     if (missing === undefined) continue;
-    const off = name === 'ssl.client.auth' ? '"none"' : 'an empty value';
     yield [
       name,
-      `this setting requests ${missing.protection}, which is not in effect. ${missing.remedy} To run without it, remove the setting or override it with ${off}.`,
+      `this setting requests ${missing.protection}, which is not in effect. ${missing.remedy} To run without it, remove the setting or override it with an empty value.`,
     ];
   }
 }

@@ -112,7 +112,8 @@ export class FrameSplitter {
   private protocolHint(): string {
     const [first, second] = this.lengthBytes;
     const isTls = (first === TLS_HANDSHAKE || first === TLS_ALERT) && second === TLS_MAJOR;
-    if (isTls) return ': the peer appears to use TLS, but this connection is plaintext';
+    if (isTls)
+      return ': the peer appears to use TLS, but this connection is plaintext. Use the same security.protocol on both sides.';
     if (this.lengthBytes.equals(HTTP)) return ': this is HTTP, perhaps the admin port';
     return '';
   }

@@ -37,7 +37,7 @@ export const COUNT_TOPOLOGY = {
 };
 
 /** Gives each test of the enclosing suite a new coordinator, with the 12-partition topic `events`. */
-export function withServer() {
+export function withServer(settings: Readonly<Record<string, string>> = {}) {
   let folder: string;
   let coordinator: OpenCoordinator;
   let adminPort: string;
@@ -46,6 +46,7 @@ export function withServer() {
     folder = await mkdtemp(join(tmpdir(), 'headgate-console-'));
     // Scripted members are silent while a test inspects the page.
     coordinator = await openCoordinator(folder, {
+      ...settings,
       'group.streams.max.session.timeout.ms': '600000',
       'group.streams.session.timeout.ms': '600000',
       'group.streams.max.heartbeat.interval.ms': '60000',
@@ -73,7 +74,7 @@ export function withServer() {
     ) => new ScriptedGroup(coordinator.connection, { groupId, topics: ['events'], ...options }),
     stop: () => coordinator.close(),
     async restart() {
-      coordinator = await openCoordinator(folder, { 'admin.port': adminPort });
+      coordinator = await openCoordinator(folder, { ...settings, 'admin.port': adminPort });
     },
   };
 }

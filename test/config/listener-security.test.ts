@@ -1,0 +1,83 @@
+import { expect } from 'chai';
+import { resolveConfig } from '../../src/config/resolve.ts';
+
+const PAIR = 'ssl.certificate.location=c ssl.key.location=k';
+const SSL = `security.protocol=SSL ${PAIR}`;
+const SASL = 'security.protocol=SASL_PLAINTEXT sasl.users.file=u';
+const SASL_SSL = `security.protocol=SASL_SSL ${PAIR} sasl.users.file=u`;
+const GATEWAY = 'upstream.bootstrap.servers=localhost:1';
+const EXPOSED = 'host=0.0.0.0 advertised.host=h';
+const TOKEN = 'admin.token=0123456789abcdef';
+
+function resolve(settings: string) {
+  return resolveConfig({
+    properties: { file: '/etc/hg/a.properties', text: settings.replaceAll(' ', '\n') },
+  });
+}
+
+describe('listener security settings', () => {
+  it('resolves paths against the properties file', () => {
+    const { tls, sasl, acls } = resolve(`${SASL_SSL} acl.file=/a`).config.security;
+    expect([tls?.keyFile, sasl?.usersFile, acls?.file]).to.deep.equal([
+      '/etc/hg/k',
+      '/etc/hg/u',
+      '/a',
+    ]);
+  });
+
+  it('rejects a protection that would not be in effect, and names the missing setting', () => {
+    for (const [settings, message] of [
+      ['security.protocol=SSL', 'needs ssl.certificate.location and ssl.key.location'],
+      [PAIR, 'TLS is off'],
+      [`${SSL} ssl.client.auth=required`, 'need ssl.ca.location'],
+      ['ssl.client.auth=required', 'requests TLS client authentication'],
+      [
+        `${SSL} listeners=SSL://:1 listener.name.ssl.ssl.client.auth=required`,
+        'requests TLS client authentication',
+      ],
+      ['security.protocol=SASL_PLAINTEXT', 'needs sasl.users.file'],
+      ['sasl.users.file=u', 'SASL is off'],
+      [`${SASL} sasl.enabled.mechanisms=OAUTHBEARER`, 'OAUTHBEARER is not supported'],
+      [`${SASL} ${GATEWAY}`, 'the cluster verifies credentials'],
+      [`acl.file=a ${GATEWAY}`, "the cluster's ACLs apply"],
+      ['acl.file=a super.users=User:a,User:b', 'semicolons'],
+      ['acl.file=a ssl.principal.mapping.rules=RULE:x', 'principal mapping'],
+      [`${SASL} authorizer.class.name=x`, 'Set acl.file'],
+      [`${SSL} listeners=SASL_SSL://:1`, 'requests SASL'],
+      [`${SASL} listeners=SASL_SSL://:1`, 'requests TLS'],
+      ['ssl.keystore.location=x', 'with ssl.certificate.location'],
+      ['admin.ssl.key.location=k', 'needs admin.ssl.certificate.location'],
+      ['admin.ssl.certificate.location=c', 'needs admin.ssl.key.location'],
+      ['admin.token=short', 'at least 16'],
+      [`${TOKEN}é`, 'ASCII'],
+    ] as const) {
+      expect(() => resolve(settings), settings).to.throw(message);
+    }
+  });
+
+  it('warns about exposed ports and about settings without an effect', () => {
+    for (const [settings, warning] of [
+      [`${EXPOSED} ${SASL_SSL}`, /^$/],
+      [`${EXPOSED} ${SSL} ssl.ca.location=a ssl.client.auth=required`, /^$/],
+      [
+        `${EXPOSED} ${SSL} ssl.ca.location=a ssl.client.auth=requested`,
+        /^host .* not authenticated/,
+      ],
+      [`${EXPOSED} ${SASL}`, /^host .* not encrypted/],
+      ['admin.host=::', /^admin.host .* neither/],
+      [`admin.host=:: ${TOKEN}`, /^admin.host .* not encrypted/],
+      [`admin.host=:: ${TOKEN} admin.ssl.key.location=k admin.ssl.certificate.location=c`, /^$/],
+      ['metrics.host=::', /^$/],
+      ['metrics.host=:: metrics.port=1', /^metrics.host .* neither/],
+      ['ssl.client.auth= sasl.enabled.mechanisms=', /^$/],
+      ['super.users=User:a', /^super.users has no effect without acl.file/],
+      ['listeners=PLAINTEXT://:1 ssl.client.auth=required', /ssl.client.auth has no effect/],
+      [
+        `${SASL_SSL} acl.file=a listeners=SASL_SSL://:1 authorizer.class.name=x ssl.truststore.location=t`,
+        /^Ignoring .*use ssl.ca.location/,
+      ],
+    ] as const) {
+      expect(resolve(settings).warnings.join('\n'), settings).to.match(warning);
+    }
+  });
+});
