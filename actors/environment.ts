@@ -33,6 +33,11 @@ export type ShardOptions = {
   readonly topicCreator: TopicCreatorPort;
   /** Absent in standalone mode, which has no topic data to measure. */
   readonly changelogs?: ChangelogsPort | undefined;
+  /**
+   * Returns the time since clients were last unable to authenticate, which is 0 during an outage.
+   * Absent if authentication does not depend on another system.
+   */
+  readonly msSinceLockout?: (() => number) | undefined;
   readonly settings: SettingsPort;
   readonly journal: JournalPort;
   readonly watcher: GroupWatcher;

@@ -139,8 +139,10 @@ export interface PatternsPort {
   /**
    * Matches each pattern against the full name of every topic, and makes the matches available in
    * {@link TopicsPort.view}. Resolves within a few seconds and reports failures in the result.
+   *
+   * @param groupId If ACLs apply, the search waits for a heartbeat of this group and uses its rights.
    */
-  search(patterns: readonly string[]): Promise<PatternSearch>;
+  search(patterns: readonly string[], groupId?: string): Promise<PatternSearch>;
 }
 
 /** Creates internal topics. Success is visible only through {@link TopicsPort}. */

@@ -92,7 +92,7 @@ export class Effects {
   #search(groupId: string, { incarnation, topologyEpoch, patterns }: PatternQuery): void {
     const finish = (search: PatternSearch) =>
       this.#onSearchFinished(groupId, { incarnation, topologyEpoch, search });
-    this.#patterns.search(patterns).then(finish, (cause: unknown) => {
+    this.#patterns.search(patterns, groupId).then(finish, (cause: unknown) => {
       const reason = errorMessage(cause);
       finish({ kind: 'failed', reason });
     });

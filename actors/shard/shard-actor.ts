@@ -28,7 +28,7 @@ import { toClientError } from './log-errors.ts';
 import { type AnyCommand, type AnyQuery, costOf, type Message, queueKeyOf } from './messages.ts';
 import { countGroups } from './shard-groups.ts';
 import { ShardLog } from './shard-log.ts';
-import { armLoadedTimers, restoreTimers } from './shard-timers.ts';
+import { armLoadedTimers, postponeAfterLockout, restoreTimers } from './shard-timers.ts';
 import { commandForTimer } from './timer-expiry.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
@@ -412,6 +412,7 @@ export class ShardActor implements Schedulable {
   }
 
   #handleTimer(purpose: TimerPurpose): void {
+    if (postponeAfterLockout(purpose, this.#timers, this.#env)) return;
     if (purpose.type === 'sweep') this.#sweepExpiredOffsets();
     else if (purpose.type === 'deferral')
       this.#deferred.onDeferralExpired(purpose.groupId, purpose.run);

@@ -3,6 +3,7 @@
 import { decideLoaded } from '../../machines/heartbeat/loaded.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext } from '../../machines/state/decision.ts';
+import type { ShardOptions } from '../environment.ts';
 import type { Timers } from '../runtime/timers.ts';
 import type { GroupEntries } from './messages.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
@@ -78,4 +79,23 @@ function armGroup(entry: GroupEntry, timers: Timers<TimerPurpose>, context: Deci
       timers.arm(rebalanceKey(groupId, memberId), effect.delayMs, purpose);
     }
   }
+}
+
+/**
+ * Restarts a member's expired timer if clients could not authenticate during the last session
+ * timeout, because the member may have been unable to send heartbeats. Returns whether it did.
+ */
+export function postponeAfterLockout(
+  purpose: TimerPurpose,
+  timers: Timers<TimerPurpose>,
+  { msSinceLockout, settings }: Pick<ShardOptions, 'msSinceLockout' | 'settings'>,
+): boolean {
+  if (msSinceLockout === undefined || (purpose.type !== 'session' && purpose.type !== 'rebalance'))
+    return false;
+  const { type, groupId, memberId } = purpose;
+  const remainingMs = settings.group(groupId).sessionTimeoutMs - msSinceLockout();
+  if (remainingMs <= 0) return false;
+  const keyOf = type === 'session' ? sessionKey : rebalanceKey;
+  timers.arm(keyOf(groupId, memberId), remainingMs, purpose);
+  return true;
 }

@@ -3,14 +3,10 @@ import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { Log } from '../../actors/ports.ts';
 import type { Router } from '../../actors/router.ts';
 import type { ShardRegistry } from '../../actors/shard-registry.ts';
-import { errorMessage } from '../../machines/lib/error-message.ts';
 import { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
-import { PatternPool } from '../../workers/regex/pattern-pool.ts';
-import { loadRe2 } from '../../workers/regex/re2.ts';
 import { ConsoleApi } from '../admin/api/console-api.ts';
 import { Catalogue } from '../cluster/catalogue.ts';
 import { InternalTopicMonitor } from '../cluster/internal-topic-monitor.ts';
-import { TopicPatterns } from '../cluster/topic-patterns.ts';
 import type { Config } from '../config/config.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { systemClock } from '../lib/clock.ts';
@@ -26,6 +22,7 @@ import { Listeners } from './listeners.ts';
 import { Relay } from './relay.ts';
 import { createRequestDispatch } from './request-dispatch.ts';
 import { startAdmin } from './start-admin.ts';
+import { startPatterns } from './start-patterns.ts';
 import { startShards } from './start-shards.ts';
 import { openStorage, type Storage } from './storage.ts';
 
@@ -88,7 +85,7 @@ async function start(
   {
     log,
     signal,
-    authorizer = allowAll,
+    authorizer: defaultAuthorizer = allowAll,
     assignorThread,
     processMetrics = true,
   }: Parameters<typeof startCoordinator>[1],
@@ -144,21 +141,31 @@ async function start(
           addresses: storage.addresses,
           clusterStore: storage.cluster,
           storeId: storage.storeId,
+          recorder: security.recorder,
           ownership: ha?.groups,
           openListener: (listen, nodeId) => listeners.open(listen, nodeId),
           coordinator: () => requireStarted(lateBound.router, 'router'),
           log,
         });
   closers.push(async () => mode.close());
-  const patternPool = new PatternPool({ matchesMax: config.patternTopicsMax, log });
-  closers.push(() => patternPool.close());
-  if (config.behaviour.resolveSourceTopicRegex) warnIfRe2Missing(log);
-  const patterns = new TopicPatterns({
-    topics: mode.topics,
-    match: (expressions, names) => patternPool.match(expressions, names),
-  });
+  const authorizer = mode.authorizer ?? security.aclAuthorizer ?? defaultAuthorizer;
+  const { patterns, visiblePatterns } = startPatterns(
+    { config, topics: mode.topics, authorizer, log },
+    closers,
+  );
   const { shards, router, descriptions, history, pool } = await startShards(
-    { config, log, storage, settings, mode, ha, modules, assignorThread, patterns, metrics },
+    {
+      config,
+      log,
+      storage,
+      settings,
+      mode,
+      ha,
+      modules,
+      assignorThread,
+      patterns: visiblePatterns ?? patterns,
+      metrics,
+    },
     closers,
   );
   lateBound.router = router;
@@ -184,6 +191,7 @@ async function start(
     router,
     descriptions,
     patterns,
+    visiblePatterns,
     catalogue,
     authorizer,
     relay,
@@ -248,15 +256,4 @@ async function start(
 function requireStarted<T>(value: T | undefined, name: string): T {
   if (value === undefined) throw new Error(`The ${name} was accessed before startup completed`);
   return value;
-}
-
-/** Warns at startup, so that the operator finds out before an application's join is rejected. */
-function warnIfRe2Missing(log: Log): void {
-  loadRe2().catch((cause: unknown) => {
-    const reason = errorMessage(cause);
-    log.warn(
-      { reason },
-      'Source topic patterns will be rejected: the re2 package is not installed',
-    );
-  });
 }

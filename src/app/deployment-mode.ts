@@ -21,7 +21,9 @@ import { createGateway, type Gateway } from '../gateway/gateway.ts';
 import type { GroupOwnership } from '../gateway/placeholder/placeholder.ts';
 import { systemClock } from '../lib/clock.ts';
 import type { Metrics } from '../observe/metrics.ts';
+import type { Authorizer } from '../security/authorize.ts';
 import type { SaslBackend } from '../security/listener/sasl-backend.ts';
+import type { SecurityRecorder } from '../security/security-recorder.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import type { Listener } from '../server/listener.ts';
 import type { Standalone } from '../server/standalone.ts';
@@ -41,6 +43,10 @@ export type DeploymentMode = {
   readonly readLag?: LagReader;
   /** Passes clients' credentials to the upstream cluster. */
   readonly saslBackend?: SaslBackend | undefined;
+  /** Applies the upstream cluster's ACLs. */
+  readonly authorizer?: Authorizer | undefined;
+  /** Returns the time since an upstream outage last kept clients from authenticating. */
+  readonly msSinceLockout?: (() => number) | undefined;
   readonly watcher: GroupWatcher;
   /** The node that the first listener represents. */
   readonly nodeId: ListenerInfo['nodeId'];
@@ -92,6 +98,7 @@ export function createGatewayMode(dependencies: {
   addresses: StoredAddresses;
   clusterStore: ClusterStore;
   storeId: string;
+  recorder: SecurityRecorder;
   ownership: GroupOwnership | undefined;
   openListener: (listen: HostPort, nodeId: number) => Promise<Listener>;
   coordinator: () => GroupCoordinator;
@@ -115,6 +122,10 @@ export function createGatewayMode(dependencies: {
     coordinator: dependencies.coordinator,
     storeId: dependencies.storeId,
     ownership: dependencies.ownership,
+    security: config.security.sasl && {
+      ...upstream.authorization,
+      recorder: dependencies.recorder,
+    },
     addressBook: dependencies.addresses,
     clusterStore: dependencies.clusterStore,
     openListener: async ({ nodeId, host, port }) => {
@@ -135,6 +146,9 @@ export function createGatewayMode(dependencies: {
     changelogs: gateway.changelogs,
     gateway,
     readLag: gateway.readLag,
+    saslBackend: gateway.security?.saslBackend,
+    authorizer: gateway.security?.authorizer,
+    msSinceLockout: gateway.security && gateway.reachableForMs,
     watcher: gateway.groupWatcher,
     nodeId: 'bootstrap',
     handlers: ({ handlers }) => gateway.handlers(handlers),

@@ -8,6 +8,7 @@ import type { Config } from '../config/config.ts';
 import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
 import type { Metrics } from '../observe/metrics.ts';
 import type { Authorizer } from '../security/authorize.ts';
+import type { VisiblePatterns } from '../security/visible-patterns.ts';
 import { brokerConfigResources } from '../server/broker-config-resources.ts';
 import { createDispatch, type Dispatch, type Handler } from '../server/dispatch.ts';
 import { groupConfigResources } from '../server/group-config-resources.ts';
@@ -28,6 +29,7 @@ export function createRequestDispatch(dependencies: {
   readonly router: Router;
   readonly descriptions: TopologyDescriptions | undefined;
   readonly patterns: TopicPatterns;
+  readonly visiblePatterns: VisiblePatterns | undefined;
   readonly catalogue: Catalogue;
   readonly authorizer: Authorizer;
   readonly relay: Relay | undefined;
@@ -37,13 +39,14 @@ export function createRequestDispatch(dependencies: {
 }): Dispatch {
   const { config, storage, settings, mode, router, descriptions } = dependencies;
   const { patterns, catalogue, relay, security, metrics, log } = dependencies;
-  const authorizer = security.aclAuthorizer ?? dependencies.authorizer;
+  const { authorizer, visiblePatterns } = dependencies;
   const configs = createConfigResources(config, storage, settings);
   const standalone = createStandalone({
     coordinator: router,
     descriptions,
     topics: mode.topics,
     patterns,
+    visiblePatterns,
     catalogue,
     configs: { ...configs, topic: new TopicConfigResources(catalogue) },
     identity: storage.identity,

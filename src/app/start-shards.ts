@@ -1,10 +1,9 @@
 import { join } from 'node:path';
-import type { AssignorPort, Log } from '../../actors/ports.ts';
+import type { AssignorPort, Log, PatternsPort } from '../../actors/ports.ts';
 import { Router } from '../../actors/router.ts';
 import { ShardRegistry } from '../../actors/shard-registry.ts';
 import type { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
 import { AssignorPool } from '../../workers/pool.ts';
-import type { TopicPatterns } from '../cluster/topic-patterns.ts';
 import type { Config } from '../config/config.ts';
 import { DescribingRouter } from '../description/describing-router.ts';
 import { openPlugin } from '../description/open-plugin.ts';
@@ -37,7 +36,7 @@ export async function startShards(
     ha: HighAvailability | undefined;
     modules: AssignorModules;
     assignorThread: URL | undefined;
-    patterns: TopicPatterns;
+    patterns: PatternsPort;
     metrics: Metrics;
   },
   closers: (() => Promise<void>)[],
@@ -72,6 +71,7 @@ export async function startShards(
     assignor,
     patterns,
     topicCreator: mode.topicCreator,
+    msSinceLockout: mode.msSinceLockout,
     changelogs: mode.changelogs,
     journal: history,
     watcher: {

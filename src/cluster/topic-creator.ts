@@ -53,15 +53,24 @@ export class TopicCreator implements TopicCreatorPort {
     this.#timeoutMs = options.timeoutMs;
   }
 
-  create(topics: readonly CreatableTopic[], failureTtlMs: number): void {
-    const candidates = topics
+  /** Returns the topics that {@link create} would not skip. */
+  candidates(topics: readonly CreatableTopic[]): readonly CreatableTopic[] {
+    return topics
       .filter(({ name }) => !this.#inFlight.has(name) && !this.#exists(name))
       .filter(({ name }) => this.#cachedFailure(name) === undefined)
       .slice(0, IN_FLIGHT_MAX - this.#inFlight.size);
+  }
+
+  create(
+    topics: readonly CreatableTopic[],
+    failureTtlMs: number,
+    send: CreateTopics = this.#createTopics,
+  ): void {
+    const candidates = this.candidates(topics);
     if (candidates.length === 0) return;
     for (const { name } of candidates) this.#inFlight.add(name);
     this.#log.info({ topics: candidates.map(({ name }) => name) }, 'Creating internal topics');
-    void this.#run(candidates, failureTtlMs);
+    void this.#run(candidates, failureTtlMs, send);
   }
 
   failures(topics: readonly CreatableTopic[]): string | undefined {
@@ -73,8 +82,12 @@ export class TopicCreator implements TopicCreatorPort {
   }
 
   /** Creates the topics, then logs and caches any failures. Never rejects. */
-  async #run(topics: readonly CreatableTopic[], failureTtlMs: number): Promise<void> {
-    const reasons = await this.#tryCreate(topics);
+  async #run(
+    topics: readonly CreatableTopic[],
+    failureTtlMs: number,
+    send: CreateTopics,
+  ): Promise<void> {
+    const reasons = await this.#tryCreate(topics, send);
     for (const { name } of topics) this.#inFlight.delete(name);
     if (reasons.size === 0) return;
     this.#log.warn({ failures: Object.fromEntries(reasons) }, 'Failed to create internal topics');
@@ -83,9 +96,12 @@ export class TopicCreator implements TopicCreatorPort {
   }
 
   /** Returns the failure reasons by topic. TOPIC_ALREADY_EXISTS counts as success. */
-  async #tryCreate(topics: readonly CreatableTopic[]): Promise<ReadonlyMap<string, string>> {
+  async #tryCreate(
+    topics: readonly CreatableTopic[],
+    send: CreateTopics,
+  ): Promise<ReadonlyMap<string, string>> {
     try {
-      const outcomes = await withTimeout(this.#clock, this.#timeoutMs, this.#createTopics(topics));
+      const outcomes = await withTimeout(this.#clock, this.#timeoutMs, send(topics));
       if (outcomes === undefined) throw new Error(`No response within ${this.#timeoutMs} ms`);
       const byName = new Map(outcomes.map((outcome) => [outcome.name, outcome]));
       const reasons = new Map<string, string>();

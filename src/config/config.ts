@@ -90,6 +90,8 @@ export type UpstreamConfig = {
   readonly metadataPollMs: number;
   readonly topicListPollMs: number;
   readonly placeholderSessionTimeoutMs: number | undefined;
+  readonly authorization: { readonly cacheMs: number; readonly isApacheKafka: boolean };
+  readonly allowsSharedIdentity: boolean;
   readonly failFast: boolean;
   /** The addresses configured explicitly in `gateway.addresses`. */
   readonly gatewayAddresses: GatewayAddresses;
@@ -253,6 +255,11 @@ function buildUpstreamConfig(
     metadataPollMs: values['upstream.metadata.poll.ms'],
     topicListPollMs: values['upstream.topic.list.poll.ms'],
     placeholderSessionTimeoutMs: values['gateway.placeholder.session.timeout.ms'],
+    authorization: {
+      cacheMs: values['gateway.authorization.cache.ms'],
+      isApacheKafka: values['gateway.upstream.is.apache.kafka'],
+    },
+    allowsSharedIdentity: values['gateway.allow.shared.identity'],
     failFast: values['upstream.fail.fast'],
     gatewayAddresses: values['gateway.addresses'] ?? new Map(),
     advertisedAddresses: values['gateway.advertised.addresses'] ?? new Map(),

@@ -1,4 +1,5 @@
 import { upstreamSecuritySettings } from './client-settings.ts';
+import { gatewaySecuritySettings } from './gateway-security-settings.ts';
 import { headgateSettings } from './headgate-settings.ts';
 import { brokerSettings, streamsSettings } from './kafka-settings.ts';
 import { listenerSecuritySettings } from './listener-security-settings.ts';
@@ -19,6 +20,7 @@ export const definitions = {
   ...listenerSecuritySettings,
   ...ownershipSettings,
   ...peerSettings,
+  ...gatewaySecuritySettings,
   ...streamsSettings,
   ...brokerSettings,
 } as const;
@@ -46,6 +48,7 @@ export const sections: readonly SettingSection[] = [
   { title: 'Listener security', settings: listenerSecuritySettings },
   { title: 'Failure detection', settings: ownershipSettings },
   { title: 'Connections between instances', settings: peerSettings },
+  { title: 'Gateway authorization', settings: gatewaySecuritySettings },
   { title: 'Streams groups', settings: streamsSettings },
   { title: 'Broker', settings: brokerSettings },
 ];

@@ -18,6 +18,7 @@ import {
   fileEntries,
   flagEntries,
 } from './entries.ts';
+import { identityProblem } from './gateway-security-checks.ts';
 import { isIgnoredSetting } from './ignored-settings.ts';
 import { isSecret, type ParsedEntry, parseEntry, parseWithReferences } from './parse-entry.ts';
 import { PropertiesError } from './properties.ts';
@@ -128,6 +129,12 @@ export function resolveConfig(input: ConfigInput): {
     file: input.properties?.file,
     upstreamSecurity: upstream.security,
   });
+  const reason = identityProblem(config);
+  if (reason !== undefined) {
+    const { key = 'security.protocol', location = 'default' } =
+      entries.get('security.protocol') ?? {};
+    throw new ConfigError([{ key, location, actual: null, reason }]);
+  }
   const warnings = [
     ...ignoredSettingWarnings([...ignored.values()]),
     ...[...entries]

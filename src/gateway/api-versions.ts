@@ -157,12 +157,10 @@ export class GatewayApiVersions {
   }
 
   private advertisedVersions(upstream: BrokerVersions): VersionTable {
-    const table = new Map<number, VersionRange>();
+    const table = new Map(this.deps.localVersions);
     for (const [key, { handling, range }] of routes) {
-      const local = handling === 'local' ? this.deps.localVersions.get(key) : undefined;
       const upstreamRange = usableVersions(upstream, key);
-      if (local !== undefined) table.set(key, local);
-      else if (ALWAYS_ADVERTISED.includes(key)) table.set(key, range);
+      if (ALWAYS_ADVERTISED.includes(key)) table.set(key, range);
       else if (handling !== 'local' && upstreamRange !== undefined) {
         const common = intersect(range, upstreamRange);
         if (common !== undefined) table.set(key, common);

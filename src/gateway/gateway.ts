@@ -41,6 +41,11 @@ import type { GroupOwnership, PlaceholderStatus } from './placeholder/placeholde
 import { Placeholders } from './placeholder/placeholders.ts';
 import { Forwarder } from './proxy/forward.ts';
 import { routes } from './routing.ts';
+import {
+  createGatewaySecurity,
+  type GatewaySecurity,
+  type GatewaySecurityOptions,
+} from './security/gateway-security.ts';
 
 export type GatewayDependencies = {
   /** `upstream.bootstrap.servers`. */
@@ -75,6 +80,8 @@ export type GatewayDependencies = {
   readonly isValidJoin: HeartbeatGuardDependencies['isValidJoin'];
   /** A getter, because the coordinator is constructed after the gateway. */
   readonly coordinator: () => GroupCoordinator;
+  /** Undefined unless clients authenticate with SASL. */
+  readonly security?: GatewaySecurityOptions | undefined;
   readonly addressBook: AddressBook;
   readonly clusterStore: ClusterStore;
   readonly openListener: OpenListener;
@@ -97,6 +104,7 @@ export interface Gateway {
   readonly readTopicConfigs: TopicConfigReader;
   readonly changelogs: ChangelogsPort;
   readonly readLag: LagReader;
+  readonly security: GatewaySecurity | undefined;
   readonly groupWatcher: GroupWatcher;
   /**
    * Builds the handlers of all advertised APIs, by API key.
@@ -117,6 +125,8 @@ export interface Gateway {
   clusterId(): string | null;
   /** Whether the latest refresh of the broker list succeeded. */
   isReachable(): boolean;
+  /** How long the cluster has been reachable without interruption. */
+  reachableForMs(): number;
   readonly brokerHealth: UpstreamPool['brokerHealth'];
   /** Counts the placeholders by status. */
   placeholders(): ReadonlyMap<PlaceholderStatus, number>;
@@ -125,14 +135,17 @@ export interface Gateway {
 }
 
 /** APIs that the gateway handles by itself, in every version that the codec supports. */
-const localVersions: VersionTable = new Map(
-  [
-    apis.ApiVersions,
-    apis.StreamsGroupHeartbeat,
-    apis.StreamsGroupDescribe,
-    apis.StreamsGroupTopologyDescriptionUpdate,
-  ].map(({ key, minVersion: min, maxVersion: max }) => [key, { min, max }]),
-);
+function localVersions(usesSasl: boolean): VersionTable {
+  return new Map(
+    [
+      apis.ApiVersions,
+      apis.StreamsGroupHeartbeat,
+      apis.StreamsGroupDescribe,
+      apis.StreamsGroupTopologyDescriptionUpdate,
+      ...(usesSasl ? [apis.SaslHandshake, apis.SaslAuthenticate] : []),
+    ].map(({ key, minVersion: min, maxVersion: max }) => [key, { min, max }]),
+  );
+}
 
 /** Creates a gateway. It performs no I/O until {@link Gateway.ready} is called. */
 export function createGateway(deps: GatewayDependencies): Gateway {
@@ -150,7 +163,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     pool,
     clusterMap,
     clock,
-    localVersions,
+    localVersions: localVersions(deps.security !== undefined),
     streamsEnabled: deps.streamsEnabled,
   });
   const forwarder = new Forwarder({ pool, clusterMap, clock, log });
@@ -171,6 +184,17 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     log,
     timeoutMs: deps.createTimeoutMs,
   });
+  const security =
+    deps.security &&
+    createGatewaySecurity({
+      ...deps.security,
+      forwarder,
+      coordinator,
+      shared: topicCreator,
+      onFinished: () => topics.refresh(),
+      clock,
+      log,
+    });
   const changelogs = new UpstreamChangelogs({ upstream, clock, log });
   const placeholders = new Placeholders({
     upstream,
@@ -228,7 +252,11 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       [apis.Metadata.key, forwarder.rewritingHandler('Metadata')],
       [
         apis.FindCoordinator.key,
-        forwarder.findCoordinatorHandler((id) => coordinator().view(id) !== undefined),
+        forwarder.findCoordinatorHandler(
+          (id, client) =>
+            coordinator().view(id) !== undefined &&
+            (security?.authorizer.knowsGroup(client, id) ?? true),
+        ),
       ],
       [apis.DescribeCluster.key, forwarder.describeClusterHandler()],
       [apis.Produce.key, forwarder.produceHandler()],
@@ -239,7 +267,11 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       [apis.OffsetFetch.key, offsetFetchHandler(offsets)],
       [apis.OffsetDelete.key, offsetDeleteHandler(shared)],
       ...guards.handlers(),
-      ...new GroupAdminHandlers({ ...shared, local }).handlers(),
+      ...new GroupAdminHandlers({
+        ...shared,
+        local,
+        deletesAsClient: security !== undefined,
+      }).handlers(),
       ...new ConfigHandlers({ forwarder, local }).handlers(),
     ];
     for (const [key, handler] of dedicatedHandlers) table.set(key, handler);
@@ -251,7 +283,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     forwarder,
     clusterMap,
     topics,
-    topicCreator,
+    topicCreator: security?.topicCreator ?? topicCreator,
     readTopicConfigs: (wanted) =>
       fetchTopicConfigs(wanted, (request) => upstream.requestAny('DescribeConfigs', request)),
     changelogs,
@@ -265,7 +297,8 @@ export function createGateway(deps: GatewayDependencies): Gateway {
         for (const watcher of shardWatchers) watcher.shardUnloaded?.(shard, groupIds);
       },
     },
-    handlers,
+    security,
+    handlers: (local) => security?.layer.wrap(handlers(local)) ?? handlers(local),
     versions: (listener) => apiVersions.forListener(listener).versions,
     async ready({ failFast }) {
       await clusterMap.openStoredListeners();
@@ -277,6 +310,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     },
     clusterId: () => clusterMap.clusterId,
     isReachable: () => monitor.isReachable,
+    reachableForMs: () => monitor.reachableForMs,
     brokerHealth: () => pool.brokerHealth(),
     placeholders: () => placeholders.counts(),
     close() {

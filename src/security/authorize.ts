@@ -89,3 +89,17 @@ export function authorizedOperations(
   }
   return bits;
 }
+
+/** Returns the topics that the client may describe, or undefined if a verdict is unavailable. */
+export async function describableTopics(
+  authorizer: Authorizer,
+  request: IncomingRequest,
+  topics: readonly string[],
+): Promise<ReadonlySet<string> | undefined> {
+  const names = [...new Set(topics)];
+  const rights = names.map((name): Right => ({ operation: 'DESCRIBE', type: 'TOPIC', name }));
+  if ((await authorizer.prepare?.(request, rights)) === false) return undefined;
+  return new Set(
+    names.filter((name) => authorizer.allows(request.connection, 'DESCRIBE', 'TOPIC', name)),
+  );
+}

@@ -2,6 +2,7 @@ import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { Log, PatternsPort, TopicsPort } from '../../actors/ports.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
 import type { Authorizer } from '../security/authorize.ts';
+import type { VisiblePatterns } from '../security/visible-patterns.ts';
 import type { DescriptionService } from './description-service.ts';
 import type { ClusterIdentity, ConfigStore, TopicCatalogue } from './ports.ts';
 
@@ -12,6 +13,8 @@ export type HandlerDependencies = {
   readonly descriptions?: DescriptionService | undefined;
   readonly topics: Pick<TopicsPort, 'ensureKnown'>;
   readonly patterns: PatternsPort;
+  /** Undefined if every client may describe every topic. */
+  readonly visiblePatterns?: VisiblePatterns | undefined;
   readonly catalogue: TopicCatalogue;
   readonly configs: ConfigStore;
   readonly identity: ClusterIdentity;

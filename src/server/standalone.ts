@@ -69,7 +69,7 @@ export function createStandalone(dependencies: HandlerDependencies): Standalone 
     bindHandler('CreatePartitions', handleCreatePartitions(dependencies)),
     bindHandler('DeleteGroups', handleDeleteGroups(dependencies)),
     bindHandler('IncrementalAlterConfigs', handleIncrementalAlterConfigs(dependencies)),
-    bindHandler('ListPartitionReassignments', handleListPartitionReassignments()),
+    bindHandler('ListPartitionReassignments', handleListPartitionReassignments(dependencies)),
     bindHandler('OffsetDelete', handleOffsetDelete(dependencies)),
     bindHandler('DescribeCluster', handleDescribeCluster(dependencies)),
     bindHandler('ConsumerGroupHeartbeat', handleOtherHeartbeat(dependencies)),

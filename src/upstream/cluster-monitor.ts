@@ -31,6 +31,7 @@ export class ClusterMonitor {
   readonly #warnings: Pick<Log, 'warn'>;
   #stored: KnownCluster | undefined;
   #isReachable = false;
+  #reachableSinceMs = 0;
   #isClosed = false;
   #interruptSleep = (): void => undefined;
 
@@ -42,6 +43,11 @@ export class ClusterMonitor {
   /** Whether any broker of the cluster responded to the latest poll. */
   get isReachable(): boolean {
     return this.#isReachable;
+  }
+
+  /** How long the cluster has been reachable without interruption. */
+  get reachableForMs(): number {
+    return this.#isReachable ? this.#deps.clock.monotonicMs() - this.#reachableSinceMs : 0;
   }
 
   /**
@@ -118,6 +124,7 @@ export class ClusterMonitor {
   #markReachable(): void {
     if (this.#isReachable) return;
     this.#isReachable = true;
+    this.#reachableSinceMs = this.#deps.clock.monotonicMs();
     this.#deps.log.info({ brokers: this.#deps.clusterMap.aliveIds }, 'Upstream is reachable');
   }
 

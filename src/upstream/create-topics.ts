@@ -1,4 +1,6 @@
-import type { CreateTopics } from '../cluster/topic-creator.ts';
+import type { CreatableTopic } from '../../machines/model/topology.ts';
+import type { CreateOutcome, CreateTopics } from '../cluster/topic-creator.ts';
+import type { ResponseOf } from '../wire/apis.ts';
 import { errorName } from '../wire/errors.ts';
 import type { UpstreamClient } from './client.ts';
 
@@ -11,19 +13,24 @@ export function upstreamTopicCreator(
   onFinished: () => void,
 ): CreateTopics {
   return async (topics) => {
-    const body = {
-      timeoutMs: TIMEOUT_MS,
-      topics: topics.map(({ name, partitions, replicationFactor, configs }) => ({
-        name,
-        numPartitions: partitions,
-        replicationFactor,
-        configs: configs.map(({ key, value }) => ({ name: key, value })),
-      })),
-    };
+    const body = { timeoutMs: TIMEOUT_MS, topics: toWireTopics(topics) };
     const response = await upstream.requestController('CreateTopics', body).finally(onFinished);
-    return response.topics.map(({ name, errorCode, errorMessage }) => {
-      const error = errorName(errorCode);
-      return { name, error, message: error === 'NONE' ? null : errorMessage };
-    });
+    return toCreateOutcomes(response);
   };
+}
+
+export function toWireTopics(topics: readonly CreatableTopic[]) {
+  return topics.map(({ name, partitions, replicationFactor, configs }) => ({
+    name,
+    numPartitions: partitions,
+    replicationFactor,
+    configs: configs.map(({ key, value }) => ({ name: key, value })),
+  }));
+}
+
+export function toCreateOutcomes(response: ResponseOf<'CreateTopics'>): readonly CreateOutcome[] {
+  return response.topics.map(({ name, errorCode, errorMessage }) => {
+    const error = errorName(errorCode);
+    return { name, error, message: error === 'NONE' ? null : errorMessage };
+  });
 }

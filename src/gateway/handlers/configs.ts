@@ -216,7 +216,7 @@ export class ConfigHandlers {
 type ChangeOf<N extends AlterApi> = RequestOf<N>['resources'][number]['configs'][number];
 type AlterTargets<C extends Change> = { readonly local: Alter<C>; readonly upstream: Alter<C> };
 
-function altersLocalConfig({ resources }: AlterBody<Change>): boolean {
+export function altersLocalConfig({ resources }: AlterBody<Change>): boolean {
   return resources.some(
     (resource) =>
       (resource.resourceType === GROUP_RESOURCE && resource.configs.length === 0) ||
@@ -228,7 +228,7 @@ function replacesLocalConfigs({ resources }: AlterBody<Change>): boolean {
   return resources.some(({ resourceType }) => LOCAL_PREFIXES.has(resourceType));
 }
 
-function describesLocalConfig({ resources }: DescribeBody): boolean {
+export function describesLocalConfig({ resources }: DescribeBody): boolean {
   return resources.some((resource) => localConfigKeys(resource) !== undefined);
 }
 

@@ -25,6 +25,8 @@ export type GroupAdminDependencies = {
   readonly upstream: UpstreamClient;
   readonly clusterMap: ClusterMap;
   readonly placeholders: Placeholders;
+  /** Whether clients have their own upstream identity, so that Headgate needs no DELETE right. */
+  readonly deletesAsClient: boolean;
   /** The standalone handlers, by API key. */
   readonly local: ReadonlyMap<number, Handler>;
 };
@@ -242,7 +244,7 @@ export class GroupAdminHandlers {
     request: IncomingRequest,
     groupId: string,
   ): Promise<ResponseOf<'DeleteGroups'>['results']> {
-    const { coordinator, placeholders, upstream } = this.deps;
+    const { coordinator, placeholders, upstream, forwarder, deletesAsClient } = this.deps;
     const deleteLocally = async () =>
       respondLocally(this.localHandler('DeleteGroups'), 'DeleteGroups', request, {
         groupsNames: [groupId],
@@ -252,13 +254,15 @@ export class GroupAdminHandlers {
     const fail = (errorCode: number) => [{ groupId, errorCode, errorMessage: null }];
     const deletion = placeholders.withoutPlaceholder(groupId, async () => {
       const group = await describeUpstreamGroup(upstream, groupId);
-      if (group?.mayDelete === false) return fail(ERROR_CODES.GROUP_AUTHORIZATION_FAILED);
+      if (!deletesAsClient && group?.mayDelete === false)
+        return fail(ERROR_CODES.GROUP_AUTHORIZATION_FAILED);
       if (group?.hasMembers === true) return fail(ERROR_CODES.NON_EMPTY_GROUP);
       const { results } = await deleteLocally();
       if (results.some((result) => result.errorCode !== ERROR_CODES.NONE)) return results;
-      const response = await upstream.requestCoordinator(groupId, 'DeleteGroups', {
-        groupsNames: [groupId],
-      });
+      const body = { groupsNames: [groupId] };
+      const response = await (deletesAsClient
+        ? forwarder.request(request, 'DeleteGroups', body)
+        : upstream.requestCoordinator(groupId, 'DeleteGroups', body));
       return response.results.map((result) =>
         DELETED_CODES.includes(result.errorCode)
           ? { ...result, errorCode: ERROR_CODES.NONE, errorMessage: null }

@@ -166,7 +166,7 @@ function topicsOf(topology: Topology | null | undefined): readonly string[] {
 }
 
 /** Reads the leading fields without decoding the rest of the request. */
-function readMemberFields(request: IncomingRequest) {
+export function readMemberFields(request: IncomingRequest) {
   return readPrefix(request, (reader) => {
     const groupId = reader.compactStr();
     const memberId = reader.compactStr();

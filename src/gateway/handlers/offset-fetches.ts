@@ -158,6 +158,7 @@ function buildGroupResponse(
     topics: fetched.topics.map((topic) => ({
       ...topic,
       partitions: topic.partitions.map((partition) =>
+        partition.errorCode !== ERROR_CODES.TOPIC_AUTHORIZATION_FAILED &&
         lockedPartitions.has(partitionKey(topic.name, partition.partitionIndex))
           ? { ...partition, ...NO_OFFSET, errorCode: UNSTABLE }
           : { ...partition, errorCode: translateUpstreamError(partition.errorCode, false) },
@@ -192,7 +193,7 @@ function groupErrorResponse(
 }
 
 /** Normalizes the request to a list of groups. Older versions carry exactly one. */
-function requestedGroups(body: Body, apiVersion: number): readonly Group[] {
+export function requestedGroups(body: Body, apiVersion: number): readonly Group[] {
   if (apiVersion >= GROUPS_SINCE) return body.groups;
   const topics = body.topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null;
   return [{ groupId: body.groupId, ...NO_MEMBER, topics }];
@@ -206,4 +207,17 @@ function buildResponse(
   const [group] = groups;
   const topics = group?.topics ?? [];
   return apiVersion < GROUP_ERROR_SINCE ? { topics } : { topics, errorCode: group?.errorCode };
+}
+
+/** Builds a response that has the same error for every group. */
+export function rejectOffsetFetch(
+  body: Body,
+  code: number,
+  apiVersion: number,
+): ResponseInput<'OffsetFetch'> {
+  const groups = requestedGroups(body, apiVersion);
+  return buildResponse(
+    groups.map((group) => groupErrorResponse(group, code, apiVersion)),
+    apiVersion,
+  );
 }

@@ -30,6 +30,12 @@ export interface ClientLink {
   versions(): Promise<BrokerVersions>;
 }
 
+/** An upstream connection that carries only a SASL exchange until it is released. */
+export type ReservedConnection = {
+  readonly upstream: UpstreamConnection;
+  readonly release: () => void;
+};
+
 export type ClientLinkDependencies = {
   readonly pool: UpstreamPool;
   readonly clock: Clock;
@@ -55,7 +61,8 @@ const API_VERSION_OFFSET = 2;
  *
  * If the upstream connection closes, the client gets the responses already received and is then
  * disconnected. An idle connection is reopened on demand instead, because the client may still be
- * sending heartbeats that are handled locally.
+ * sending heartbeats that are handled locally. That is impossible after a SASL login, which the
+ * gateway cannot repeat.
  *
  * If the client disconnects, its in-flight requests get a short time to complete.
  */
@@ -66,6 +73,9 @@ export class DirectLink implements ClientLink {
   private lastUsedMs = 0;
   private upstream: UpstreamConnection | undefined;
   private opening: Promise<UpstreamConnection> | undefined;
+  private reservation:
+    | { readonly released: Promise<void>; readonly release: () => void }
+    | undefined;
   private isUpstreamPaused = false;
   private forwardedInFlight = 0;
   private rebuiltInFlight = 0;
@@ -122,6 +132,10 @@ export class DirectLink implements ClientLink {
     clientId: string,
   ): Promise<ResponseOf<N>> {
     const upstream = this.touch() ?? (await this.open());
+    // A broker would close the connection, although the client may still re-authenticate.
+    if (this.clock.nowMs() >= (this.client.session.expiresAtMs ?? Number.POSITIVE_INFINITY)) {
+      throw new UpstreamError('unreachable', "The client's SASL session has expired");
+    }
     const { key } = apis[name];
     const version = versionForBroker(upstream.versions, key, clientVersion);
     const range = upstream.versions.ranges.get(key);
@@ -139,13 +153,31 @@ export class DirectLink implements ClientLink {
     return (this.touch() ?? (await this.open())).versions;
   }
 
-  /** Resets the idle time and returns the connection, if there is one. */
+  /**
+   * Holds back all other requests, because a broker disconnects a client that sends one during a
+   * SASL exchange. If the exchange fails, they fail when the connection closes.
+   */
+  async reserveForAuthentication(): Promise<ReservedConnection> {
+    const upstream = this.touch() ?? (await this.open());
+    let release = (): void => undefined;
+    const released = new Promise<void>((resolve) => {
+      release = () => {
+        this.reservation = undefined;
+        resolve();
+      };
+    });
+    if (upstream.isOpen) this.reservation = { released, release };
+    return { upstream, release };
+  }
+
+  /** Resets the idle time and returns the connection, if it can be used immediately. */
   private touch(): UpstreamConnection | undefined {
     this.lastUsedMs = this.clock.monotonicMs();
-    return this.upstream;
+    return this.reservation === undefined ? this.upstream : undefined;
   }
 
   private async open(): Promise<UpstreamConnection> {
+    while (this.reservation !== undefined) await this.reservation.released;
     this.opening ??= this.connect().catch((error: unknown) => {
       this.opening = undefined;
       throw error;
@@ -191,7 +223,9 @@ export class DirectLink implements ClientLink {
   private handleUpstreamClose(upstream: UpstreamConnection): void {
     // Requests in flight need no handling here: their failure closes the client's connection.
     const idleMs = this.clock.monotonicMs() - this.lastUsedMs;
-    if (idleMs < IDLE_MS) this.client.closeSoon('The upstream connection was closed');
+    const usesSasl = this.reservation !== undefined || this.client.session.generation > 0;
+    this.reservation?.release();
+    if (usesSasl || idleMs < IDLE_MS) this.client.closeSoon('The upstream connection was closed');
     else if (this.upstream === upstream) {
       this.upstream = undefined;
       this.opening = undefined;

@@ -188,7 +188,9 @@ export class Forwarder {
    * Handles FindCoordinator. Every listener can serve streams heartbeats, so if the cluster is slow
    * or unreachable, streams groups are directed to the client's current node.
    */
-  findCoordinatorHandler(isStreamsGroup: (groupId: string) => boolean): Handler {
+  findCoordinatorHandler(
+    isStreamsGroup: (groupId: string, client: ClientConnection) => boolean,
+  ): Handler {
     return (request) => {
       const fallback = this.localCoordinatorResponse(request, isStreamsGroup);
       const forwarded = this.forwardAndRewrite('FindCoordinator', request);
@@ -202,14 +204,14 @@ export class Forwarder {
   /** Builds the fallback response, or returns undefined unless all keys are streams groups. */
   private localCoordinatorResponse(
     request: IncomingRequest,
-    isStreamsGroup: (groupId: string) => boolean,
+    isStreamsGroup: (groupId: string, client: ClientConnection) => boolean,
   ): HandlerResult | undefined {
     const body = decodeBody('FindCoordinator', request);
     const isBatched = request.apiVersion >= COORDINATOR_KEYS_SINCE;
     const keys = isBatched ? body.coordinatorKeys : [body.key];
     const node = this.listenerNode(request.connection);
     if (node === undefined || body.keyType !== GROUP_KEY_TYPE) return undefined;
-    if (!keys.every(isStreamsGroup)) return undefined;
+    if (!keys.every((key) => isStreamsGroup(key, request.connection))) return undefined;
     const response = isBatched ? { coordinators: keys.map((key) => ({ key, ...node })) } : node;
     return reply('FindCoordinator', request, response);
   }

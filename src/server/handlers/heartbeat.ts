@@ -2,12 +2,7 @@ import { ApiError } from '../../../machines/model/errors.ts';
 import type { PatternSearch } from '../../../machines/model/patterns.ts';
 import type { Behaviour } from '../../../machines/model/profile.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
-import type {
-  Client,
-  EndpointToPartitions,
-  HeartbeatResponse,
-  StatusName,
-} from '../../../machines/state/commands.ts';
+import type { Client, HeartbeatResponse, StatusName } from '../../../machines/state/commands.ts';
 import { hasPatterns, patternsOf } from '../../../machines/topology/resolve-topology.ts';
 import {
   mentionedTopics,
@@ -26,12 +21,20 @@ import type { ApiHandler } from '../api-handler.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { logOncePerClient } from '../log-once-per-client.ts';
+import { hideTopics, mayNameTopics } from './hidden-topics.ts';
 
 type Response = ResponseInput<'StreamsGroupHeartbeat'>;
 
 export type HeartbeatDependencies = Pick<
   HandlerDependencies,
-  'coordinator' | 'topics' | 'patterns' | 'authorizer' | 'behaviour' | 'streamsEnabled' | 'log'
+  | 'coordinator'
+  | 'topics'
+  | 'patterns'
+  | 'visiblePatterns'
+  | 'authorizer'
+  | 'behaviour'
+  | 'streamsEnabled'
+  | 'log'
 >;
 
 /** Wire values of the StatusCode field (KIP-1071). */
@@ -77,10 +80,12 @@ export function handleHeartbeat(
         authorizer === allowAll ? undefined : topicCreationCheck(authorizer, connection),
     };
 
-    const respond = (result: HeartbeatResponse) => {
-      const filtered = filterEndpoints(result, dependencies, connection);
-      return toWireResponse(filtered, apiVersion, behaviour);
-    };
+    dependencies.visiblePatterns?.heartbeatReceived(request.groupId, incoming);
+    const encode = (result: HeartbeatResponse) => toWireResponse(result, apiVersion, behaviour);
+    const respond = (result: HeartbeatResponse) =>
+      authorizer !== allowAll && mayNameTopics(result)
+        ? hideTopics(result, request, incoming, dependencies).then(encode)
+        : encode(result);
     const fail = (error: unknown) => {
       log.error({ err: error, groupId: request.groupId }, 'Heartbeat failed');
       return rejectHeartbeat('COORDINATOR_NOT_AVAILABLE', null);
@@ -97,7 +102,7 @@ export function handleHeartbeat(
     if (rejection !== undefined) return rejection;
     const lookups = Promise.all([
       topics.ensureKnown(requiredTopics(request.topology)),
-      searchPatterns(request.topology, dependencies),
+      searchPatterns(request.topology, incoming, dependencies),
     ]);
     const { waitedMs } = incoming;
     const join = waitedMs === undefined ? request : { ...request, waitedMs };
@@ -127,10 +132,12 @@ function topicCreationCheck(authorizer: Authorizer, connection: Requester): Clie
 /** Resolves source topic patterns. Returns undefined if there are none or they are disabled. */
 function searchPatterns(
   topology: Topology,
-  { patterns, behaviour }: HeartbeatDependencies,
+  incoming: IncomingRequest,
+  { patterns, visiblePatterns, behaviour }: HeartbeatDependencies,
 ): Promise<PatternSearch> | undefined {
   if (!behaviour.resolveSourceTopicRegex || !hasPatterns(topology)) return undefined;
-  return patterns.search(patternsOf(topology));
+  const expressions = patternsOf(topology);
+  return visiblePatterns?.searchAs(incoming, expressions) ?? patterns.search(expressions);
 }
 
 /** Validates the topology's topic names, then checks the DESCRIBE permission on each topic. */
@@ -149,27 +156,6 @@ function checkTopics(
     authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name),
   );
   return isAllowed ? undefined : rejectHeartbeat('TOPIC_AUTHORIZATION_FAILED', null);
-}
-
-/** Removes topics that the principal may not describe from the group's shared endpoint map. */
-function filterEndpoints(
-  result: HeartbeatResponse,
-  { authorizer, behaviour }: HeartbeatDependencies,
-  connection: Requester,
-): HeartbeatResponse {
-  const { partitionsByUserEndpoint } = result;
-  // The `kafka` profile neither merges nor filters endpoints, so one flag controls both.
-  if (partitionsByUserEndpoint === null || !behaviour.mergeEndpoints) return result;
-  const isVisible = ({ topic }: { readonly topic: string }) =>
-    authorizer.allows(connection, 'DESCRIBE', 'TOPIC', topic);
-  const filtered = partitionsByUserEndpoint.map(
-    (entry): EndpointToPartitions => ({
-      userEndpoint: entry.userEndpoint,
-      activePartitions: entry.activePartitions.filter(isVisible),
-      standbyPartitions: entry.standbyPartitions.filter(isVisible),
-    }),
-  );
-  return { ...result, partitionsByUserEndpoint: filtered };
 }
 
 /** Builds an error response. All other fields keep their wire defaults. */

@@ -223,6 +223,14 @@ export function handleDeleteTopics(
 }
 
 /** Returns an empty list, because a single node never reassigns partitions. */
-export function handleListPartitionReassignments(): ApiHandler<'ListPartitionReassignments'> {
-  return () => ({ errorMessage: null });
+export function handleListPartitionReassignments({
+  authorizer,
+}: Pick<Dependencies, 'authorizer'>): ApiHandler<'ListPartitionReassignments'> {
+  return (_, { connection }) => {
+    const isAllowed = authorizer.allows(connection, 'DESCRIBE', 'CLUSTER', CLUSTER_RESOURCE);
+    return {
+      errorCode: errorCode(isAllowed ? 'NONE' : 'CLUSTER_AUTHORIZATION_FAILED'),
+      errorMessage: null,
+    };
+  };
 }

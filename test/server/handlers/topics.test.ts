@@ -236,8 +236,8 @@ describe('handleDeleteTopics()', () => {
 
 describe('handleListPartitionReassignments()', () => {
   it('returns no reassignments', async () => {
-    const handler = handleListPartitionReassignments();
+    const handler = handleListPartitionReassignments(await standaloneDependencies());
     const response = await handler({ timeoutMs: 1_000, topics: null }, incoming(0));
-    expect(response).to.deep.equal({ errorMessage: null });
+    expect(response).to.deep.equal({ errorCode: 0, errorMessage: null });
   });
 });

@@ -69,6 +69,8 @@ export class FakeBroker {
   /** Tests may replace this. Clients see the change in their next handshake. */
   versions: ReadonlyMap<number, VersionRange>;
   features: readonly Feature[];
+  /** Runs before the scripts, which it calls through `next`. */
+  intercept = (request: IncomingRequest, next: Handler): ReturnType<Handler> => next(request);
   private readonly options: FakeBrokerOptions;
   private readonly scripts = new Map<number, Handler>();
   private listener: Listener | undefined;
@@ -159,7 +161,7 @@ export class FakeBroker {
       info: (bound) => ({ nodeId: this.nodeId, ...bound }),
       dispatch: createDispatch({
         handlers: new Map(),
-        fallback: (request) => this.handle(request),
+        fallback: (request) => this.intercept(request, (passed) => this.handle(passed)),
         versions: () => this.versions,
         log: this.log,
       }),

@@ -1,0 +1,43 @@
+import type { Log, TopicsPort } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import { PatternPool } from '../../workers/regex/pattern-pool.ts';
+import { loadRe2 } from '../../workers/regex/re2.ts';
+import { TopicPatterns } from '../cluster/topic-patterns.ts';
+import type { Config } from '../config/config.ts';
+import { systemClock } from '../lib/clock.ts';
+import { type Authorizer, allowAll } from '../security/authorize.ts';
+import { VisiblePatterns } from '../security/visible-patterns.ts';
+
+/** Starts the matching of source topic patterns. `visiblePatterns` exists only if ACLs apply. */
+export function startPatterns(
+  {
+    config,
+    topics,
+    authorizer,
+    log,
+  }: { config: Config; topics: TopicsPort; authorizer: Authorizer; log: Log },
+  closers: (() => Promise<void>)[],
+): { patterns: TopicPatterns; visiblePatterns?: VisiblePatterns } {
+  const patternPool = new PatternPool({ matchesMax: config.patternTopicsMax, log });
+  closers.push(() => patternPool.close());
+  if (config.behaviour.resolveSourceTopicRegex) warnIfRe2Missing(log);
+  const patterns = new TopicPatterns({
+    topics,
+    match: (expressions, names) => patternPool.match(expressions, names),
+  });
+  if (authorizer === allowAll) return { patterns };
+  const visiblePatterns = new VisiblePatterns(patterns, authorizer, systemClock);
+  closers.push(async () => visiblePatterns.close());
+  return { patterns, visiblePatterns };
+}
+
+/** Warns at startup, so that the operator finds out before an application's join is rejected. */
+function warnIfRe2Missing(log: Log): void {
+  loadRe2().catch((cause: unknown) => {
+    const reason = errorMessage(cause);
+    log.warn(
+      { reason },
+      'Source topic patterns will be rejected: the re2 package is not installed',
+    );
+  });
+}

@@ -1,0 +1,182 @@
+import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
+import { invariant } from '../../../machines/model/errors.ts';
+import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
+import type { Right } from '../../security/authorize.ts';
+import type { SecurityRecorder } from '../../security/security-recorder.ts';
+import { decodeBody, reply } from '../../server/api-handler.ts';
+import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import { apis, type RequestInput, type RequestOf } from '../../wire/apis.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
+import { readMemberFields } from '../handlers/heartbeat-guard.ts';
+import { respondLocally } from '../proxy/local-response.ts';
+import {
+  type ClusterAuthorizer,
+  type FetchOutcome,
+  UNDECIDED_REASONS,
+} from './cluster-authorizer.ts';
+import { DENIALS } from './denials.ts';
+import type { MemberTopicCreator } from './member-topic-creator.ts';
+import { type GuardedApi, NEEDED_RIGHTS } from './needed-rights.ts';
+import { REJECTIONS } from './rejections.ts';
+
+export type AuthorizationLayerDependencies = {
+  readonly authorizer: ClusterAuthorizer;
+  readonly topicCreator: MemberTopicCreator;
+  readonly recorder: Pick<SecurityRecorder, 'denied'>;
+  readonly coordinator: () => GroupCoordinator;
+};
+
+/**
+ * Obtains the cluster's verdicts before the gateway answers any part of a request itself. Without
+ * them, the request gets a retriable error and reaches no handler. See docs/security.md.
+ */
+export class AuthorizationLayer {
+  readonly #deps: AuthorizationLayerDependencies;
+
+  constructor(deps: AuthorizationLayerDependencies) {
+    this.#deps = deps;
+  }
+
+  wrap(handlers: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
+    const table = new Map(handlers);
+    for (const api of Object.keys(NEEDED_RIGHTS) as GuardedApi[]) {
+      const { key } = apis[api];
+      const handler = handlers.get(key);
+      invariant(handler !== undefined, 'the gateway handles every guarded API');
+      table.set(
+        key,
+        api === 'StreamsGroupHeartbeat'
+          ? this.#guardHeartbeats(handler)
+          : this.#guard(api, handler),
+      );
+    }
+    return table;
+  }
+
+  /**
+   * Authorizes a member's request for a group that became local only after the request had passed
+   * this layer. Resolves to NONE or to the error code for the client.
+   */
+  async requireRead(request: IncomingRequest, groupId: string): Promise<number> {
+    const rights: Right[] = [{ operation: 'READ', type: 'GROUP', name: groupId }];
+    const outcome = await this.#deps.authorizer.fetch(request, rights);
+    if (outcome !== 'decided') return retriableError(outcome);
+    const [denied] = this.#denied(request, rights);
+    if (denied === undefined) return ERROR_CODES.NONE;
+    this.#record(request, denied);
+    return ERROR_CODES.GROUP_AUTHORIZATION_FAILED;
+  }
+
+  #guardHeartbeats(handler: Handler): Handler {
+    const { authorizer, topicCreator } = this.#deps;
+    const guarded = this.#guard('StreamsGroupHeartbeat', async (request) => {
+      const response = await handler(request);
+      topicCreator.createMissing(request, readMemberFields(request).groupId);
+      return response;
+    });
+    return (request) => {
+      const { groupId, memberEpoch } = readMemberFields(request);
+      if (memberEpoch === JOIN_EPOCH || !authorizer.admitsMember(request, groupId))
+        return guarded(request);
+      if (memberEpoch > JOIN_EPOCH) topicCreator.createMissing(request, groupId);
+      return handler(request);
+    };
+  }
+
+  #guard<N extends GuardedApi>(api: N, handler: Handler): Handler {
+    return async (request) => {
+      // A version that is too old to decode is never answered locally.
+      if (request.apiVersion < apis[api].minVersion) return handler(request);
+      const { connection } = request;
+      const body = decodeBody(api, request);
+      // Later requests wait until this one is dispatched. The response is wrapped in an object so
+      // that they do not wait for it too.
+      const dispatched = this.#fetchVerdicts(api, body, request).then(({ rights, outcome }) => {
+        const response =
+          outcome === 'decided'
+            ? this.#enforce(api, body, request, rights, handler)
+            : reject(api, body, request, retriableError(outcome), UNDECIDED_REASONS[outcome]);
+        const cache = this.#deps.authorizer.cacheOf(connection);
+        if (cache.isOversized)
+          connection.holdUntil(Promise.resolve(response).finally(() => cache.clear()));
+        return { response };
+      });
+      connection.holdUntil(dispatched);
+      return (await dispatched).response;
+    };
+  }
+
+  async #fetchVerdicts<N extends GuardedApi>(api: N, body: RequestOf<N>, request: IncomingRequest) {
+    const { authorizer, coordinator } = this.#deps;
+    const rights = await NEEDED_RIGHTS[api](body, {
+      api,
+      apiVersion: request.apiVersion,
+      coordinator: coordinator(),
+      holds: async (wanted) =>
+        (await authorizer.prepare(request, wanted)) && this.#denied(request, wanted).length === 0,
+    });
+    const isAdmitted =
+      api === 'Heartbeat' && rights.every(({ name }) => authorizer.admitsMember(request, name));
+    return {
+      rights,
+      outcome: isAdmitted ? 'decided' : await authorizer.fetch(request, rights),
+    } as const;
+  }
+
+  async #enforce<N extends GuardedApi>(
+    api: N,
+    body: RequestOf<N>,
+    request: IncomingRequest,
+    rights: readonly Right[],
+    handler: Handler,
+  ): Promise<HandlerResult> {
+    const deny = DENIALS[api];
+    const denied = this.#denied(request, rights);
+    if (deny === undefined || denied[0] === undefined) return handler(request);
+    this.#record(request, denied[0]);
+    const response = await deny(body, denied, (allowed) =>
+      respondLocally(handler, api, request, allowed as RequestInput<N>),
+    );
+    return typeof response === 'number'
+      ? reject(api, body, request, response, null)
+      : reply(api, request, response);
+  }
+
+  #denied({ connection }: IncomingRequest, rights: readonly Right[]): readonly Right[] {
+    const { authorizer } = this.#deps;
+    return rights.filter(
+      ({ operation, type, name }) => !authorizer.allows(connection, operation, type, name),
+    );
+  }
+
+  #record({ connection }: IncomingRequest, { operation, type, name }: Right): void {
+    const { clientHost: client, principal } = connection;
+    this.#deps.recorder.denied({
+      client,
+      principal,
+      operation,
+      resourceType: type,
+      resourceName: name,
+    });
+  }
+}
+
+function retriableError(outcome: Exclude<FetchOutcome, 'decided'>): number {
+  return outcome === 'misdirected'
+    ? ERROR_CODES.NOT_COORDINATOR
+    : ERROR_CODES.COORDINATOR_NOT_AVAILABLE;
+}
+
+function reject<N extends GuardedApi>(
+  api: N,
+  body: RequestOf<N>,
+  request: IncomingRequest,
+  errorCode: number,
+  errorMessage: string | null,
+): HandlerResult {
+  return reply(
+    api,
+    request,
+    REJECTIONS[api](body, { errorCode, errorMessage }, request.apiVersion),
+  );
+}

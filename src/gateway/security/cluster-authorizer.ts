@@ -1,0 +1,186 @@
+import type { Clock, Log } from '../../../actors/ports.ts';
+import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
+import { withTimeout } from '../../lib/with-timeout.ts';
+import type {
+  Authorizer,
+  Operation,
+  Requester,
+  ResourceType,
+  Right,
+} from '../../security/authorize.ts';
+import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts';
+import { UpstreamError } from '../../upstream/upstream-error.ts';
+import type { Forwarder } from '../proxy/forward.ts';
+import { type ProbeResult, Probes } from './probes.ts';
+import { type Verdict, VerdictCache } from './verdict-cache.ts';
+
+export type ClusterAuthorizerDependencies = {
+  readonly forwarder: Pick<Forwarder, 'link'>;
+  /** `gateway.authorization.cache.ms`. */
+  readonly cacheMs: number;
+  /** `gateway.upstream.is.apache.kafka`. */
+  readonly isApacheKafka: boolean;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+/** Whether the cluster gave a verdict on every right, or why it did not. */
+export type FetchOutcome = 'decided' | 'misdirected' | 'unknown' | 'unanswered';
+
+/** How long a request waits for its probes before it gets a retriable error. */
+const PROBE_TIMEOUT_MS = 5_000;
+const NAMES_PER_BATCH = 500;
+/** A destructive operation is probed for every request. */
+const NEVER_REUSED: readonly Operation[] = ['DELETE', 'ALTER_CONFIGS'];
+
+export const UNDECIDED_REASONS: Readonly<Record<Exclude<FetchOutcome, 'decided'>, string>> = {
+  misdirected:
+    "Only the group's coordinator can authorize this request, unless the gateway sets gateway.upstream.is.apache.kafka=true",
+  unknown: 'The upstream broker neither allowed nor denied the authorization probe',
+  unanswered: 'The upstream broker did not respond to the authorization probe',
+};
+
+/** An authorizer that serves the upstream cluster's verdicts, which must be fetched beforehand. */
+export class ClusterAuthorizer implements Authorizer {
+  readonly #deps: ClusterAuthorizerDependencies;
+  readonly #warnings: Pick<Log, 'warn'>;
+  readonly #caches = new WeakMap<Requester, VerdictCache>();
+  /** The state of each verdict's background refresh. A successful refresh replaces the verdict. */
+  readonly #refreshes = new WeakMap<Verdict, 'pending' | 'finished'>();
+
+  constructor(deps: ClusterAuthorizerDependencies) {
+    this.#deps = deps;
+    this.#warnings = rateLimitedWarnings(deps.log, deps.clock);
+  }
+
+  /**
+   * A right without a verdict is denied. The exception is CREATE on a topic, which the cluster
+   * checks by itself when the topic is created on the client's connection.
+   */
+  allows(requester: Requester, operation: Operation, type: ResourceType, name: string): boolean {
+    const verdict = this.#caches.get(requester)?.get(operation, type, name);
+    return verdict?.isAllowed ?? (operation === 'CREATE' && type === 'TOPIC');
+  }
+
+  readonly prepare = async (
+    request: IncomingRequest,
+    rights: readonly Right[],
+  ): Promise<boolean> => {
+    if ((await this.fetch(request, rights)) !== 'decided') return false;
+    // The connection was not held, so another request may have cleared the cache in the meantime.
+    const cache = this.cacheOf(request.connection);
+    return rights.every(
+      ({ operation, type, name }) => cache.get(operation, type, name) !== undefined,
+    );
+  };
+
+  /** Probes the rights that were not allowed recently. A denial is never reused. */
+  async fetch(request: IncomingRequest, rights: readonly Right[]): Promise<FetchOutcome> {
+    const missing = rights.filter((right) => !this.#isReusable(request.connection, right));
+    if (missing.length === 0) return 'decided';
+    const probing = this.#probe(request, missing);
+    const outcome =
+      (await withTimeout(this.#deps.clock, PROBE_TIMEOUT_MS, probing)) ?? 'unanswered';
+    if (outcome === 'unknown' || outcome === 'unanswered') {
+      const { principal, listener } = request.connection;
+      const fields = { principal, nodeId: listener.nodeId, reason: UNDECIDED_REASONS[outcome] };
+      this.#warnings.warn(fields, 'Cannot authorize a request');
+    }
+    return outcome;
+  }
+
+  /**
+   * Whether an existing member may heartbeat without waiting for a probe. An expired verdict is
+   * refreshed in the background, and stays valid while the broker does not respond. A verdict that
+   * was left unused for a second cache period is not trusted.
+   */
+  admitsMember(request: IncomingRequest, groupId: string): boolean {
+    const { clock, cacheMs, log } = this.#deps;
+    const verdict = this.#grant(request.connection, 'READ', 'GROUP', groupId);
+    if (verdict === undefined) return false;
+    const ageMs = clock.monotonicMs() - verdict.atMs;
+    if (ageMs < cacheMs) return true;
+    const refresh = this.#refreshes.get(verdict);
+    if (refresh !== undefined || ageMs >= 2 * cacheMs) return refresh === 'pending';
+    this.#refreshes.set(verdict, 'pending');
+    void this.#probe(request, [{ operation: 'READ', type: 'GROUP', name: groupId }])
+      .catch((error: unknown) => log.error({ err: error, groupId }, 'Authorization probe failed'))
+      .then(() => this.#refreshes.set(verdict, 'finished'));
+    return true;
+  }
+
+  /** Whether the client was allowed to read or describe the group in its current session. */
+  knowsGroup(connection: ClientConnection, groupId: string): boolean {
+    const verdict =
+      this.#grant(connection, 'READ', 'GROUP', groupId) ??
+      this.#grant(connection, 'DESCRIBE', 'GROUP', groupId);
+    return verdict !== undefined;
+  }
+
+  cacheOf(connection: ClientConnection): VerdictCache {
+    const cache = this.#caches.get(connection) ?? new VerdictCache();
+    this.#caches.set(connection, cache);
+    return cache;
+  }
+
+  /** Returns the verdict if it allows the operation and belongs to the current SASL session. */
+  #grant(
+    connection: ClientConnection,
+    operation: Operation,
+    type: ResourceType,
+    name: string,
+  ): Verdict | undefined {
+    const verdict = this.#caches.get(connection)?.get(operation, type, name);
+    return verdict?.isAllowed && verdict.generation === connection.session.generation
+      ? verdict
+      : undefined;
+  }
+
+  #isReusable(connection: ClientConnection, { operation, type, name }: Right): boolean {
+    const { clock, cacheMs } = this.#deps;
+    const verdict = this.#grant(connection, operation, type, name);
+    if (verdict === undefined || NEVER_REUSED.includes(operation)) return false;
+    return clock.monotonicMs() - verdict.atMs < cacheMs;
+  }
+
+  async #probe(
+    { connection, clientId }: IncomingRequest,
+    rights: readonly Right[],
+  ): Promise<FetchOutcome> {
+    const { forwarder, clock, isApacheKafka } = this.#deps;
+    const probes = new Probes(forwarder.link(connection), clientId, isApacheKafka);
+    const cache = this.cacheOf(connection);
+    const sent = { atMs: clock.monotonicMs(), generation: connection.session.generation };
+    for (const { operation, type, names } of inBatches(rights)) {
+      if (clock.monotonicMs() - sent.atMs >= PROBE_TIMEOUT_MS) return 'unanswered';
+      let results: readonly ProbeResult[];
+      try {
+        results = await probes.run(operation, type, names);
+      } catch (error) {
+        if (error instanceof UpstreamError) return 'unanswered';
+        throw error;
+      }
+      for (const [index, name] of names.entries()) {
+        const result = results[index] ?? 'unknown';
+        if (result !== 'allowed' && result !== 'denied') return result;
+        cache.set({ operation, type, name }, { isAllowed: result === 'allowed', ...sent });
+      }
+    }
+    return 'decided';
+  }
+}
+
+type Batch = Omit<Right, 'name'> & { readonly names: string[] };
+
+/** Combines consecutive rights that differ only in the resource name. */
+function inBatches(rights: readonly Right[]): readonly Batch[] {
+  const batches: Batch[] = [];
+  for (const { operation, type, name } of rights) {
+    const last = batches.at(-1);
+    const fits =
+      last?.operation === operation && last.type === type && last.names.length < NAMES_PER_BATCH;
+    if (fits) last.names.push(name);
+    else batches.push({ operation, type, names: [name] });
+  }
+  return batches;
+}

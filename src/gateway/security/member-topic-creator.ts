@@ -1,0 +1,123 @@
+import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
+import type { Clock, TopicCreatorPort } from '../../../actors/ports.ts';
+import { truncateList } from '../../../machines/lib/truncate-list.ts';
+import type { CreatableTopic } from '../../../machines/model/topology.ts';
+import type { CreateOutcome, TopicCreator } from '../../cluster/topic-creator.ts';
+import type { SecurityRecorder } from '../../security/security-recorder.ts';
+import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts';
+import { highestCommonVersion } from '../../upstream/broker-versions.ts';
+import { toCreateOutcomes, toWireTopics } from '../../upstream/create-topics.ts';
+import type { Forwarder } from '../proxy/forward.ts';
+import type { ClusterAuthorizer } from './cluster-authorizer.ts';
+
+export type MemberTopicCreatorDependencies = {
+  readonly forwarder: Pick<Forwarder, 'link'>;
+  readonly authorizer: ClusterAuthorizer;
+  /** Tracks the creations in progress and the failures that do not depend on the user. */
+  readonly shared: TopicCreator;
+  readonly onFinished: () => void;
+  readonly recorder: Pick<SecurityRecorder, 'denied'>;
+  readonly coordinator: () => GroupCoordinator;
+  readonly clock: Clock;
+};
+
+/** Short, because the member's commits queue behind the request. */
+const CREATE_TIMEOUT_MS = 3_000;
+/** The minimum time between two attempts on one connection. */
+const RETRY_MS = 4_000;
+/** Longer than any usual heartbeat interval, so that the next heartbeat reports the failure. */
+const FAILURE_TTL_MS = 20_000;
+
+/**
+ * Creates internal topics with the rights of a heartbeating member. A broker would create the
+ * allowed part of a list, whereas Kafka's coordinator creates all or nothing, so the list is
+ * validated first. A denial does not keep other members from trying.
+ */
+export class MemberTopicCreator implements TopicCreatorPort {
+  readonly #deps: MemberTopicCreatorDependencies;
+  readonly #nextAttemptsMs = new WeakMap<ClientConnection, number>();
+  /** The latest denial for each group's list of missing topics, for the group's diagnosis. */
+  readonly #denials = new WeakMap<readonly CreatableTopic[], string>();
+
+  constructor(deps: MemberTopicCreatorDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Ignores a shard's request, which has no client connection. See {@link createMissing}. */
+  create(): void {}
+
+  failures(topics: readonly CreatableTopic[]): string | undefined {
+    return this.#deps.shared.failures(topics) ?? this.#denials.get(topics);
+  }
+
+  /** Starts creating the group's missing internal topics, if any. Called for every heartbeat. */
+  createMissing(request: IncomingRequest, groupId: string): void {
+    const { coordinator, clock } = this.#deps;
+    const view = coordinator().view(groupId);
+    const topics = view?.transient.configured?.missingInternalTopics;
+    if (topics === undefined || topics.length === 0 || view?.group.state === 'Empty') return;
+    const { connection } = request;
+    if (clock.monotonicMs() < (this.#nextAttemptsMs.get(connection) ?? 0)) return;
+    this.#nextAttemptsMs.set(connection, Number.POSITIVE_INFINITY);
+    void this.#validateAndCreate(request, topics).then((isDone) => {
+      this.#nextAttemptsMs.set(connection, isDone ? 0 : clock.monotonicMs() + RETRY_MS);
+    });
+  }
+
+  /** Resolves to false if the member lacks a right or its upstream connection has failed. */
+  async #validateAndCreate(
+    request: IncomingRequest,
+    topics: readonly CreatableTopic[],
+  ): Promise<boolean> {
+    const { shared, onFinished } = this.#deps;
+    if (shared.candidates(topics).length === 0) return true;
+    const outcomes = await this.#send(request, topics, true).catch(() => undefined);
+    if (outcomes === undefined) return false;
+    const denied = this.#recordVerdicts(request.connection, outcomes);
+    if (denied.length > 0) {
+      this.#denials.set(topics, `a member lacks the CREATE permission on ${truncateList(denied)}`);
+      return false;
+    }
+    this.#denials.delete(topics);
+    shared.create(topics, FAILURE_TTL_MS, (candidates) =>
+      this.#send(request, candidates, false).finally(onFinished),
+    );
+    return true;
+  }
+
+  /** Stores the verdicts, so that the member's next status names the denied topics, and returns those. */
+  #recordVerdicts(
+    connection: ClientConnection,
+    outcomes: readonly CreateOutcome[],
+  ): readonly string[] {
+    const { authorizer, recorder, clock } = this.#deps;
+    const { clientHost: client, principal, session } = connection;
+    const denied: string[] = [];
+    for (const { name, error } of outcomes) {
+      const isAllowed = error !== 'TOPIC_AUTHORIZATION_FAILED';
+      const verdict = { isAllowed, atMs: clock.monotonicMs(), generation: session.generation };
+      authorizer.cacheOf(connection).set({ operation: 'CREATE', type: 'TOPIC', name }, verdict);
+      if (isAllowed) continue;
+      denied.push(name);
+      recorder.denied({
+        client,
+        principal,
+        operation: 'CREATE',
+        resourceType: 'TOPIC',
+        resourceName: name,
+      });
+    }
+    return denied;
+  }
+
+  async #send(
+    { connection, clientId }: IncomingRequest,
+    topics: readonly CreatableTopic[],
+    validateOnly: boolean,
+  ): Promise<readonly CreateOutcome[]> {
+    const link = this.#deps.forwarder.link(connection);
+    const version = highestCommonVersion(await link.versions(), 'CreateTopics');
+    const body = { topics: toWireTopics(topics), timeoutMs: CREATE_TIMEOUT_MS, validateOnly };
+    return toCreateOutcomes(await link.request('CreateTopics', body, version, clientId));
+  }
+}

@@ -1,0 +1,181 @@
+import { OPERATION_CODES, type Operation, type ResourceType } from '../../security/authorize.ts';
+import { RESOURCE_TYPES } from '../../server/handlers/config-resources.ts';
+import { highestCommonVersion } from '../../upstream/broker-versions.ts';
+import { COORDINATOR_ERRORS } from '../../upstream/client.ts';
+import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
+import type { ClientLink } from '../proxy/client-link.ts';
+
+/**
+ * The result of a probe. `misdirected` means that only the group's coordinator can decide, and
+ * `unknown` covers every other response that proves neither verdict.
+ */
+export type ProbeResult = 'allowed' | 'denied' | 'misdirected' | 'unknown';
+
+type ConfigOperation = 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS';
+
+const { NONE, UNKNOWN_MEMBER_ID, NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND, INVALID_GROUP_ID } =
+  ERROR_CODES;
+const DENIALS: readonly number[] = [
+  ERROR_CODES.GROUP_AUTHORIZATION_FAILED,
+  ERROR_CODES.TOPIC_AUTHORIZATION_FAILED,
+  ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED,
+];
+/** An invalid name cannot belong to a topic, so accepting it grants nothing. */
+const TOPIC_VISIBLE = [
+  NONE,
+  ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION,
+  ERROR_CODES.INVALID_TOPIC_EXCEPTION,
+];
+const GROUP_KEY_TYPE = 0;
+const COORDINATOR_KEYS_SINCE = 4;
+/** Brokers append a UUID to every classic member id, so this id matches no member. */
+const PROBE_MEMBER = { generationId: -1, memberId: 'headgate-authorization-probe' };
+
+/**
+ * Determines a client's rights by sending harmless requests that need them on the client's own
+ * upstream connection. A right is allowed only on a response that a broker sends after its check.
+ */
+export class Probes {
+  readonly #link: ClientLink;
+  readonly #clientId: string;
+  readonly #isApacheKafka: boolean;
+
+  /** @param isApacheKafka Whether brokers authorize a request before they check its coordinator. */
+  constructor(link: ClientLink, clientId: string, isApacheKafka: boolean) {
+    this.#link = link;
+    this.#clientId = clientId;
+    this.#isApacheKafka = isApacheKafka;
+  }
+
+  /**
+   * Returns one result for each of the distinct names, in order.
+   *
+   * @throws UpstreamError
+   */
+  async run(
+    operation: Operation,
+    type: ResourceType,
+    names: readonly string[],
+  ): Promise<ProbeResult[]> {
+    if (type === 'TOPIC') return this.#topics(operation, names);
+    if (type === 'CLUSTER') return [await this.#cluster(operation)];
+    if (operation === 'DESCRIBE') return this.#describeGroups(names);
+    return Promise.all(names.map((groupId) => this.#group(operation, groupId)));
+  }
+
+  async #topics(operation: Operation, names: readonly string[]): Promise<ProbeResult[]> {
+    const { topics } = await this.#send('Metadata', {
+      topics: names.map((name) => ({ name })),
+      allowAutoTopicCreation: false,
+      includeTopicAuthorizedOperations: operation !== 'DESCRIBE',
+    });
+    const byName = new Map(topics.map((topic) => [topic.name, topic]));
+    return names.map((name) => {
+      const topic = byName.get(name);
+      if (topic === undefined) return 'unknown';
+      const visibility = classify(topic.errorCode, TOPIC_VISIBLE);
+      if (visibility !== 'allowed' || operation === 'DESCRIBE') return visibility;
+      return fromBitField(topic.topicAuthorizedOperations, operation);
+    });
+  }
+
+  async #cluster(operation: Operation): Promise<ProbeResult> {
+    if (isConfigOperation(operation)) {
+      return classify(await this.#configError(operation, RESOURCE_TYPES.broker, ''), [NONE]);
+    }
+    const response = await this.#send('DescribeCluster', {
+      includeClusterAuthorizedOperations: true,
+    });
+    if (response.errorCode !== NONE) return classify(response.errorCode, []);
+    return fromBitField(response.clusterAuthorizedOperations, operation);
+  }
+
+  async #describeGroups(groupIds: readonly string[]): Promise<ProbeResult[]> {
+    const keyType = GROUP_KEY_TYPE;
+    const version = highestCommonVersion(await this.#link.versions(), 'FindCoordinator');
+    if (version < COORDINATOR_KEYS_SINCE) {
+      const responses = await Promise.all(
+        groupIds.map((key) => this.#send('FindCoordinator', { keyType, key })),
+      );
+      return responses.map(({ errorCode }) => this.#classifyGroup(errorCode, []));
+    }
+    const { coordinators } = await this.#send('FindCoordinator', {
+      keyType,
+      coordinatorKeys: groupIds,
+    });
+    const codes = new Map(coordinators.map(({ key, errorCode }) => [key, errorCode]));
+    return groupIds.map((groupId) => this.#classifyGroup(codes.get(groupId), []));
+  }
+
+  async #group(operation: Operation, groupId: string): Promise<ProbeResult> {
+    if (isConfigOperation(operation)) return this.#groupConfigs(operation, groupId);
+    // The handlers reject an empty id with a permanent error, which is better than endless retries.
+    const invalidId = groupId === '' ? [INVALID_GROUP_ID] : [];
+    if (operation === 'READ') {
+      const { errorCode } = await this.#send('Heartbeat', { groupId, ...PROBE_MEMBER });
+      return this.#classifyGroup(errorCode, [UNKNOWN_MEMBER_ID, ...invalidId]);
+    }
+    if (operation !== 'DELETE') return 'denied';
+    const { errorCode } = await this.#send('OffsetDelete', { groupId, topics: [] });
+    return this.#classifyGroup(errorCode, [NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND, ...invalidId]);
+  }
+
+  /** Before Kafka 4.0, groups have neither configs nor config ACLs, so other rights stand in. */
+  async #groupConfigs(operation: ConfigOperation, groupId: string): Promise<ProbeResult> {
+    const code = await this.#configError(operation, RESOURCE_TYPES.group, groupId);
+    if (code !== ERROR_CODES.INVALID_REQUEST) return classify(code, [NONE]);
+    if (operation === 'DESCRIBE_CONFIGS')
+      return (await this.#describeGroups([groupId]))[0] ?? 'unknown';
+    const read = await this.#group('READ', groupId);
+    const onGroup = read === 'allowed' ? await this.#group('DELETE', groupId) : read;
+    if (onGroup === 'allowed') return onGroup;
+    const onCluster = await this.#cluster('ALTER_CONFIGS');
+    return onCluster === 'denied' ? onGroup : onCluster;
+  }
+
+  /** Sends one resource at a time, because an invalid resource can fail a whole request. */
+  async #configError(
+    operation: ConfigOperation,
+    resourceType: number,
+    resourceName: string,
+  ): Promise<number | undefined> {
+    if (operation === 'DESCRIBE_CONFIGS') {
+      const resources = [{ resourceType, resourceName, configurationKeys: null }];
+      return (await this.#send('DescribeConfigs', { resources })).results[0]?.errorCode;
+    }
+    const { responses } = await this.#send('IncrementalAlterConfigs', {
+      resources: [{ resourceType, resourceName, configs: [] }],
+      validateOnly: true,
+    });
+    return responses[0]?.errorCode;
+  }
+
+  #classifyGroup(code: number | undefined, allowed: readonly number[]): ProbeResult {
+    if (this.#isApacheKafka) return classify(code, [NONE, ...allowed, ...COORDINATOR_ERRORS]);
+    return code === ERROR_CODES.NOT_COORDINATOR
+      ? 'misdirected'
+      : classify(code, [NONE, ...allowed]);
+  }
+
+  async #send<N extends ApiName>(name: N, body: RequestInput<N>): Promise<ResponseOf<N>> {
+    const version = highestCommonVersion(await this.#link.versions(), name);
+    return this.#link.request(name, body, version, this.#clientId);
+  }
+}
+
+function isConfigOperation(operation: Operation): operation is ConfigOperation {
+  return operation === 'DESCRIBE_CONFIGS' || operation === 'ALTER_CONFIGS';
+}
+
+function classify(code: number | undefined, allowed: readonly number[]): ProbeResult {
+  if (code === undefined) return 'unknown';
+  if (DENIALS.includes(code)) return 'denied';
+  return allowed.includes(code) ? 'allowed' : 'unknown';
+}
+
+/** A negative bit field means that the broker did not report the authorized operations. */
+function fromBitField(bits: number, operation: Operation): ProbeResult {
+  if (bits < 0) return 'unknown';
+  return (bits & (1 << OPERATION_CODES[operation])) === 0 ? 'denied' : 'allowed';
+}

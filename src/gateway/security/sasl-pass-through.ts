@@ -1,0 +1,94 @@
+import type { SaslBackend, SaslExchange } from '../../security/listener/sasl-backend.ts';
+import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
+import type { ReservedConnection } from '../proxy/client-link.ts';
+import type { Forwarder } from '../proxy/forward.ts';
+
+type Mechanism = {
+  /**
+   * Whether a response without an error code completes the exchange. The code alone proves nothing:
+   * a broker also sends it with SCRAM's first challenge and with the rejection of a bearer token.
+   */
+  readonly isComplete: (round: number, response: string) => boolean;
+  /** Extracts the user from the client's first message. The name is used only in logs. */
+  readonly userOf: (message: string) => string | undefined;
+};
+
+const SCRAM: Mechanism = {
+  isComplete: (round, response) => round === 2 && response.startsWith('v='),
+  userOf: (message) => /,n=([^,]*)/.exec(message)?.[1],
+};
+
+/** Other mechanisms are refused, because the gateway cannot tell when they have succeeded. */
+const MECHANISMS: ReadonlyMap<string, Mechanism> = new Map([
+  ['PLAIN', { isComplete: (round) => round === 1, userOf: (message) => message.split('\0')[1] }],
+  ['SCRAM-SHA-256', SCRAM],
+  ['SCRAM-SHA-512', SCRAM],
+  ['OAUTHBEARER', { isComplete: (_, response) => response === '', userOf: tokenSubject }],
+]);
+
+const HANDSHAKE_VERSION = 1;
+
+/** Authenticates a client by relaying its SASL exchange over its own upstream connection. */
+export function saslPassThrough(forwarder: Pick<Forwarder, 'directLink'>): SaslBackend {
+  return {
+    async handshake(name, { connection, clientId }) {
+      const reserved = await forwarder.directLink(connection).reserveForAuthentication();
+      const { errorCode, mechanisms } = await reserved.upstream.request(
+        'SaslHandshake',
+        { mechanism: name },
+        { cap: HANDSHAKE_VERSION, clientId },
+      );
+      if (errorCode !== ERROR_CODES.NONE && errorCode !== ERROR_CODES.UNSUPPORTED_SASL_MECHANISM) {
+        throw new UpstreamError(
+          'rejected',
+          `The upstream broker rejected SaslHandshake with ${formatErrorCode(errorCode)}`,
+        );
+      }
+      const mechanism = errorCode === ERROR_CODES.NONE ? MECHANISMS.get(name) : undefined;
+      return {
+        mechanisms: mechanisms.filter((offered) => MECHANISMS.has(offered)),
+        exchange: mechanism && relayExchange(mechanism, reserved),
+      };
+    },
+  };
+}
+
+function relayExchange(
+  mechanism: Mechanism,
+  { upstream, release }: ReservedConnection,
+): SaslExchange {
+  let round = 0;
+  let user: string | undefined;
+  return {
+    async step(message, { connection: { session }, clientId }) {
+      round += 1;
+      if (round === 1) user = mechanism.userOf(message.toString());
+      // The client's own version may be too old to report the session lifetime, so use the latest.
+      const response = await upstream.request(
+        'SaslAuthenticate',
+        { authBytes: message },
+        { clientId },
+      );
+      const { errorCode, errorMessage, authBytes } = response;
+      if (errorCode !== ERROR_CODES.NONE)
+        return { kind: 'failed', message: errorMessage ?? formatErrorCode(errorCode) };
+      if (!mechanism.isComplete(round, authBytes.toString()))
+        return { kind: 'challenge', authBytes };
+      release();
+      // The broker knows the real principal, and rejects a re-authentication that changes it.
+      const principal = session.generation > 0 ? session.principal : `User:${user ?? '(unknown)'}`;
+      return {
+        kind: 'authenticated',
+        authBytes,
+        principal,
+        sessionLifetimeMs: Number(response.sessionLifetimeMs),
+      };
+    },
+  };
+}
+
+function tokenSubject(message: string): string | undefined {
+  const claims = /auth=Bearer [\w-]+\.([\w-]+)\./.exec(message)?.[1] ?? '';
+  return /"sub"\s*:\s*"([^"]*)"/.exec(Buffer.from(claims, 'base64url').toString())?.[1];
+}

@@ -1,0 +1,127 @@
+import { expect } from 'chai';
+import type { ClientLink } from '../../../src/gateway/proxy/client-link.ts';
+import { ClusterAuthorizer } from '../../../src/gateway/security/cluster-authorizer.ts';
+import type { Operation, ResourceType } from '../../../src/security/authorize.ts';
+import { RESOURCE_TYPES } from '../../../src/server/handlers/config-resources.ts';
+import { NO_VERSIONS } from '../../../src/upstream/broker-versions.ts';
+import type { ApiName } from '../../../src/wire/apis.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { versionsWithoutStreams } from '../../support/gateway/fake-broker.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+import { RecordingLogger } from '../../support/recording-logger.ts';
+import { incoming } from '../../support/server/incoming.ts';
+
+const CACHE_MS = 30_000;
+const ALLOWED = { errorCode: ERROR_CODES.NONE };
+const DENIED = { errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED };
+
+type Respond = (api: ApiName, body: { resources?: { resourceType: number }[] }) => object;
+
+function setUp(isApacheKafka = false) {
+  const clock = new ManualClock();
+  const broker: { respond: Respond; probes: number } = { respond: () => ALLOWED, probes: 0 };
+  const link = {
+    versions: async () => ({ ...NO_VERSIONS, ranges: versionsWithoutStreams() }),
+    async request(api: ApiName, body: object) {
+      broker.probes += 1;
+      return broker.respond(api, body);
+    },
+  } as unknown as ClientLink;
+  const log = new RecordingLogger();
+  const authorizer = new ClusterAuthorizer({
+    forwarder: { link: () => link },
+    cacheMs: CACHE_MS,
+    isApacheKafka,
+    clock,
+    log,
+  });
+  const request = incoming(0);
+  async function check(operation: Operation, type: ResourceType = 'GROUP') {
+    const outcome = await authorizer.fetch(request, [{ operation, type, name: 'g' }]);
+    return outcome === 'decided'
+      ? authorizer.allows(request.connection, operation, type, 'g')
+      : outcome;
+  }
+  return { clock, broker, log, check, admits: () => authorizer.admitsMember(request, 'g') };
+}
+
+describe('ClusterAuthorizer', () => {
+  it('refreshes an expired verdict in the background, and only on a heartbeat (SEC-5, SEC-14)', async () => {
+    const { clock, broker, check, admits } = setUp();
+    expect(admits()).to.equal(false);
+    await check('READ');
+    broker.respond = () => DENIED;
+    await clock.advance(CACHE_MS);
+    expect([broker.probes, admits(), admits()]).to.deep.equal([1, true, true]);
+    await clock.settle();
+    expect([broker.probes, admits()]).to.deep.equal([2, false]);
+  });
+
+  it('does not trust a verdict that was left unused', async () => {
+    const { clock, check, admits } = setUp();
+    await check('READ');
+    await clock.advance(2 * CACHE_MS);
+    expect(admits()).to.equal(false);
+  });
+
+  it('keeps a member but admits no new one while the broker is silent (SEC-6)', async () => {
+    const { clock, broker, log, check, admits } = setUp();
+    await check('READ');
+    broker.respond = () => new Promise(() => {});
+    await clock.advance(CACHE_MS);
+    admits();
+    const join = check('READ');
+    await clock.advance(5 * CACHE_MS);
+    expect([admits(), await join]).to.deep.equal([true, 'unanswered']);
+    expect(log.texts('warn')).to.deep.equal(['Cannot authorize a request']);
+  });
+
+  it('probes every deletion (SEC-5)', async () => {
+    const { broker, check } = setUp();
+    expect(await check('DELETE')).to.equal(true);
+    broker.respond = () => DENIED;
+    expect(await check('DELETE')).to.equal(false);
+  });
+
+  it('takes a coordinator error as permission only from Apache Kafka', async () => {
+    for (const [isApacheKafka, error, expected] of [
+      [true, 'NOT_COORDINATOR', true],
+      [true, 'ILLEGAL_SASL_STATE', 'unknown'],
+      [false, 'NOT_COORDINATOR', 'misdirected'],
+      [false, 'COORDINATOR_LOAD_IN_PROGRESS', 'unknown'],
+    ] as const) {
+      const { broker, check } = setUp(isApacheKafka);
+      broker.respond = () => ({ errorCode: ERROR_CODES[error] });
+      expect(await check('READ'), error).to.equal(expected);
+    }
+  });
+
+  it('takes nothing from a Metadata response that omits the topic or its operations (SEC-4)', async () => {
+    const { broker, check } = setUp();
+    broker.respond = () => ({ topics: [] });
+    expect(await check('DESCRIBE', 'TOPIC')).to.equal('unknown');
+    broker.respond = () => ({
+      topics: [{ name: 'g', ...ALLOWED, topicAuthorizedOperations: -(2 ** 31) }],
+    });
+    expect(await check('READ', 'TOPIC')).to.equal('unknown');
+  });
+
+  it('substitutes other rights if the broker has no group configs (SEC-8)', async () => {
+    const { broker, check } = setUp();
+    const mayAlter = (...succeeding: ApiName[]) => {
+      broker.respond = (api, { resources }) => {
+        const isGroupConfig = resources?.[0]?.resourceType === RESOURCE_TYPES.group;
+        const result = succeeding.includes(api) ? ALLOWED : DENIED;
+        return {
+          ...result,
+          responses: [isGroupConfig ? { errorCode: ERROR_CODES.INVALID_REQUEST } : result],
+        };
+      };
+      return check('ALTER_CONFIGS');
+    };
+    expect(await mayAlter('Heartbeat')).to.equal(false);
+    expect(await mayAlter('OffsetDelete')).to.equal(false);
+    expect(await mayAlter('Heartbeat', 'OffsetDelete')).to.equal(true);
+    expect(await mayAlter('IncrementalAlterConfigs')).to.equal(true);
+  });
+});

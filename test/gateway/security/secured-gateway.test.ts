@@ -1,0 +1,291 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'chai';
+import { type RunningCoordinator, startCoordinator } from '../../../src/app/coordinator.ts';
+import { resolveConfig } from '../../../src/config/resolve.ts';
+import { type GuardedApi, NEEDED_RIGHTS } from '../../../src/gateway/security/needed-rights.ts';
+import { systemClock } from '../../../src/lib/clock.ts';
+import { type ApiName, apis, type RequestInput } from '../../../src/wire/apis.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
+import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../../support/gateway/fake-security.ts';
+import { RecordingLogger } from '../../support/recording-logger.ts';
+import { plainLogin } from '../../support/security/plain-login.ts';
+import {
+  errorsOf,
+  joinRequest,
+  SAMPLE_VERSION_CAPS,
+  sampleRequests,
+} from '../../support/security/sample-requests.ts';
+import { WireClient } from '../../support/server/wire-client.ts';
+import { waitFor } from '../../support/wait-for.ts';
+
+const { NONE, GROUP_AUTHORIZATION_FAILED, TOPIC_AUTHORIZATION_FAILED } = ERROR_CODES;
+const HEARTBEAT = 'StreamsGroupHeartbeat';
+const READS_IN = { sourceTopics: ['in'] };
+
+describe('a gateway in front of a cluster with SASL and ACLs', () => {
+  const log = new RecordingLogger();
+  const clients: WireClient[] = [];
+  let cluster: FakeCluster;
+  let security: FakeSecurity;
+  let gateway: RunningCoordinator;
+
+  async function connect(user?: string): Promise<WireClient> {
+    const client = await WireClient.connect(gateway.address.port);
+    clients.push(client);
+    return user === undefined ? client : plainLogin(client, user);
+  }
+  const call = <N extends ApiName>(client: WireClient, api: N, body: RequestInput<N>) =>
+    client.call(api, SAMPLE_VERSION_CAPS[api] ?? apis[api].maxVersion, body);
+  const requestsOf = (user: string) => security.requests.filter((line) => line.startsWith(user));
+  const placeholderJoins = () =>
+    cluster
+      .broker(1)
+      .requests('JoinGroup')
+      .map(({ groupId }) => groupId);
+
+  before(async () => {
+    cluster = await FakeCluster.open(systemClock);
+    for (const [name, count] of Object.entries({ in: 1, other: 1, 'p-open': 2, 'p-hidden': 5 }))
+      cluster.setTopic(name, count);
+    security = new FakeSecurity(cluster);
+    const { config } = resolveConfig({
+      flags: {
+        ...SASL_GATEWAY_SETTINGS,
+        port: '0',
+        'admin.port': 'off',
+        store: 'memory',
+        'assignor.threads': '1',
+        'upstream.bootstrap.servers': `127.0.0.1:${cluster.broker(1).port}`,
+      },
+    });
+    gateway = await startCoordinator(config, { log, processMetrics: false });
+    await call(await connect('owner'), HEARTBEAT, joinRequest('g', 'first', READS_IN));
+  });
+  afterEach(() => {
+    for (const client of clients.splice(0)) client.destroy();
+    Object.assign(security, { denied: undefined, forcedError: undefined, sessionLifetimeMs: 0 });
+    security.requests.length = 0;
+    expect(security.violations.splice(0)).to.deep.equal([]);
+    expect(log.texts('error')).to.deep.equal([]);
+    expect(JSON.stringify(log.lines)).not.to.include('-secret');
+  });
+  after(async () => {
+    await gateway.stop();
+    await cluster.stop();
+  });
+
+  describe('authentication', () => {
+    const attempts = {
+      'a wrong password': ['PLAIN', '\0alice\0wrong-secret'],
+      'half a SCRAM exchange': ['SCRAM-SHA-512', 'n,,n=alice,r=nonce'],
+      'a rejected token': ['OAUTHBEARER', 'n,,\x01auth=Bearer token-secret\x01\x01'],
+    } as const;
+    for (const [attempt, [mechanism, message]] of Object.entries(attempts)) {
+      it(`drops a request that is pipelined behind ${attempt} (SEC-9)`, async () => {
+        const client = await connect();
+        client.write(
+          Buffer.concat([
+            client.request('SaslHandshake', 1, { mechanism }),
+            client.request('SaslAuthenticate', 2, { authBytes: Buffer.from(message) }),
+            client.request(HEARTBEAT, 0, joinRequest('never', 'm', READS_IN)),
+          ]),
+        );
+        expect(await client.take(3)).to.have.length(2);
+        expect(gateway.coordinator.view('never')).to.equal(undefined);
+      });
+    }
+
+    it('advertises SaslHandshake 0 to 1 and offers only usable mechanisms (SEC-10)', async () => {
+      const client = await connect();
+      const { apiKeys } = await client.call('ApiVersions', 0, {});
+      expect(apiKeys).to.deep.include({
+        apiKey: apis.SaslHandshake.key,
+        minVersion: 0,
+        maxVersion: 1,
+      });
+      expect(await client.call('SaslHandshake', 1, { mechanism: 'SCRAM-SHA-256' })).to.deep.equal({
+        errorCode: ERROR_CODES.UNSUPPORTED_SASL_MECHANISM,
+        mechanisms: ['PLAIN', 'SCRAM-SHA-512', 'OAUTHBEARER'],
+      });
+    });
+
+    it('expires the session of a client whose version has no lifetime field (SEC-13)', async () => {
+      security.sessionLifetimeMs = 1;
+      const client = await connect();
+      await client.call('SaslHandshake', 1, { mechanism: 'PLAIN' });
+      await client.call('SaslAuthenticate', 0, { authBytes: Buffer.from('\0alice\0alice-secret') });
+      await sleep(5);
+      client.write(client.request(HEARTBEAT, 0, joinRequest('never', 'm', READS_IN)));
+      expect(await client.take(1)).to.deep.equal([]);
+      expect(requestsOf('alice')).to.deep.equal([]);
+    });
+
+    it('reuses a verdict until the client re-authenticates (SEC-5, SEC-12)', async () => {
+      const client = await connect('alice');
+      const { memberEpoch } = await call(client, HEARTBEAT, joinRequest('cached', 'm', READS_IN));
+      const heartbeat = async () =>
+        (await call(client, HEARTBEAT, { groupId: 'cached', memberId: 'm', memberEpoch }))
+          .errorCode;
+      security.denied = /alice/;
+      expect(await heartbeat()).to.equal(NONE);
+      await plainLogin(client, 'alice');
+      expect(await heartbeat()).to.equal(GROUP_AUTHORIZATION_FAILED);
+    });
+
+    it('holds topic creation while a pipelined re-authentication is in progress (SEC-14)', async () => {
+      const client = await connect('alice');
+      const subtopology = { ...READS_IN, stateChangelogTopics: [{ name: 'held-log' }] };
+      client.write(client.request(HEARTBEAT, 0, joinRequest('held', 'm', subtopology)));
+      client.write(client.request('SaslHandshake', 1, { mechanism: 'PLAIN' }));
+      await client.take(2);
+      await client.call('SaslAuthenticate', 2, { authBytes: Buffer.from('\0alice\0alice-secret') });
+      await waitFor('the topic', async () => cluster.topics.get('held-log'));
+    });
+  });
+
+  describe('authorization', () => {
+    const requests = sampleRequests('g', 'in');
+    for (const api of Object.keys(NEEDED_RIGHTS) as GuardedApi[]) {
+      it(`${api} gets a retriable error without a verdict, and is denied without rights (SEC-4)`, async () => {
+        const client = await connect('alice');
+        security.forcedError = ERROR_CODES.ILLEGAL_SASL_STATE;
+        expect(errorsOf(api, await call(client, api, requests[api]))).to.deep.equal([
+          'COORDINATOR_NOT_AVAILABLE',
+        ]);
+        security.forcedError = undefined;
+        security.denied = /alice/;
+        if (api === 'ListGroups')
+          expect((await call(client, api, {})).groups.map(({ groupId }) => groupId)).not.to.include(
+            'g',
+          );
+        else
+          expect(errorsOf(api, await call(client, api, requests[api])).join()).to.match(
+            /^(\w+_AUTHORIZATION_FAILED,?)+$/,
+          );
+        expect(gateway.coordinator.view('g')?.group.members.size).to.equal(1);
+      });
+    }
+
+    it('rejects a join before the placeholder joins, and admits it as soon as it is allowed (SEC-2)', async () => {
+      const client = await connect('alice');
+      const join = async (denied: RegExp | undefined) => {
+        security.denied = denied;
+        return (await call(client, HEARTBEAT, joinRequest('late', 'm', READS_IN))).errorCode;
+      };
+      expect(await join(/alice (READ GROUP|DESCRIBE TOPIC)/)).to.equal(GROUP_AUTHORIZATION_FAILED);
+      expect(await join(/alice DESCRIBE TOPIC/)).to.equal(TOPIC_AUTHORIZATION_FAILED);
+      expect(placeholderJoins()).not.to.include('late');
+      expect(await join(undefined)).to.equal(NONE);
+    });
+
+    it('forwards the requests of other groups without a probe', async () => {
+      const client = await connect('alice');
+      const forwarded = [
+        'JoinGroup',
+        'SyncGroup',
+        'Heartbeat',
+        'OffsetCommit',
+        'OffsetFetch',
+        'DescribeGroups',
+      ] as const;
+      for (const api of forwarded) await call(client, api, sampleRequests('classic', 'in')[api]);
+      expect(requestsOf('alice')).to.deep.equal(forwarded.map((api) => `alice ${api}`));
+    });
+
+    it('serves the allowed part of a request, and deletes a group as the client', async () => {
+      const client = await connect('alice');
+      await call(client, HEARTBEAT, joinRequest('mine', 'm', READS_IN));
+      await call(client, HEARTBEAT, { groupId: 'mine', memberId: 'm', memberEpoch: -1 });
+      await waitFor(
+        'the placeholder to leave',
+        async () => cluster.group('mine').members.length === 0 || undefined,
+      );
+      security.denied = /alice (READ TOPIC other|\w+ GROUP g$)/;
+      const topics = ['in', 'other'].map((name) => ({
+        name,
+        partitions: [{ committedOffset: 7n }],
+      }));
+      const committed = await call(client, 'OffsetCommit', { groupId: 'mine', topics });
+      expect(errorsOf('OffsetCommit', committed)).to.deep.equal(['TOPIC_AUTHORIZATION_FAILED']);
+      expect([...cluster.group('mine').offsets]).to.deep.equal([['in 0', 7n]]);
+      const { groups } = await call(client, 'OffsetFetch', {
+        groups: [{ groupId: 'g' }, { groupId: 'mine' }],
+      });
+      const { results } = await call(client, 'DeleteGroups', { groupsNames: ['g', 'mine'] });
+      for (const entries of [groups, results]) {
+        expect(entries.map(({ groupId, errorCode }) => [groupId, errorCode])).to.deep.equal([
+          ['g', GROUP_AUTHORIZATION_FAILED],
+          ['mine', NONE],
+        ]);
+      }
+      expect(security.requests.filter((line) => line.endsWith('DeleteGroups'))).to.deep.equal([
+        'alice DeleteGroups',
+      ]);
+    });
+
+    it('answers a request that overflows the cache, and then clears the cache (SEC-5)', async () => {
+      const client = await connect('alice');
+      const groupIds = Array.from({ length: 40 }, (_, index) => String(index).padEnd(30_000, 'x'));
+      for (const probes of [1, 2]) {
+        const response = await call(client, 'StreamsGroupDescribe', { groupIds });
+        expect(errorsOf('StreamsGroupDescribe', response)).to.deep.equal(['GROUP_ID_NOT_FOUND']);
+        expect(requestsOf('alice')).to.have.length(probes);
+      }
+    });
+
+    it('creates all internal topics or none, as a member, and names a missing right (SEC-7)', async () => {
+      security.denied = /alice CREATE TOPIC b-log/;
+      const subtopology = {
+        ...READS_IN,
+        stateChangelogTopics: [{ name: 'a-log' }, { name: 'b-log' }],
+      };
+      const alice = await connect('alice');
+      const { memberEpoch } = await call(
+        alice,
+        HEARTBEAT,
+        joinRequest('stateful', 'a', subtopology),
+      );
+      await waitFor('the status', async () => {
+        const { status } = await call(alice, HEARTBEAT, {
+          groupId: 'stateful',
+          memberId: 'a',
+          memberEpoch,
+        });
+        return status?.find(({ statusDetail }) =>
+          statusDetail.endsWith('CREATE is not authorized on b-log'),
+        );
+      });
+      expect(cluster.topics.has('a-log')).to.equal(false);
+      await call(await connect('bob'), HEARTBEAT, joinRequest('stateful', 'b', subtopology));
+      await waitFor(
+        'the topics',
+        async () => cluster.topics.get('a-log') && cluster.topics.get('b-log'),
+      );
+      expect(security.requests).not.to.include('headgate CreateTopics');
+    });
+
+    const pattern = { sourceTopicRegex: ['p-.*'] };
+
+    it('matches patterns only against topics that the member may describe (R-4)', async () => {
+      security.denied = /alice DESCRIBE TOPIC p-hidden/;
+      const alice = await connect('alice');
+      await call(alice, HEARTBEAT, joinRequest('narrow', 'a', pattern));
+      const { groups } = await call(alice, 'StreamsGroupDescribe', { groupIds: ['narrow'] });
+      expect(groups[0]?.topology?.subtopologies?.[0]?.sourceTopics).to.deep.equal(['p-open']);
+    });
+
+    it("does not name a topic that was matched with another member's rights", async () => {
+      security.denied = /alice DESCRIBE TOPIC p-hidden/;
+      const joined = { ...pattern, copartitionGroups: [{ sourceTopicRegex: [0] }] };
+      const statusOf = async (user: string) =>
+        JSON.stringify(
+          (await call(await connect(user), HEARTBEAT, joinRequest('wide', user, joined))).status,
+        );
+      expect(await statusOf('bob')).to.include('p-hidden');
+      expect(await statusOf('alice'))
+        .to.include('DESCRIBE')
+        .and.not.to.include('p-hidden');
+    });
+  });
+});
