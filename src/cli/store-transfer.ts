@@ -52,6 +52,7 @@ function withConfigOptions(command: Command, dataDirHelp: string): Command {
   return command
     .option('--data-dir <directory>', dataDirHelp)
     .option('--upstream <servers>', 'the bootstrap servers of the Kafka cluster')
+    .option('--upstream-config <file>', 'a client properties file with TLS and SASL settings')
     .option('--config <file>', "the server's settings")
     .addOption(listOption('--set <key=value>', 'override a setting (repeatable)'));
 }

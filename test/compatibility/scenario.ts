@@ -17,7 +17,7 @@ export const GROUPS = ['orders', 'fallback', 'not-ready', 'expired'];
 /** Provides a temporary directory and server settings; a gateway also gets a fake cluster. */
 export async function withDeployment<T>(
   mode: Mode,
-  work: (settings: Settings, dataDir: string) => Promise<T>,
+  work: (settings: Settings, dataDir: string, cluster: FakeCluster | undefined) => Promise<T>,
 ): Promise<T> {
   const folder = await mkdtemp(join(tmpdir(), 'headgate-'));
   const cluster = mode === 'gateway' ? await FakeCluster.open(new ManualClock(), 2) : undefined;
@@ -55,7 +55,7 @@ export async function withDeployment<T>(
       'journal.retention.ms': Number.MAX_SAFE_INTEGER,
       'offsets.retention.minutes': 2 ** 31 - 1,
     };
-    return await work(settings, settings['data.dir']);
+    return await work(settings, settings['data.dir'], cluster);
   } finally {
     await cluster?.stop();
     await rm(folder, { recursive: true, force: true });

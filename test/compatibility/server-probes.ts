@@ -31,36 +31,39 @@ const RECORD_PREFIX = '10';
 export function probeStore(build: Build, mode: Mode) {
   return withDeployment(mode, async (settings, dataDir) => {
     await cp(fixture(mode), dataDir, { recursive: true });
-    return build.serve(settings, async (server) => {
-      const { client, get, log } = server;
-      const { clusterId, brokers, topics } = await client.call('Metadata', 12, { topics: null });
-      const common = {
-        clusterId,
-        nodeIds: brokers.map(({ nodeId }) => nodeId),
-        groups: await get('/groups'),
-        states: await collect(GROUPS, (group) => get(`/groups/${group}/state`)),
-        journals: await collect(GROUPS, (group) => get(`/groups/${group}/journal`)),
-        descriptions: await client.call('StreamsGroupDescribe', 0, { groupIds: GROUPS }),
-        groupConfigs: await readOverrides(server, 'group', GROUPS),
-        brokerConfigs: await readOverrides(server, 'broker', ['']),
-      };
-      if (mode === 'gateway') {
-        // If a stored port is in use, the gateway logs that port and listens on another.
-        const warnings = log.filter(({ level }) => level === 'warn' || level === 40);
-        const ports = brokers.map(
-          ({ nodeId, port }) => warnings.find((r) => r.nodeId === nodeId)?.port ?? port,
-        );
-        return { ...common, ports };
-      }
-      const groups = ['orders', 'offsets-only'].map((groupId) => ({ groupId, topics: null }));
-      return {
-        ...common,
-        topics,
-        topicConfigs: await readOverrides(server, 'topic', ['input', 'changelog']),
-        offsets: await client.call('OffsetFetch', 8, { groups }),
-      };
-    });
+    return build.serve(settings, (server) => readStoredData(server, mode));
   });
+}
+
+/** Reads everything that the scenario stores. */
+export async function readStoredData(server: Server, mode: Mode) {
+  const { client, get, log } = server;
+  const { clusterId, brokers, topics } = await client.call('Metadata', 12, { topics: null });
+  const common = {
+    clusterId,
+    nodeIds: brokers.map(({ nodeId }) => nodeId),
+    groups: await get('/groups'),
+    states: await collect(GROUPS, (group) => get(`/groups/${group}/state`)),
+    journals: await collect(GROUPS, (group) => get(`/groups/${group}/journal`)),
+    descriptions: await client.call('StreamsGroupDescribe', 0, { groupIds: GROUPS }),
+    groupConfigs: await readOverrides(server, 'group', GROUPS),
+    brokerConfigs: await readOverrides(server, 'broker', ['']),
+  };
+  if (mode === 'gateway') {
+    // If a stored port is in use, the gateway logs that port and listens on another.
+    const warnings = log.filter(({ level }) => level === 'warn' || level === 40);
+    const ports = brokers.map(
+      ({ nodeId, port }) => warnings.find((r) => r.nodeId === nodeId)?.port ?? port,
+    );
+    return { ...common, ports };
+  }
+  const groups = ['orders', 'offsets-only'].map((groupId) => ({ groupId, topics: null }));
+  return {
+    ...common,
+    topics,
+    topicConfigs: await readOverrides(server, 'topic', ['input', 'changelog']),
+    offsets: await client.call('OffsetFetch', 8, { groups }),
+  };
 }
 
 /** Runs the scenario on an empty store and observes routes, metrics and the JSON written to disk. */

@@ -48,6 +48,7 @@ export function storeNames(name: string) {
     stateTopic: `${name}-state`,
     journalTopic: `${name}-journal`,
     instanceGroup: `${name}-instances`,
+    transactionPrefix: `${name}-`,
     importTransaction: `${name}-import`,
     shardTransaction: (shard: number) => `${name}-shard-${shard}`,
     /** Instances that start together agree on this id without having to communicate. */

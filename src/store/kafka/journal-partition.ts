@@ -1,7 +1,6 @@
 import type { LogRecord } from '../../wire/record-batch.ts';
 import { addPruned, type Pruned } from '../journal/pruned-entries.ts';
 import type { SequencedEntry } from '../level/level-journal.ts';
-import { SerialQueue } from '../serial-queue.ts';
 import { decodeJournalValue } from './format.ts';
 import { PartitionReader } from './partition-reader.ts';
 import type { StoreClient } from './store-client.ts';
@@ -17,7 +16,6 @@ const FIRST_GROUP_EPOCH_MAX = 2;
 export class JournalPartition {
   readonly #reader: PartitionReader;
   readonly #bytesMax: number;
-  readonly #updates = new SerialQueue();
   /** The records by offset, oldest first. */
   readonly #records = new Map<number, CachedRecord>();
   #bytes = 0;
@@ -34,11 +32,9 @@ export class JournalPartition {
   }
 
   /** Reads the records that were added since the last update, and drops those that have expired. */
-  update(): Promise<void> {
-    return this.#updates.run(async () => {
-      await this.#reader.read('stable');
-      this.#evict();
-    });
+  async update(signal: AbortSignal): Promise<void> {
+    await this.#reader.read('stable', signal);
+    this.#evict();
   }
 
   entries(

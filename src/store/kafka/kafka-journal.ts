@@ -1,12 +1,13 @@
 import type { JournalEntry, JournalPort, Log } from '../../../actors/ports.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
+import { unlessAborted } from '../../lib/unless-aborted.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { addPruned, type Pruned } from '../journal/pruned-entries.ts';
 import { WriteBuffer } from '../journal/write-buffer.ts';
 import type { JournalReader, SequencedEntry } from '../level/level-journal.ts';
 import { SerialQueue } from '../serial-queue.ts';
-import { singleLineMessage } from '../store-error.ts';
+import { StoreError, singleLineMessage } from '../store-error.ts';
 import { encodeJournalRecord, type StoredRecord } from './format.ts';
 import { JournalPartition } from './journal-partition.ts';
 import { produce, recordBytes, recordBytesMax, splitIntoBatches } from './produce.ts';
@@ -29,6 +30,7 @@ const WRITE_MAX = 250;
 const FLUSH_AFTER_MS = 100;
 /** How long a read or a shutdown waits for buffered entries to be written. */
 const FLUSH_TIMEOUT_MS = 2_000;
+const READ_TIMEOUT_MS = 15_000;
 const DROPPED_GROUPS_MAX = 10_000;
 
 /**
@@ -91,23 +93,30 @@ export class KafkaJournal implements JournalPort, JournalReader {
   }
 
   async #partitionOf(groupId: string): Promise<JournalPartition> {
-    const { client } = this.#options;
-    const bytesMax = Math.min(this.#options.bytesMax, CACHE_BYTES_MAX);
-    const shard = shardOf(groupId, client.shardCount);
-    await withTimeout(client.clock, FLUSH_TIMEOUT_MS, this.#flush());
-    return this.#reads.run(async () => {
-      const partition =
-        this.#partitions.get(shard) ?? new JournalPartition(client, shard, bytesMax);
-      // If the update fails, the partition stays out of the cache and the next read starts afresh.
-      this.#partitions.delete(shard);
-      await partition.update();
-      this.#partitions.set(shard, partition);
-      for (const cached of this.#partitions.keys()) {
-        if (this.bytes <= bytesMax) break;
-        this.#partitions.delete(cached);
-      }
-      return partition;
+    const { clock, names, shardCount } = this.#options.client;
+    const shard = shardOf(groupId, shardCount);
+    await withTimeout(clock, FLUSH_TIMEOUT_MS, this.#flush());
+    const deadline = new AbortController();
+    const cancelTimer = clock.after(READ_TIMEOUT_MS, () => {
+      const text = `Cannot read ${names.journalTopic}-${shard} within ${READ_TIMEOUT_MS} ms`;
+      deadline.abort(new StoreError('failed', text));
     });
+    return this.#reads.run(() => this.#updateCache(shard, deadline.signal)).finally(cancelTimer);
+  }
+
+  async #updateCache(shard: number, signal: AbortSignal): Promise<JournalPartition> {
+    const bytesMax = Math.min(this.#options.bytesMax, CACHE_BYTES_MAX);
+    const partition =
+      this.#partitions.get(shard) ?? new JournalPartition(this.#options.client, shard, bytesMax);
+    // If the update fails, the partition stays out of the cache and the next read starts afresh.
+    this.#partitions.delete(shard);
+    await unlessAborted(partition.update(signal), signal);
+    this.#partitions.set(shard, partition);
+    for (const cached of this.#partitions.keys()) {
+      if (this.bytes <= bytesMax) break;
+      this.#partitions.delete(cached);
+    }
+    return partition;
   }
 
   /** Resolves when the buffer is empty. Never rejects. */

@@ -1,7 +1,13 @@
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { encodeRecordBatches } from '../../wire/record-batch.ts';
 import type { StoredRecord } from './format.ts';
-import { checkErrorCode, type StoreClient, type TopicPartition, topicAcl } from './store-client.ts';
+import {
+  checkErrorCode,
+  type StoreClient,
+  type TopicPartition,
+  topicAcl,
+  transactionAcl,
+} from './store-client.ts';
 
 const BATCH_HEADER_BYTES = 61;
 /** An upper bound on a record's lengths, attributes, deltas and header count. */
@@ -84,7 +90,7 @@ export function produce(
     if (result === undefined) throw new Error('the Produce response omits the partition');
     const acl =
       result.errorCode === ERROR_CODES.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-        ? `Write on the transactional id ${identity?.transactionalId}`
+        ? transactionAcl(client.names)
         : topicAcl(topic);
     checkErrorCode(result.errorCode, acl, result.errorMessage);
     return result.baseOffset;

@@ -181,6 +181,10 @@ export function topicAcl(topic: string): string {
   return `Read, Write and DescribeConfigs on the topic ${topic}`;
 }
 
+export function transactionAcl({ transactionPrefix }: StoreNames): string {
+  return `Write on the transactional ids that start with "${transactionPrefix}"`;
+}
+
 function retryTimeoutMs(cause: unknown): number {
   if (cause instanceof RetriableError) return cause.timeoutMs;
   return cause instanceof UpstreamError && cause.fault !== 'unsupported' ? RETRY_TIMEOUT_MS : 0;

@@ -1,10 +1,15 @@
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { StoreError, singleLineMessage } from '../store-error.ts';
-import type { Destination } from './brokers.ts';
-import { mayHaveBeenExecuted } from './brokers.ts';
+import { type Destination, mayHaveBeenExecuted } from './brokers.ts';
 import type { StoredRecord } from './format.ts';
 import { CHANNEL_COUNT, produce, splitIntoBatches } from './produce.ts';
-import { checkErrorCode, type StoreClient, type TopicPartition, topicAcl } from './store-client.ts';
+import {
+  checkErrorCode,
+  type StoreClient,
+  type TopicPartition,
+  topicAcl,
+  transactionAcl,
+} from './store-client.ts';
 
 export type ProducerOptions = {
   readonly transactionalId: string;
@@ -17,6 +22,7 @@ export type ProducerOptions = {
 
 /** Sequence numbers wrap around after the largest int32. */
 const SEQUENCE_MODULUS = 2 ** 31;
+const NO_PRODUCER = { producerId: -1n, producerEpoch: -1 };
 const SHARD_TRANSACTION_TIMEOUT_MS = 30_000;
 
 /** Creates the producer of a shard. All owners of the shard use the same transactional id. */
@@ -42,18 +48,30 @@ export class TransactionalProducer {
   readonly #options: ProducerOptions;
   readonly #acl: string;
   readonly #positions = new Map<string, { sequence: number; offset: bigint }>();
-  #identity = { producerId: -1n, producerEpoch: -1 };
+  #identity = NO_PRODUCER;
   #coordinatorId: number | undefined;
 
   constructor(client: StoreClient, options: ProducerOptions) {
     this.#client = client;
     this.#options = options;
-    this.#acl = `Write on the transactional id ${options.transactionalId}`;
+    this.#acl = transactionAcl(client.names);
   }
 
   /** Checks that the transactional id is authorized, without fencing its current producer. */
   checkAccess(): Promise<void> {
-    return this.#requestCoordinator('find the coordinator', async () => ERROR_CODES.NONE);
+    // Finding the coordinator needs only Describe. EndTxn needs Write, and the broker checks that
+    // before it rejects the invalid producer id.
+    return this.#requestCoordinator('reach the coordinator', async (coordinator) => {
+      const body = {
+        transactionalId: this.#options.transactionalId,
+        ...NO_PRODUCER,
+        committed: false,
+      };
+      const { errorCode } = await this.#client.brokers.request(coordinator, 'EndTxn', body);
+      return errorCode === ERROR_CODES.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+        ? errorCode
+        : ERROR_CODES.NONE;
+    });
   }
 
   /** Fences all earlier producers with this transactional id, and aborts their open transaction. */

@@ -1,8 +1,9 @@
 import { expect } from 'chai';
 import type { JournalEntry, RecordLog } from '../../../actors/ports.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
+import type { OverrideKind } from '../../../src/store/config-overrides.ts';
 import type { Brokers } from '../../../src/store/kafka/brokers.ts';
-import { openKafkaStore } from '../../../src/store/kafka/kafka-store.ts';
+import { type KafkaStore, openKafkaStore } from '../../../src/store/kafka/kafka-store.ts';
 import { StoreClient } from '../../../src/store/kafka/store-client.ts';
 import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
 import type { ApiName, ResponseOf } from '../../../src/wire/apis.ts';
@@ -125,4 +126,15 @@ export function journalEntry(
     memberId: null,
     because: [text],
   };
+}
+
+/** Sets or removes the override named "setting". */
+export async function setOverride(
+  { keyValues }: KafkaStore,
+  kind: OverrideKind,
+  name: string,
+  value: string | null,
+): Promise<void> {
+  const options = { validate: () => undefined, validateOnly: false };
+  await keyValues.overrides.alter(kind, name, new Map([['setting', value]]), options);
 }

@@ -1,0 +1,91 @@
+import { gunzipSync } from 'node:zlib';
+import { expect } from 'chai';
+import { BuiltInStore } from '../../src/description/built-in-store.ts';
+import { FakeKafka } from '../support/store/fake-kafka.ts';
+import { batchOf, epochRecord } from '../support/store/group-records.ts';
+import {
+  JOURNAL_TOPIC,
+  journalEntry,
+  KafkaInstance,
+  loadRecords,
+  STATE_TOPIC,
+  setOverride,
+} from '../support/store/kafka-instance.ts';
+import { readSnapshot } from './snapshot.ts';
+
+/** The key and value are in hexadecimal. */
+type Row = { topic: string; partition: number; key: string; value: string };
+
+const DESCRIPTION = { subtopologies: [], globalStores: [] };
+const GZIP_MAGIC = '1f8b';
+const bytes = (hex: string) => Buffer.from(hex, 'hex');
+
+describe('format 1 of the Kafka store', () => {
+  const recorded: Row[] = readSnapshot('kafka-format-1');
+
+  it('is read from the recorded bytes', async () => {
+    const kafka = new FakeKafka();
+    kafka.createTopic(STATE_TOPIC, 2, { 'cleanup.policy': 'compact' });
+    kafka.createTopic(JOURNAL_TOPIC, 2);
+    for (const { topic, partition, key, value } of recorded)
+      kafka.partition(topic, partition).put(bytes(key), bytes(value));
+    const { recordLog, keyValues, journal, instance } = await new KafkaInstance(kafka).open();
+    expect(await loadRecords(recordLog, 1)).to.deep.equal([epochRecord('g', 7)]);
+    expect([...keyValues.overrides.of('broker', '')]).to.deep.equal([['setting', '1']]);
+    expect([...keyValues.overrides.of('group', 'g')]).to.deep.equal([['setting', '2']]);
+    expect(await new BuiltInStore(keyValues, instance.clock, 1).versions('g')).to.deep.equal([
+      { version: 1, topologyEpoch: 3, storedAtMs: 1_000_000, description: DESCRIPTION },
+    ]);
+    expect(await journal.read('g', { limit: 10 })).to.deep.equal([
+      { sequence: 1, ...journalEntry('g', 7) },
+    ]);
+    expect(await journal.pruned('g')).to.deep.equal({ count: 1, latestAtMs: 6 });
+  });
+
+  it('is written as the recorded bytes, under the same transactional ids', async () => {
+    const kafka = new FakeKafka();
+    const store = await new KafkaInstance(kafka).open([0, 1]);
+    await store.recordLog.append([batchOf(1, epochRecord('g', 7))]);
+    await setOverride(store, 'broker', '', '1');
+    await setOverride(store, 'group', 'g', '2');
+    await new BuiltInStore(store.keyValues, store.instance.clock, 1).setTopology(
+      'g',
+      3,
+      DESCRIPTION,
+    );
+    store.instance.interceptNext('Produce', () => Promise.reject(new Error('refused')));
+    for (const epoch of [6, 7]) {
+      store.journal.write(journalEntry('g', epoch));
+      await store.journal.read('g', { limit: 1 });
+    }
+    expect([...rowsOf(kafka)].map(decompress)).to.deep.equal(recorded.map(decompress));
+    expect([...kafka.transactions.keys()]).to.have.members([
+      'headgate-shard-0',
+      'headgate-shard-1',
+    ]);
+  });
+});
+
+function* rowsOf(kafka: FakeKafka): Generator<Row> {
+  for (const [topic, { partitions }] of kafka.topics) {
+    for (const [partition, { batches }] of partitions.entries()) {
+      for (const { key, value } of batches.flatMap(({ control, records }) =>
+        control ? [] : records,
+      )) {
+        yield {
+          topic,
+          partition,
+          key: key?.toString('hex') ?? '',
+          value: value?.toString('hex') ?? '',
+        };
+      }
+    }
+  }
+}
+
+/** The compressed bytes depend on the version of zlib. */
+function decompress(row: Row): Row {
+  return row.value.startsWith(GZIP_MAGIC)
+    ? { ...row, value: `gzip ${gunzipSync(bytes(row.value))}` }
+    : row;
+}

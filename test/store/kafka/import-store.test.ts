@@ -1,0 +1,143 @@
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { exportStore } from '../../../src/store/kafka/export-store.ts';
+import { importStore } from '../../../src/store/kafka/import-store.ts';
+import { keyOf, prefixes, toJson } from '../../../src/store/layout.ts';
+import { LevelKeyValues } from '../../../src/store/level/level-key-values.ts';
+import { encodeRecord } from '../../../src/wire/records/group-record.ts';
+import { rejectionOf } from '../../support/rejection-of.ts';
+import { FakeKafka } from '../../support/store/fake-kafka.ts';
+import { batchOf, epochRecord } from '../../support/store/group-records.ts';
+import {
+  JOURNAL_BOUNDS,
+  journalEntry,
+  KafkaInstance,
+  loadRecords,
+  STATE_TOPIC,
+  setOverride,
+} from '../../support/store/kafka-instance.ts';
+import { inTemporaryFolder } from '../../support/temporary-folder.ts';
+
+const CLUSTER_ID = 'cluster';
+
+/** Provides a data directory that was exported from `origin`, and an empty cluster. */
+function withExport(
+  work: (folder: string, kafka: FakeKafka, origin: FakeKafka) => Promise<void>,
+): () => Promise<void> {
+  return () =>
+    inTemporaryFolder(async (folder) => {
+      const origin = new FakeKafka();
+      const store = await new KafkaInstance(origin).open([0, 1]);
+      await store.recordLog.append([batchOf(1, epochRecord('g', 1))]);
+      await setOverride(store, 'group', 'h', '1');
+      store.journal.write(journalEntry('g', 1));
+      await store.close();
+      await exportStore(new KafkaInstance(origin).client, CLUSTER_ID, folder);
+      await work(folder, new FakeKafka(), origin);
+    });
+}
+
+async function expectImported(kafka: FakeKafka): Promise<void> {
+  const { recordLog, keyValues, journal } = await new KafkaInstance(kafka).open([0]);
+  expect(await loadRecords(recordLog, 1)).to.deep.equal([epochRecord('g', 1)]);
+  expect(keyValues.overrides.names('group')).to.deep.equal(['h']);
+  expect(await journal.read('g', { limit: 10 })).to.have.length(1);
+}
+
+const runImport = ({ client }: KafkaInstance, folder: string, clusterId = CLUSTER_ID) =>
+  importStore(client, { folder, clusterId, journalBounds: JOURNAL_BOUNDS });
+const importError = async (...args: Parameters<typeof runImport>) =>
+  String(await rejectionOf(runImport(...args)));
+const openFolder = (folder: string) => LevelKeyValues.open({ folder, shardCount: 2 });
+
+describe('importStore', () => {
+  it(
+    'can be repeated after an interruption at each kind of write, and after success',
+    withExport(async (folder, kafka) => {
+      for (const step of ['CreateTopics', 'InitProducerId', 'Produce', 'EndTxn'] as const) {
+        const instance = new KafkaInstance(kafka);
+        instance.interceptNext(step, (send) => {
+          instance.requestsMax = 0;
+          return send();
+        });
+        expect(await importError(instance, folder)).to.include('crashed');
+      }
+      await (await openFolder(folder)).close();
+      await runImport(new KafkaInstance(kafka), folder);
+      await runImport(new KafkaInstance(kafka), folder);
+      await expectImported(kafka);
+      expect(String(await rejectionOf(openFolder(folder)))).to.include(
+        'it was imported into the topic headgate-state',
+      );
+    }),
+  );
+
+  it(
+    'restores a deleted state topic without duplicating the journal',
+    withExport(async (folder, _, origin) => {
+      origin.topics.delete(STATE_TOPIC);
+      await runImport(new KafkaInstance(origin), folder);
+      await expectImported(origin);
+    }),
+  );
+
+  it(
+    'accepts a topic that holds only claims, and fences their owner',
+    withExport(async (folder, kafka) => {
+      const frozen = await new KafkaInstance(kafka).open([1]);
+      await runImport(new KafkaInstance(kafka), folder);
+      expect(String(await rejectionOf(frozen.recordLog.confirm(1)))).to.include('PRODUCER_FENCED');
+    }),
+  );
+
+  it(
+    'refuses other state, another cluster, another shard count, and an open or standalone store',
+    withExport(async (folder, kafka) => {
+      const { recordLog } = await new KafkaInstance(kafka).open([1]);
+      await recordLog.append([batchOf(1, epochRecord('g', 7))]);
+      const instance = new KafkaInstance(kafka);
+      expect(await importError(instance, folder)).to.include('it already holds other state');
+      expect(await importError(instance, folder, 'other')).to.include(
+        'the upstream cluster is other',
+      );
+      expect(await importError(new KafkaInstance(kafka, 3), folder)).to.include(
+        'partitions=2, not 3',
+      );
+      const keyValues = await openFolder(folder);
+      expect(await importError(instance, folder)).to.include('in use by another process');
+      await keyValues.write(
+        [{ type: 'put', key: keyOf(prefixes.identity), value: toJson({ mode: 'standalone' }) }],
+        { sync: true },
+      );
+      await keyValues.close();
+      expect(await importError(instance, folder)).to.include('standalone mode');
+      expect(instance.sent).not.to.include('Produce');
+      await recordLog.confirm(1);
+    }),
+  );
+
+  it(
+    'leaves the directory usable if the verification fails',
+    withExport(async (folder, kafka) => {
+      const instance = new KafkaInstance(kafka);
+      instance.interceptNext('EndTxn', (send) => {
+        kafka.partition(STATE_TOPIC, 1).put(encodeRecord(epochRecord('g', 1)).key, null);
+        return send();
+      });
+      expect(await importError(instance, folder)).to.include('failed verification: shard 1');
+      await (await openFolder(folder)).close();
+    }),
+  );
+});
+
+describe('exportStore', () => {
+  it(
+    'refuses a directory that is not empty, and a missing store',
+    withExport(async (folder, kafka, origin) => {
+      const exportError = async (from: FakeKafka, to: string) =>
+        String(await rejectionOf(exportStore(new KafkaInstance(from).client, CLUSTER_ID, to)));
+      expect(await exportError(origin, folder)).to.include('the directory is not empty');
+      expect(await exportError(kafka, join(folder, 'new'))).to.include('Check ha.name');
+    }),
+  );
+});
