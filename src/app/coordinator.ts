@@ -102,7 +102,7 @@ async function start(
     onIdleExit: metrics.moduleExitedIdle,
   });
   closers.push(() => modules.close());
-  const storage = await openStorage(config, log);
+  const storage = await openStorage(config, log, signal);
   closers.push(() => storage.close());
   const settings = new EffectiveGroupSettings({
     config,
