@@ -27,12 +27,14 @@ export type ConfigFlags = {
 export function loadConfig(
   flags: ConfigFlags,
   io: Pick<CommandIo, 'environment'>,
+  { opensPorts = true } = {},
 ): { readonly config: Config; readonly warnings: readonly string[] } {
   const issues: ConfigIssue[] = [];
   const properties = readProperties(flags.config, issues);
   const input = {
     flags: [...parseSetFlags(flags.set ?? [], issues), ...dedicatedFlags(flags)],
     environment: io.environment,
+    opensPorts,
     ...(properties === undefined ? {} : { properties }),
   };
   try {

@@ -18,7 +18,7 @@ export function addTransferCommands(store: Command, io: CommandIo): void {
   withConfigOptions(store.command('import'), 'the data directory of the stopped gateway')
     .description('move a data directory to the Kafka store')
     .action(async (flags: ConfigFlags) => {
-      const { config } = loadConfig(flags, io);
+      const { config } = loadConfig(flags, io, { opensPorts: false });
       const folder = config.store.dataDir;
       await withClient(config, `import ${folder}`, async (client, clusterId) => {
         const { stateRecords, journalRecords, addresses } = await importStore(client, {
@@ -37,7 +37,7 @@ export function addTransferCommands(store: Command, io: CommandIo): void {
   withConfigOptions(store.command('export'), 'the new or empty directory to create the store in')
     .description('copy the Kafka store to a new data directory')
     .action(async (flags: ConfigFlags) => {
-      const { config } = loadConfig(flags, io);
+      const { config } = loadConfig(flags, io, { opensPorts: false });
       const folder = config.store.dataDir;
       await withClient(config, `export to ${folder}`, async (client, clusterId) => {
         io.out(

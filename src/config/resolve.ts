@@ -40,6 +40,8 @@ export type ConfigInput = {
   readonly secretVariables?: Environment;
   /** The contents of a properties file, and its path. */
   readonly properties?: { readonly file: string; readonly text: string };
+  /** False for a command that opens no ports, so that their security settings are not required. */
+  readonly opensPorts?: boolean;
 };
 
 /** One error in the configuration. */
@@ -97,7 +99,7 @@ export function resolveConfig(input: ConfigInput): {
   const ignored = new Map<string, Entry>();
   const entries = new Map<SettingName, ParsedEntry>();
   const overrides: Entry[] = [];
-  const { environment = {}, secretVariables = environment } = input;
+  const { environment = {}, secretVariables = environment, opensPorts = true } = input;
   // Later sources override earlier ones. Overridden values are validated too, so that removing an
   // override cannot reveal an error.
   for (const entry of [
@@ -122,14 +124,15 @@ export function resolveConfig(input: ConfigInput): {
   );
   for (const [name, entry] of upstream.parsed) entries.set(name, entry);
   const values = resolveValues(entries);
-  issues.push(...conflictIssues(values, entries), ...securityIssues(values, entries, ignored));
+  issues.push(...conflictIssues(values, entries));
+  if (opensPorts) issues.push(...securityIssues(values, entries, ignored));
   if (issues.length > 0) throw new ConfigError(issues);
   const config = buildConfig(values, {
     sourceOf: (name) => entries.get(name)?.source ?? 'default',
     file: input.properties?.file,
     upstreamSecurity: upstream.security,
   });
-  const reason = identityProblem(config);
+  const reason = opensPorts ? identityProblem(config) : undefined;
   if (reason !== undefined) {
     const { key = 'security.protocol', location = 'default' } =
       entries.get('security.protocol') ?? {};

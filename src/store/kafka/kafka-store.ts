@@ -103,10 +103,11 @@ function followBrokerConfigs(
       if (stopped.signal.aborted) return;
       warnings.warn({ reason: singleLineMessage(error) }, 'Cannot read the state topic');
     }
-    if (!stopped.signal.aborted) cancelTimer = clock.after(BROKER_CONFIG_POLL_MS, poll);
+    if (!stopped.signal.aborted)
+      cancelTimer = clock.after(BROKER_CONFIG_POLL_MS, () => void poll());
   };
   apply();
-  let cancelTimer = clock.after(BROKER_CONFIG_POLL_MS, poll);
+  let cancelTimer = clock.after(BROKER_CONFIG_POLL_MS, () => void poll());
   return () => {
     stopped.abort();
     cancelTimer();

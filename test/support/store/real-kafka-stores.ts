@@ -15,7 +15,10 @@ export function realKafkaStores(commonSettings: () => Readonly<Record<string, st
     for (const close of closers.splice(0).reverse()) await close();
   });
   return async (name: string, shardCount = 1) => {
-    const { upstream, journal } = resolveConfig({ flags: commonSettings() }).config;
+    const { upstream, journal } = resolveConfig({
+      flags: commonSettings(),
+      opensPorts: false,
+    }).config;
     if (upstream === undefined) throw new Error('The settings name no cluster');
     const log = new RecordingLogger();
     const brokers = new StoreConnections(upstream, systemClock, log);
