@@ -73,9 +73,22 @@ export async function openListenerSecurity(
       tls && context && new TlsAcceptor({ ...shared, context, clientAuth: tls.clientAuth }),
     gate: sasl && new AuthenticationGate({ ...shared, mechanisms: sasl.mechanisms }),
     usersBackend: sasl && users && new UsersBackend(() => users.current, sasl.sessionLifetimeMs),
-    aclAuthorizer: table && {
-      allows: (requester, operation, type, name) =>
-        table.current.allows(requester, operation, type, name),
+    aclAuthorizer: table && recordingAuthorizer(table, recorder),
+  };
+}
+
+/** Decides by the current rules, and records each denial. */
+function recordingAuthorizer(
+  table: ReloadingFiles<AclTable>,
+  recorder: SecurityRecorder,
+): Authorizer {
+  return {
+    allows(requester, operation, resourceType, resourceName, purpose) {
+      if (table.current.allows(requester, operation, resourceType, resourceName)) return true;
+      const { clientHost: client, principal } = requester;
+      if (purpose !== 'filter')
+        recorder.denied({ client, principal, operation, resourceType, resourceName });
+      return false;
     },
   };
 }

@@ -1,5 +1,10 @@
-import { RequireSignIn } from './shell/sign-in.tsx';
 import { render } from 'preact';
 import { App } from './shell/app.tsx';
+import { RequireSignIn } from './shell/sign-in.tsx';
 
-render(<RequireSignIn><App /></RequireSignIn>, document.body);
+render(
+  <RequireSignIn>
+    <App />
+  </RequireSignIn>,
+  document.body,
+);

@@ -31,8 +31,19 @@ export type Requester = Pick<ClientConnection, 'principal' | 'clientHost'>;
 
 /** Decides whether a client may perform an operation on a resource. */
 export interface Authorizer {
-  /** Handlers call this on every request, so it must be cheap and must not perform I/O. */
-  allows(requester: Requester, operation: Operation, type: ResourceType, name: string): boolean;
+  /**
+   * Handlers call this on every request, so it must be cheap and must not perform I/O.
+   *
+   * @param purpose `filter` if a negative verdict rejects nothing by itself, as when it only hides
+   *   an entry of a list. Such a verdict is not counted or logged as a denial.
+   */
+  allows(
+    requester: Requester,
+    operation: Operation,
+    type: ResourceType,
+    name: string,
+    purpose?: 'filter',
+  ): boolean;
   /**
    * Fetches verdicts that could not be derived from the request, so that {@link allows} knows them.
    * Resolves to false if any is unavailable. An authorizer that decides locally omits this method.
@@ -84,7 +95,7 @@ export function authorizedOperations(
 ): number {
   let bits = 0;
   for (const operation of OPERATIONS_BY_RESOURCE_TYPE[type]) {
-    if (authorizer.allows(requester, operation, type, name))
+    if (authorizer.allows(requester, operation, type, name, 'filter'))
       bits |= 1 << OPERATION_CODES[operation];
   }
   return bits;
@@ -100,6 +111,8 @@ export async function describableTopics(
   const rights = names.map((name): Right => ({ operation: 'DESCRIBE', type: 'TOPIC', name }));
   if ((await authorizer.prepare?.(request, rights)) === false) return undefined;
   return new Set(
-    names.filter((name) => authorizer.allows(request.connection, 'DESCRIBE', 'TOPIC', name)),
+    names.filter((name) =>
+      authorizer.allows(request.connection, 'DESCRIBE', 'TOPIC', name, 'filter'),
+    ),
   );
 }

@@ -74,7 +74,7 @@ export function brokerConfigResources(
       source: synonyms[0]?.source ?? 'DEFAULT_CONFIG',
       type,
       readOnly: !dynamic,
-      sensitive: false,
+      sensitive: type === 'password',
       synonyms,
       documentation: about,
     };

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
-import { isSettingName, sections, settingsByName } from '../../src/config/definitions.ts';
+import { isSettingName, settingsByName } from '../../src/config/definitions.ts';
+import { brokerSettings, streamsSettings } from '../../src/config/kafka-settings.ts';
 import { ConfigError, type ConfigInput, resolveConfig } from '../../src/config/resolve.ts';
 import { handleIncrementalAlterConfigs } from '../../src/server/handlers/alter-configs.ts';
 import { handleDescribeConfigs } from '../../src/server/handlers/describe-configs.ts';
@@ -159,7 +160,7 @@ async function alter(name: string, value: string): Promise<string> {
 
 describe("Kafka's settings", () => {
   it('are all covered by this test', () => {
-    const ours = sections.slice(1).flatMap(({ settings }) => Object.keys(settings));
+    const ours = Object.keys({ ...streamsSettings, ...brokerSettings });
     expect(ours.sort()).to.deep.equal(Object.keys(expected).sort());
   });
 

@@ -40,7 +40,8 @@ function SignIn({ isRejected }: { readonly isRejected: boolean }) {
           Sign in to Headgate
         </h1>
         <p class="muted">
-          Enter the value of the <code>admin.token</code> setting. This tab keeps it until you sign out or close the tab.
+          Enter the value of the <code>admin.token</code> setting. This tab keeps it until you sign
+          out or close the tab.
         </p>
         {isRejected && (
           <p class="notice error" role="alert">
@@ -51,7 +52,9 @@ function SignIn({ isRejected }: { readonly isRejected: boolean }) {
           Admin token
           <input ref={input} type="password" autocomplete="current-password" required />
         </label>
-        <button type="submit" class="primary">Sign in</button>
+        <button type="submit" class="primary">
+          Sign in
+        </button>
       </form>
     </main>
   );

@@ -30,7 +30,10 @@ export function handleDescribe(
     if (!streamsEnabled) {
       return { groups: groupIds.map((id) => errorEntry(id, 'UNSUPPORTED_VERSION', null)) };
     }
-    const mayDescribe = (id: string) => authorizer.allows(connection, 'DESCRIBE', 'GROUP', id);
+    const allowed = new Set(
+      groupIds.filter((id) => authorizer.allows(connection, 'DESCRIBE', 'GROUP', id)),
+    );
+    const mayDescribe = (id: string) => allowed.has(id);
     const unauthorized = groupIds
       .filter((id) => !mayDescribe(id))
       .map((id) => errorEntry(id, 'GROUP_AUTHORIZATION_FAILED', null));

@@ -29,10 +29,11 @@ export function handleListGroups({
       'DESCRIBE',
       'CLUSTER',
       CLUSTER_RESOURCE,
+      'filter',
     );
     const visible = groups.filter(
       ({ groupId }) =>
-        mayDescribeCluster || authorizer.allows(connection, 'DESCRIBE', 'GROUP', groupId),
+        mayDescribeCluster || authorizer.allows(connection, 'DESCRIBE', 'GROUP', groupId, 'filter'),
     );
     return { errorCode: errorCode(error), groups: visible };
   };
@@ -90,11 +91,13 @@ export function handleDeleteGroups({
 }: Dependencies): ApiHandler<'DeleteGroups'> {
   return async ({ groupsNames }, { apiVersion, connection }) => {
     const ids = [...new Set(groupsNames)];
-    const mayDelete = (id: string) => authorizer.allows(connection, 'DELETE', 'GROUP', id);
+    const allowed = new Set(
+      ids.filter((id) => authorizer.allows(connection, 'DELETE', 'GROUP', id)),
+    );
     const unauthorized = ids
-      .filter((id) => !mayDelete(id))
+      .filter((id) => !allowed.has(id))
       .map((groupId) => ({ groupId, errorCode: errorCode('GROUP_AUTHORIZATION_FAILED') }));
-    const deleted = await coordinator.delete(ids.filter(mayDelete));
+    const deleted = await coordinator.delete([...allowed]);
     const results = deleted.map(({ groupId, error, message }) => ({
       groupId,
       errorCode: errorCode(errorForVersion(apiVersion, error)),

@@ -124,7 +124,7 @@ export function handleHeartbeat(
 /** Creating a topic requires the CREATE permission on either the cluster or the topic. */
 function topicCreationCheck(authorizer: Authorizer, connection: Requester): Client['mayNotCreate'] {
   return (names) =>
-    authorizer.allows(connection, 'CREATE', 'CLUSTER', CLUSTER_RESOURCE)
+    authorizer.allows(connection, 'CREATE', 'CLUSTER', CLUSTER_RESOURCE, 'filter')
       ? []
       : names.filter((name) => !authorizer.allows(connection, 'CREATE', 'TOPIC', name));
 }

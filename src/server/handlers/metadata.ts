@@ -60,7 +60,7 @@ export function handleMetadata(dependencies: Dependencies): ApiHandler<'Metadata
       if (!wantsAll) return requested.map(lookUp);
       return catalogue
         .list()
-        .filter(({ name }) => mayDescribe(name))
+        .filter(({ name }) => authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name, 'filter'))
         .map(describeTopic);
     }
 
@@ -136,6 +136,7 @@ export function handleDescribeTopicPartitions(
   return (request, { connection }) => {
     const { cursor } = request;
     const requested = request.topics.map(({ name }) => name);
+    const purpose = requested.length > 0 ? undefined : 'filter';
     const candidates = requested.length > 0 ? requested : catalogue.list().map(({ name }) => name);
     const names = [...new Set(candidates)]
       .sort(byCodeUnits)
@@ -144,7 +145,7 @@ export function handleDescribeTopicPartitions(
     let remaining = Math.max(1, Math.min(request.responsePartitionLimit, RESPONSE_PARTITIONS_MAX));
     for (const name of names) {
       const topic = catalogue.byName(name);
-      const isAllowed = authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name);
+      const isAllowed = authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name, purpose);
       if (!isAllowed || topic === undefined) {
         const error = isAllowed ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'TOPIC_AUTHORIZATION_FAILED';
         // A listing of all topics omits unauthorized ones, so that their names are not revealed.

@@ -116,7 +116,7 @@ async function fetchGroup(
   function toVisibleTopic(fetched: FetchedTopic): readonly ResponseTopic[] {
     const { name } = fetched;
     const topicId = catalogue.byName(name)?.topicId ?? ZERO_UUID;
-    if (!authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name)) return [];
+    if (!authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name, 'filter')) return [];
     if (isById && topicId === ZERO_UUID) return [];
     return [{ name, topicId, partitions: fetched.partitions.map(offsetEntry) }];
   }

@@ -54,7 +54,7 @@ export function handleCreateTopics(
       const { name } = requested;
       if (duplicates.has(name)) return duplicateTopic(name);
       const isAllowed =
-        authorizer.allows(connection, 'CREATE', 'CLUSTER', CLUSTER_RESOURCE) ||
+        authorizer.allows(connection, 'CREATE', 'CLUSTER', CLUSTER_RESOURCE, 'filter') ||
         authorizer.allows(connection, 'CREATE', 'TOPIC', name);
       if (!isAllowed) return { error: 'TOPIC_AUTHORIZATION_FAILED', message: null };
       return toNewTopic(requested, identity.nodeId);
