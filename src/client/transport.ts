@@ -1,12 +1,6 @@
 import type { Socket } from 'node:net';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import {
-  authenticate,
-  SASL_API_VERSION,
-  type SaslRequester,
-  withoutSasl,
-} from '../security/client/authenticate.ts';
-import {
   type ClientSecurity,
   PLAINTEXT,
   type SaslLogin,
@@ -14,6 +8,7 @@ import {
 import { diagnoseTlsError, firstRequestHint, handshakeHint } from '../security/client/diagnose.ts';
 import { SecurityError } from '../security/client/errors.ts';
 import { openSocket } from '../security/client/open-socket.ts';
+import { SaslSession } from '../security/client/sasl-session.ts';
 import {
   type ApiName,
   apis,
@@ -61,15 +56,6 @@ type PendingRequest = {
   readonly stopDeadline: (() => void) | undefined;
 };
 
-/**
- * The SASL session. A broker disconnects at any other request during re-authentication, so requests
- * are held until it ends (KIP-368).
- */
-type Session =
-  | { readonly state: 'unlimited' }
-  | { readonly state: 'expiring'; readonly login: SaslLogin; readonly renewAtMs: number }
-  | { readonly state: 'renewing' };
-
 /** The position of the correlation id in a request frame without its length prefix. */
 export const REQUEST_CORRELATION_OFFSET = 4;
 /** ApiVersions v5 adds cluster and node ids (KIP-1242), which Headgate does not send. */
@@ -82,9 +68,6 @@ const HANDSHAKE_BYTES_MAX = 1 << 20;
 const INT32_BYTES = 4;
 /** The first byte of the record with which a TLS listener rejects a plaintext request. */
 const TLS_ALERT = 0x15;
-const SESSION_RENEW_FRACTION = 0.8;
-/** A broker rejects more frequent re-authentication. */
-const SESSION_RENEW_INTERVAL_MIN_MS = 1_000;
 
 /**
  * The socket, handshake, framing and pipelining of every connection that Headgate makes to a broker.
@@ -98,13 +81,14 @@ export abstract class Transport {
   readonly #options: TransportOptions;
   readonly #security: ClientSecurity;
   readonly #socket: Socket;
+  /** The requests that wait for a re-authentication to end. */
   readonly #held: { readonly frame: Buffer; readonly request: PendingRequest }[] = [];
   readonly #pending: PendingRequest[] = [];
   readonly #closeListeners: (() => void)[] = [];
   readonly #drainWaiters: (() => void)[] = [];
   #splitter = new FrameSplitter(HANDSHAKE_BYTES_MAX);
   #nextCorrelationId: number;
-  #session: Session = { state: 'unlimited' };
+  #session: SaslSession | undefined;
   /** The likely cause if the peer disconnects before its next response. */
   #disconnectHint: string | undefined;
   #isCorked = false;
@@ -249,8 +233,8 @@ export abstract class Transport {
       const stopDeadline =
         timeoutMs === undefined ? undefined : this.#startDeadline(timeoutMs, awaited);
       const request = { correlationId, resolve, reject, stopDeadline };
-      this.#renewSessionIfDue();
-      if (this.#session.state === 'renewing') this.#held.push({ frame, request });
+      this.#session?.renewIfDue();
+      if (this.#session?.isAuthenticating) this.#held.push({ frame, request });
       else this.#transmit(frame, request);
     });
   }
@@ -336,62 +320,32 @@ export abstract class Transport {
   }
 
   /** Resolves when the first login has succeeded or the connection has closed. */
-  #logIn(login: SaslLogin, { apiKeys }: ResponseOf<'ApiVersions'>): Promise<void> {
+  #logIn(login: SaslLogin, versions: ResponseOf<'ApiVersions'>): Promise<void> {
+    const { clientId, clock, connectTimeoutMs } = this.#options;
     return new Promise((resolve) => {
       this.onClose(resolve);
-      if (apiKeys.some(({ apiKey }) => apiKey === apis.SaslAuthenticate.key)) {
-        void this.#startSession(login, this.#options.connectTimeoutMs).then(resolve);
-      } else {
-        this.#failLogin(
-          login,
-          new SecurityError(withoutSasl(this.#security), { error: 'ILLEGAL_SASL_STATE' }),
-        );
-      }
+      this.#session = new SaslSession(login, this.#security, {
+        clientId,
+        clock,
+        exchange: (frame, timeoutMs) => this.#exchangeSasl(frame, timeoutMs),
+        onAuthenticated: () => {
+          for (const { frame, request } of this.#held.splice(0)) this.#transmit(frame, request);
+          resolve();
+        },
+        onFailure: (cause) => this.#failLogin(login, cause),
+      });
+      this.#session.start(versions, connectTimeoutMs);
     });
   }
 
-  /**
-   * A broker accepts re-authentication even after a session has expired, so an idle connection needs
-   * no timer. The deadlines of the held requests limit how long it may take.
-   */
-  #renewSessionIfDue(): void {
-    const session = this.#session;
-    if (session.state !== 'expiring' || this.#options.clock.monotonicMs() < session.renewAtMs)
-      return;
-    this.#session = { state: 'renewing' };
-    void this.#startSession(session.login, undefined);
-  }
-
-  /** Authenticates and sends the held requests. A failure closes the connection. Never rejects. */
-  async #startSession(login: SaslLogin, timeoutMs: number | undefined): Promise<void> {
-    try {
-      const lifetimeMs = await authenticate(this.#saslRequester(timeoutMs), login, this.#security);
-      const delayMs = Math.max(SESSION_RENEW_FRACTION * lifetimeMs, SESSION_RENEW_INTERVAL_MIN_MS);
-      this.#session = Number.isFinite(delayMs)
-        ? { state: 'expiring', login, renewAtMs: this.#options.clock.monotonicMs() + delayMs }
-        : { state: 'unlimited' };
-      for (const { frame, request } of this.#held.splice(0)) this.#transmit(frame, request);
-    } catch (cause) {
-      this.#failLogin(login, cause);
-    }
-  }
-
-  /** Returns a function that sends SASL requests ahead of the held ones. */
-  #saslRequester(timeoutMs: number | undefined): SaslRequester {
-    const header = { correlationId: 0, clientId: this.#options.clientId };
-    return async (name, body) => {
+  #exchangeSasl(frame: Buffer, timeoutMs: number | undefined): Promise<Buffer> {
+    return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) throw this.#failure;
-      const frame = encodeRequestFrame(name, SASL_API_VERSION, header, body).subarray(INT32_BYTES);
       const correlationId = this.#assignCorrelationId(frame);
       const stopDeadline =
-        timeoutMs === undefined
-          ? undefined
-          : this.#startDeadline(timeoutMs, `the ${name} response`);
-      const response = await new Promise<Buffer>((resolve, reject) => {
-        this.#transmit(frame, { correlationId, resolve, reject, stopDeadline });
-      });
-      return decodeResponse(name, SASL_API_VERSION, new Reader(response, INT32_BYTES));
-    };
+        timeoutMs === undefined ? undefined : this.#startDeadline(timeoutMs, 'a SASL response');
+      this.#transmit(frame, { correlationId, resolve, reject, stopDeadline });
+    });
   }
 
   #failLogin({ mechanism }: SaslLogin, cause: unknown): void {

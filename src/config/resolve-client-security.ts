@@ -20,7 +20,7 @@ export type ClientSecurityInput = {
   readonly nameOf: (property: string) => string;
 };
 
-/** Validates client properties and loads their stores. The result is void if issues were added. */
+/** Validates client properties and loads their stores. Discard the result if issues are added. */
 export function resolveClientSecurity(
   { entries, expand, nameOf }: ClientSecurityInput,
   issues: ConfigIssue[],

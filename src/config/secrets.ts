@@ -11,7 +11,7 @@ const NAME_JOINED_TO_SECRET = new RegExp(`${SECRET_NAME}[^.]`, 'i');
 const SECRET_PATTERNS = [
   // The lookahead excludes an address such as kafka.license:9092.
   new RegExp(String.raw`\.${SECRET_NAME}(?!:\d{1,5}\s*(?:,|$))[\s=:]`, 'i'),
-  /password\s*=/i,
+  /(password|client_?secret)\s*=/i,
   /PRIVATE KEY-----/,
   // The credentials in user:password@host.
   /:[^\s:/\\]+@/,

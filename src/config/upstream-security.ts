@@ -25,7 +25,7 @@ export function resolveUpstreamSecurity(
   issues: ConfigIssue[],
 ) {
   const file = entries.get('upstream.config')?.parsed?.value?.toString();
-  const fromFile = file === undefined ? [] : readClientFile(file, 'upstream.config', issues);
+  const fromFile = file === undefined ? [] : readUpstreamFile(file, issues);
   const findInFile = (property: string) => fromFile.find(({ key }) => key === property);
   const expand = (text: string) =>
     expandReferences(text, environment, (name) => (findInFile(name) ?? ignored.get(name))?.text);
@@ -51,4 +51,21 @@ export function resolveUpstreamSecurity(
     issues.push({ key: SERVERS, location: 'not set', actual: null, expected });
   }
   return { ...resolved, parsed };
+}
+
+/** An empty file is rejected, because it usually means that a template or a mount has failed. */
+function readUpstreamFile(file: string, issues: ConfigIssue[]): readonly Entry[] {
+  const location = 'upstream.config';
+  const earlierIssues = issues.length;
+  const entries = readClientFile(file, location, issues);
+  if (entries.length === 0 && issues.length === earlierIssues) {
+    issues.push({
+      key: file,
+      location,
+      actual: null,
+      detail: 'the file is empty',
+      expected: 'client properties',
+    });
+  }
+  return entries;
 }

@@ -4,8 +4,6 @@ import { errorName } from '../../wire/errors.ts';
 import type { ClientSecurity, SaslLogin } from './client-security.ts';
 import { SecurityError } from './errors.ts';
 
-/** Every broker since Kafka 2.2 has this version of both APIs. It reports the session lifetime. */
-export const SASL_API_VERSION = 1;
 const BROKER_TEXT_LENGTH_MAX = 300;
 
 export type SaslRequester = <N extends 'SaslHandshake' | 'SaslAuthenticate'>(
