@@ -31,6 +31,7 @@ function resolveSettings(settings: api.CoordinatorOptions['settings'] = {}) {
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => [name, String(value)] as const);
   try {
+    // biome-ignore lint/style/noProcessEnv: A variable is read only if a setting refers to it.
     return resolveConfig({ flags, secretVariables: process.env });
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
