@@ -1,6 +1,10 @@
 import { validateHeartbeat } from '../heartbeat/validate.ts';
 import { rejectIfFrozen, sendMigrationEvent } from '../membership/migration-phase.ts';
-import { CLASSIC_PROTOCOL_TYPE, type ClassicTask } from '../model/classic-metadata.ts';
+import {
+  CLASSIC_PROTOCOL_TYPE,
+  type ClassicAssignment,
+  type ClassicTask,
+} from '../model/classic-metadata.ts';
 import { newGroup, newMember, newTransientState } from '../model/empty.ts';
 import { ApiError, invariant } from '../model/errors.ts';
 import type { GroupEntry } from '../model/group.ts';
@@ -9,7 +13,7 @@ import { byCodeUnits, JOIN_EPOCH } from '../model/ids.ts';
 import { policyAllows } from '../model/migration.ts';
 import {
   formatTasks,
-  sameTasks,
+  hasTask,
   selectTasks,
   subtractTasks,
   taskKey,
@@ -18,6 +22,7 @@ import {
   withEpoch,
 } from '../model/task-list.ts';
 import { NO_HELD_TASKS, NO_TASKS, type TaskList, type TasksByRole } from '../model/tasks.ts';
+import type { Topology } from '../model/topology.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentConfigs } from '../state/group-epoch.ts';
@@ -66,6 +71,8 @@ export function decideTakeover(
   for (const member of members.toSorted((a, b) => byCodeUnits(a.memberId, b.memberId))) {
     importMember(builder, member);
   }
+  // A joining member has endpoint epoch 0, and is sent the endpoints only if the group's differs.
+  if (builder.group.endpointCount > 0) builder.updateTransient({ endpointEpoch: 1 });
   if (builder.group.holders.standby.size > 0 && context.settings.numStandbyReplicas === 0) {
     builder.explain(
       'The standby tasks will be removed, because streams.num.standby.replicas is 0 for this group',
@@ -192,7 +199,7 @@ function findConflict(
   );
   if (unknown.length > 0)
     return `has ${formatTasks(unknown)}, which the topology does not have. ${SAME_TOPOLOGY_REMEDY}`;
-  if (!sameTasks(active, tasksReading(assignment.assignedPartitions, resolved))) {
+  if (!pairsMatch(assignment, resolved)) {
     return `reads its topics in other subtopologies than the topology does. ${SAME_TOPOLOGY_REMEDY}`;
   }
   const contested = unionTasks(
@@ -201,6 +208,24 @@ function findConflict(
   );
   if (contested.length === 0) return undefined;
   return `is still handing over ${formatTasks(contested)}. Wait for the rebalance to finish.`;
+}
+
+/** Whether the topology gives each assigned partition to the task that the classic leader chose. */
+function pairsMatch(
+  { assignedPartitions, activeTasks }: ClassicAssignment,
+  topology: Topology,
+): boolean {
+  const readersOfPartitions = assignedPartitions
+    .toSorted((a, b) => byCodeUnits(a.topic, b.topic))
+    .flatMap((entry) =>
+      Array<TaskList>(entry.partitions.length).fill(tasksReading([entry], topology)),
+    );
+  return (
+    readersOfPartitions.length === activeTasks.length &&
+    activeTasks.every(({ subtopologyId, partition }, index) =>
+      hasTask(readersOfPartitions[index] ?? NO_TASKS, subtopologyId, partition),
+    )
+  );
 }
 
 function listTasks(tasks: readonly ClassicTask[]): TaskList {

@@ -8,7 +8,7 @@
 
 import type { MemberIdentity, MemberRef, Rebalance } from '../../../machines/explain/events.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
-import type { MemberState } from '../../../machines/model/member.ts';
+import type { MemberProtocol, MemberState } from '../../../machines/model/member.ts';
 import type { WarmupStatus } from '../../../machines/model/refinement.ts';
 import type { Role } from '../../../machines/model/tasks.ts';
 
@@ -103,6 +103,7 @@ export type OverviewResponse = GroupRow & {
 };
 
 export type MemberRow = MemberIdentity & {
+  readonly protocol: MemberProtocol;
   /** `away` is a static member that has temporarily left. */
   readonly state: MemberState | 'away';
   readonly memberEpoch: number;
@@ -186,7 +187,7 @@ export type MachineTransition = {
 };
 
 export type LiveMachine = {
-  readonly name: 'group' | 'member' | 'shard';
+  readonly name: 'group' | 'member' | 'shard' | 'migration';
   readonly title: string;
   /** Graphviz output without highlights. */
   readonly svg: string;

@@ -1,5 +1,6 @@
 import type { JournalEntry } from '../../../../actors/ports.ts';
 import { type Chart, charts } from '../../../../machines/charts/index.ts';
+import { phaseOf } from '../../../../machines/membership/migration-phase.ts';
 import type { Group } from '../../../../machines/model/group.ts';
 import { readChartModel } from '../../../charts/chart-model.ts';
 import { renderChart } from '../../../charts/render-chart.ts';
@@ -14,7 +15,7 @@ const TRANSITIONS_MAX = 20;
 /** Caches each state machine's SVG, which does not depend on the machine's current state. */
 const drawings = new RecentCache<string>(charts.length);
 
-/** Returns the diagram, state and recent transitions of the group, member and shard machines. */
+/** Returns the diagram, state and recent transitions of each machine that the console shows. */
 export async function machinesView(
   group: Group,
   shard: InspectedShard,
@@ -39,6 +40,11 @@ export async function machinesView(
         ...(await draw('shard')),
         current: [{ state: shard.state, label: `shard ${shard.shard}` }],
         transitions: shard.transitions.map((transition) => ({ ...transition, member: null })),
+      },
+      {
+        ...(await draw('migration')),
+        current: [{ state: phaseOf(group), label: group.groupId }],
+        transitions: transitionsOf('migration'),
       },
     ],
   };

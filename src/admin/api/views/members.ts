@@ -2,7 +2,7 @@ import { PersistentMap } from '../../../../machines/lib/persistent-map.ts';
 import { hasTemporarilyLeft } from '../../../../machines/membership/static-member.ts';
 import type { Group } from '../../../../machines/model/group.ts';
 import { byCodeUnits } from '../../../../machines/model/ids.ts';
-import type { Member } from '../../../../machines/model/member.ts';
+import { type Member, protocolOf } from '../../../../machines/model/member.ts';
 import { countTasks } from '../../../../machines/model/task-list.ts';
 import { ROLES, type Role, type TasksByRole } from '../../../../machines/model/tasks.ts';
 import { MemberNames } from '../../../history/member-names.ts';
@@ -34,6 +34,7 @@ export function* membersView(group: Group): Work<MembersResponse> {
     group.members.values(),
     (member): MemberRow => ({
       ...names.identityOf(member),
+      protocol: protocolOf(member),
       state: hasTemporarilyLeft(member) ? 'away' : member.state,
       memberEpoch: member.memberEpoch,
       rackId: member.rackId,

@@ -7,7 +7,7 @@ import type { ViewProps } from '../view-props.ts';
 import { MachineDiagram } from './machine-diagram.tsx';
 import { TransitionList } from './transition-list.tsx';
 
-const MACHINES = { group: 'Group', member: 'Member', shard: 'Shard' };
+const MACHINES = { group: 'Group', member: 'Member', shard: 'Shard', migration: 'Migration' };
 
 export function MachinesView({ group: { groupId } }: ViewProps) {
   const selected = useRoute().parameters['machine'];

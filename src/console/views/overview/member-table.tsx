@@ -15,6 +15,9 @@ const STATES: Readonly<Record<MemberRow['state'], { label: string; tone: string 
   unknown: { label: 'Unknown', tone: 'error' },
 };
 
+const PROTOCOL_COLUMN: Column<MemberRow> = {
+ title: 'Protocol', sortKey: ({ protocol }) => protocol, cell: ({ protocol }) => protocol };
+
 type Props = { readonly groupId: string; readonly members: readonly MemberRow[] };
 
 export function MemberTable({ groupId, members }: Props) {
@@ -36,6 +39,7 @@ export function MemberTable({ groupId, members }: Props) {
         </>
       ),
     },
+    ...(members.some(({ protocol }) => protocol === 'classic') ? [PROTOCOL_COLUMN] : []),
     {
       title: 'State',
       sortKey: ({ state }) => STATES[state].label,
