@@ -49,10 +49,10 @@ export const REQUIRED_RIGHTS = {
   Metadata: { TOPIC: 'DESCRIBE' },
   DescribeTopicPartitions: { TOPIC: 'DESCRIBE' },
   ListOffsets: { TOPIC: 'DESCRIBE' },
-  // Either right is sufficient.
+  // Either right is sufficient to create or delete a topic.
   CreateTopics: { CLUSTER: 'CREATE', TOPIC: 'CREATE' },
+  DeleteTopics: { CLUSTER: 'DELETE', TOPIC: 'DELETE' },
   CreatePartitions: { TOPIC: 'ALTER' },
-  DeleteTopics: { TOPIC: 'DELETE' },
   ListPartitionReassignments: { CLUSTER: 'DESCRIBE' },
 } as const satisfies { readonly [N in ApiName]?: RequiredRights | 'open' };
 

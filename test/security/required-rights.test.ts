@@ -70,7 +70,7 @@ describe('REQUIRED_RIGHTS', () => {
         const declared = Object.entries(REQUIRED_RIGHTS[api]).map((entry) => entry.join(' '));
         expect(await isAllowed(api, declared)).to.equal(true);
         expect(await isAllowed(api, [])).to.equal(false);
-        const isOneEnough = api === 'ListGroups' || api === 'CreateTopics';
+        const isOneEnough = ['ListGroups', 'CreateTopics', 'DeleteTopics'].includes(api);
         for (const withheld of declared) {
           expect(
             await isAllowed(

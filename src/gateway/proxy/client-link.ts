@@ -223,9 +223,13 @@ export class DirectLink implements ClientLink {
   private handleUpstreamClose(upstream: UpstreamConnection): void {
     // Requests in flight need no handling here: their failure closes the client's connection.
     const idleMs = this.clock.monotonicMs() - this.lastUsedMs;
-    const usesSasl = this.reservation !== undefined || this.client.session.generation > 0;
-    this.reservation?.release();
-    if (usesSasl || idleMs < IDLE_MS) this.client.closeSoon('The upstream connection was closed');
+    const closeClient = () => this.client.closeSoon('The upstream connection was closed');
+    if (this.reservation !== undefined) {
+      // A broker disconnects after a failed login. Give the authentication gate time to pass the error
+      // on, because a client that only sees the disconnect keeps retrying its wrong password.
+      this.reservation.release();
+      this.client.onClose(this.clock.after(LINGER_MS, closeClient));
+    } else if (this.client.session.generation > 0 || idleMs < IDLE_MS) closeClient();
     else if (this.upstream === upstream) {
       this.upstream = undefined;
       this.opening = undefined;

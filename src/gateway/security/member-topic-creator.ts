@@ -3,7 +3,6 @@ import type { Clock, TopicCreatorPort } from '../../../actors/ports.ts';
 import { truncateList } from '../../../machines/lib/truncate-list.ts';
 import type { CreatableTopic } from '../../../machines/model/topology.ts';
 import type { CreateOutcome, TopicCreator } from '../../cluster/topic-creator.ts';
-import type { SecurityRecorder } from '../../security/security-recorder.ts';
 import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts';
 import { highestCommonVersion } from '../../upstream/broker-versions.ts';
 import { toCreateOutcomes, toWireTopics } from '../../upstream/create-topics.ts';
@@ -16,7 +15,6 @@ export type MemberTopicCreatorDependencies = {
   /** Tracks the creations in progress and the failures that do not depend on the user. */
   readonly shared: TopicCreator;
   readonly onFinished: () => void;
-  readonly recorder: Pick<SecurityRecorder, 'denied'>;
   readonly coordinator: () => GroupCoordinator;
   readonly clock: Clock;
 };
@@ -90,22 +88,14 @@ export class MemberTopicCreator implements TopicCreatorPort {
     connection: ClientConnection,
     outcomes: readonly CreateOutcome[],
   ): readonly string[] {
-    const { authorizer, recorder, clock } = this.#deps;
-    const { clientHost: client, principal, session } = connection;
+    const { authorizer, clock } = this.#deps;
+    const { session } = connection;
     const denied: string[] = [];
     for (const { name, error } of outcomes) {
       const isAllowed = error !== 'TOPIC_AUTHORIZATION_FAILED';
       const verdict = { isAllowed, atMs: clock.monotonicMs(), generation: session.generation };
       authorizer.cacheOf(connection).set({ operation: 'CREATE', type: 'TOPIC', name }, verdict);
-      if (isAllowed) continue;
-      denied.push(name);
-      recorder.denied({
-        client,
-        principal,
-        operation: 'CREATE',
-        resourceType: 'TOPIC',
-        resourceName: name,
-      });
+      if (!isAllowed) denied.push(name);
     }
     return denied;
   }

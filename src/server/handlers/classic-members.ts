@@ -20,7 +20,10 @@ import type { Handler, IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { MIN_VERSION_WITH_BATCH_LEAVE, MIN_VERSION_WITH_NULL_PROTOCOL } from './other-groups.ts';
 
-type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'log'>;
+type Dependencies = Pick<
+  HandlerDependencies,
+  'coordinator' | 'authorizer' | 'visiblePatterns' | 'log'
+>;
 
 /** From this version, a dynamic member fetches its id first, so a lost response adds no member. */
 const MIN_VERSION_WITH_REQUIRED_ID = 4;
@@ -184,12 +187,15 @@ function toClassicRequest({
   return { groupId, memberId, instanceId: groupInstanceId, generationId };
 }
 
+/** An authorized request also supplies the rights for a pattern search that is waiting. */
 function mayRead(
-  { authorizer }: Dependencies,
-  { connection }: IncomingRequest,
+  { authorizer, visiblePatterns }: Dependencies,
+  incoming: IncomingRequest,
   groupId: string,
 ): boolean {
-  return authorizer.allows(connection, 'READ', 'GROUP', groupId);
+  if (!authorizer.allows(incoming.connection, 'READ', 'GROUP', groupId)) return false;
+  visiblePatterns?.heartbeatReceived(groupId, incoming);
+  return true;
 }
 
 function respond(error: WireErrorName): { readonly errorCode: number } {

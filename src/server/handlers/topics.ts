@@ -1,6 +1,6 @@
 /** Handlers for the topic admin APIs, backed by the standalone topic catalogue. */
 
-import { CLUSTER_RESOURCE, type Operation } from '../../security/authorize.ts';
+import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
@@ -202,7 +202,11 @@ export function handleDeleteTopics(
       const existing = isById ? catalogue.byId(topicId) : undefined;
       if (isById && existing === undefined) return deletionError('UNKNOWN_TOPIC_ID', null);
       const topicName = existing?.name ?? name ?? '';
-      if (!isAuthorized('DELETE', topicName)) {
+      if (!mayDelete(topicName)) {
+        const isKnownMissing =
+          catalogue.byName(topicName) === undefined &&
+          authorizer.allows(connection, 'DESCRIBE', 'TOPIC', topicName, 'filter');
+        if (isKnownMissing) return deletionError('UNKNOWN_TOPIC_OR_PARTITION', null);
         // Do not reveal to an unauthorized client which topic has this id.
         return deletionError(isById ? 'UNKNOWN_TOPIC_ID' : 'TOPIC_AUTHORIZATION_FAILED', null);
       }
@@ -216,8 +220,11 @@ export function handleDeleteTopics(
       }
     }
 
-    function isAuthorized(operation: Operation, topic: string): boolean {
-      return authorizer.allows(connection, operation, 'TOPIC', topic);
+    function mayDelete(topic: string): boolean {
+      return (
+        authorizer.allows(connection, 'DELETE', 'CLUSTER', CLUSTER_RESOURCE, 'filter') ||
+        authorizer.allows(connection, 'DELETE', 'TOPIC', topic)
+      );
     }
   };
 }

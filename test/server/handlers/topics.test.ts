@@ -226,7 +226,10 @@ describe('handleDeleteTopics()', () => {
   it('returns UNKNOWN_TOPIC_ID without the name for an unauthorized deletion by id', async () => {
     const dependencies = await standaloneDependencies({}, { topics: { a: 1 } });
     const topicId = dependencies.catalogue.byName('a')?.topicId ?? '';
-    const denied = { ...dependencies, authorizer: denying('DELETE TOPIC a') };
+    const denied = {
+      ...dependencies,
+      authorizer: denying('DELETE TOPIC a', 'DELETE CLUSTER kafka-cluster'),
+    };
     expect(await remove(denied, [{ name: null, topicId }])).to.deep.equal([
       { name: null, topicId, errorCode: 100, errorMessage: null },
     ]);

@@ -62,8 +62,10 @@ export class FakeSecurity {
       if (login?.mechanism !== 'PLAIN')
         return reply(api, request, { authBytes: Buffer.from('challenge') });
       const [, user = '', password] = decodeBody(api, request).authBytes.toString().split('\0');
-      if (password !== `${user}-secret`)
+      if (password !== `${user}-secret`) {
+        setImmediate(() => request.connection.closeSoon('authentication failed'));
         return reply(api, request, { errorCode: ERROR_CODES.SASL_AUTHENTICATION_FAILED });
+      }
       login.user = user;
       return reply(api, request, {
         sessionLifetimeMs: BigInt(user === 'headgate' ? 0 : this.sessionLifetimeMs),

@@ -1,0 +1,39 @@
+import { expect } from 'chai';
+import { resolveConfig } from '../../src/config/resolve.ts';
+import { SASL_GATEWAY_SETTINGS } from '../support/gateway/fake-security.ts';
+import { createAuthority } from '../support/security/certificates.ts';
+
+const resolving = (flags: Record<string, string>) => () =>
+  resolveConfig({ flags: { 'upstream.bootstrap.servers': '127.0.0.1:9093', ...flags } });
+
+describe("the combination of a gateway's client and upstream protocols", () => {
+  it('needs SASL on both sides or on neither', () => {
+    expect(resolving(SASL_GATEWAY_SETTINGS)).not.to.throw();
+    expect(resolving({ 'upstream.security.protocol': 'SSL' })).not.to.throw();
+    expect(resolving({ ...SASL_GATEWAY_SETTINGS, 'security.protocol': 'PLAINTEXT' })).to.throw(
+      'Set security.protocol to SASL_SSL',
+    );
+    expect(resolving({ 'security.protocol': 'SASL_PLAINTEXT' })).to.throw(
+      'cannot verify their credentials',
+    );
+  });
+
+  it("shares Headgate's certificate identity only on request (SEC-17, SEC-18)", () => {
+    const { cert, key } = createAuthority().issue('headgate');
+    const mutualTls = {
+      'upstream.security.protocol': 'SSL',
+      'upstream.ssl.keystore.type': 'PEM',
+      'upstream.ssl.keystore.certificate.chain': cert,
+      'upstream.ssl.keystore.key': key,
+    };
+    expect(resolving(mutualTls)).to.throw("every client would get the rights of Headgate's");
+    expect(resolving({ ...mutualTls, 'gateway.allow.shared.identity': 'true' })).not.to.throw();
+    expect(
+      resolving({
+        ...mutualTls,
+        ...SASL_GATEWAY_SETTINGS,
+        'upstream.security.protocol': 'SASL_SSL',
+      }),
+    ).not.to.throw();
+  });
+});

@@ -1,0 +1,397 @@
+import { spawnSync } from 'node:child_process';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'chai';
+import {
+  type BrokerAddress,
+  ClientConnection,
+  formatAddress,
+} from '../../../src/client/connection.ts';
+import { clientSecurityOf } from '../../../src/config/client-properties.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { HeadgateProcess } from '../../support/headgate-process.ts';
+import { Deployment, KEYS, PARTITIONS } from '../../support/kafka/deployment.ts';
+import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
+import { KafkaTools, type ToolName } from '../../support/kafka/kafka-tools.ts';
+import {
+  applicationAcls,
+  GATEWAY_ACLS,
+  type SecureCluster,
+  startSecureCluster,
+} from '../../support/kafka/secure-cluster.ts';
+import { freePorts, oracleSkipReason, run } from '../../support/oracle.ts';
+import { rejectionOf } from '../../support/rejection-of.ts';
+import { joinRequest } from '../../support/security/sample-requests.ts';
+import { createTopics } from '../../support/server/open-coordinator.ts';
+import { waitFor } from '../../support/wait-for.ts';
+import { OWN_CREDENTIALS_SETTINGS, ownCredentialsCases } from './own-credentials.ts';
+import { ACL_SETS, collectVerdicts, standaloneVerdicts, TOPIC, type Verdicts } from './verdicts.ts';
+
+const VERSIONS = process.env['TEST_EXTENDED'] === '1' ? [KAFKA_VERSION, '3.9.2'] : [KAFKA_VERSION];
+const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'];
+const SECURITY_PACKAGE = 'org.apache.kafka.common.security';
+/** Applies to SCRAM-SHA-512, with which both Headgate and the application log in. */
+const SESSION_MS = 6_000;
+const BROKER_SETTINGS = {
+  ...OWN_CREDENTIALS_SETTINGS,
+  'listener.name.sasl_ssl.scram-sha-512.connections.max.reauth.ms': SESSION_MS,
+  'listener.name.sasl_ssl.sasl.enabled.mechanisms': MECHANISMS.join(),
+  'listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config': `${SECURITY_PACKAGE}.scram.ScramLoginModule required;`,
+};
+/** Without a cache, every input record yields one output record. */
+const EXACTLY_ONCE = {
+  'processing.guarantee': 'exactly_once_v2',
+  'commit.interval.ms': 100,
+  'statestore.cache.max.bytes': 0,
+};
+/** Kafka 3.9 has no config ACLs on groups, and no share groups. */
+const NOT_IN_KAFKA_3 = /Configs$|operations$|Share/;
+
+/** The verdicts of Kafka's own streams coordinator, which older releases lack. */
+let reference: Verdicts = {};
+
+for (const version of VERSIONS) {
+  describe(`a gateway with minimal ACLs in front of a secured Kafka ${version}`, function () {
+    this.timeout(180_000);
+    const cleanups: (() => unknown)[] = [];
+    let cluster: SecureCluster;
+    let gateway: HeadgateProcess;
+    let address: BrokerAddress;
+    let adminPort: number;
+    let tools: KafkaTools;
+    let application: Deployment;
+    let stable: { groupEpoch: number | undefined; sinceMs: number };
+    let rounds = 0;
+
+    async function open(target: BrokerAddress, properties: Record<string, string>) {
+      const security = clientSecurityOf({
+        'ssl.truststore.type': 'PEM',
+        'ssl.truststore.location': cluster.caFile,
+        ...properties,
+      });
+      const connection = await ClientConnection.open(target, { clientId: 'test', security });
+      cleanups.push(() => connection.close());
+      return connection;
+    }
+    /** The cluster accepts an unsigned token for any user name. */
+    const connect = (user: string, target = address) =>
+      open(target, {
+        'security.protocol': 'SASL_SSL',
+        'sasl.mechanism': 'OAUTHBEARER',
+        'sasl.jaas.config': `${SECURITY_PACKAGE}.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="${user}";`,
+      });
+    const get = async (path: string) =>
+      (await fetch(`http://127.0.0.1:${adminPort}${path}`)).text();
+    const tool = async (user: string, name: ToolName, ...args: string[]) =>
+      (
+        await tools.run(name, [
+          '--bootstrap-server',
+          formatAddress(address),
+          '--command-config',
+          cluster.clientConfig(user, 'plain'),
+          ...args,
+        ])
+      ).output;
+    async function describeApplication() {
+      const { groups } = await (await connect('alice')).request('StreamsGroupDescribe', {
+        groupIds: ['app'],
+      });
+      return groups[0];
+    }
+    async function produceRound(): Promise<void> {
+      await application.produce(1);
+      rounds += 1;
+    }
+
+    before(async function () {
+      const skipReason = oracleSkipReason();
+      if (skipReason !== undefined) {
+        console.log(`      skipped: ${skipReason}`);
+        this.skip();
+      }
+      cluster = await startSecureCluster(version, BROKER_SETTINGS);
+      cleanups.push(() => cluster.stop());
+      adminPort = await freePorts(1);
+      const flags = [
+        '--admin-port',
+        String(adminPort),
+        '--set',
+        'log.level=debug',
+        ...cluster.gatewayFlags,
+      ];
+      gateway = HeadgateProcess.serveWithDefaults(join(cluster.directory, 'gateway'), ...flags);
+      tools = new KafkaTools();
+      cleanups.push(
+        () => gateway.kill('SIGKILL'),
+        () => tools.close(),
+      );
+      await cluster.addAcls('headgate', GATEWAY_ACLS);
+      await cluster.addAcls('alice', applicationAcls('app', ['in-app', 'out', 'lines']));
+      address = await gateway.ready();
+      await createTopics(await connect('admin'), {
+        'in-app': PARTITIONS,
+        out: 1,
+        lines: 1,
+        [TOPIC]: 1,
+      });
+      // The application keeps running during the other tests, which saves waiting for its sessions.
+      application = new Deployment(formatAddress(address), 'app', {
+        clientConfig: cluster.clientConfig('alice'),
+        config: EXACTLY_ONCE,
+      });
+      cleanups.push(() => application.destroy());
+      application.start('a', 'count', 'out');
+      for (const [user, acls] of Object.entries(ACL_SETS))
+        await cluster.addAcls(user, [...acls, ['WRITE', 'TRANSACTIONAL_ID', '*']]);
+      await application.balanced(2 * PARTITIONS);
+      stable = {
+        groupEpoch: (await describeApplication())?.groupEpoch,
+        sinceMs: performance.now(),
+      };
+    });
+    beforeEach(produceRound);
+    after(async () => {
+      for (const cleanup of cleanups.reverse()) await cleanup();
+    });
+
+    it(`gives the verdict of Kafka ${KAFKA_VERSION} for every API and ACL set (SEC-1, SEC-3)`, async () => {
+      const isReference = version === KAFKA_VERSION;
+      const broker = { host: '127.0.0.1', port: Number(cluster.secureBootstrap.split(':')[1]) };
+      const [actual, direct] = await Promise.all([
+        collectVerdicts('acl-gateway', connect),
+        isReference ? collectVerdicts('acl-kafka', (user) => connect(user, broker)) : reference,
+      ]);
+      reference = direct;
+      expect(reference).to.include({
+        'readBoth StreamsGroupHeartbeat': 'allowed',
+        'readGroup StreamsGroupHeartbeat': 'TOPIC_AUTHORIZATION_FAILED',
+        'deniedRead StreamsGroupHeartbeat': 'GROUP_AUTHORIZATION_FAILED',
+      });
+      expect(differences(actual, isReference ? undefined : NOT_IN_KAFKA_3)).to.deep.equal([]);
+    });
+
+    if (version === KAFKA_VERSION) {
+      it('gives the same verdicts in standalone mode', async () => {
+        expect(differences(await standaloneVerdicts(), /TxnOffsetCommit/)).to.deep.equal([]);
+      });
+    }
+
+    it("applies each user's rights to Kafka's tools (SEC-8)", async () => {
+      const describeGroup = [
+        'kafka-streams-groups',
+        '--describe',
+        '--group',
+        'app',
+        '--state',
+      ] as const;
+      expect(await tool('alice', ...describeGroup)).to.include('Stable');
+      expect(await tool('bob', ...describeGroup)).to.include('GroupAuthorizationException');
+      await cluster.addAcls('bob', [['ALL', 'GROUP', 'bobs']]);
+      const setting = 'streams.num.standby.replicas=1';
+      const configs = [
+        'kafka-configs',
+        '--entity-type',
+        'groups',
+        '--entity-name',
+        'bobs',
+      ] as const;
+      expect(await tool('alice', ...configs, '--alter', '--add-config', setting)).to.include(
+        'GroupAuthorizationException',
+      );
+      expect(await tool('bob', ...configs, '--alter', '--add-config', setting)).to.include(
+        'Completed',
+      );
+      expect(await tool('admin', ...configs, '--describe')).to.include(setting);
+    });
+
+    it('authenticates a Java client with each mechanism, and reports a wrong password', async () => {
+      await tool(
+        'admin',
+        'kafka-configs',
+        '--alter',
+        '--user',
+        'alice',
+        '--add-config',
+        'SCRAM-SHA-256=[password=alice-secret]',
+      );
+      const scram = readFileSync(cluster.clientConfig('alice'), 'utf8');
+      const list = async (properties: string) => {
+        const file = join(cluster.directory, 'tool.properties');
+        writeFileSync(file, properties);
+        const args = [
+          '--bootstrap-server',
+          formatAddress(address),
+          '--command-config',
+          file,
+          '--list',
+        ];
+        return (await tools.run('kafka-groups', args)).output;
+      };
+      const others = (['plain', 'oauth'] as const).map((kind) =>
+        readFileSync(cluster.clientConfig('alice', kind), 'utf8'),
+      );
+      for (const properties of [scram, scram.replace('SHA-512', 'SHA-256'), ...others]) {
+        expect(await list(properties))
+          .to.match(/app +Streams/)
+          .and.not.to.include('acl-');
+      }
+      expect(await list(scram.replace('alice-secret', 'wrong-secret'))).to.include(
+        'invalid credentials',
+      );
+    });
+
+    it('serves kcat (SEC-10)', async function () {
+      if (spawnSync('kcat', ['-V']).status !== 0) {
+        console.log('      skipped: kcat was not found');
+        this.skip();
+      }
+      const kcat = (mechanism: string, ...args: string[]) => {
+        const login =
+          mechanism === 'OAUTHBEARER'
+            ? [
+                'enable.sasl.oauthbearer.unsecure.jwt=true',
+                'sasl.oauthbearer.config=principal=alice',
+              ]
+            : ['sasl.username=alice', 'sasl.password=alice-secret'];
+        const settings = [
+          'security.protocol=SASL_SSL',
+          `ssl.ca.location=${cluster.caFile}`,
+          `sasl.mechanism=${mechanism}`,
+          ...login,
+        ];
+        const flags = [
+          '-q',
+          '-b',
+          formatAddress(address),
+          '-t',
+          'lines',
+          ...settings.flatMap((setting) => ['-X', setting]),
+        ];
+        return run('kcat', [...flags, ...args], { timeoutMs: 30_000 });
+      };
+      const file = join(cluster.directory, 'line');
+      // Recent brokers reject the SCRAM login of older librdkafka releases, with or without a gateway.
+      const direct = await kcat('SCRAM-SHA-512', '-L', '-m', '2', '-b', cluster.secureBootstrap);
+      if (direct.code !== 0)
+        console.log('      SCRAM skipped: the broker itself rejects this kcat');
+      const mechanisms = MECHANISMS.filter(
+        (name) => direct.code === 0 || !name.startsWith('SCRAM'),
+      );
+      for (const mechanism of mechanisms) {
+        writeFileSync(file, mechanism);
+        const { code, output } = await kcat(mechanism, '-P', file);
+        expect(code, output).to.equal(0);
+      }
+      expect((await kcat('PLAIN', '-C', '-e')).output).to.equal(`${mechanisms.join('\n')}\n`);
+    });
+
+    it('lets no incomplete login reach a handler (SEC-9)', async () => {
+      const token = [{ alg: 'none' }, { sub: 'admin', iat: 1, exp: 2 }].map((part) =>
+        Buffer.from(JSON.stringify(part)).toString('base64url'),
+      );
+      for (const [mechanism, message, errorCode] of [
+        ['PLAIN', '\0admin\0wrong-secret', ERROR_CODES.SASL_AUTHENTICATION_FAILED],
+        ['SCRAM-SHA-512', 'n,,n=admin,r=nonce', ERROR_CODES.NONE],
+        ['OAUTHBEARER', `n,,\x01auth=Bearer ${token.join('.')}.\x01\x01`, ERROR_CODES.NONE],
+      ] as const) {
+        const connection = await open(address, { 'security.protocol': 'SSL' });
+        await connection.request('SaslHandshake', { mechanism });
+        expect(
+          await connection.request('SaslAuthenticate', { authBytes: Buffer.from(message) }),
+        ).to.include({ errorCode });
+        await rejectionOf(
+          connection.request(
+            'StreamsGroupHeartbeat',
+            joinRequest('intruder', 'm', { sourceTopics: [TOPIC] }),
+          ),
+        );
+      }
+      expect(await get('/groups'))
+        .to.include('"app"')
+        .and.not.to.include('intruder');
+    });
+
+    it("names a missing CREATE right, and deletes a group with the client's rights (SEC-7)", async () => {
+      await cluster.addAcls('carol', [
+        ['ALL', 'GROUP', 'c'],
+        ['DESCRIBE', 'TOPIC', '*'],
+        ['CREATE', 'TOPIC', 'c-1'],
+      ]);
+      const carol = await connect('carol');
+      const topics = [{ name: 'c-1' }, { name: 'c-2' }];
+      const request = joinRequest('c', 'm', {
+        sourceTopics: [TOPIC],
+        stateChangelogTopics: topics,
+      });
+      await waitFor('the status', async () => {
+        const { status } = await carol.request('StreamsGroupHeartbeat', request);
+        return status?.find(({ statusDetail }) =>
+          statusDetail.endsWith('c-1, c-2; CREATE is not authorized on c-2'),
+        );
+      });
+      expect(await get('/api/group?group=c')).to.include('lacks the CREATE permission on c-2');
+      await carol.request('StreamsGroupHeartbeat', {
+        groupId: 'c',
+        memberId: 'm',
+        memberEpoch: -1,
+      });
+      const { results } = await carol.request('DeleteGroups', { groupsNames: ['c'] });
+      expect(results[0]?.errorCode).to.equal(ERROR_CODES.NONE);
+      expect((await carol.request('ListGroups', {})).groups).to.deep.equal([]);
+    });
+
+    ownCredentialsCases(() => cluster);
+
+    it('runs an exactly-once application through re-authentications, without a rebalance (SEC-12, SEC-16)', async () => {
+      while (performance.now() - stable.sinceMs < 4 * SESSION_MS) {
+        await produceRound();
+        await sleep(500);
+      }
+      expect(await application.finalCounts('out', rounds)).to.deep.equal(Array(KEYS).fill(rounds));
+      expect((await application.read('out', KEYS * rounds)).records).to.equal(KEYS * rounds);
+      expect(await describeApplication()).to.include({
+        groupState: 'Stable',
+        groupEpoch: stable.groupEpoch,
+      });
+    });
+
+    it('lacks no right except for the check of topic configs, and names that one', async () => {
+      await waitFor('the lag', async () => /"lag":\{/.exec(await get('/api/groups')) ?? undefined);
+      const brokerLog = readFileSync(join(cluster.directory, '1/broker.log'), 'utf8');
+      const denials = brokerLog.matchAll(/User:headgate is Denied operation = (\w+)/g);
+      expect([...new Set(Array.from(denials, ([, operation]) => operation))]).to.deep.equal([
+        'DESCRIBE_CONFIGS',
+      ]);
+      await gateway.waitForLine(gateway.err, /grant the DESCRIBE_CONFIGS permission/);
+    });
+
+    it('writes no password, token or key to its log, admin API or store', async () => {
+      const files = readdirSync(join(cluster.directory, 'gateway'), {
+        recursive: true,
+        withFileTypes: true,
+      });
+      const stored = files
+        .filter((file) => file.isFile())
+        .map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'latin1'));
+      const responses = await Promise.all(
+        ['/metrics', '/groups/app', '/api/group?group=app'].map(get),
+      );
+      const configs = await tool('admin', 'kafka-configs', '--describe', '--all', '--broker', '1');
+      const text = [...gateway.out, ...gateway.err, ...responses, configs, ...stored].join('\n');
+      const keyLine =
+        readFileSync(join(cluster.directory, 'tls/gateway.key'), 'utf8').split('\n')[2] ?? '';
+      const tokenHeader = Buffer.from('{"alg":"none').toString('base64url');
+      const markers = ['Authentication failed', 'Authorization denied'];
+      expect(
+        [...markers, '-secret', tokenHeader, keyLine].filter((part) => text.includes(part)),
+      ).to.deep.equal(markers);
+    });
+  });
+}
+
+function differences(actual: Verdicts, ignored: RegExp | undefined): string[] {
+  return Object.keys(reference)
+    .filter((key) => actual[key] !== reference[key] && !ignored?.test(key))
+    .map((key) => `${key}: ${actual[key]}, but Kafka gives ${reference[key]}`);
+}
