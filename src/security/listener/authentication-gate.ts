@@ -66,7 +66,7 @@ export class AuthenticationGate {
     };
     const table = new Map<number, Handler>();
     for (const [key, handler] of handlers) {
-      table.set(key, (request) => (gateOf(request).admits(key) ? handler(request) : 'close'));
+      table.set(key, (request) => gateOf(request).pass(request, handler));
     }
     table.set(apis.SaslHandshake.key, (request) => gateOf(request).handshake(request, backend));
     table.set(apis.SaslAuthenticate.key, (request) => gateOf(request).authenticate(request));
@@ -80,6 +80,12 @@ class ConnectionGate {
   readonly #options: GateOptions;
   #state: State = { name: 'connected' };
   #cancelDeadline: () => void;
+  #pendingRequests = 0;
+  #onDrained: (() => void) | undefined;
+  readonly #completeRequest = () => {
+    this.#pendingRequests -= 1;
+    if (this.#pendingRequests === 0) this.#onDrained?.();
+  };
 
   constructor(connection: ClientConnection, options: GateOptions) {
     this.#connection = connection;
@@ -92,8 +98,18 @@ class ConnectionGate {
     });
   }
 
-  /** Decides whether a request other than the two SASL requests may reach its handler. */
-  admits(apiKey: number): boolean {
+  /** Passes a request other than the two SASL requests to its handler, if the state allows it. */
+  pass(request: IncomingRequest, handler: Handler): ReturnType<Handler> {
+    if (!this.#admits(request.apiKey)) return 'close';
+    const result = handler(request);
+    if (result instanceof Promise) {
+      this.#pendingRequests += 1;
+      result.then(this.#completeRequest, this.#completeRequest);
+    }
+    return result;
+  }
+
+  #admits(apiKey: number): boolean {
     const state = this.#state;
     if (state.name === 'authenticated') {
       const { expiresMs } = state;
@@ -128,8 +144,10 @@ class ConnectionGate {
     }
     const enabled = this.#options.mechanisms;
     if (!enabled.includes(mechanism)) return this.#rejectMechanism(request, enabled);
-    if (state.name === 'authenticated') this.#cancelDeadline = this.#startDeadline();
-    return this.#consult(backend.handshake(mechanism, request), (result) => {
+    const begin = () => backend.handshake(mechanism, request);
+    const verdict =
+      state.name === 'authenticated' ? this.#prepareReauthentication().then(begin) : begin();
+    return this.#consult(verdict, (result) => {
       const mechanisms = result.mechanisms.filter((name) => enabled.includes(name));
       if (result.exchange === undefined) return this.#rejectMechanism(request, mechanisms);
       this.#state = { name: 'exchanging', mechanism, exchange: result.exchange };
@@ -150,6 +168,22 @@ class ConnectionGate {
     return this.#consult(state.exchange.step(authBytes, request), (step) =>
       this.#advance(step, state.mechanism, request),
     );
+  }
+
+  /**
+   * Waits for earlier requests, which have their own deadlines. They may still need the upstream
+   * connection, which accepts only SASL requests during an exchange, and the exchange cannot finish
+   * first because its responses are queued behind theirs.
+   */
+  async #prepareReauthentication(): Promise<void> {
+    if (this.#pendingRequests > 0) {
+      await new Promise<void>((resolve) => {
+        this.#onDrained = resolve;
+      });
+      this.#onDrained = undefined;
+    }
+    if (this.#connection.isClosed) throw new Error('the client has disconnected');
+    this.#cancelDeadline = this.#startDeadline();
   }
 
   #advance(step: SaslStep, mechanism: string, request: IncomingRequest): ReturnType<Handler> {

@@ -165,6 +165,30 @@ describe('AuthenticationGate', () => {
     await expectRejected('timeout');
   });
 
+  it('starts a re-authentication and its deadline only after earlier requests complete', async () => {
+    await pipeline(...login());
+    const startedMs = server.clock.nowMs();
+    let waitedMs = 0;
+    backend = {
+      handshake(mechanism) {
+        waitedMs = server.clock.nowMs() - startedMs;
+        return users.handshake(mechanism);
+      },
+    };
+    const rebalanceTimeoutMs = 3 * AUTHENTICATION_TIMEOUT_MS;
+    const responses = pipeline(
+      client.request('JoinGroup', 2, { rebalanceTimeoutMs }),
+      list(),
+      ...login(),
+      list(),
+    );
+    await until(() => server.served.length > 0);
+    await server.clock.advance(rebalanceTimeoutMs);
+    await responses;
+    expect(waitedMs).to.equal(rebalanceTimeoutMs);
+    expect(server.served.map(({ generation }) => generation)).to.deep.equal([1, 2]);
+  });
+
   it('closes an expired session at its next request (SEC-13)', async () => {
     await pipeline(...login());
     await server.clock.advance(LIFETIME_MS);

@@ -17,7 +17,10 @@ export const AUTHENTICATION_TIMEOUT_MS = 10_000;
 
 export type SecureListener = Awaited<ReturnType<typeof openSecureListener>>;
 
-/** Opens a listener with a manual clock. `served` has the session of each ListGroups that it handled. */
+/**
+ * Opens a listener with a manual clock. `served` has the session of each ListGroups that it handled,
+ * and JoinGroup takes as long as its rebalance timeout.
+ */
 export async function openSecureListener(options: {
   readonly backend?: SaslBackend;
   readonly tls?: Pick<TlsAcceptorOptions, 'context' | 'clientAuth'>;
@@ -40,6 +43,11 @@ export async function openSecureListener(options: {
   });
   const handlers = new Map([
     bindHandler('ApiVersions', () => ({})),
+    bindHandler(
+      'JoinGroup',
+      ({ rebalanceTimeoutMs }) =>
+        new Promise((resolve) => clock.after(rebalanceTimeoutMs, () => resolve({}))),
+    ),
     bindHandler('ListGroups', (_, { connection }) => {
       served.push(connection.session);
       return {};
