@@ -1,0 +1,87 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'chai';
+import { ClientConnection } from '../../src/client/connection.ts';
+import { ScriptedMember } from '../../src/client/member.ts';
+import { systemClock } from '../../src/lib/clock.ts';
+import { ERROR_CODES } from '../../src/wire/errors.ts';
+import { ClassicCoordinator } from '../support/gateway/classic-coordinator.ts';
+import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { HeadgateProcess } from '../support/headgate-process.ts';
+import { freePorts } from '../support/oracle.ts';
+import { parseSamples } from '../support/server/metric-samples.ts';
+import { mountFakeKafka } from '../support/store/fake-kafka.ts';
+
+/** One of these groups is in the lower half of the 50 shards, and the other in the upper half. */
+const GROUP_IDS = ['a', 'e'];
+
+async function eventually(read: () => Promise<unknown>, expected: unknown): Promise<void> {
+  const deadlineMs = performance.now() + 20_000;
+  let actual = await read();
+  while (actual !== expected && performance.now() < deadlineMs)
+    actual = await sleep(100).then(read);
+  expect(actual).to.equal(expected);
+}
+
+describe('two instances with default settings', function () {
+  this.timeout(90_000);
+  let cluster: FakeCluster;
+
+  before(async () => {
+    cluster = await FakeCluster.open(systemClock);
+    cluster.setTopic('in', 1);
+    mountFakeKafka(cluster);
+  });
+
+  after(async () => {
+    await HeadgateProcess.killAll();
+    await cluster.stop();
+  });
+
+  it('share the shards, and hand them over on SIGTERM without a rebalance', async () => {
+    const coordinator = new ClassicCoordinator(systemClock).mount(cluster);
+    const adminPort = await freePorts(1);
+    const get = (path: string) => fetch(`http://127.0.0.1:${adminPort}${path}`);
+    const activeShards = async () =>
+      parseSamples(await (await get('/metrics')).text())['headgate_shards{state="active"}'];
+    const serve = (admin: string) =>
+      new HeadgateProcess([
+        ...['serve', '--upstream', `127.0.0.1:${cluster.broker(1).port}`],
+        ...['--set', 'store=kafka', '--port', '0', '--admin-port', admin],
+      ]);
+    const leaving = serve('off');
+    const [address] = await Promise.all([serve(String(adminPort)).ready(), leaving.ready()]);
+    await eventually(activeShards, 25);
+    expect((await get('/health/ready')).status).to.equal(200);
+
+    const members = await Promise.all(
+      GROUP_IDS.map(async (groupId) => {
+        const connection = await ClientConnection.open(address, { clientId: 'test' });
+        const member = new ScriptedMember(connection, { groupId, topics: ['in'] });
+        await eventually(async () => (await member.join()).errorCode, ERROR_CODES.NONE);
+        await eventually(() => member.acknowledge().then(() => member.owned.activeTasks.length), 1);
+        return { groupId, connection, member, memberEpoch: member.memberEpoch };
+      }),
+    );
+
+    expect(await leaving.kill('SIGTERM')).to.equal(0);
+    expect(coordinator.groups.get('headgate-instances')?.members).to.have.length(1);
+    await eventually(activeShards, 50);
+    for (const { groupId, connection, member, memberEpoch } of members) {
+      const commit = {
+        groupId,
+        memberId: member.memberId,
+        generationIdOrMemberEpoch: memberEpoch,
+        topics: [{ name: 'in', partitions: [{ partitionIndex: 0, committedOffset: 7n }] }],
+      };
+      await eventually(
+        () =>
+          connection
+            .request('OffsetCommit', commit)
+            .then(() => cluster.group(groupId).offsets.get('in 0')),
+        7n,
+      );
+      expect(await member.heartbeat()).to.include({ errorCode: ERROR_CODES.NONE, memberEpoch });
+      member.close();
+    }
+  });
+});
