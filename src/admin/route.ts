@@ -43,11 +43,14 @@ export const GROUP_ERRORS = { 404: 'The group does not exist' };
 
 export function requireGroup(
   groupId: string,
-  { coordinator }: Pick<AdminSources, 'coordinator'>,
+  { coordinator, migrations }: Pick<AdminSources, 'coordinator' | 'migrations'>,
 ): GroupView {
   const view = coordinator.view(groupId);
-  if (view === undefined) throw new HttpError(404, `Cannot find streams group "${groupId}"`);
-  return view;
+  if (view !== undefined) return view;
+  throw new HttpError(
+    404,
+    migrations?.waitingMessage(groupId) ?? `Cannot find streams group "${groupId}"`,
+  );
 }
 
 export function json(value: object): HttpResponse {

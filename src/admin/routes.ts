@@ -9,6 +9,7 @@ import { readChartModel } from '../charts/chart-model.ts';
 import { renderChart } from '../charts/render-chart.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import type { DescriptionReader } from '../description/history.ts';
+import type { MigrationAdmin } from '../gateway/migration/status.ts';
 import { containsWord } from '../history/contains-word.ts';
 import { searchJournal } from '../history/search.ts';
 import type { Secret } from '../lib/secret.ts';
@@ -19,6 +20,7 @@ import { type BackupSource, openBackupStream } from './backup-stream.ts';
 import { consoleAssetRoutes } from './console-assets.ts';
 import { HttpError } from './http-error.ts';
 import { instanceRoutes } from './instance-routes.ts';
+import { migrationRoutes } from './migration-routes.ts';
 import { describeApi } from './openapi.ts';
 import { compilePattern } from './pattern.ts';
 import {
@@ -51,6 +53,8 @@ export type AdminSources = {
   readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'problem' | 'shards'>;
   readonly journal: JournalReader;
   readonly topics: TopicLookup;
+  /** Undefined in standalone mode. */
+  readonly migrations?: MigrationAdmin | undefined;
   /** Undefined if topology descriptions are disabled. */
   readonly descriptions?: DescriptionReader | undefined;
   /** Undefined if the store is in memory. */
@@ -143,6 +147,7 @@ const routes: readonly Route[] = [
   },
   ...instanceRoutes,
   ...topologyRoutes,
+  ...migrationRoutes,
   ...consoleAssetRoutes,
   {
     path: ['charts', ':file'],

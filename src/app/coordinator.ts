@@ -138,6 +138,7 @@ async function start(
       : createGatewayMode({
           config,
           upstream: config.upstream,
+          settings,
           addresses: storage.addresses,
           clusterStore: storage.cluster,
           storeId: storage.storeId,
@@ -209,6 +210,7 @@ async function start(
     topicCreator: mode.topicCreator,
     pool,
     readLag: mode.readLag,
+    migrations: mode.gateway?.migrations,
     clock: systemClock,
     log,
   });

@@ -3,6 +3,7 @@ import type {
   ChangelogsPort,
   GroupWatcher,
   Log,
+  SettingsPort,
   TopicCreatorPort,
   TopicsPort,
 } from '../../actors/ports.ts';
@@ -56,7 +57,9 @@ export type DeploymentMode = {
   ready(): Promise<void>;
   isReachable(): boolean;
   /** Registers the metrics that exist only in this mode. */
-  registerMetrics(metrics: Pick<Metrics, 'watchPlaceholders' | 'watchUpstream'>): void;
+  registerMetrics(
+    metrics: Pick<Metrics, 'watchPlaceholders' | 'watchUpstream' | 'watchMigrations'>,
+  ): void;
   close(): void;
 };
 
@@ -95,6 +98,7 @@ export function createStandaloneMode(dependencies: {
 export function createGatewayMode(dependencies: {
   config: Config;
   upstream: UpstreamConfig;
+  settings: SettingsPort;
   addresses: StoredAddresses;
   clusterStore: ClusterStore;
   storeId: string;
@@ -115,6 +119,8 @@ export function createGatewayMode(dependencies: {
     topicListPollMs: upstream.topicListPollMs,
     createTimeoutMs: CREATE_TOPICS_TIMEOUT_MS,
     streamsEnabled: config.streamsEnabled,
+    migrationPolicy: config.behaviour.migrationPolicy,
+    settings: dependencies.settings,
     isValidJoin: (join) => isValidJoin(join, config),
     shardCount: config.shards.count,
     placeholderSessionTimeoutMs: upstream.placeholderSessionTimeoutMs,
@@ -158,6 +164,7 @@ export function createGatewayMode(dependencies: {
     registerMetrics: (metrics) => {
       metrics.watchPlaceholders(() => gateway.placeholders());
       metrics.watchUpstream(gateway);
+      metrics.watchMigrations(gateway.migrations);
     },
     close: () => gateway.close(),
   };

@@ -37,6 +37,7 @@ export async function startAdmin(
     descriptions: dependencies.descriptions,
     journal: dependencies.storage.journal,
     topics: dependencies.mode.topics,
+    migrations: dependencies.mode.gateway?.migrations,
     backup: dependencies.storage.backup,
     metrics: dependencies.metrics,
     hasJoined: () => dependencies.ha?.ownership.isRunning,

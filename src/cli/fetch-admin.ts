@@ -19,13 +19,14 @@ export type AdminEndpoint = HostPort & {
 type HttpResponse = { readonly status: number; readonly body: string };
 
 /**
- * Sends a GET request to the admin API and returns the JSON body, without validating its type.
+ * Sends a request to the admin API and returns the JSON body, without validating its type.
  *
  * @param path The path and query, already percent-encoded.
+ * @param post The JSON body of a POST request. Without it, the method is GET.
  * @throws {CommandError} If the server is unreachable, times out or returns an error.
  */
-export async function fetchAdmin<T>(admin: AdminEndpoint, path: string): Promise<T> {
-  const { status, body: json } = await getWithTimeout(admin, path);
+export async function fetchAdmin<T>(admin: AdminEndpoint, path: string, post?: object): Promise<T> {
+  const { status, body: json } = await exchangeWithTimeout(admin, path, post);
   const body = tryParseJson(json);
   if (status === 200 && body !== undefined) return body as T;
   throw responseError(admin, status, body);
@@ -71,10 +72,14 @@ function responseError(admin: AdminEndpoint, status: number, body: unknown): Com
   return new CommandError(`${reason} (--admin ${formatHostPort(admin)})`);
 }
 
-async function getWithTimeout(admin: AdminEndpoint, path: string): Promise<HttpResponse> {
+async function exchangeWithTimeout(
+  admin: AdminEndpoint,
+  path: string,
+  post?: object,
+): Promise<HttpResponse> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   try {
-    return await get(admin, path, signal);
+    return await exchange(admin, path, signal, post);
   } catch (error) {
     throw connectionError(admin, error, signal);
   }
@@ -89,17 +94,33 @@ function connectionError(admin: AdminEndpoint, error: unknown, signal: AbortSign
 }
 
 /** Uses `node:http` because `fetch` rejects the ports that browsers block, such as 10080. */
-function send({ host, port, tls, token }: AdminEndpoint, path: string, signal: AbortSignal) {
-  const headers = token === undefined ? {} : { authorization: `Bearer ${token.reveal()}` };
-  const options = { host, port, path, headers, signal, agent: false, ...tls };
+function send(
+  { host, port, tls, token }: AdminEndpoint,
+  path: string,
+  signal: AbortSignal,
+  post?: object,
+) {
+  const headers = {
+    ...(token && { authorization: `Bearer ${token.reveal()}` }),
+    ...(post && { 'content-type': 'application/json' }),
+  };
+  const method = post === undefined ? 'GET' : 'POST';
+  const options = { host, port, method, path, headers, signal, agent: false, ...tls };
   const start = tls === undefined ? request : requestSecurely;
   return new Promise<IncomingMessage>((resolve, reject) => {
-    start(options, resolve).once('error', reject).end();
+    start(options, resolve)
+      .once('error', reject)
+      .end(post && JSON.stringify(post));
   });
 }
 
-async function get(admin: AdminEndpoint, path: string, signal: AbortSignal): Promise<HttpResponse> {
-  const response = await send(admin, path, signal);
+async function exchange(
+  admin: AdminEndpoint,
+  path: string,
+  signal: AbortSignal,
+  post?: object,
+): Promise<HttpResponse> {
+  const response = await send(admin, path, signal, post);
   const body = await text(response).catch((cause: unknown) => {
     throw new Error(INCOMPLETE, { cause });
   });

@@ -25,6 +25,7 @@ import {
   showMembers,
   showOffsets,
 } from './groups/groups.ts';
+import { addMigrationCommand } from './groups/migration.ts';
 import { addResetOffsetsCommand } from './groups/reset-offsets.ts';
 import { addTopologyCommand } from './groups/topology.ts';
 import { addWhyCommand } from './groups/why.ts';
@@ -165,6 +166,7 @@ function addGroups(program: Command, io: CommandIo): void {
     });
   addWhyCommand(groups, io);
   addTopologyCommand(groups, io);
+  addMigrationCommand(groups, io);
 }
 
 type VisualizeFlags = {

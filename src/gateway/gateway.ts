@@ -27,6 +27,7 @@ import { allTopicsFetcher, topicFetcher } from '../upstream/fetch-metadata.ts';
 import { type LagReader, lagReader } from '../upstream/group-lag.ts';
 import { UpstreamPool } from '../upstream/pool.ts';
 import { apis } from '../wire/apis.ts';
+import { ERROR_CODES } from '../wire/errors.ts';
 import { GatewayApiVersions } from './api-versions.ts';
 import { ConfigHandlers } from './handlers/configs.ts';
 import { GroupAdminHandlers } from './handlers/group-admin.ts';
@@ -35,6 +36,9 @@ import { HeartbeatGuard, type HeartbeatGuardDependencies } from './handlers/hear
 import { OffsetCommits } from './handlers/offset-commits.ts';
 import { offsetDeleteHandler } from './handlers/offset-deletes.ts';
 import { offsetFetchHandler } from './handlers/offset-fetches.ts';
+import { ClassicRouter } from './migration/classic-router.ts';
+import { describeWaiting } from './migration/describe-waiting.ts';
+import { Migrations, type MigrationsDependencies } from './migration/migrations.ts';
 import { GroupExpiry } from './placeholder/group-expiry.ts';
 import { KeyedLocks } from './placeholder/keyed-locks.ts';
 import type { GroupOwnership, PlaceholderStatus } from './placeholder/placeholder.ts';
@@ -47,7 +51,7 @@ import {
   type GatewaySecurityOptions,
 } from './security/gateway-security.ts';
 
-export type GatewayDependencies = {
+export type GatewayDependencies = Pick<MigrationsDependencies, 'migrationPolicy' | 'settings'> & {
   /** `upstream.bootstrap.servers`. */
   readonly bootstrap: readonly Address[];
   readonly upstreamSecurity?: ClientSecurity;
@@ -106,6 +110,7 @@ export interface Gateway {
   readonly readLag: LagReader;
   readonly security: GatewaySecurity | undefined;
   readonly groupWatcher: GroupWatcher;
+  readonly migrations: Migrations;
   /**
    * Builds the handlers of all advertised APIs, by API key.
    *
@@ -205,10 +210,12 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     ownership: deps.ownership,
     sessionTimeoutMs: deps.placeholderSessionTimeoutMs,
     stateOf: (groupId) => coordinator().view(groupId)?.group.state,
+    topicsOf: (groupId) => topicsOf(coordinator(), groupId),
   });
+  const migrations = new Migrations({ ...deps, upstream, placeholders });
   const groupExpiry = new GroupExpiry({ ...deps, upstream, placeholders });
   const monitor = new ClusterMonitor({ pool, clusterMap, store: deps.clusterStore, clock, log });
-  const shardWatchers: ShardWatcher[] = [placeholders];
+  const shardWatchers: ShardWatcher[] = [migrations, placeholders];
 
   function handlers(local: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
     const shared = {
@@ -218,6 +225,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       upstream,
       clusterMap,
       placeholders,
+      migrations,
       topics,
       log,
     };
@@ -275,7 +283,18 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       ...new ConfigHandlers({ forwarder, local }).handlers(),
     ];
     for (const [key, handler] of dedicatedHandlers) table.set(key, handler);
-    return table;
+    const describe = local.get(apis.StreamsGroupDescribe.key);
+    if (describe !== undefined)
+      table.set(apis.StreamsGroupDescribe.key, describeWaiting(describe, migrations));
+    const classic = new ClassicRouter({
+      ...shared,
+      clock,
+      local,
+      ordinary: table,
+      requireRead: async (request, groupId) =>
+        security?.layer.requireRead(request, groupId) ?? ERROR_CODES.NONE,
+    });
+    return new Map([...table, ...classic.handlers()]);
   }
 
   return {
@@ -288,8 +307,13 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       fetchTopicConfigs(wanted, (request) => upstream.requestAny('DescribeConfigs', request)),
     changelogs,
     readLag: lagReader(upstream),
+    migrations,
     groupWatcher: {
-      groupChanged: (groupId, state) => placeholders.groupChanged(groupId, state),
+      groupChanged(groupId, state) {
+        // A migration that starts suspends the placeholder, which must not join first.
+        migrations.groupChanged(groupId);
+        placeholders.groupChanged(groupId, state);
+      },
       shardLoaded(shard, groupIds) {
         for (const watcher of shardWatchers) watcher.shardLoaded?.(shard, groupIds);
       },
@@ -306,7 +330,10 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       apiVersions.checkBrokers();
       topics.start();
       groupExpiry.start();
-      void monitor.run(deps.metadataPollMs, () => placeholders.sweep(coordinator().groupIds()));
+      void monitor.run(deps.metadataPollMs, () => {
+        placeholders.sweep(coordinator().groupIds());
+        migrations.sweep();
+      });
     },
     clusterId: () => clusterMap.clusterId,
     isReachable: () => monitor.isReachable,
@@ -318,6 +345,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       topics.stop();
       changelogs.close();
       groupExpiry.stop();
+      migrations.close();
       placeholders.close();
       pool.close();
     },
@@ -326,14 +354,16 @@ export function createGateway(deps: GatewayDependencies): Gateway {
 
 const namesByTopology = new WeakMap<Topology, readonly string[]>();
 
-/** Yields the topics that the groups' current topologies read or write. */
+/** Returns the topics that the group's current topology reads or writes. */
+function topicsOf(coordinator: GroupCoordinator, groupId: string): readonly string[] {
+  const view = coordinator.view(groupId);
+  const topology = view && effectiveTopology(view.group, view.transient);
+  if (topology === undefined) return [];
+  const names = namesByTopology.get(topology) ?? requiredTopics(topology);
+  namesByTopology.set(topology, names);
+  return names;
+}
+
 function* namesInUse(coordinator: GroupCoordinator): Iterable<string> {
-  for (const groupId of coordinator.groupIds()) {
-    const view = coordinator.view(groupId);
-    const topology = view && effectiveTopology(view.group, view.transient);
-    if (topology === undefined) continue;
-    const names = namesByTopology.get(topology) ?? requiredTopics(topology);
-    namesByTopology.set(topology, names);
-    yield* names;
-  }
+  for (const groupId of coordinator.groupIds()) yield* topicsOf(coordinator, groupId);
 }

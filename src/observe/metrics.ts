@@ -18,6 +18,7 @@ import {
 import { addGauge } from './gauges.ts';
 import { type GroupLookup, GroupMetrics } from './group-metrics.ts';
 import { LEGACY_PROCESS_METRICS, withLegacyNames } from './legacy-names.ts';
+import { addMigrationMetrics, type MigrationSource } from './migration-metrics.ts';
 import { addOwnershipMetrics, type OwnershipSource } from './ownership-metrics.ts';
 import { addRelayMetrics, type RelayStatistics } from './relay-metrics.ts';
 import { SecondsHistogram, type SecondsSeries } from './seconds-histogram.ts';
@@ -51,6 +52,7 @@ export type Metrics = {
   watchShards(shards: () => readonly ShardStatus[]): void;
   /** Registers the gauge of the gateway's placeholders by state. */
   watchPlaceholders(counts: () => PlaceholderCounts): void;
+  watchMigrations(source: MigrationSource): void;
   watchUpstream(upstream: UpstreamHealth): void;
   watchRelay(statistics: RelayStatistics): void;
   watchOwnership(source: OwnershipSource): void;
@@ -94,6 +96,7 @@ export function createMetrics({
       shards = source;
     },
     watchPlaceholders: (counts) => addPlaceholderMetrics(registry, counts),
+    watchMigrations: (source) => addMigrationMetrics(registry, source),
     watchUpstream: (upstream) => addUpstreamMetrics(registry, upstream),
     watchRelay: (statistics) => addRelayMetrics(registry, statistics),
     watchOwnership: (source) => addOwnershipMetrics(registry, source),

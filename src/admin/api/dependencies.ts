@@ -8,6 +8,7 @@ import type {
 } from '../../../actors/ports.ts';
 import type { ShardActor } from '../../../actors/shard/shard-actor.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
+import type { MigrationAdmin } from '../../gateway/migration/status.ts';
 import type { HistoryRecorder } from '../../history/recorder.ts';
 import type { JournalReader } from '../../store/level/level-journal.ts';
 import type { LagReader } from '../../upstream/group-lag.ts';
@@ -25,6 +26,7 @@ export type ApiDependencies = {
   readonly pool: Pick<AssignorPort, 'assign' | 'forget'>;
   /** Undefined in standalone mode, where topics hold no records. */
   readonly readLag: LagReader | undefined;
+  readonly migrations?: MigrationAdmin | undefined;
   readonly clock: Clock;
   readonly log: Log;
 };

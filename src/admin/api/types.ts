@@ -32,6 +32,7 @@ export type FindingKind =
   | 'heartbeat'
   | 'staleTopology'
   | 'missingTags'
+  | 'migration'
   | 'warmup';
 
 export type Finding = {

@@ -8,9 +8,11 @@ import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import { UpstreamError } from '../../upstream/upstream-error.ts';
 import type { RequestOf } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
+import type { Migrations } from '../migration/migrations.ts';
 import type { PlaceholderStatus } from '../placeholder/placeholder.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import { readPrefix } from '../proxy/request-prefix.ts';
@@ -18,6 +20,7 @@ import { readPrefix } from '../proxy/request-prefix.ts';
 export type HeartbeatGuardDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly placeholders: Placeholders;
+  readonly migrations: Pick<Migrations, 'admit' | 'removePredecessors'>;
   readonly topics: UpstreamTopics;
   readonly clock: Clock;
   /** The standalone StreamsGroupHeartbeat handler. */
@@ -75,7 +78,7 @@ export class HeartbeatGuard {
   }
 
   handler(): Handler {
-    const { placeholders, local } = this.deps;
+    const { placeholders, migrations, local } = this.deps;
     return (request) => {
       const { groupId, memberId, memberEpoch } = readMemberFields(request);
       if (placeholders.isFenced(groupId)) {
@@ -83,7 +86,10 @@ export class HeartbeatGuard {
       }
       if (memberEpoch < JOIN_EPOCH) return local(request);
       if (memberEpoch > JOIN_EPOCH && this.groupsWithMetadata.has(groupId)) return local(request);
-      return this.defer(request, groupId, memberEpoch === JOIN_EPOCH ? undefined : memberId);
+      if (memberEpoch > JOIN_EPOCH) return this.defer(request, groupId, memberId);
+      return this.defer(request, groupId, undefined).finally(() =>
+        migrations.removePredecessors(groupId, memberId),
+      );
     };
   }
 
@@ -123,10 +129,27 @@ export class HeartbeatGuard {
       const client = { clientId, apiVersion, clientHost: connection.clientHost };
       const rejection = await this.deps.coordinator().validateFirstJoin(join, client);
       if (rejection !== undefined) return [rejection.error, rejection.text];
+      return this.claimGroup(join);
     }
     // As in Kafka, a group authorization error takes precedence over a topic authorization error.
     const status = await this.deps.placeholders.ensureJoined(groupId);
-    return status === 'joined' ? topics : PLACEHOLDER_ERRORS[status];
+    return status === 'joined' || status === 'conflict' ? topics : PLACEHOLDER_ERRORS[status];
+  }
+
+  /** Joins the placeholder, after taking the group over if a classic application is using it. */
+  private async claimGroup(join: RequestOf<'StreamsGroupHeartbeat'>): Promise<Outcome> {
+    const { migrations, placeholders } = this.deps;
+    const obstacle = await migrations.admit(join).catch((error: unknown) => {
+      if (error instanceof UpstreamError) return error;
+      throw error;
+    });
+    if (typeof obstacle === 'string') return ['COORDINATOR_LOAD_IN_PROGRESS', obstacle];
+    const status = await placeholders.ensureJoined(join.groupId);
+    if (status === 'joined') return 'ready';
+    // A conflict stops the client, so it must be certain that the group cannot be taken over.
+    return PLACEHOLDER_ERRORS[
+      status === 'conflict' && obstacle !== undefined ? 'unavailable' : status
+    ];
   }
 
   /**

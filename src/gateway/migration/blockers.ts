@@ -181,7 +181,10 @@ export function handBackBlockers(
     const remedy = 'Resume the instance, or wait until its session expires.';
     return memberBlocker('silentMember', member, 'has not sent a recent heartbeat', remedy);
   });
-  return group.state === 'Stable' ? blockers : [...blockers, REBALANCING];
+  // A group that is not ready may need a classic leader to create its internal topics.
+  return group.state === 'Stable' || group.state === 'NotReady'
+    ? blockers
+    : [...blockers, REBALANCING];
 }
 
 function isResponsive(member: ObservedMember | undefined, nowMs: number): boolean {

@@ -5,6 +5,7 @@ import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { apis } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
+import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { withBody } from '../proxy/local-response.ts';
 import {
@@ -30,8 +31,7 @@ export type ClassicRouterDependencies = {
   readonly ordinary: ReadonlyMap<number, Handler>;
   /** Resolves to the error code that a client without READ on the group must get. */
   readonly requireRead: (request: IncomingRequest, groupId: string) => Promise<number>;
-  /** Whether the group's topic metadata is loaded and no other gateway has taken the group over. */
-  readonly canServe: (groupId: string) => Promise<boolean>;
+  readonly placeholders: Pick<Placeholders, 'isFenced'>;
 };
 
 type Call = { readonly api: GatedApi; readonly groupId: string; readonly request: IncomingRequest };
@@ -70,7 +70,7 @@ export class ClassicRouter {
   }
 
   async #routeWhenReady(call: Call, releaseNext: () => void): Promise<HandlerResult> {
-    const { coordinator, migrations, clock, requireRead, canServe } = this.#deps;
+    const { coordinator, migrations, clock, requireRead } = this.#deps;
     const { api, groupId, request } = call;
     // The authorization layer covers a request only if its streams group existed when it arrived.
     const isCovered = coordinator().view(groupId) !== undefined && !migrations.isMigrating(groupId);
@@ -79,10 +79,8 @@ export class ClassicRouter {
     const deadlineMs = clock.monotonicMs() + HOLD_MAX_MS;
     while (clock.monotonicMs() < deadlineMs) {
       // Without its shard, a hosted member cannot be recognized. The cluster would reject its id.
-      const { error, state = 'Empty' } = await coordinator().streamsGroup(groupId);
+      const { error } = await coordinator().streamsGroup(groupId);
       if (error !== 'NONE') return api === 'JoinGroup' ? 'close' : retryLater(api, request);
-      const isHosted = state !== 'Empty' && !isCommit(api);
-      if (isHosted && !(await canServe(groupId))) break;
       // Nothing is awaited between this check and the dispatch, so a hold misses no request.
       const released = migrations.gate.released(groupId);
       if (released === undefined) {
@@ -93,19 +91,21 @@ export class ClassicRouter {
       if (this.#isHostedHeartbeat(call)) return replyWithCode(api, request, ERROR_CODES.NONE);
       await withTimeout(clock, deadlineMs - clock.monotonicMs(), released);
     }
-    if (!isCommit(api)) coordinator().extendSession(groupId, decodeBody(api, request).memberId);
     return retryLater(api, request);
   }
 
   #dispatch(call: Call): Response {
-    const { coordinator, migrations } = this.#deps;
+    const { coordinator, migrations, placeholders } = this.#deps;
     const { api, groupId, request } = call;
     if (migrations.isUnloaded(groupId)) return retryLater(api, request);
     const handBack = migrations.handBackOf(groupId);
     if (handBack !== undefined && isDecodable(api, request))
       return this.#duringHandBack(call, handBack);
     const state = coordinator().view(groupId)?.group.state ?? 'Empty';
-    return this.#send(call, state === 'Empty' || isCommit(api) ? 'ordinary' : 'local');
+    if (state === 'Empty' || isCommit(api)) return this.#send(call, 'ordinary');
+    if (placeholders.isFenced(groupId))
+      return replyWithCode(api, request, ERROR_CODES.NOT_COORDINATOR);
+    return this.#send(call, 'local');
   }
 
   #duringHandBack(call: Call, handBack: HandBack): Response {

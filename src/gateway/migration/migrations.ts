@@ -1,4 +1,5 @@
 import type { GroupWatcher, Log, SettingsPort } from '../../../actors/ports.ts';
+import { hasClassicMembers } from '../../../machines/membership/migration-phase.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
 import { type MigrationPolicy, policyAllows } from '../../../machines/model/migration.ts';
@@ -135,7 +136,7 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
 
   async handBack(groupId: string): Promise<readonly Blocker[]> {
     const group = this.#group(groupId);
-    if (group === undefined || group.migration?.phase === 'HandingBack') return [];
+    if (!group?.members.size || group.migration?.phase === 'HandingBack') return [];
     const blockers = this.#handBackBlockers(group);
     if (blockers.length > 0) return blockers;
     // The stored phase starts the driver, just as it does after a restart.
@@ -179,6 +180,21 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
       setback &&
       `The migration from the classic protocol is blocked. ${blockersText(setback.blockers)}`
     );
+  }
+
+  /** Returns the groups that a streams member is waiting to join or that have classic members. */
+  inProgress(): readonly { readonly phase: string; readonly isBlocked: boolean }[] {
+    const mixedIds = this.#deps
+      .coordinator()
+      .groupIds()
+      .filter((groupId) => {
+        const group = this.#group(groupId);
+        return group?.migration !== undefined && hasClassicMembers(group);
+      });
+    return [...this.waitingGroupIds(), ...mixedIds].map((groupId) => ({
+      phase: this.#group(groupId)?.migration?.phase ?? 'Upstream',
+      isBlocked: this.blockers(groupId).length > 0,
+    }));
   }
 
   groupChanged(groupId: string): void {

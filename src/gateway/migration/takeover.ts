@@ -73,10 +73,11 @@ async function submit(
   if (blockers.length > 0) return blockers;
   const error = await command({ groupId, join, ...imported });
   if (error === undefined) return [];
+  const text = error.text ?? `The group cannot be stored: ${error.error}`;
   return [
-    error.text === null
-      ? failureBlocker(`The group cannot be stored: ${error.error}`)
-      : groupBlocker('incompatible', error.text, null),
+    error.error === 'INVALID_REQUEST'
+      ? groupBlocker('incompatible', text, null)
+      : failureBlocker(text),
   ];
 }
 

@@ -6,6 +6,7 @@ import type { FakeCluster } from './fake-cluster.ts';
 
 type Member = {
   readonly memberId: string;
+  readonly clientId: string;
   request: RequestOf<'JoinGroup'>;
   assignment: Buffer;
   answerJoin?: ((response: ResponseInput<'JoinGroup'>) => void) | undefined;
@@ -36,7 +37,7 @@ class RebalancingGroup {
     this.#clock = clock;
   }
 
-  async join(request: RequestOf<'JoinGroup'>): Promise<ResponseInput<'JoinGroup'>> {
+  async join(request: RequestOf<'JoinGroup'>, clientId = ''): Promise<ResponseInput<'JoinGroup'>> {
     const isCompatible =
       request.protocolType === this.protocolType && this.#commonProtocol(request) !== undefined;
     if (this.members.length > 0 && !isCompatible)
@@ -51,7 +52,12 @@ class RebalancingGroup {
     this.protocolType = request.protocolType;
     const previous = this.#find(request);
     const leader = this.members[0];
-    const member: Member = { memberId, request, assignment: previous?.assignment ?? NO_BYTES };
+    const member: Member = {
+      memberId,
+      clientId,
+      request,
+      assignment: previous?.assignment ?? NO_BYTES,
+    };
     if (previous === undefined) this.members.push(member);
     else {
       this.#dismiss(previous, isNew ? FENCED_INSTANCE_ID : REBALANCE_IN_PROGRESS);
@@ -125,6 +131,8 @@ class RebalancingGroup {
       members: this.members.map((member) => ({
         memberId: member.memberId,
         groupInstanceId: member.request.groupInstanceId,
+        clientId: member.clientId,
+        clientHost: '/127.0.0.1',
         memberMetadata: isStable ? this.#metadataOf(member) : NO_BYTES,
         memberAssignment: isStable ? member.assignment : NO_BYTES,
       })),
@@ -235,10 +243,10 @@ export class ClassicCoordinator {
   }
 
   readonly handlers = {
-    JoinGroup: (request: RequestOf<'JoinGroup'>) => {
+    JoinGroup: (request: RequestOf<'JoinGroup'>, header?: { readonly clientId: string }) => {
       const group = this.#group(request.groupId);
       this.groups.set(request.groupId, group);
-      return group.join(request);
+      return group.join(request, header?.clientId);
     },
     SyncGroup: (request: RequestOf<'SyncGroup'>) => this.#group(request.groupId).sync(request),
     Heartbeat: (request: RequestOf<'Heartbeat'>) => ({

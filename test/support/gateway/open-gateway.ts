@@ -13,6 +13,7 @@ import { createDispatch, type ListenerInfo } from '../../../src/server/dispatch.
 import { type Listener, openListener } from '../../../src/server/listener.ts';
 import { createStandalone } from '../../../src/server/standalone.ts';
 import type { AddressBook, StoredAddress } from '../../../src/upstream/cluster-map.ts';
+import { GROUP_SETTINGS } from '../machines/in-memory-coordinator.ts';
 import type { ManualClock } from '../manual-clock.ts';
 import { RecordingLogger } from '../recording-logger.ts';
 import { IDLE_RESPONSE } from '../server/fake-group-coordinator.ts';
@@ -205,6 +206,8 @@ export async function openGateway(
     topicListPollMs: 30_000,
     createTimeoutMs: 30_000,
     streamsEnabled: true,
+    migrationPolicy: 'bidirectional',
+    settings: { group: () => GROUP_SETTINGS },
     isValidJoin: () => true,
     shardCount: 50,
     storeId: 'store',

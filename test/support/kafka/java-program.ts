@@ -22,9 +22,11 @@ export class JavaProgram<Line> {
   #log = '';
   #hasExited = false;
 
-  constructor(main: string, ...args: string[]) {
-    const paths = ['classes', 'lib/*'].map((path) => join(oracleHome, KAFKA_VERSION, path));
-    this.#child = spawn('java', [...JVM_OPTIONS, '-cp', paths.join(delimiter), main, ...args]);
+  constructor(main: string | { name: string; version: string }, ...args: string[]) {
+    const { name, version } =
+      typeof main === 'string' ? { name: main, version: KAFKA_VERSION } : main;
+    const paths = ['classes', 'lib/*'].map((path) => join(oracleHome, version, path));
+    this.#child = spawn('java', [...JVM_OPTIONS, '-cp', paths.join(delimiter), name, ...args]);
     const log = (text: unknown): void => {
       this.#log = `${this.#log}${text}\n`.slice(-LOG_LENGTH_MAX);
     };

@@ -5,6 +5,7 @@ import { namesOf } from '../views/members.ts';
 import { counted, type DiagnosisInput, toFinding } from './finding.ts';
 import { groupFindings } from './group-findings.ts';
 import { memberFindings } from './member-findings.ts';
+import { migrationFinding } from './migration-finding.ts';
 import { warmupFinding } from './warmup-finding.ts';
 
 const RANKS: Readonly<Record<Severity, number>> = { error: 0, warning: 1, info: 2, ok: 3 };
@@ -27,6 +28,7 @@ export function* diagnose(input: DiagnosisInput): Work<Diagnosis> {
     ...(yield* memberFindings(context)),
     yield* warmupFinding(context),
     ...degrading,
+    migrationFinding(context),
   ]
     .filter((draft) => draft !== undefined)
     .sort(bySeverity)

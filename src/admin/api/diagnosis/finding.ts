@@ -5,6 +5,7 @@ import type { TopicCreatorPort } from '../../../../actors/ports.ts';
 import type { MemberRef } from '../../../../machines/explain/events.ts';
 import type { Member } from '../../../../machines/model/member.ts';
 import type { GroupSettings } from '../../../../machines/model/settings.ts';
+import type { Blocker } from '../../../gateway/migration/status.ts';
 import type { MemberNames } from '../../../history/member-names.ts';
 import type { InspectedShard } from '../dependencies.ts';
 import type { Finding } from '../types.ts';
@@ -15,6 +16,7 @@ export type DiagnosisInput = GroupView & {
   readonly topicCreator: Pick<TopicCreatorPort, 'failures'>;
   /** The member that requested a shutdown, if it has left and so has no name in the group. */
   readonly departedRequester: MemberRef | undefined;
+  readonly migrationBlockers?: readonly Blocker[] | undefined;
   readonly nowMs: number;
 };
 

@@ -97,7 +97,8 @@ export class GroupViews {
     const { coordinator, settings, shards } = this.#dependencies;
     const shardState = shardFor(groupId, shards).state;
     const view = coordinator.view(groupId);
-    if (view === undefined) return [shardState];
+    if (view === undefined)
+      return [shardState, this.#dependencies.migrations?.waitingMessage(groupId)];
     const { findings } = yield* this.#diagnose(view);
     return [
       shardState,
@@ -122,7 +123,24 @@ export class GroupViews {
       if (view !== undefined) rows.push(yield* this.#row(view, yield* this.#diagnose(view)));
       yield;
     }
-    return rows;
+    return [...rows, ...this.#waitingRows(search)];
+  }
+
+  /** A group whose takeover is blocked appears as a streams group that has no members yet. */
+  #waitingRows(search: string): Omit<GroupRow, 'lag'>[] {
+    const { coordinator, migrations } = this.#dependencies;
+    return (migrations?.waitingGroupIds() ?? [])
+      .filter((groupId) => groupId.toLowerCase().includes(search) && !coordinator.view(groupId))
+      .map((groupId) => ({
+        groupId,
+        state: 'NotReady',
+        stateSinceMs: null,
+        severity: 'warning',
+        headline: `NotReady: ${migrations?.waitingMessage(groupId)}`,
+        members: 0,
+        processes: 0,
+        tasks: 0,
+      }));
   }
 
   *#row(
@@ -165,6 +183,7 @@ export class GroupViews {
       settings: settings.group(groupId),
       timers: shardFor(groupId, shards).timers,
       topicCreator,
+      migrationBlockers: this.#dependencies.migrations?.blockers(groupId),
       departedRequester: this.#activity.get(groupId)?.departedRequester,
       nowMs: clock.nowMs(),
     });

@@ -1,0 +1,66 @@
+/** The routes that show and control an online migration. See docs/migration.md. */
+
+import { shardOf } from '../../machines/model/ids.ts';
+import { blockersText } from '../gateway/migration/blockers.ts';
+import type { MigrationAdmin } from '../gateway/migration/status.ts';
+import { UpstreamError } from '../upstream/upstream-error.ts';
+import { STRING_BYTES_MAX } from '../wire/reader.ts';
+import { HttpError } from './http-error.ts';
+import { GROUP_ERRORS, json, type Route, type RouteRequest } from './route.ts';
+import type { AdminSources, HttpResponse } from './routes.ts';
+
+export const migrationRoutes: readonly Route[] = [
+  {
+    path: ['groups', ':groupId', 'migration'],
+    description: 'phase, members and blockers of a migration, also before it starts',
+    errors: { ...GROUP_ERRORS, 409: 'Headgate is not a gateway' },
+    handle: handleStatus,
+  },
+  {
+    path: ['groups', ':groupId', 'migration', 'hand-back'],
+    description: 'start of the hand-back of a group that has only classic members',
+    // A JSON body is required because a page from another origin cannot send one.
+    body: { maxBytes: 1024, schema: { type: 'object', additionalProperties: false } },
+    errors: { ...GROUP_ERRORS, 409: 'Headgate is not a gateway, or the hand-back is blocked' },
+    handle: handleHandBack,
+  },
+];
+
+async function handleStatus(
+  { path: [, groupId = ''] }: RouteRequest,
+  sources: AdminSources,
+): Promise<HttpResponse> {
+  try {
+    const status = await requireMigrations(groupId, sources).status(groupId);
+    if (status !== undefined) return json(status);
+  } catch (cause) {
+    if (!(cause instanceof UpstreamError)) throw cause;
+    throw new HttpError(
+      503,
+      `Cannot describe group "${groupId}" in the cluster: ${cause.message}`,
+      { cause },
+    );
+  }
+  throw new HttpError(404, `Cannot find a streams group or a classic group "${groupId}"`);
+}
+
+async function handleHandBack(request: RouteRequest, sources: AdminSources): Promise<HttpResponse> {
+  const [, groupId = ''] = request.path;
+  const blockers = await requireMigrations(groupId, sources).handBack(groupId);
+  if (blockers.length === 0) return handleStatus(request, sources);
+  throw new HttpError(409, `Cannot hand back group "${groupId}". ${blockersText(blockers)}`);
+}
+
+function requireMigrations(
+  groupId: string,
+  { migrations, coordinator }: AdminSources,
+): MigrationAdmin {
+  if (migrations === undefined)
+    throw new HttpError(409, 'Only a gateway migrates groups. Start Headgate with --upstream.');
+  if (Buffer.byteLength(groupId) > STRING_BYTES_MAX)
+    throw new HttpError(400, `A group id has at most ${STRING_BYTES_MAX} bytes`);
+  const shards = coordinator.shards();
+  const shard = shardOf(groupId, shards.length);
+  if (shards[shard]?.state === 'active') return migrations;
+  throw new HttpError(503, `Cannot read group "${groupId}": shard ${shard} is not loaded`);
+}
