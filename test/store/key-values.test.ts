@@ -1,8 +1,11 @@
 import { expect } from 'chai';
 import { type KeyRange, type KeyValues, keysUnder } from '../../src/store/key-values.ts';
+import { keyOf, prefixes, uint16Key } from '../../src/store/layout.ts';
 import { LevelKeyValues } from '../../src/store/level/level-key-values.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
+import { FakeKafka } from '../support/store/fake-kafka.ts';
+import { KafkaInstance } from '../support/store/kafka-instance.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const engines: Record<string, (use: (engine: KeyValues) => Promise<void>) => Promise<void>> = {
@@ -13,6 +16,26 @@ const engines: Record<string, (use: (engine: KeyValues) => Promise<void>) => Pro
       await use(engine);
       await engine.close();
     }),
+  // Only certain keys are stored in Kafka, so the test's keys go below a group's description prefix.
+  ShardedKeyValues: async (use) => {
+    const { keyValues, close } = await new KafkaInstance(new FakeKafka(), 1).open([0]);
+    const prefix = keyOf(prefixes.descriptions, uint16Key(1), Buffer.from('g'));
+    const nested = (key: Buffer) => Buffer.concat([prefix, key]);
+    await use({
+      get: (key) => keyValues.get(nested(key)),
+      write: (changes) =>
+        keyValues.write(changes.map((change) => ({ ...change, key: nested(change.key) }))),
+      async *scan({ from, to }, options) {
+        for await (const entries of keyValues.scan(
+          { from: nested(from), to: nested(to) },
+          options,
+        )) {
+          yield entries.map(([key, value]) => [key.subarray(prefix.length), value] as const);
+        }
+      },
+      close,
+    });
+  },
 };
 
 const bytes = (...values: number[]) => Buffer.from(values);

@@ -6,6 +6,7 @@ import { toJson } from '../../../src/store/layout.ts';
 import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { FakeKafka } from '../../support/store/fake-kafka.ts';
+import { FakePartition } from '../../support/store/fake-partition.ts';
 import { anyRecord, batchOf, compacted, epochRecord } from '../../support/store/group-records.ts';
 import {
   KafkaInstance,
@@ -94,6 +95,16 @@ describe('KafkaLog', () => {
     kafka.defersMarkers = false;
     kafka.writeMarkers();
     expect(await loading).to.deep.equal([epochRecord('g', 1)]);
+  });
+
+  it('loads every write even if the leader at first reports an outdated end offset', async () => {
+    await (await open(1)).recordLog.append(epoch(1));
+    const { recordLog, instance } = await open();
+    const partition = kafka.partition(STATE_TOPIC, 1);
+    const fetch = partition.fetch.bind(partition);
+    partition.fetch = (...args) =>
+      instance.sent.includes('Produce') ? fetch(...args) : new FakePartition().fetch(...args);
+    expect(await loadRecords(recordLog, 1)).to.deep.equal([epochRecord('g', 1)]);
   });
 
   it('gives up the shard if a write is still refused at its deadline', async () => {
