@@ -17,7 +17,7 @@ const LOAD_COLUMNS: readonly Column<InstanceRow | ShardRow>[] = [
 export function InstancesPage() {
   return (
     <>
-      <h1>Instances</h1>
+      <h1>Headgate instances</h1>
       <Loaded resource={useResource('instances', {})}>{(response) => <Deployment {...response} />}</Loaded>
     </>
   );

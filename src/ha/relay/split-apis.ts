@@ -36,15 +36,12 @@ type ResultEntry = Exclude<Entry, string> & { readonly errorCode: number };
 const BROKER_CONFIG_SHARD = 0;
 const OFFSET_FETCH_GROUPS_SINCE = 8;
 
-/** Kafka lists the groups that the client may not access first. */
-const deniedFirst = true;
-
 export const SPLIT_APIS: ReadonlyMap<number, SplitApi> = new Map(
   [
-    batched('StreamsGroupDescribe', 'groupIds', 'groups', { deniedFirst }),
-    batched('ConsumerGroupDescribe', 'groupIds', 'groups', { deniedFirst }),
-    batched('DescribeGroups', 'groups', 'groups', { deniedFirst }),
-    batched('DeleteGroups', 'groupsNames', 'results', { deniedFirst, distinct: true }),
+    batched('StreamsGroupDescribe', 'groupIds', 'groups', { denied: 'first' }),
+    batched('ConsumerGroupDescribe', 'groupIds', 'groups', { denied: 'first' }),
+    batched('DescribeGroups', 'groups', 'groups', { denied: 'first' }),
+    batched('DeleteGroups', 'groupsNames', 'results', { denied: 'last', distinct: true }),
     { ...batched('OffsetFetch', 'groups', 'groups'), sinceVersion: OFFSET_FETCH_GROUPS_SINCE },
     batched('DescribeConfigs', 'resources', 'results'),
     batched('AlterConfigs', 'resources', 'responses'),
@@ -73,7 +70,8 @@ function batched<N extends ApiName>(
   requestField: keyof RequestOf<N> & string,
   responseField: keyof ResponseOf<N> & string,
   options: {
-    readonly deniedFirst?: boolean;
+    /** Where Kafka puts the groups that the client may not access, if it moves them. */
+    readonly denied?: 'first' | 'last';
     readonly distinct?: boolean;
     readonly needsNoShard?: (body: RequestOf<N>) => boolean;
   } = {},
@@ -96,7 +94,9 @@ function batched<N extends ApiName>(
           ...parts.flatMap(({ value }) => listIn<ResultEntry>(value, responseField)),
           ...unserved.map((entry) => ({ groupId: keyOf(entry), ...LOADING })),
         ]);
-        if (options.deniedFirst) results.sort((a, b) => Number(isDenied(b)) - Number(isDenied(a)));
+        const rank = (result: ResultEntry) =>
+          Number(isDenied(result) === (options.denied === 'last'));
+        if (options.denied !== undefined) results.sort((a, b) => rank(a) - rank(b));
         return { [responseField]: results };
       },
     };

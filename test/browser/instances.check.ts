@@ -1,0 +1,34 @@
+import type { Page } from 'playwright-core';
+import { FakeDeployment, groupOn, joinMember } from '../support/gateway/fake-deployment.ts';
+import { expectAccessible, expectCount, link, rows, withPage } from './browser.ts';
+
+describe('console with several instances', () => {
+  let page: Page;
+  let deployment: FakeDeployment;
+  withPage((opened) => {
+    page = opened;
+  });
+  after(() => deployment?.close());
+
+  it("follows another instance's group, and shows the shard owners", async () => {
+    deployment = await FakeDeployment.open();
+    const [viewed, owner] = await Promise.all([deployment.start(), deployment.start()]);
+    await deployment.balanced();
+    const groupId = groupOn(owner, 'orders');
+    const client = await deployment.connect(owner.address);
+    await joinMember(client, groupId);
+    // Without live updates, the console would refresh only after 15 s.
+    page.setDefaultTimeout(12_000);
+    await page.goto(`${viewed.adminUrl}/console/`);
+    await link(page, groupId).click();
+    await expectCount(rows(page, 'Members'), 1);
+    await joinMember(client, groupId);
+    await rows(page, 'Members').nth(1).waitFor();
+
+    await link(page, 'Instances').click();
+    await expectCount(rows(page, 'Instances'), 2);
+    await expectAccessible(page, 'instances');
+    await owner.stop();
+    await rows(page, 'Instances').nth(1).waitFor({ state: 'detached' });
+  });
+});

@@ -1,0 +1,114 @@
+import { shardOf } from '../../../machines/model/ids.ts';
+import type { InstancesResponse } from '../../../src/admin/api/types.ts';
+import { type RunningCoordinator, startCoordinator } from '../../../src/app/coordinator.ts';
+import { ClientConnection } from '../../../src/client/connection.ts';
+import { expectAccepted, ScriptedMember } from '../../../src/client/member.ts';
+import type { HostPort } from '../../../src/config/host-port.ts';
+import { resolveConfig } from '../../../src/config/resolve.ts';
+import { systemClock } from '../../../src/lib/clock.ts';
+import type { ClientSecurity } from '../../../src/security/client/client-security.ts';
+import { RecordingLogger } from '../recording-logger.ts';
+import { mountFakeKafka } from '../store/fake-kafka.ts';
+import { waitFor } from '../wait-for.ts';
+import { ClassicCoordinator } from './classic-coordinator.ts';
+import { FakeCluster } from './fake-cluster.ts';
+
+type Settings = Readonly<Record<string, string>>;
+
+export type TestInstance = RunningCoordinator & {
+  readonly adminUrl: string;
+  /** Returns the JSON body of an admin route. */
+  get<T>(path: string): Promise<T>;
+};
+
+/** Complete in-process instances with `store=kafka`, on two fake brokers that have topic `in`. */
+export class FakeDeployment {
+  readonly cluster: FakeCluster;
+  readonly settings: Settings;
+  readonly log = new RecordingLogger();
+  readonly #instances = new Set<TestInstance>();
+  readonly #connections: ClientConnection[] = [];
+
+  private constructor(cluster: FakeCluster, settings: Settings) {
+    this.cluster = cluster;
+    this.settings = {
+      store: 'kafka',
+      'upstream.bootstrap.servers': `127.0.0.1:${cluster.broker(1).port}`,
+      ...settings,
+    };
+  }
+
+  static async open(settings: Settings = {}): Promise<FakeDeployment> {
+    const cluster = await FakeCluster.open(systemClock, 2);
+    cluster.setTopic('in', 2);
+    mountFakeKafka(cluster);
+    new ClassicCoordinator(systemClock).mount(cluster);
+    return new FakeDeployment(cluster, settings);
+  }
+
+  async start(settings: Settings = {}): Promise<TestInstance> {
+    const { config } = resolveConfig({
+      flags: { port: '0', 'admin.port': '0', ...this.settings, ...settings },
+    });
+    const running = await startCoordinator(config, { log: this.log, processMetrics: false });
+    const adminUrl = `http://127.0.0.1:${running.adminAddress?.port}`;
+    const instance: TestInstance = {
+      ...running,
+      adminUrl,
+      get: async <T>(path: string) => (await (await fetch(adminUrl + path)).json()) as T,
+      stop: () => {
+        this.#instances.delete(instance);
+        return running.stop();
+      },
+    };
+    this.#instances.add(instance);
+    return instance;
+  }
+
+  /** Waits until every instance with an admin port sees `count` instances serving all shards. */
+  async balanced(count = this.#instances.size): Promise<void> {
+    for (const instance of this.#instances) {
+      if (instance.adminAddress === undefined) continue;
+      await waitFor(`${count} instances to share the shards`, async () => {
+        const { instances, shards } = await instance.get<InstancesResponse>('/instances');
+        const owners = instances.filter((other) => other.shards.length > 0);
+        return (
+          (owners.length === count && shards.every(({ state }) => state === 'active')) || undefined
+        );
+      });
+    }
+  }
+
+  async connect(address: HostPort, security?: ClientSecurity): Promise<ClientConnection> {
+    const connection = await ClientConnection.open(address, {
+      clientId: 'app',
+      ...(security && { security }),
+    });
+    this.#connections.push(connection);
+    return connection;
+  }
+
+  async close(): Promise<void> {
+    for (const connection of this.#connections) connection.close();
+    await Promise.all([...this.#instances].map((instance) => instance.stop()));
+    await this.cluster.stop();
+  }
+}
+
+/** Returns a group id that starts with `prefix` and whose shard the instance serves. */
+export function groupOn({ coordinator }: TestInstance, prefix: string): string {
+  const shards = coordinator.shards();
+  const ids = Array.from({ length: 1_000 }, (_, index) => `${prefix}-${index}`);
+  const id = ids.find((candidate) => shards[shardOf(candidate, shards.length)]?.state === 'active');
+  if (id === undefined) throw new Error('The instance serves no shard');
+  return id;
+}
+
+export async function joinMember(
+  connection: ClientConnection,
+  groupId: string,
+): Promise<ScriptedMember> {
+  const member = new ScriptedMember(connection, { groupId, topics: ['in'] });
+  expectAccepted(await member.join(), `join ${groupId}`);
+  return member;
+}
