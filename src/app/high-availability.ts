@@ -7,6 +7,7 @@ import { followClaims, groupOwnership } from '../ha/ownership/shard-claims.ts';
 import type { Instance } from '../ha/ownership/shard-directory.ts';
 import { ShardOwnership } from '../ha/ownership/shard-ownership.ts';
 import { systemClock } from '../lib/clock.ts';
+import { storeNames } from '../store/kafka/format.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import type { Storage } from './storage.ts';
 
@@ -34,7 +35,7 @@ export function createHighAvailability(dependencies: {
   const { config, upstream, shards, log } = dependencies;
   const { sharedLog } = dependencies.storage;
   if (sharedLog === undefined) return undefined;
-  const groupId = `${config.store.name}-instances`;
+  const groupId = storeNames(config.store.name).instanceGroup;
   const ownership = new ShardOwnership({
     selfId: randomUUID(),
     groupId,

@@ -162,7 +162,6 @@ export class InstanceGroup {
     membership.memberId = memberId;
     membership.generationId = generationId;
 
-    // Only the leader's response lists the members.
     const assignment =
       joined.leader === memberId
         ? this.#listener.assign(members.map(({ metadata }) => metadata))

@@ -70,22 +70,27 @@ describe('ShardOwnership', () => {
     expect(world.instances.flatMap(({ log }) => log.texts('warn'))).to.deep.equal([]);
   });
 
-  for (const [api, direction] of [
-    ['JoinGroup', 'request'],
-    ['SyncGroup', 'response'],
-  ] as const) {
-    it(`does not overlap with a successor while its ${api} ${direction}s are lost`, async () => {
-      for (const { link } of world.instances) {
-        link.interceptors.add((message) =>
-          message.api === api && message.direction === direction ? LOST : 0,
-        );
-      }
-      const successor = world.addInstance();
-      await world.time.advance(3 * INSTANCE_SESSION_MS);
-      expect(owner.servedShards()).to.deep.equal([]);
-      if (api === 'JoinGroup') expect(successor.servedShards()).to.deep.equal([0, 1, 2]);
-    });
-  }
+  it('stops serving before it is removed for missing a rebalance, although its heartbeats succeed', async () => {
+    const generation = () => world.kafka.coordinator.groups.get(INSTANCE_GROUP)?.generationId;
+    const generationBefore = generation();
+    owner.link.interceptors.add(({ api }) => (api === 'JoinGroup' ? LOST : 0));
+    world.addInstance();
+    await world.time.advance(1.5 * INSTANCE_SESSION_MS);
+    expect(owner.servedShards()).to.include(SHARD);
+    while (generation() === generationBefore) await world.time.advance(1);
+    expect(owner.servedShards()).to.deep.equal([]);
+  });
+
+  it('receives no shard from an instance that has missed the assignment', async () => {
+    for (const { link } of world.instances) {
+      link.interceptors.add(({ api, direction }) =>
+        api === 'SyncGroup' && direction === 'response' ? LOST : 0,
+      );
+    }
+    const { ownership } = world.addInstance();
+    await world.time.advance(INSTANCE_SESSION_MS);
+    expect([ownership.instances().length, shardCounts()]).to.deep.equal([3, [0, 1, 2]]);
+  });
 
   it('rejects a request that is handled after a pause, before any timer has fired', async () => {
     const response = owner.harness.router.streamsGroup('a');

@@ -49,13 +49,14 @@ export class KafkaLink implements BrokerRequester {
       const cancelTimeout = this.#process.after(timeoutMs, () =>
         reject(new UpstreamError('timeout', `${api} timed out`)),
       );
-      time.after(this.#latencyMs({ api, groupId, direction: 'request' }), async () => {
+      const execute = async () => {
         const response = await kafka.execute(api, body);
         this.#process.deliver(this.#latencyMs({ api, groupId, direction: 'response' }), () => {
           cancelTimeout();
           resolve(response);
         });
-      });
+      };
+      time.after(this.#latencyMs({ api, groupId, direction: 'request' }), () => void execute());
     });
   }
 

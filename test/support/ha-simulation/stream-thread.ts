@@ -142,14 +142,15 @@ export class StreamThread {
         isClosed = true;
         resolve(undefined);
       });
-      instance.process.deliver(this.#world.latencyMs(), async () => {
+      const execute = async () => {
         if (isClosed) return;
         const response = await handle(instance);
         this.process.deliver(this.#world.latencyMs(), () => {
           cancelTimeout();
           resolve(response);
         });
-      });
+      };
+      instance.process.deliver(this.#world.latencyMs(), () => void execute());
     });
   }
 }
