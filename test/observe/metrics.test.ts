@@ -98,6 +98,7 @@ describe('createMetrics()', () => {
       'num_partitions{state="loading"} 1',
       'num_partitions{state="active"} 1',
       'num_partitions{state="failed"} 0',
+      'num_partitions{state="unloaded"} 0',
       'num_partitions{state="closed"} 0',
     ]);
     expect(await linesOf(metrics.text(), 'event_queue_size')).to.deep.equal(['event_queue_size 4']);
