@@ -47,6 +47,7 @@ export function createRequestDispatch(dependencies: {
     topics: mode.topics,
     patterns,
     visiblePatterns,
+    memberTopicCreator: mode.gateway?.security?.topicCreator,
     catalogue,
     configs: { ...configs, topic: new TopicConfigResources(catalogue) },
     identity: storage.identity,

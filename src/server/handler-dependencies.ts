@@ -4,6 +4,7 @@ import type { Behaviour } from '../../machines/model/profile.ts';
 import type { Authorizer } from '../security/authorize.ts';
 import type { VisiblePatterns } from '../security/visible-patterns.ts';
 import type { DescriptionService } from './description-service.ts';
+import type { IncomingRequest } from './dispatch.ts';
 import type { ClusterIdentity, ConfigStore, TopicCatalogue } from './ports.ts';
 
 /** The dependencies of all handlers. Each handler picks the subset that it needs. */
@@ -15,6 +16,10 @@ export type HandlerDependencies = {
   readonly patterns: PatternsPort;
   /** Undefined if every client may describe every topic. */
   readonly visiblePatterns?: VisiblePatterns | undefined;
+  /** Creates internal topics as the member's user. If undefined, the shards create them. */
+  readonly memberTopicCreator?:
+    | { createMissing(heartbeat: IncomingRequest, groupId: string): void }
+    | undefined;
   readonly catalogue: TopicCatalogue;
   readonly configs: ConfigStore;
   readonly identity: ClusterIdentity;

@@ -189,7 +189,7 @@ function topicsOf(topology: Topology | null | undefined): readonly string[] {
 }
 
 /** Reads the leading fields without decoding the rest of the request. */
-export function readMemberFields(request: IncomingRequest) {
+function readMemberFields(request: IncomingRequest) {
   return readPrefix(request, (reader) => {
     const groupId = reader.compactStr();
     const memberId = reader.compactStr();

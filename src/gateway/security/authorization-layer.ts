@@ -2,27 +2,24 @@ import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import { invariant } from '../../../machines/model/errors.ts';
 import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
 import type { Right } from '../../security/authorize.ts';
-import type { SecurityRecorder } from '../../security/security-recorder.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { apis, type RequestInput, type RequestOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import { readMemberFields } from '../handlers/heartbeat-guard.ts';
+import type { Reader } from '../../wire/reader.ts';
 import { respondLocally } from '../proxy/local-response.ts';
+import { readPrefix } from '../proxy/request-prefix.ts';
 import {
   type ClusterAuthorizer,
   type FetchOutcome,
   UNDECIDED_REASONS,
 } from './cluster-authorizer.ts';
 import { DENIALS } from './denials.ts';
-import type { MemberTopicCreator } from './member-topic-creator.ts';
 import { type GuardedApi, NEEDED_RIGHTS } from './needed-rights.ts';
 import { REJECTIONS } from './rejections.ts';
 
 export type AuthorizationLayerDependencies = {
   readonly authorizer: ClusterAuthorizer;
-  readonly topicCreator: MemberTopicCreator;
-  readonly recorder: Pick<SecurityRecorder, 'denied'>;
   readonly coordinator: () => GroupCoordinator;
 };
 
@@ -61,25 +58,19 @@ export class AuthorizationLayer {
     const rights: Right[] = [{ operation: 'READ', type: 'GROUP', name: groupId }];
     const outcome = await this.#deps.authorizer.fetch(request, rights);
     if (outcome !== 'decided') return retriableError(outcome);
-    const [denied] = this.#denied(request, rights);
-    if (denied === undefined) return ERROR_CODES.NONE;
-    this.#record(request, denied);
-    return ERROR_CODES.GROUP_AUTHORIZATION_FAILED;
+    return this.#denied(request, rights).length === 0
+      ? ERROR_CODES.NONE
+      : ERROR_CODES.GROUP_AUTHORIZATION_FAILED;
   }
 
   #guardHeartbeats(handler: Handler): Handler {
-    const { authorizer, topicCreator } = this.#deps;
-    const guarded = this.#guard('StreamsGroupHeartbeat', async (request) => {
-      const response = await handler(request);
-      topicCreator.createMissing(request, readMemberFields(request).groupId);
-      return response;
-    });
+    const { authorizer } = this.#deps;
+    const guarded = this.#guard('StreamsGroupHeartbeat', handler);
     return (request) => {
-      const { groupId, memberEpoch } = readMemberFields(request);
-      if (memberEpoch === JOIN_EPOCH || !authorizer.admitsMember(request, groupId))
-        return guarded(request);
-      if (memberEpoch > JOIN_EPOCH) topicCreator.createMissing(request, groupId);
-      return handler(request);
+      const groupId = readPrefix(request, readGroupUnlessJoining);
+      return groupId !== undefined && authorizer.admitsMember(request, groupId)
+        ? handler(request)
+        : guarded(request);
     };
   }
 
@@ -113,7 +104,8 @@ export class AuthorizationLayer {
       apiVersion: request.apiVersion,
       coordinator: coordinator(),
       holds: async (wanted) =>
-        (await authorizer.prepare(request, wanted)) && this.#denied(request, wanted).length === 0,
+        (await authorizer.prepare(request, wanted)) &&
+        this.#denied(request, wanted, 'filter').length === 0,
     });
     const isAdmitted =
       api === 'Heartbeat' && rights.every(({ name }) => authorizer.admitsMember(request, name));
@@ -131,9 +123,9 @@ export class AuthorizationLayer {
     handler: Handler,
   ): Promise<HandlerResult> {
     const deny = DENIALS[api];
+    if (deny === undefined) return handler(request);
     const denied = this.#denied(request, rights);
-    if (deny === undefined || denied[0] === undefined) return handler(request);
-    this.#record(request, denied[0]);
+    if (denied.length === 0) return handler(request);
     const response = await deny(body, denied, (allowed) =>
       respondLocally(handler, api, request, allowed as RequestInput<N>),
     );
@@ -142,23 +134,22 @@ export class AuthorizationLayer {
       : reply(api, request, response);
   }
 
-  #denied({ connection }: IncomingRequest, rights: readonly Right[]): readonly Right[] {
+  #denied(
+    { connection }: IncomingRequest,
+    rights: readonly Right[],
+    purpose?: 'filter',
+  ): readonly Right[] {
     const { authorizer } = this.#deps;
     return rights.filter(
-      ({ operation, type, name }) => !authorizer.allows(connection, operation, type, name),
+      ({ operation, type, name }) => !authorizer.allows(connection, operation, type, name, purpose),
     );
   }
+}
 
-  #record({ connection }: IncomingRequest, { operation, type, name }: Right): void {
-    const { clientHost: client, principal } = connection;
-    this.#deps.recorder.denied({
-      client,
-      principal,
-      operation,
-      resourceType: type,
-      resourceName: name,
-    });
-  }
+function readGroupUnlessJoining(reader: Reader): string | undefined {
+  const groupId = reader.compactStr();
+  reader.skipCompactStr();
+  return reader.i32() === JOIN_EPOCH ? undefined : groupId;
 }
 
 function retriableError(outcome: Exclude<FetchOutcome, 'decided'>): number {

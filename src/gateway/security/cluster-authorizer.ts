@@ -8,6 +8,7 @@ import type {
   ResourceType,
   Right,
 } from '../../security/authorize.ts';
+import type { SecurityRecorder } from '../../security/security-recorder.ts';
 import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import type { Forwarder } from '../proxy/forward.ts';
@@ -20,6 +21,7 @@ export type ClusterAuthorizerDependencies = {
   readonly cacheMs: number;
   /** `gateway.upstream.is.apache.kafka`. */
   readonly isApacheKafka: boolean;
+  readonly recorder: Pick<SecurityRecorder, 'denied'>;
   readonly clock: Clock;
   readonly log: Log;
 };
@@ -57,9 +59,26 @@ export class ClusterAuthorizer implements Authorizer {
    * A right without a verdict is denied. The exception is CREATE on a topic, which the cluster
    * checks by itself when the topic is created on the client's connection.
    */
-  allows(requester: Requester, operation: Operation, type: ResourceType, name: string): boolean {
+  allows(
+    requester: Requester,
+    operation: Operation,
+    type: ResourceType,
+    name: string,
+    purpose?: 'filter',
+  ): boolean {
     const verdict = this.#caches.get(requester)?.get(operation, type, name);
-    return verdict?.isAllowed ?? (operation === 'CREATE' && type === 'TOPIC');
+    const isAllowed = verdict?.isAllowed ?? (operation === 'CREATE' && type === 'TOPIC');
+    if (!isAllowed && purpose !== 'filter') {
+      const { clientHost: client, principal } = requester;
+      this.#deps.recorder.denied({
+        client,
+        principal,
+        operation,
+        resourceType: type,
+        resourceName: name,
+      });
+    }
+    return isAllowed;
   }
 
   readonly prepare = async (

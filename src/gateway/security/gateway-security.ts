@@ -1,12 +1,11 @@
 import type { SaslBackend } from '../../security/listener/sasl-backend.ts';
 import type { Forwarder } from '../proxy/forward.ts';
-import { AuthorizationLayer, type AuthorizationLayerDependencies } from './authorization-layer.ts';
+import { AuthorizationLayer } from './authorization-layer.ts';
 import { ClusterAuthorizer, type ClusterAuthorizerDependencies } from './cluster-authorizer.ts';
 import { MemberTopicCreator, type MemberTopicCreatorDependencies } from './member-topic-creator.ts';
 import { saslPassThrough } from './sasl-pass-through.ts';
 
 type Dependencies = ClusterAuthorizerDependencies &
-  Pick<AuthorizationLayerDependencies, 'recorder'> &
   Omit<MemberTopicCreatorDependencies, 'authorizer'> & { readonly forwarder: Forwarder };
 
 export type GatewaySecurityOptions = Pick<Dependencies, 'cacheMs' | 'isApacheKafka' | 'recorder'>;
@@ -26,6 +25,6 @@ export function createGatewaySecurity(deps: Dependencies): GatewaySecurity {
     saslBackend: saslPassThrough(deps.forwarder),
     authorizer,
     topicCreator,
-    layer: new AuthorizationLayer({ ...deps, authorizer, topicCreator }),
+    layer: new AuthorizationLayer({ ...deps, authorizer }),
   };
 }

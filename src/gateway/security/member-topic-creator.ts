@@ -21,7 +21,7 @@ export type MemberTopicCreatorDependencies = {
 
 /** Short, because the member's commits queue behind the request. */
 const CREATE_TIMEOUT_MS = 3_000;
-/** The minimum time between two attempts on one connection. */
+/** How long a connection waits after a denied or failed validation. */
 const RETRY_MS = 4_000;
 /** Longer than any usual heartbeat interval, so that the next heartbeat reports the failure. */
 const FAILURE_TTL_MS = 20_000;
@@ -48,12 +48,11 @@ export class MemberTopicCreator implements TopicCreatorPort {
     return this.#deps.shared.failures(topics) ?? this.#denials.get(topics);
   }
 
-  /** Starts creating the group's missing internal topics, if any. Called for every heartbeat. */
+  /** Starts creating the group's missing internal topics, after a heartbeat has reported them. */
   createMissing(request: IncomingRequest, groupId: string): void {
     const { coordinator, clock } = this.#deps;
-    const view = coordinator().view(groupId);
-    const topics = view?.transient.configured?.missingInternalTopics;
-    if (topics === undefined || topics.length === 0 || view?.group.state === 'Empty') return;
+    const topics = coordinator().view(groupId)?.transient.configured?.missingInternalTopics;
+    if (topics === undefined || topics.length === 0) return;
     const { connection } = request;
     if (clock.monotonicMs() < (this.#nextAttemptsMs.get(connection) ?? 0)) return;
     this.#nextAttemptsMs.set(connection, Number.POSITIVE_INFINITY);

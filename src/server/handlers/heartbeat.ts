@@ -31,6 +31,7 @@ export type HeartbeatDependencies = Pick<
   | 'topics'
   | 'patterns'
   | 'visiblePatterns'
+  | 'memberTopicCreator'
   | 'authorizer'
   | 'behaviour'
   | 'streamsEnabled'
@@ -82,10 +83,15 @@ export function handleHeartbeat(
 
     dependencies.visiblePatterns?.heartbeatReceived(request.groupId, incoming);
     const encode = (result: HeartbeatResponse) => toWireResponse(result, apiVersion, behaviour);
-    const respond = (result: HeartbeatResponse) =>
-      authorizer !== allowAll && mayNameTopics(result)
+    const respond = (result: HeartbeatResponse) => {
+      if (authorizer === allowAll) return encode(result);
+      if (result.statuses.some(({ status }) => status === 'MISSING_INTERNAL_TOPICS')) {
+        dependencies.memberTopicCreator?.createMissing(incoming, request.groupId);
+      }
+      return mayNameTopics(result)
         ? hideTopics(result, request, incoming, dependencies).then(encode)
         : encode(result);
+    };
     const fail = (error: unknown) => {
       log.error({ err: error, groupId: request.groupId }, 'Heartbeat failed');
       return rejectHeartbeat('COORDINATOR_NOT_AVAILABLE', null);

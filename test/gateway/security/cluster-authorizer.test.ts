@@ -30,6 +30,7 @@ function setUp(isApacheKafka = false) {
   const log = new RecordingLogger();
   const authorizer = new ClusterAuthorizer({
     forwarder: { link: () => link },
+    recorder: { denied() {} },
     cacheMs: CACHE_MS,
     isApacheKafka,
     clock,

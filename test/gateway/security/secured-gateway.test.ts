@@ -256,6 +256,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
           statusDetail.endsWith('CREATE is not authorized on b-log'),
         );
       });
+      expect(JSON.stringify(log.lines)).to.include('"principal":"User:alice","operation":"CREATE"');
       expect(cluster.topics.has('a-log')).to.equal(false);
       await call(await connect('bob'), HEARTBEAT, joinRequest('stateful', 'b', subtopology));
       await waitFor(

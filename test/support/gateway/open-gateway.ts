@@ -167,7 +167,7 @@ export class RunningGateway {
 export type OpenGatewayOptions = Partial<
   Pick<
     GatewayDependencies,
-    'addresses' | 'addressBook' | 'metadataPollMs' | 'topicListPollMs' | 'bootstrap'
+    'addresses' | 'addressBook' | 'metadataPollMs' | 'topicListPollMs' | 'bootstrap' | 'security'
   >
 > & {
   readonly groups?: ScriptedGroups;
