@@ -110,6 +110,7 @@ describe('Gateway group and topic administration', () => {
 
   it('DescribeGroups reports a streams group as Dead and forwards other groups', async () => {
     await createGroups();
+    cluster.broker(1).received.length = 0;
     cluster.broker(1).on('DescribeGroups', ({ groups }) => ({
       groups: groups.map((groupId) => ({ groupId, groupState: 'Stable' })),
     }));

@@ -24,7 +24,8 @@ describe('GroupExpiry', () => {
 
   it('keeps an empty group for as long as the cluster does (EX-1, EX-4)', async () => {
     const startMs = fixture.clock.monotonicMs();
-    await runUntil(() => checks() >= 2 || !exists());
+    const checksBefore = checks();
+    await runUntil(() => checks() >= checksBefore + 2 || !exists());
     expect(exists()).to.equal(true);
     expect(fixture.clock.monotonicMs() - startMs).to.be.at.least(2 * CHECK_INTERVAL_MS);
     fixture.cluster.groups.delete('g');
@@ -56,8 +57,9 @@ describe('GroupExpiry', () => {
     await fixture.heartbeat();
     fixture.setGroupState('Stable');
     states.set('unused', 'Empty');
+    const checksBefore = checks();
     await runUntil(() => !states.has('unused'));
-    const requests = fixture.cluster.broker(1).requests('DescribeGroups');
+    const requests = fixture.cluster.broker(1).requests('DescribeGroups').slice(checksBefore);
     expect(requests.flatMap(({ groups }) => groups)).not.to.include('g');
   });
 });
