@@ -18,7 +18,8 @@ import { startTokenServer, unsignedToken } from '../../support/security/token-se
 type Properties = Record<string, string>;
 type Listener = keyof typeof PORT_OFFSETS;
 
-const PORT_OFFSETS = { PLAINTEXT: 0, SASL_SSL: 2, SASL_PLAINTEXT: 3, SSL: 4 };
+/** The brokers' INTERNAL listener accepts only the PLAIN mechanism. */
+const PORT_OFFSETS = { PLAINTEXT: 0, SASL_SSL: 2, SASL_PLAINTEXT: 3, SSL: 4, INTERNAL: 5 };
 const ALTER_USER_SCRAM_CREDENTIALS = 51;
 const SESSION_MS = 3_000;
 const LISTENER = 'listener.name.sasl_plaintext';
@@ -182,7 +183,11 @@ export function ownCredentialsCases(cluster: () => SecureCluster): void {
           },
           /invalid_token.*expiry/,
         ],
-        ['SASL_SSL', { 'sasl.mechanism': 'SCRAM-SHA-256' }, /sasl.mechanism to one of: .*PLAIN/],
+        [
+          'INTERNAL',
+          { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.mechanism': 'SCRAM-SHA-256' },
+          /sasl.mechanism to one of: .*PLAIN/,
+        ],
         ['SASL_SSL', { 'ssl.truststore.location': '' }, /not trusted.*ssl.truststore.location$/],
         ['SASL_SSL', { 'security.protocol': 'SASL_PLAINTEXT' }, /require TLS.* to SASL_SSL$/],
         ['SASL_SSL', { 'security.protocol': 'SSL' }, /require a login.* to SASL_SSL/],

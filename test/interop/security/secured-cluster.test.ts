@@ -28,7 +28,10 @@ import { waitFor } from '../../support/wait-for.ts';
 import { OWN_CREDENTIALS_SETTINGS, ownCredentialsCases } from './own-credentials.ts';
 import { ACL_SETS, collectVerdicts, standaloneVerdicts, TOPIC, type Verdicts } from './verdicts.ts';
 
-const VERSIONS = process.env['TEST_EXTENDED'] === '1' ? [KAFKA_VERSION, '3.9.2'] : [KAFKA_VERSION];
+const IS_EXTENDED = process.env['TEST_EXTENDED'] === '1';
+/** Longer than the default session timeout of a group member. */
+const OUTAGE_MS = 50_000;
+const VERSIONS = IS_EXTENDED ? [KAFKA_VERSION, '3.9.2'] : [KAFKA_VERSION];
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'];
 const SECURITY_PACKAGE = 'org.apache.kafka.common.security';
 /** Applies to SCRAM-SHA-512, with which both Headgate and the application log in. */
@@ -354,7 +357,27 @@ for (const version of VERSIONS) {
         groupState: 'Stable',
         groupEpoch: stable.groupEpoch,
       });
+      // Without re-authentication, every connection would expire in every session. A stalled machine
+      // can still make a few requests miss the end of theirs.
+      const expired = /failures_total\{port="client",reason="expired"\} (\d+)/.exec(
+        await get('/metrics'),
+      );
+      expect(Number(expired?.[1])).to.be.below(4);
     });
+
+    if (IS_EXTENDED && version === KAFKA_VERSION) {
+      it('keeps the members through an outage in which they cannot authenticate (SEC-6, SEC-15)', async () => {
+        await application.finalCounts('out', rounds);
+        await cluster.kill(1);
+        await sleep(OUTAGE_MS);
+        await cluster.restart(1);
+        await produceRound();
+        expect(await application.finalCounts('out', rounds)).to.deep.equal(
+          Array(KEYS).fill(rounds),
+        );
+        expect(await describeApplication()).to.include({ groupEpoch: stable.groupEpoch });
+      });
+    }
 
     it('lacks no right except for the check of topic configs, and names that one', async () => {
       await waitFor('the lag', async () => /"lag":\{/.exec(await get('/api/groups')) ?? undefined);
