@@ -22,6 +22,7 @@ import { emptyGroupEntry } from '../machines/model/empty.ts';
 import { ApiError } from '../machines/model/errors.ts';
 import type { Group, GroupEntry } from '../machines/model/group.ts';
 import type { StoredPlaceholder } from '../machines/model/migration.ts';
+import type { PatternSearch } from '../machines/model/patterns.ts';
 import type { TaskOffset } from '../machines/model/tasks.ts';
 import type { DecisionContext, GroupDecision } from '../machines/state/decision.ts';
 import { DecisionBuilder } from '../machines/state/decision-builder.ts';
@@ -132,7 +133,7 @@ export class MigrationRouter implements MigrationCoordinator {
     if (topology === null) return request;
     if (!(await topics.ensureKnown(requiredTopics(topology)))) return metadataUnavailable();
     if (!behaviour.resolveSourceTopicRegex || !hasPatterns(topology)) return request;
-    const patternSearch = await patterns.search(patternsOf(topology));
+    const patternSearch = onlySubscribed(await patterns.search(patternsOf(topology)), request);
     return { ...request, join: { ...request.join, patternSearch } };
   }
 
@@ -207,6 +208,20 @@ export class MigrationRouter implements MigrationCoordinator {
       });
     });
   }
+}
+
+/**
+ * Drops the matches that no member subscribes to, because ACLs may hide them from the application.
+ * The result counts as outdated, so the next search replaces it.
+ */
+function onlySubscribed(search: PatternSearch, { members }: TakeoverRequest): PatternSearch {
+  if (search.kind !== 'found') return search;
+  const subscribed = new Set(members.flatMap(({ subscription }) => subscription.topics));
+  const matches = search.matches.map(({ pattern, topics }) => ({
+    pattern,
+    topics: topics.filter((topic) => subscribed.has(topic)),
+  }));
+  return { kind: 'found', topicsVersion: -1, matches };
 }
 
 function metadataUnavailable(): ApiError {

@@ -162,7 +162,7 @@ export interface ChangelogsPort {
    * {@link sizesOf} reports the sizes as unknown.
    */
   measure(groupId: string, query: ChangelogQuery): void;
-  /** Reads end offsets and returns a lookup, which gives undefined if one is unknown. Never rejects. */
+  /** Returns a lookup of end offsets, which gives undefined if one is unknown. Never rejects. */
   endOffsets(
     groupId: string,
     query: Omit<ChangelogQuery, 'ttlMs'>,

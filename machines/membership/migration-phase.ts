@@ -42,7 +42,7 @@ type EventDetails = Partial<Pick<Migration, 'placeholder' | 'placeholderProtocol
   readonly from?: MigrationPhase;
 };
 
-/** Sends an event to the migration machine and runs its actions. Returns false if it is unhandled. */
+/** Sends an event to the migration machine and runs its actions. Returns false if unhandled. */
 export function sendMigrationEvent(
   builder: DecisionBuilder,
   event: MigrationEvent,

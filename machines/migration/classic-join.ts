@@ -87,8 +87,8 @@ export function decideClassicJoin(
 
 /**
  * Returns undefined for a new member. Ids handed out with MEMBER_ID_REQUIRED are not remembered, so
- * a dynamic member may join under any unused id. If it owns partitions, however, it has been removed
- * from the group, and UNKNOWN_MEMBER_ID makes it drop them.
+ * a dynamic member may join under any unused id. If it owns partitions, however, it has been
+ * removed from the group, and UNKNOWN_MEMBER_ID makes it drop them.
  */
 function findRejoiningMember(group: Group, request: ClassicJoinRequest): Member | undefined {
   const { memberId, instanceId, hasGeneratedId, subscription } = request;

@@ -85,7 +85,7 @@ export function heartbeatOfJoin(
   };
 }
 
-/** Returns the tasks that read the partitions. Topics that the topology does not read are skipped. */
+/** Returns the tasks that read the partitions. Topics outside the topology are skipped. */
 export function tasksReading(owned: PartitionsByTopic, topology: Topology): TaskList {
   const readers = readersByTopic(topology);
   return toTaskList(
@@ -96,7 +96,7 @@ export function tasksReading(owned: PartitionsByTopic, topology: Topology): Task
 }
 
 /**
- * Describes how a subscription contradicts the stored topology, if it does. A member resolves source
+ * Describes how a subscription contradicts the topology, if it does. A member resolves source
  * topic patterns by itself and at its own pace, so with patterns it may list additional topics.
  */
 export function findTopologyMismatch(

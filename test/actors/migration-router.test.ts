@@ -6,6 +6,7 @@ import type { Subtopology } from '../../machines/model/topology.ts';
 import { GroupHistory } from '../../src/history/group-history.ts';
 import { withNames } from '../../src/history/member-names.ts';
 import { recentTransitions } from '../../src/history/transitions.ts';
+import { VisiblePatterns } from '../../src/security/visible-patterns.ts';
 import { DescriptionFixture } from '../description/fixture.ts';
 import { joinHeartbeat } from '../support/actors/harness.ts';
 import {
@@ -173,6 +174,28 @@ describe('MigrationRouter', () => {
     expect((await fixture.rejoin(ALL_TASKS)).assignedPartitions).to.deep.equal(
       MEMBER_A.assignment.assignedPartitions,
     );
+  });
+
+  it('matches patterns only to topics that the classic members may describe', async () => {
+    const sources = () =>
+      fixture.harness.router.view('g')?.transient.configured?.subtopologies[0]?.sourceTopics;
+    fixture.topics.set('ix', 2);
+    const request = withTopology(
+      subtopology('0', { sourceTopicRegex: ['i.'] }),
+      subtopology('1', { sourceTopics: ['in2'] }),
+    );
+    await run(fixture.migration.beginTakeover(request));
+    await run(fixture.migration.completeTakeover('g'));
+    const afterTakeover = sources();
+    const { patterns, clock } = fixture.harness;
+    fixture.visiblePatterns = new VisiblePatterns(
+      patterns,
+      { allows: (...args) => !args.includes('ix') },
+      clock,
+    );
+    await fixture.load({ patterns: fixture.visiblePatterns });
+    for (let round = 0; round < 3; round++) await fixture.heartbeat();
+    expect([afterTakeover, sources()]).to.deep.equal([['in'], ['in']]);
   });
 
   it('deletes the topology description after a hand-back', async () => {

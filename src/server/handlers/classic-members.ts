@@ -77,6 +77,7 @@ function handleJoin(dependencies: Dependencies): ApiHandler<'JoinGroup'> {
     if (hasGeneratedId && instanceId === null && apiVersion >= MIN_VERSION_WITH_REQUIRED_ID) {
       return reject('MEMBER_ID_REQUIRED', memberId);
     }
+    dependencies.visiblePatterns?.heartbeatReceived(request.groupId, incoming);
     const result = await dependencies.coordinator.migration.join({
       groupId,
       memberId,
@@ -118,7 +119,7 @@ function readSubscription({
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     return refuse(
-      `Cannot decode the subscription: ${error.message}. Use Kafka Streams 2.6 to 4.4 without upgrade.from.`,
+      `Cannot decode the subscription: ${error.message}. Use Kafka Streams 2.8 to 4.4 without upgrade.from.`,
     );
   }
 }
@@ -141,6 +142,7 @@ function handleHeartbeat(dependencies: Dependencies): ApiHandler<'Heartbeat'> {
   return async (request, incoming) => {
     if (!mayRead(dependencies, incoming, request.groupId))
       return respond('GROUP_AUTHORIZATION_FAILED');
+    dependencies.visiblePatterns?.heartbeatReceived(request.groupId, incoming);
     const result = await dependencies.coordinator.migration.heartbeat(toClassicRequest(request));
     return respond(result instanceof ApiError ? replaceLoading(result, 'NONE') : result);
   };

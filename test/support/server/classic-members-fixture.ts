@@ -5,6 +5,7 @@ import type { ClassicSubscription } from '../../../machines/model/classic-metada
 import type { CommitRequest, HeartbeatRequest } from '../../../machines/state/commands.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { type Authorizer, allowAll } from '../../../src/security/authorize.ts';
+import type { VisiblePatterns } from '../../../src/security/visible-patterns.ts';
 import { classicMemberHandlers } from '../../../src/server/handlers/classic-members.ts';
 import { type ApiName, apis, decodeResponse, type RequestInput } from '../../../src/wire/apis.ts';
 import { decodeAssignment } from '../../../src/wire/classic-streams/assignment.ts';
@@ -62,6 +63,7 @@ export class ClassicMembersFixture {
   readonly topics = new FakeTopics();
   harness!: Harness;
   authorizer: Authorizer = allowAll;
+  visiblePatterns: VisiblePatterns | undefined;
   /** The generation of A's latest successful JoinGroup. */
   generationId = GENERATION;
   #log = new MemoryLog();
@@ -125,7 +127,12 @@ export class ClassicMembersFixture {
     const { router: coordinator, log } = this.harness;
     const { key } = apis[name];
     const handler = new Map(
-      classicMemberHandlers({ coordinator, log, authorizer: this.authorizer }),
+      classicMemberHandlers({
+        coordinator,
+        log,
+        authorizer: this.authorizer,
+        visiblePatterns: this.visiblePatterns,
+      }),
     ).get(key);
     const frame = encodeRequestFrame(
       name,
