@@ -77,7 +77,6 @@ function handleJoin(dependencies: Dependencies): ApiHandler<'JoinGroup'> {
     if (hasGeneratedId && instanceId === null && apiVersion >= MIN_VERSION_WITH_REQUIRED_ID) {
       return reject('MEMBER_ID_REQUIRED', memberId);
     }
-    dependencies.visiblePatterns?.heartbeatReceived(request.groupId, incoming);
     const result = await dependencies.coordinator.migration.join({
       groupId,
       memberId,
@@ -142,7 +141,6 @@ function handleHeartbeat(dependencies: Dependencies): ApiHandler<'Heartbeat'> {
   return async (request, incoming) => {
     if (!mayRead(dependencies, incoming, request.groupId))
       return respond('GROUP_AUTHORIZATION_FAILED');
-    dependencies.visiblePatterns?.heartbeatReceived(request.groupId, incoming);
     const result = await dependencies.coordinator.migration.heartbeat(toClassicRequest(request));
     return respond(result instanceof ApiError ? replaceLoading(result, 'NONE') : result);
   };
