@@ -58,7 +58,9 @@ export async function measureServerLoop<T>(
 }
 
 /** Returns the user and system CPU time of a process, or undefined on systems without /proc. */
-export async function readCpuSeconds({ pid }: ChildProcess): Promise<number | undefined> {
+export async function readCpuSeconds({
+  pid,
+}: Pick<ChildProcess, 'pid'>): Promise<number | undefined> {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined);
   if (stat === undefined) return undefined;
   // Skip the pid and the command name, which is in parentheses and may contain spaces. Among the

@@ -4,17 +4,18 @@ import { setTimeout } from 'node:timers/promises';
 const POLL_INTERVAL_MS = 20;
 const TIMEOUT_MS = 15_000;
 
-/** Calls `poll` until it returns a value other than undefined. Rejects after 15 s. */
+/** Calls `poll` until it returns a value other than undefined. Rejects after the timeout. */
 export async function waitFor<T>(
   description: string,
   poll: () => Promise<T | undefined>,
+  timeoutMs = TIMEOUT_MS,
 ): Promise<T> {
-  for (const startedMs = performance.now(); performance.now() - startedMs < TIMEOUT_MS; ) {
+  for (const startedMs = performance.now(); performance.now() - startedMs < timeoutMs; ) {
     const value = await poll();
     if (value !== undefined) return value;
     await setTimeout(POLL_INTERVAL_MS);
   }
-  throw new Error(`Timed out after ${TIMEOUT_MS} ms waiting for ${description}`);
+  throw new Error(`Timed out after ${timeoutMs} ms waiting for ${description}`);
 }
 
 /** Resolves when the process has exited. Rejects after 15 s. */

@@ -17,6 +17,8 @@ export type KafkaCluster = {
   readonly bootstrap: string;
   /** Sends SIGKILL and waits until the broker has exited. */
   kill(brokerId: number): Promise<void>;
+  /** Sends SIGTERM and waits until the broker has exited. */
+  shutDown(brokerId: number): Promise<void>;
   /** Sends SIGSTOP, so that the broker keeps its connections open but does not respond. */
   pause(brokerId: number): Promise<void>;
   resume(brokerId: number): Promise<void>;
@@ -76,6 +78,7 @@ export async function startKafkaCluster(
     addresses,
     bootstrap: addresses.join(','),
     kill: (brokerId) => runScript('kill', brokerId),
+    shutDown: (brokerId) => runScript('stop', brokerId),
     pause: (brokerId) => runScript('pause', brokerId),
     resume: (brokerId) => runScript('resume', brokerId),
     restart: (brokerId) => runScript('restart', brokerId),

@@ -23,6 +23,7 @@ export class CountingWorkload {
   readonly #counts = new Map(KEYS.map((key): [string, number[]] => [key, []]));
   readonly #log: string[] = [];
   readonly #producing: NodeJS.Timeout;
+  readonly #outputTimesMs: number[] = [];
   #rounds = 0;
   #hasProcessExited = false;
 
@@ -33,14 +34,29 @@ export class CountingWorkload {
     stateDir: string;
     /** The path of a client properties file, for TLS and SASL. */
     clientConfig?: string;
+    /** Precedes the names of both topics. */
+    topicPrefix?: string;
+    /** Additional Kafka Streams settings. */
+    config?: Readonly<Record<string, string | number>>;
   }) {
-    const { applicationId, gateway, cluster, stateDir, clientConfig } = options;
+    const {
+      applicationId,
+      gateway,
+      cluster,
+      stateDir,
+      clientConfig,
+      topicPrefix = '',
+      config,
+    } = options;
+    const topics = { in: `${topicPrefix}in`, out: `${topicPrefix}out` };
     const security = clientConfig === undefined ? [] : ['--command-config', clientConfig];
     const settings = {
       applicationId,
       bootstrap: gateway,
       stateDir,
       clientConfig,
+      config,
+      ...topics,
       shape: 'count',
       guarantee: 'exactly_once_v2',
     };
@@ -48,7 +64,7 @@ export class CountingWorkload {
     this.#spawn(
       [
         ...['tool', 'org.apache.kafka.tools.consumer.ConsoleConsumer', ...security],
-        ...['--bootstrap-server', cluster, '--topic', 'out', '--partition', '0'],
+        ...['--bootstrap-server', cluster, '--topic', topics.out, '--partition', '0'],
         ...['--offset', 'earliest', '--isolation-level', 'read_committed'],
         ...['--formatter-property', 'print.key=true'],
         ...['--command-property', `request.timeout.ms=${REQUEST_TIMEOUT_MS}`],
@@ -57,7 +73,14 @@ export class CountingWorkload {
     );
     const producer = this.#spawn([
       ...['tool', 'org.apache.kafka.tools.ConsoleProducer', ...security],
-      ...['--bootstrap-server', cluster, '--topic', 'in', '--reader-property', 'parse.key=true'],
+      ...[
+        '--bootstrap-server',
+        cluster,
+        '--topic',
+        topics.in,
+        '--reader-property',
+        'parse.key=true',
+      ],
       ...['--command-property', 'enable.idempotence=true', '--message-send-max-retries', '100000'],
       ...['--timeout', '50', '--request-timeout-ms', String(REQUEST_TIMEOUT_MS)],
     ]);
@@ -70,6 +93,17 @@ export class CountingWorkload {
   /** Waits until a round that is produced after this call appears in the output. */
   catchUp(): Promise<void> {
     return this.#waitForRound(this.#rounds + 1);
+  }
+
+  /** Returns the longest time without committed output since a value of `performance.now()`. */
+  longestPauseMs(sinceMs: number): number {
+    const timesMs = [...this.#outputTimesMs.filter((atMs) => atMs > sinceMs), performance.now()];
+    return Math.max(...timesMs.map((atMs, index) => atMs - (timesMs[index - 1] ?? sinceMs)));
+  }
+
+  /** The events and warnings of the application, the producer and the consumer. */
+  get log(): readonly string[] {
+    return this.#log;
   }
 
   /** Stops producing and returns the sequence of counts for each key. */
@@ -108,8 +142,12 @@ export class CountingWorkload {
   /** The application renames key `kN` to `cN`, which forces a repartition. */
   #recordOutput(line: string): void {
     const match = /^c(\d+)\t(\d+)$/.exec(line);
-    if (match === null) this.#log.push(line);
-    else this.#counts.get(`k${match[1]}`)?.push(Number(match[2]));
+    if (match === null) {
+      this.#log.push(line);
+      return;
+    }
+    this.#counts.get(`k${match[1]}`)?.push(Number(match[2]));
+    this.#outputTimesMs.push(performance.now());
   }
 
   #spawn(args: readonly string[], onLine?: (line: string) => void): ChildProcessWithoutNullStreams {

@@ -1,0 +1,155 @@
+/**
+ * Measures how long exactly-once applications stop committing when their coordinator fails, first
+ * with Headgate and then with Kafka's own coordinator on the same cluster. It needs a clone of the
+ * repository, Linux, Java, Maven and HAProxy.
+ */
+
+import { deepStrictEqual } from 'node:assert';
+import { readFileSync } from 'node:fs';
+import { loadavg } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { shardOf } from '../../machines/model/ids.ts';
+import { FailoverRig, LONG_TRANSACTIONS } from '../../test/support/ha/failover-rig.ts';
+import { haproxySkipReason } from '../../test/support/ha/haproxy.ts';
+import { type KafkaCluster, startKafkaCluster } from '../../test/support/kafka/cluster.ts';
+import type { CountingWorkload } from '../../test/support/kafka/counting-workload.ts';
+import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';
+import { oracleSkipReason } from '../../test/support/oracle.ts';
+import { choiceOption, countOption, type OptionValues, runBench } from '../lib/command-line.ts';
+import { describeMachine } from '../lib/output.ts';
+
+const OPTIONS = {
+  only: choiceOption(['headgate', 'kafka'], undefined, 'measure only one coordinator'),
+  stops: countOption(3, 'times to stop the Headgate owner with SIGTERM', 100),
+  kills: countOption(2, 'times to kill the Headgate owner', 100),
+  'session-ms': countOption(undefined, 'ha.session.timeout.ms', 300_000),
+};
+type Options = OptionValues<typeof OPTIONS>;
+
+/** A common multiple of Headgate's shard count and the test cluster's offsets partition count. */
+const COMMON_PARTITIONS = 150;
+const WARMUP_MS = 5_000;
+/** A measurement continues after the first new output, in case the application stalls again. */
+const FOLLOW_UP_MS = 2_000;
+const GROUP_CANDIDATES = 30;
+
+/** Starts one application with each transaction timeout. Both have the same coordinator. */
+async function startPair(
+  rig: FailoverRig,
+  groupId: string,
+  bootstrap: string,
+): Promise<readonly CountingWorkload[]> {
+  let suffix = 0;
+  while (shardOf(`${groupId}-${suffix}`, COMMON_PARTITIONS) !== shardOf(groupId, COMMON_PARTITIONS))
+    suffix += 1;
+  const pair = await Promise.all([
+    rig.startWorkload(groupId, bootstrap, LONG_TRANSACTIONS),
+    rig.startWorkload(`${groupId}-${suffix}`, bootstrap, {}),
+  ]);
+  await sleep(WARMUP_MS);
+  return pair;
+}
+
+async function measure(
+  label: string,
+  pair: readonly CountingWorkload[],
+  fault: () => Promise<unknown>,
+): Promise<void> {
+  const catchUp = () => Promise.all(pair.map((workload) => workload.catchUp()));
+  await catchUp();
+  const startMs = performance.now();
+  await fault();
+  await catchUp();
+  await sleep(FOLLOW_UP_MS);
+  await catchUp();
+  const pauses = pair.map(
+    (workload) => `${(workload.longestPauseMs(startMs) / 1000).toFixed(1)} s`,
+  );
+  printRow(label, ...pauses, loadavg()[0]?.toFixed(1) ?? '-');
+}
+
+function printRow(label: string, ...cells: readonly string[]): void {
+  console.log(label.padEnd(32) + cells.map((cell) => cell.padStart(16)).join(''));
+}
+
+async function verifyOutput(pair: readonly CountingWorkload[]): Promise<void> {
+  for (const { actual, expected } of await Promise.all(pair.map((workload) => workload.finish()))) {
+    deepStrictEqual(actual, expected, 'An application did not count every record exactly once');
+  }
+}
+
+async function measureHeadgate(
+  rig: FailoverRig,
+  cluster: KafkaCluster,
+  options: Options,
+): Promise<void> {
+  const groupId = 'gateway';
+  const flags = ['--upstream', cluster.bootstrap];
+  if (options['session-ms']) flags.push('--set', `ha.session.timeout.ms=${options['session-ms']}`);
+  const instances = await rig.startInstances({ flags, hasBalancer: true });
+  const pair = await startPair(rig, groupId, instances.bootstrap);
+  await measure('Headgate, no fault', pair, async () => undefined);
+  for (const [signal, times] of [
+    ['SIGKILL', options.kills],
+    ['SIGTERM', options.stops],
+  ] as const) {
+    for (let round = 0; round < times; round++) {
+      const { owner } = await instances.locate(groupId);
+      await measure(`Headgate, ${signal}`, pair, () => instances.stop(owner, signal));
+      await instances.start(owner);
+    }
+  }
+  await verifyOutput(pair);
+}
+
+async function measureKafka(rig: FailoverRig, cluster: KafkaCluster): Promise<void> {
+  // The loss of the active controller would delay Kafka's failover, so the killed broker is another.
+  const candidates = Array.from({ length: GROUP_CANDIDATES }, (_, index) => `direct${index}`);
+  const controllerId = activeControllerId(cluster);
+  const group = (await rig.findCoordinators(candidates)).find(
+    ({ nodeId }) => nodeId !== controllerId,
+  );
+  if (group === undefined) throw new Error('The active controller coordinates every group');
+  const pair = await startPair(rig, group.key, cluster.bootstrap);
+  await measure('Kafka, no fault', pair, async () => undefined);
+  await measure('Kafka, SIGKILL', pair, () => cluster.kill(group.nodeId));
+  await cluster.restart(group.nodeId);
+  await rig.replicated();
+  for (const { nodeId } of await rig.findCoordinators([group.key])) {
+    const role = nodeId === activeControllerId(cluster) ? ' (controller)' : '';
+    await measure(`Kafka, SIGTERM${role}`, pair, () => cluster.shutDown(nodeId));
+  }
+  await verifyOutput(pair);
+}
+
+function activeControllerId({ directory }: KafkaCluster): number {
+  const file = join(directory, '1/data/__cluster_metadata-0/quorum-state');
+  return JSON.parse(readFileSync(file, 'utf8')).leaderId;
+}
+
+async function main(options: Options): Promise<void> {
+  const missing = oracleSkipReason() ?? haproxySkipReason();
+  if (missing !== undefined) throw new Error(missing);
+  console.log(`${describeMachine()}, Kafka ${KAFKA_VERSION}\n`);
+  console.log('The longest time without committed output, by transaction.timeout.ms:');
+  printRow('', '60000', 'default', 'load average');
+  const cluster = await startKafkaCluster(KAFKA_VERSION);
+  const rig = new FailoverRig(cluster);
+  const cleanUp = () => rig.stop().finally(() => cluster.stop());
+  // The brokers and the applications have their own process groups, which Ctrl-C does not reach.
+  process.once('SIGINT', () => void cleanUp().finally(() => process.exit(130)));
+  try {
+    if (options.only !== 'kafka') await measureHeadgate(rig, cluster, options);
+    await rig.stop();
+    if (options.only !== 'headgate') await measureKafka(rig, cluster);
+  } finally {
+    await cleanUp();
+  }
+}
+
+await runBench(
+  'failover',
+  { options: OPTIONS, notes: 'See "Failover" in docs/performance.md.\n' },
+  main,
+);

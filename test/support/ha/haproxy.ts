@@ -1,0 +1,49 @@
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { delimiter, join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { projectRoot } from '../oracle.ts';
+
+const CONFIG_FILE = join(projectRoot, 'docs/examples/deployment/haproxy.cfg');
+const PATH = [process.env['PATH'], '/usr/sbin'].join(delimiter);
+
+export type Haproxy = { readonly log: readonly string[]; stop(): Promise<void> };
+
+/** Returns why HAProxy cannot run on this machine, or undefined if it can. */
+export function haproxySkipReason(): string | undefined {
+  return spawnSync('haproxy', ['-v'], { env: { PATH } }).status === 0
+    ? undefined
+    : 'haproxy was not found';
+}
+
+/** Runs HAProxy with the manual's configuration file, and overrides only its addresses. */
+export function startHaproxy(addresses: {
+  readonly host: string;
+  readonly ports: readonly [first: number, last: number];
+  readonly metricsPort: number;
+  readonly instanceHosts: readonly [string, string, string];
+}): Haproxy {
+  const env = {
+    PATH,
+    LISTEN_HOST: addresses.host,
+    KAFKA_PORTS: addresses.ports.join('-'),
+    METRICS_PORT: String(addresses.metricsPort),
+    ...Object.fromEntries(
+      addresses.instanceHosts.map((host, index) => [`INSTANCE_${index + 1}`, host]),
+    ),
+  };
+  const child = spawn('haproxy', ['-db', '-f', CONFIG_FILE], {
+    env,
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
+  const log: string[] = [];
+  createInterface({ input: child.stderr }).on('line', (line) => log.push(line));
+  const closed = once(child, 'close');
+  return {
+    log,
+    async stop() {
+      child.kill('SIGKILL');
+      await closed;
+    },
+  };
+}

@@ -1,0 +1,161 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { shardOf } from '../../../machines/model/ids.ts';
+import type { InstancesResponse } from '../../../src/admin/api/types.ts';
+import { type BrokerAddress, formatAddress } from '../../../src/client/connection.ts';
+import { HeadgateProcess } from '../headgate-process.ts';
+import { freePorts } from '../oracle.ts';
+import { waitFor } from '../wait-for.ts';
+import { type Haproxy, startHaproxy } from './haproxy.ts';
+
+/** The instances use equal ports, as on separate machines. Linux has all these loopback addresses. */
+export const INSTANCE_HOSTS = ['127.0.0.2', '127.0.0.3', '127.0.0.4'] as const;
+const BALANCER_HOST = '127.0.0.1';
+/** Distances from the bootstrap port. */
+const PORT_OFFSETS = { lastBroker: 4, peer: 5, metrics: 6, admin: 7 };
+const SETTLE_TIMEOUT_MS = 90_000;
+const SETTLE_POLL_MS = 200;
+const ADMIN_TIMEOUT_MS = 15_000;
+
+export type InstanceSetOptions = {
+  /** The flags of `headgate serve`, including `--upstream`. */
+  readonly flags: readonly string[];
+  readonly hasBalancer: boolean;
+};
+
+/** Headgate processes that share a Kafka store. Only their addresses differ from the defaults. */
+export class InstanceSet {
+  readonly #options: InstanceSetOptions;
+  readonly #port: number;
+  readonly #directory = mkdtempSync(join(tmpdir(), 'headgate-instances-'));
+  readonly #started: { readonly host: string; readonly child: HeadgateProcess }[] = [];
+  readonly #responsive = new Set<string>();
+  readonly #balancer: Haproxy | undefined;
+
+  private constructor(options: InstanceSetOptions, port: number) {
+    this.#options = options;
+    this.#port = port;
+    if (!options.hasBalancer) return;
+    this.#balancer = startHaproxy({
+      host: BALANCER_HOST,
+      ports: [port, port + PORT_OFFSETS.lastBroker],
+      metricsPort: port + PORT_OFFSETS.metrics,
+      instanceHosts: INSTANCE_HOSTS,
+    });
+  }
+
+  /** Starts the load balancer, if there is one, but no instances. */
+  static async create(options: InstanceSetOptions): Promise<InstanceSet> {
+    return new InstanceSet(options, await freePorts(PORT_OFFSETS.admin + 1));
+  }
+
+  get bootstrapAddresses(): readonly BrokerAddress[] {
+    const hosts = this.#balancer ? [BALANCER_HOST] : [...this.#responsive];
+    return hosts.map((host) => ({ host, port: this.#port }));
+  }
+
+  /** The value of `bootstrap.servers`. */
+  get bootstrap(): string {
+    return this.bootstrapAddresses.map(formatAddress).join();
+  }
+
+  /** The logs of the load balancer and of every instance that has run. */
+  get log(): readonly string[] {
+    const lines = this.#started.flatMap(({ host, child }) =>
+      child.err.map((line) => `${host} ${line}`),
+    );
+    return [...lines, ...(this.#balancer?.log ?? [])];
+  }
+
+  /** Starts instances with new, empty data directories, and waits until they are ready. */
+  async start(...hosts: readonly string[]): Promise<void> {
+    await Promise.all(hosts.map((host) => this.#start(host)));
+  }
+
+  /** Resolves to the exit code or the terminating signal. */
+  stop(host: string, signal: 'SIGTERM' | 'SIGKILL'): HeadgateProcess['exited'] {
+    this.#responsive.delete(host);
+    return this.process(host).kill(signal);
+  }
+
+  freeze(host: string): void {
+    this.#responsive.delete(host);
+    process.kill(this.process(host).pid, 'SIGSTOP');
+  }
+
+  resume(host: string): void {
+    process.kill(this.process(host).pid, 'SIGCONT');
+    this.#responsive.add(host);
+  }
+
+  process(host: string): HeadgateProcess {
+    const latest = this.#started.findLast((entry) => entry.host === host);
+    if (latest === undefined) throw new Error(`No instance was started on ${host}`);
+    return latest.child;
+  }
+
+  /** Waits until exactly the responsive instances serve all shards, in even shares. */
+  settled(): Promise<InstancesResponse> {
+    return waitFor(
+      'the shards to be spread evenly',
+      async () => {
+        await sleep(SETTLE_POLL_MS);
+        const view = await this.get<InstancesResponse>('/instances');
+        const share = Math.floor(view.shards.length / this.#responsive.size);
+        const isSettled =
+          view.instances.length === this.#responsive.size &&
+          view.instances.every(({ shards }) => shards.length >= share) &&
+          view.shards.every(({ state }) => state === 'active');
+        return isSettled ? view : undefined;
+      },
+      SETTLE_TIMEOUT_MS,
+    );
+  }
+
+  /** Returns a group's shard and the host of its owner, once the instances have settled. */
+  async locate(groupId: string): Promise<{ readonly shard: number; readonly owner: string }> {
+    const { instances, shards } = await this.settled();
+    const shard = shardOf(groupId, shards.length);
+    const owner = instances.find((row) => row.shards.includes(shard))?.peerAddress?.split(':')[0];
+    if (owner === undefined) throw new Error(`Shard ${shard} has no owner`);
+    return { shard, owner };
+  }
+
+  /** Reads a route of the admin API from any responsive instance. */
+  async get<T>(path: string): Promise<T> {
+    const [host] = this.#responsive;
+    if (host === undefined) throw new Error('No instance is running');
+    const url = `http://${host}:${this.#port + PORT_OFFSETS.admin}${path}`;
+    const response = await fetch(url, { signal: AbortSignal.timeout(ADMIN_TIMEOUT_MS) });
+    if (!response.ok) throw new Error(`GET ${url} failed: ${await response.text()}`);
+    return (await response.json()) as T;
+  }
+
+  async destroy(): Promise<void> {
+    await Promise.all(this.#started.map(({ child }) => child.kill('SIGKILL')));
+    await this.#balancer?.stop();
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  async #start(host: string): Promise<void> {
+    const settings = {
+      store: 'kafka',
+      'data.dir': mkdtempSync(join(this.#directory, 'data-')),
+      host,
+      port: this.#port,
+      'advertised.host': this.#balancer ? BALANCER_HOST : host,
+      'ha.peer.port': this.#port + PORT_OFFSETS.peer,
+      'metrics.host': host,
+      'metrics.port': this.#port + PORT_OFFSETS.metrics,
+      'admin.host': host,
+      'admin.port': this.#port + PORT_OFFSETS.admin,
+    };
+    const flags = Object.entries(settings).flatMap((entry) => ['--set', entry.join('=')]);
+    const child = new HeadgateProcess(['serve', ...flags, ...this.#options.flags]);
+    this.#started.push({ host, child });
+    await child.ready();
+    this.#responsive.add(host);
+  }
+}
