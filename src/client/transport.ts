@@ -17,9 +17,12 @@ import {
   type ResponseOf,
 } from '../wire/apis.ts';
 import { ERROR_CODES, errorName } from '../wire/errors.ts';
-import { FrameSplitter } from '../wire/frame.ts';
+import { lengthPrefix } from '../wire/frame.ts';
 import { encodeRequestFrame } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
+import { BatchWriter } from '../wire/socket/batch-writer.ts';
+import { type Delivery, FrameReader } from '../wire/socket/frame-reader.ts';
+import { readInPlace } from '../wire/socket/read-in-place.ts';
 import type { ClientFailure } from './client-error.ts';
 
 export type BrokerAddress = { readonly host: string; readonly port: number };
@@ -49,7 +52,11 @@ export type TransportOptions = {
   readonly signal?: AbortSignal;
 };
 
+/** Takes ownership of the next pooled segment of a response that has `frameBytes` in total. */
+export type SegmentListener = (segment: Buffer, frameBytes: number) => void;
+
 type PendingRequest = {
+  readonly onSegment?: SegmentListener | undefined;
   readonly correlationId: number;
   readonly resolve: (frame: Buffer) => void;
   readonly reject: (error: Error) => void;
@@ -66,6 +73,9 @@ const API_VERSIONS_MAX = 4;
  */
 const HANDSHAKE_BYTES_MAX = 1 << 20;
 const INT32_BYTES = 4;
+/** A batch of this size is written at once. The connection is congested if as much stays unsent. */
+const UNSENT_BYTES_MAX = 128 * 1024;
+const NO_BYTES = Buffer.alloc(0);
 /** The first byte of the record with which a TLS listener rejects a plaintext request. */
 const TLS_ALERT = 0x15;
 
@@ -86,12 +96,18 @@ export abstract class Transport {
   readonly #pending: PendingRequest[] = [];
   readonly #closeListeners: (() => void)[] = [];
   readonly #drainWaiters: (() => void)[] = [];
-  #splitter = new FrameSplitter(HANDSHAKE_BYTES_MAX);
+  readonly #writer: BatchWriter;
+  readonly #reader = new FrameReader(HANDSHAKE_BYTES_MAX, {
+    begin: (correlationId, frameBytes) => this.#beginResponse(correlationId, frameBytes),
+    receive: (bytes, endsFrame) => this.#receiveResponse(bytes, endsFrame),
+  });
+  /** The length of the response that is being received, once its correlation id has been checked. */
+  #responseBytes: number | undefined;
+  #firstByte: number | undefined;
   #nextCorrelationId: number;
   #session: SaslSession | undefined;
   /** The likely cause if the peer disconnects before its next response. */
   #disconnectHint: string | undefined;
-  #isCorked = false;
   #isEnding = false;
   #isClosedByPeer = false;
   #failure: Error | undefined;
@@ -103,6 +119,7 @@ export abstract class Transport {
     this.#nextCorrelationId = options.firstCorrelationId ?? 0;
     this.#security = options.security ?? PLAINTEXT;
     this.#socket = openSocket(address, this.#security.tls, options.warn);
+    this.#writer = new BatchWriter(this.#socket);
   }
 
   /** Creates the error type that the subclass's callers expect. */
@@ -122,7 +139,7 @@ export abstract class Transport {
 
   /** Whether the socket's write buffer is full. */
   get isCongested(): boolean {
-    return this.#failure === undefined && this.#socket.writableNeedDrain;
+    return this.#failure === undefined && this.#socket.writableLength >= UNSENT_BYTES_MAX;
   }
 
   /** Calls `listener` once when the connection closes, or immediately if it is already closed. */
@@ -159,8 +176,8 @@ export abstract class Transport {
   protected closeWhenIdle(timeoutMs: number): void {
     if (this.#isEnding) return;
     this.#isEnding = true;
-    if (this.inFlight === 0) this.close();
-    else this.onClose(this.#options.clock.after(timeoutMs, () => this.close()));
+    this.#closeIfIdle();
+    this.onClose(this.#options.clock.after(timeoutMs, () => this.close()));
   }
 
   /**
@@ -178,7 +195,7 @@ export abstract class Transport {
       const versions = await this.#handshake();
       if (this.#security.sasl !== undefined) await this.#logIn(this.#security.sasl, versions);
       if (this.#failure !== undefined) throw this.#failure;
-      this.#splitter = new FrameSplitter(this.#options.responseBytesMax);
+      this.#reader.frameBytesMax = this.#options.responseBytesMax;
       this.#disconnectHint = firstRequestHint(this.#security);
       return versions;
     } finally {
@@ -217,11 +234,16 @@ export abstract class Transport {
     return this.exchange(framed.subarray(INT32_BYTES), timeoutMs, `the ${name} response`);
   }
 
-  /** Overwrites the frame's correlation id, sends the frame and returns the response frame. */
+  /**
+   * Overwrites the frame's correlation id, sends the frame and returns the response frame.
+   *
+   * @param onSegment If given, it receives the response as it arrives, and the result is empty.
+   */
   protected exchange(
     frame: Buffer,
     timeoutMs: number | undefined,
     awaited = 'a response',
+    onSegment?: SegmentListener,
   ): Promise<Buffer> {
     return new Promise<Buffer>((resolve, reject) => {
       const { inFlightMax } = this.#options;
@@ -232,7 +254,7 @@ export abstract class Transport {
       const correlationId = this.#assignCorrelationId(frame);
       const stopDeadline =
         timeoutMs === undefined ? undefined : this.#startDeadline(timeoutMs, awaited);
-      const request = { correlationId, resolve, reject, stopDeadline };
+      const request = { correlationId, resolve, reject, stopDeadline, onSegment };
       this.#session?.renewIfDue();
       if (this.#session?.isAuthenticating) this.#held.push({ frame, request });
       else this.#transmit(frame, request);
@@ -259,19 +281,19 @@ export abstract class Transport {
 
   #transmit(frame: Buffer, request?: PendingRequest): void {
     if (request !== undefined) this.#pending.push(request);
-    if (!this.#isCorked) {
-      // Batch all writes of this tick.
-      this.#isCorked = true;
-      this.#socket.cork();
-      process.nextTick(() => {
-        this.#isCorked = false;
-        this.#socket.uncork();
-      });
-    }
-    const length = Buffer.allocUnsafe(INT32_BYTES);
-    length.writeInt32BE(frame.length, 0);
-    this.#socket.write(length);
-    this.#socket.write(frame);
+    const writer = this.#writer;
+    writer.add(lengthPrefix(frame.length));
+    writer.add(frame);
+    if (writer.unsentBytes >= UNSENT_BYTES_MAX) writer.flush();
+    else writer.flushSoon();
+  }
+
+  #closeIfIdle(): void {
+    if (this.inFlight > 0) return;
+    // Requests that have no response may still be in the write buffer.
+    this.#writer.flush();
+    if (this.#writer.unsentBytes === 0) this.close();
+    else this.#socket.end(() => this.close());
   }
 
   #waitUntilConnected(): Promise<void> {
@@ -298,10 +320,11 @@ export abstract class Transport {
           this.#handleLoss(`was lost: ${describeSocketError(error)}`, error),
         );
         socket.on('end', () => this.#handleLoss('was closed by the peer'));
-        socket.once('data', ([first]: Buffer) => {
-          if (first === TLS_ALERT) this.#handleLoss('was refused by the peer');
-        });
-        socket.on('data', (chunk: Buffer) => this.#handleData(chunk));
+        readInPlace(
+          socket,
+          () => this.#reader.nextBuffer(),
+          (buffer, byteCount) => this.#handleRead(buffer, byteCount),
+        );
         socket.on('drain', () => this.#notifyDrained());
         resolve();
       });
@@ -366,25 +389,38 @@ export abstract class Transport {
     });
   }
 
-  #handleData(chunk: Buffer): void {
+  #handleRead(buffer: Buffer, byteCount: number): void {
+    this.#firstByte ??= buffer[0];
+    if (this.#firstByte === TLS_ALERT) this.#handleLoss('was refused by the peer');
     try {
-      for (const frame of this.#splitter.push(chunk)) this.#handleResponse(frame);
+      this.#reader.consume(buffer, byteCount);
     } catch (cause) {
       this.#fail('protocol', `received an invalid response: ${errorMessage(cause)}`, cause);
     }
   }
 
-  #handleResponse(frame: Buffer): void {
+  #beginResponse(received: number, frameBytes: number): Delivery {
     const head = this.#pending[0];
-    const received = new Reader(frame, 0).i32();
     if (received !== head?.correlationId) {
       throw new Error(`correlation id ${received}, expected ${head?.correlationId ?? 'none'}`);
     }
+    this.#responseBytes = frameBytes;
+    return head.onSegment === undefined ? 'whole' : 'segments';
+  }
+
+  #receiveResponse(bytes: Buffer, endsFrame: boolean): void {
+    const head = this.#pending[0];
+    if (head === undefined || this.#responseBytes === undefined) {
+      throw new Error(`${bytes.length} bytes are too few for a correlation id`);
+    }
+    head.onSegment?.(bytes, this.#responseBytes);
+    if (!endsFrame) return;
+    this.#responseBytes = undefined;
     this.#pending.shift();
     this.#disconnectHint = undefined;
     head.stopDeadline?.();
-    head.resolve(frame);
-    if (this.#isEnding && this.inFlight === 0) this.close();
+    head.resolve(head.onSegment === undefined ? bytes : NO_BYTES);
+    if (this.#isEnding) this.#closeIfIdle();
   }
 
   #handleLoss(description: string, cause?: unknown): void {
@@ -410,6 +446,7 @@ export abstract class Transport {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     this.#socket.destroy();
+    this.#reader.stop();
     const held = this.#held.splice(0).map(({ request }) => request);
     for (const { reject, stopDeadline } of [...this.#pending.splice(0), ...held]) {
       stopDeadline?.();

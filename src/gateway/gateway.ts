@@ -268,6 +268,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       ],
       [apis.DescribeCluster.key, forwarder.describeClusterHandler()],
       [apis.Produce.key, forwarder.produceHandler()],
+      [apis.Fetch.key, forwarder.streamingHandler()],
       [apis.ShareFetch.key, forwarder.rewritingHandler('ShareFetch')],
       [apis.ShareAcknowledge.key, forwarder.rewritingHandler('ShareAcknowledge')],
       [apis.OffsetCommit.key, commits.handler('OffsetCommit')],

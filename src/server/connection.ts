@@ -2,7 +2,10 @@ import type { Socket } from 'node:net';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { ANONYMOUS_SESSION, type Session } from '../security/session.ts';
-import { FrameSplitter } from '../wire/frame.ts';
+import { apis } from '../wire/apis.ts';
+import { BatchWriter } from '../wire/socket/batch-writer.ts';
+import { type Delivery, FrameReader } from '../wire/socket/frame-reader.ts';
+import { readInPlace } from '../wire/socket/read-in-place.ts';
 import type { BufferHolder } from './buffer-budget.ts';
 import type { Capacity } from './capacity.ts';
 import { clientHost } from './client-host.ts';
@@ -10,7 +13,7 @@ import type { ClientConnection, Dispatch, HandlerResult, ListenerInfo } from './
 import type { ServerMetrics } from './ports.ts';
 import { RequestQueue } from './request-queue.ts';
 import type { Slot } from './response-queue.ts';
-import { ResponseQueue, responseBytes } from './response-queue.ts';
+import { ResponseQueue } from './response-queue.ts';
 
 export type ConnectionLimits = {
   /** Reading pauses when this many dispatched requests are waiting for their responses. */
@@ -19,7 +22,7 @@ export type ConnectionLimits = {
   readonly requestBytesMax: number;
   /** Reading pauses while more than this many response bytes are waiting to be sent. */
   readonly unsentBytesMax: number;
-  /** The idle timeout. It does not apply while a request is in flight, unless reading is paused. */
+  /** The idle timeout. A request in flight suspends it, unless either side has stopped reading. */
   readonly idleMs: number;
   /** The time allowed between the first and last byte of a frame. */
   readonly frameCompletionMs: number;
@@ -40,6 +43,27 @@ export type ConnectionDependencies = {
   readonly metrics?: ServerMetrics | undefined;
 };
 
+/**
+ * ```text
+ * open --> draining --> ended --> closed
+ *   '---------'-----------'--> aborted --^
+ * ```
+ * Only an `open` connection accepts requests. The socket can close in any state, and is destroyed
+ * at `deadlineMs`.
+ */
+type Lifecycle =
+  | { readonly name: 'open' }
+  /** Requests are completing after the client's FIN, a shutdown or a queued `close` result. */
+  | { readonly name: 'draining'; readonly deadlineMs: number }
+  /** Every request has completed, and this side has sent its FIN. */
+  | { readonly name: 'ended'; readonly deadlineMs: number }
+  /** The write buffer is being flushed. Pending requests get no response. */
+  | { readonly name: 'aborted'; readonly deadlineMs: number }
+  | { readonly name: 'closed' };
+
+const OPEN: Lifecycle = { name: 'open' };
+/** The connection is congested while its socket has more than this many bytes to send. */
+const WRITE_BACKLOG_BYTES_MAX = 1024 * 1024;
 /** How long a closing connection may take to send its remaining responses. */
 const LINGER_MS = 5_000;
 /**
@@ -70,7 +94,6 @@ export class Connection implements ClientConnection, BufferHolder {
   readonly listener: ListenerInfo;
   session: Session;
   software = { name: '', version: '' };
-  isClosed = false;
 
   private readonly socket: Socket;
   private readonly dispatch: Dispatch;
@@ -78,37 +101,25 @@ export class Connection implements ClientConnection, BufferHolder {
   private readonly clock: Clock;
   private readonly log: Log;
   private readonly metrics: ServerMetrics | undefined;
-  private readonly splitter: FrameSplitter;
+  private readonly reader: FrameReader;
+  private readonly writer: BatchWriter;
   private readonly capacity: Capacity;
   private readonly requiresSasl: boolean;
 
+  /** The frames that the current read has completed. */
+  private receivedFrames: Buffer[] | undefined;
   private readonly requests: RequestQueue;
   private inFlightBytes = 0;
   private reportedHeapBytes = 0;
   private holdCount = 0;
 
   private readonly responses = new ResponseQueue();
-  private readonly outgoing: Buffer[] = [];
-  private outgoingBytes = 0;
-  private isFlushScheduled = false;
-  private readonly flush = () => {
-    this.isFlushScheduled = false;
-    this.writeOutgoing();
-    // No `drain` event follows a write that the kernel accepted immediately.
-    this.proceed();
-  };
+  /** The slot of the request whose handler is being called. */
+  private dispatchingSlot: Slot | undefined;
 
+  private lifecycle = OPEN;
+  /** False while backpressure keeps the connection from taking more requests. */
   private isReading = true;
-  private clientEndedMs: number | undefined;
-  /** A graceful shutdown has begun: received requests are completed, but no more are read. */
-  private isFinishing = false;
-  /** This side has sent its FIN. */
-  private isEnded = false;
-  /** A `close` result is waiting in the response queue, so later requests are not dispatched. */
-  private isCloseQueued = false;
-  /** The connection is closing without waiting for pending requests. */
-  private isAborted = false;
-  private closingSinceMs: number | undefined;
   private lastActivityMs: number;
   private frameStartedMs: number | undefined;
 
@@ -132,9 +143,21 @@ export class Connection implements ClientConnection, BufferHolder {
     this.capacity = dependencies.capacity;
     this.capacity.buffers.add(this);
     this.requests = new RequestQueue(this.capacity, clock, () => this.proceed());
-    this.splitter = new FrameSplitter(limits.requestBytesMax);
+    this.reader = new FrameReader(limits.requestBytesMax, {
+      begin: requestDelivery,
+      receive: (frame) => {
+        if (this.receivedFrames === undefined) this.receivedFrames = [frame];
+        else this.receivedFrames.push(frame);
+      },
+    });
+    // No `drain` event follows a small write that the kernel accepted immediately.
+    this.writer = new BatchWriter(socket, () => this.proceed());
     this.lastActivityMs = clock.monotonicMs();
-    socket.on('data', (chunk: Buffer) => this.handleData(chunk));
+    readInPlace(
+      socket,
+      () => this.reader.nextBuffer(),
+      (buffer, byteCount) => this.handleRead(buffer, byteCount),
+    );
     socket.on('end', () => this.handleEnd());
     socket.on('drain', () => this.handleDrain());
     socket.on('close', () => this.handleClose());
@@ -148,8 +171,13 @@ export class Connection implements ClientConnection, BufferHolder {
     return this.session.principal;
   }
 
+  get isClosed(): boolean {
+    return this.lifecycle.name === 'closed';
+  }
+
   get isCongested(): boolean {
-    return this.unsentBytes > this.limits.unsentBytesMax;
+    const bytesMax = Math.min(WRITE_BACKLOG_BYTES_MAX, this.limits.unsentBytesMax);
+    return this.canRespond && this.writer.unsentBytes > bytesMax;
   }
 
   get requestsInFlight(): number {
@@ -157,7 +185,7 @@ export class Connection implements ClientConnection, BufferHolder {
   }
 
   whenWritable(callback: () => void): void {
-    if (this.isClosed || !this.isCongested) callback();
+    if (!this.isCongested) callback();
     else this.writableListeners.push(callback);
   }
 
@@ -179,21 +207,32 @@ export class Connection implements ClientConnection, BufferHolder {
     this.reportedHeapBytes = Math.max(this.reportedHeapBytes, bytes);
   }
 
+  streamResponse(): ((part: Buffer) => void) | undefined {
+    const slot = this.dispatchingSlot;
+    if (slot === undefined) return undefined;
+    return (part) => {
+      if (!this.canRespond) return;
+      this.responses.addPart(slot, part);
+      this.releaseResponses();
+      this.writer.flushSoon();
+      this.updateBufferBudget();
+    };
+  }
+
   evict(): void {
-    this.isAborted = true;
-    this.requests.clear();
+    this.abort();
     this.socket.destroy();
   }
 
   closeSoon(reason: string): void {
-    if (this.isClosed || this.isAborted) return;
+    if (this.isClosed || this.lifecycle.name === 'aborted') return;
     this.log.debug({ connection: this.id, client: this.clientHost, reason }, 'Connection closing');
     this.abort();
   }
 
   /** Stops reading, and closes the connection once every received request has its response. */
   finish(): void {
-    this.isFinishing = true;
+    this.drain();
     if (this.hasNoPendingRequests && this.unsentBytes === 0) this.socket.destroy();
     else this.proceed();
   }
@@ -208,21 +247,15 @@ export class Connection implements ClientConnection, BufferHolder {
     const { idleMs, frameCompletionMs } = this.limits;
     // The socket reports no event when a small write completes.
     this.updateBufferBudget();
-    if (this.clientEndedMs !== undefined && nowMs - this.clientEndedMs >= HALF_CLOSED_MS) {
-      this.socket.destroy();
-      return;
-    }
-    if (this.closingSinceMs !== undefined) {
-      if (nowMs - this.closingSinceMs > LINGER_MS) this.socket.destroy();
-      return;
-    }
+    if ('deadlineMs' in this.lifecycle && nowMs >= this.lifecycle.deadlineMs) this.socket.destroy();
+    if (!this.canRespond) return;
     const isFrameLate =
       this.isReading &&
       this.frameStartedMs !== undefined &&
       nowMs - this.frameStartedMs > frameCompletionMs;
     if (isFrameLate)
       this.abortOnBadFrame(`The frame was still incomplete after ${frameCompletionMs} ms`);
-    const idleTimeoutApplies = this.responses.size === 0 || !this.isReading;
+    const idleTimeoutApplies = this.responses.size === 0 || !this.isReading || this.isCongested;
     if (idleTimeoutApplies && nowMs - this.lastActivityMs > idleMs) {
       const fields = { connection: this.id, client: this.clientHost, idleMs };
       this.log.debug(fields, 'Connection closed: idle');
@@ -230,8 +263,12 @@ export class Connection implements ClientConnection, BufferHolder {
     }
   }
 
+  private get canRespond(): boolean {
+    return this.lifecycle.name === 'open' || this.lifecycle.name === 'draining';
+  }
+
   private get unsentBytes(): number {
-    return this.socket.writableLength + this.outgoingBytes + this.responses.bufferedBytes;
+    return this.writer.unsentBytes + this.responses.bufferedBytes;
   }
 
   /** True if every received request has completed. Responses may still be in the write buffer. */
@@ -239,25 +276,26 @@ export class Connection implements ClientConnection, BufferHolder {
     return this.requests.isEmpty && this.responses.size === 0 && this.holdCount === 0;
   }
 
-  private handleData(chunk: Buffer): void {
-    if (this.isAborted || this.isFinishing) return;
+  private handleRead(buffer: Buffer, byteCount: number): void {
+    if (this.lifecycle.name !== 'open') return;
     const nowMs = this.clock.monotonicMs();
     this.lastActivityMs = nowMs;
-    let frames: Buffer[];
     try {
-      frames = this.splitter.push(chunk);
+      this.reader.consume(buffer, byteCount);
     } catch (error) {
       this.abortOnBadFrame(errorMessage(error));
       return;
     }
-    if (this.splitter.isBetweenFrames) this.frameStartedMs = undefined;
-    else if (frames.length > 0 || this.frameStartedMs === undefined) this.frameStartedMs = nowMs;
-    this.requests.push(frames, nowMs);
+    const frames = this.receivedFrames;
+    this.receivedFrames = undefined;
+    if (!this.reader.hasPartialFrame) this.frameStartedMs = undefined;
+    else if (frames !== undefined || this.frameStartedMs === undefined) this.frameStartedMs = nowMs;
+    if (frames !== undefined) this.requests.push(frames, nowMs);
     this.proceed();
   }
 
   private handleEnd(): void {
-    this.clientEndedMs = this.clock.monotonicMs();
+    this.drain(this.clock.monotonicMs() + HALF_CLOSED_MS);
     this.proceed();
   }
 
@@ -267,10 +305,7 @@ export class Connection implements ClientConnection, BufferHolder {
   }
 
   private handleClose(): void {
-    this.isClosed = true;
-    this.splitter.reset();
-    this.outgoing.length = 0;
-    this.outgoingBytes = 0;
+    this.enter({ name: 'closed' });
     const listeners = this.closeListeners;
     this.closeListeners = [];
     for (const listener of listeners) listener();
@@ -286,13 +321,13 @@ export class Connection implements ClientConnection, BufferHolder {
 
   /** Dispatches frames as far as the limits allow, then ends, pauses or resumes the socket. */
   private proceed(): void {
-    while (!this.requests.isEmpty && this.canDispatch()) {
+    while (!this.requests.isEmpty && !this.isBackpressured()) {
       const frame = this.requests.take(this.responses.size);
       if (frame === undefined) break;
       this.dispatchFrame(frame);
     }
     this.updateBufferBudget();
-    if (this.isClosed || !this.isCongested) this.notifyWritable();
+    if (!this.isCongested) this.notifyWritable();
     this.maybeEnd();
     this.updateReading();
     if (this.requiresSasl && this.session.generation === 0) this.checkUnauthenticatedFrame();
@@ -300,9 +335,8 @@ export class Connection implements ClientConnection, BufferHolder {
 
   /** Reading pauses during a SASL request, so a frame pipelined behind it is judged by its outcome. */
   private checkUnauthenticatedFrame(): void {
-    const { declaredBytes } = this.splitter;
-    if (!this.isReading || this.isAborted || declaredBytes <= UNAUTHENTICATED_FRAME_BYTES_MAX)
-      return;
+    const declaredBytes = this.reader.undeliveredBytes;
+    if (!this.isReading || declaredBytes <= UNAUTHENTICATED_FRAME_BYTES_MAX) return;
     this.abortOnBadFrame(
       `A frame declares ${declaredBytes} bytes, at most ${UNAUTHENTICATED_FRAME_BYTES_MAX} are allowed before authentication`,
     );
@@ -310,22 +344,20 @@ export class Connection implements ClientConnection, BufferHolder {
 
   private updateBufferBudget(): void {
     const { buffers } = this.capacity;
-    const received = this.splitter.bufferedBytes + this.requests.bufferedBytes + this.inFlightBytes;
+    const received = this.reader.bufferedBytes + this.requests.bufferedBytes + this.inFlightBytes;
     if (this.isClosed && received === 0) buffers.remove(this);
     else buffers.update(this, received + this.unsentBytes);
   }
 
-  private canDispatch(): boolean {
-    return !this.isAborted && !this.isCloseQueued && !this.isBackpressured();
-  }
-
   private dispatchFrame(frame: Buffer): void {
     this.reportedHeapBytes = 0;
-    const result = this.dispatch.handle(frame, this);
     const apiKey = frame.length < API_KEY_BYTES ? NO_API : frame.readInt16BE(0);
     const receivedMs = this.lastActivityMs;
+    const slot = this.responses.append();
+    this.dispatchingSlot = slot;
+    const result = this.dispatch.handle(frame, this);
+    this.dispatchingSlot = undefined;
     if (result instanceof Promise) {
-      const slot = this.responses.append();
       const heapBytes = this.reportedHeapBytes;
       const frameBytes = frame.length;
       this.capacity.reserveHeap(heapBytes);
@@ -335,17 +367,20 @@ export class Connection implements ClientConnection, BufferHolder {
         this.capacity.releaseHeap(heapBytes);
         this.recordLatency(apiKey, receivedMs);
         this.complete(slot, settled);
+        // With no request in flight, no other response can join this write, so do not defer it.
+        if (this.responses.size === 0) this.writer.flush();
+        else this.writer.flushSoon();
+        this.proceed();
       };
       result.then(settle, () => settle('close'));
       return;
     }
     this.recordLatency(apiKey, receivedMs);
-    if (this.responses.size === 0) {
-      this.bufferResponse(result);
-      this.scheduleFlush();
-    } else {
-      this.responses.append(result);
-      if (result === 'close') this.isCloseQueued = true;
+    this.complete(slot, result);
+    this.writer.flushSoon();
+    if (result === 'close') {
+      this.requests.clear();
+      this.drain();
     }
   }
 
@@ -355,89 +390,68 @@ export class Connection implements ClientConnection, BufferHolder {
   }
 
   private complete(slot: Slot, result: HandlerResult): void {
-    this.responses.settle(slot, this.isClosed || this.isAborted ? 'none' : result);
+    this.responses.settle(slot, this.canRespond ? result : 'none');
+    this.releaseResponses();
+  }
+
+  /** Passes everything that no longer waits for an earlier response to the writer. */
+  private releaseResponses(): void {
     for (let next = this.responses.take(); next !== undefined; next = this.responses.take()) {
-      this.bufferResponse(next);
+      if (next === 'none' || !this.canRespond) continue;
+      this.lastActivityMs = this.clock.monotonicMs();
+      if (next === 'close') this.abort();
+      else if (Buffer.isBuffer(next)) this.writer.add(next);
+      else for (const part of next) this.writer.add(part);
     }
-    // With no request in flight, no other response can join this write, so do not defer it.
-    if (this.responses.size === 0) this.writeOutgoing();
-    else this.scheduleFlush();
-    this.proceed();
   }
 
-  private scheduleFlush(): void {
-    if (this.isFlushScheduled || this.outgoing.length === 0) return;
-    this.isFlushScheduled = true;
-    process.nextTick(this.flush);
+  /** Changes state. The socket keeps reading and discards the data, so that a FIN is seen. */
+  private enter(state: Exclude<Lifecycle, { name: 'open' }>): void {
+    this.lifecycle = state;
+    this.reader.stop();
+    this.frameStartedMs = undefined;
+    this.isReading = false;
+    this.socket.resume();
   }
 
-  private bufferResponse(result: HandlerResult): void {
-    if (result === 'none' || this.isClosed || this.isAborted) return;
-    if (result === 'close') {
-      this.abort();
-      return;
-    }
-    if (Buffer.isBuffer(result)) this.outgoing.push(result);
-    else this.outgoing.push(...result);
-    this.outgoingBytes += responseBytes(result);
-  }
-
-  /** Writes all buffered responses as one batch. */
-  private writeOutgoing(): void {
-    const { outgoing, socket } = this;
-    const [first] = outgoing;
-    if (first === undefined) return;
-    this.outgoingBytes = 0;
-    this.lastActivityMs = this.clock.monotonicMs();
-    if (outgoing.length === 1) {
-      socket.write(first);
-    } else {
-      socket.cork();
-      for (const bytes of outgoing) socket.write(bytes);
-      socket.uncork();
-    }
-    // Clear the array instead of replacing it. A discarded array in the old generation would keep
-    // its buffers alive until the next full garbage collection.
-    outgoing.length = 0;
+  private drain(deadlineMs = Number.POSITIVE_INFINITY): void {
+    const state = this.lifecycle;
+    if (state.name === 'open' || (state.name === 'draining' && deadlineMs < state.deadlineMs))
+      this.enter({ name: 'draining', deadlineMs });
   }
 
   private abort(): void {
-    if (this.isAborted) return;
-    this.isAborted = true;
-    this.closingSinceMs = this.clock.monotonicMs();
     this.requests.clear();
-    this.writeOutgoing();
+    if (this.isClosed || this.lifecycle.name === 'aborted') return;
+    this.enter({ name: 'aborted', deadlineMs: this.clock.monotonicMs() + LINGER_MS });
+    this.writer.flush();
     this.socket.destroySoon();
   }
 
-  /** After a client FIN or during shutdown, sends FIN once all requests have completed. */
+  /** Sends FIN once a draining connection has completed all its requests. */
   private maybeEnd(): void {
-    const shouldEnd = this.clientEndedMs !== undefined || this.isFinishing;
-    if (!shouldEnd || this.isEnded || this.isAborted || this.isClosed) return;
-    if (!this.hasNoPendingRequests) return;
-    this.isEnded = true;
-    this.closingSinceMs = this.clock.monotonicMs();
-    this.writeOutgoing();
-    this.socket.end(() => {
-      if (this.isFinishing)
-        this.onClose(this.clock.after(LINGER_AT_STOP_MS, () => this.socket.destroy()));
-    });
+    if (this.lifecycle.name !== 'draining' || !this.hasNoPendingRequests) return;
+    this.enter({ name: 'ended', deadlineMs: this.clock.monotonicMs() + LINGER_MS });
+    this.writer.flush();
+    this.socket.end(() =>
+      this.onClose(this.clock.after(LINGER_AT_STOP_MS, () => this.socket.destroy())),
+    );
   }
 
   private updateReading(): void {
-    if (this.isClosed || this.isAborted) return;
-    // After sending FIN, keep reading and discarding data so that the client's FIN is seen.
-    const shouldRead =
-      this.isEnded || (!this.isFinishing && this.requests.isEmpty && !this.isBackpressured());
-    if (shouldRead === this.isReading) return;
-    this.isReading = shouldRead;
-    if (!shouldRead) {
-      this.socket.pause();
-      return;
+    if (this.lifecycle.name !== 'open') return;
+    const { socket, requests } = this;
+    const wasReading = this.isReading;
+    this.isReading = requests.isEmpty && !this.isBackpressured();
+    if (!this.isReading) {
+      // A paused socket does not notice a disconnect, so it is paused only once input is waiting.
+      if (!requests.isEmpty || this.reader.hasPartialFrame) socket.pause();
+      else if (socket.isPaused()) socket.resume();
+    } else if (!wasReading) {
+      // Time spent paused must not count against the client's frame completion timeout.
+      if (this.frameStartedMs !== undefined) this.frameStartedMs = this.clock.monotonicMs();
+      socket.resume();
     }
-    // Time spent paused must not count against the client's frame completion timeout.
-    if (this.frameStartedMs !== undefined) this.frameStartedMs = this.clock.monotonicMs();
-    this.socket.resume();
   }
 
   /** Whether dispatch must pause. The event that clears each condition also calls `proceed`. */
@@ -445,8 +459,9 @@ export class Connection implements ClientConnection, BufferHolder {
     const inFlight = this.responses.size;
     if (this.holdCount > 0 || inFlight >= this.limits.requestsInFlightMax) return true;
     if (this.isClosed) return false;
+    if (this.unsentBytes > this.limits.unsentBytesMax) return true;
     const isBusy = inFlight > 0 || this.socket.writableNeedDrain;
-    return this.isCongested || (isBusy && this.capacity.buffers.isUnderPressure);
+    return isBusy && this.capacity.buffers.isUnderPressure;
   }
 
   private notifyWritable(): void {
@@ -455,4 +470,9 @@ export class Connection implements ClientConnection, BufferHolder {
     this.writableListeners = [];
     for (const listener of listeners) listener();
   }
+}
+
+/** Only Produce requests are pooled, because other handlers may keep views of their frames. */
+function requestDelivery(apiKeyAndVersion: number): Delivery {
+  return apiKeyAndVersion >> 16 === apis.Produce.key ? 'pooled' : 'whole';
 }

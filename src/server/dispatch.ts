@@ -29,7 +29,7 @@ export interface ClientConnection {
   /** The client software reported in ApiVersions. Both strings are empty until then. */
   software: { readonly name: string; readonly version: string };
   readonly isClosed: boolean;
-  /** True while unsent responses exceed the limit. No requests are dispatched in that state. */
+  /** True while the client is not reading its responses as fast as they are written. */
   readonly isCongested: boolean;
   /** Calls back once the connection is uncongested or closed, immediately if it already is. */
   whenWritable(callback: () => void): void;
@@ -42,6 +42,12 @@ export interface ClientConnection {
   holdUntil(settled: Promise<unknown>): void;
   /** Reserves heap for the request being dispatched, until it completes. Ignored at other times. */
   reportHeapUse(bytes: number): void;
+  /**
+   * Returns a function that sends the response to the request being dispatched in parts. The handler
+   * then resolves to `none`, or to `close` if the response is incomplete. Only a handler that
+   * dispatch has called synchronously may use this.
+   */
+  streamResponse?(): ((part: Buffer) => void) | undefined;
   /** Stops dispatching, flushes the write buffer and closes. Queued responses are dropped. */
   closeSoon(reason: string): void;
 }
@@ -53,7 +59,10 @@ export type IncomingRequest = {
   readonly correlationId: number;
   /** A null client id is converted to the empty string. */
   readonly clientId: string;
-  /** The complete frame, excluding the length prefix. */
+  /**
+   * The complete frame, excluding the length prefix. The memory of a Produce frame is reused once it
+   * has been forwarded.
+   */
   readonly frame: Buffer;
   readonly bodyOffset: number;
   readonly connection: ClientConnection;
@@ -75,7 +84,7 @@ export interface ErrorCounter {
 /**
  * The result of handling a request:
  * - One or more buffers: a complete response frame, including the length prefix.
- * - `none`: the request has no response (Produce with acks=0).
+ * - `none`: the request has no response (Produce with acks=0), or the response was streamed.
  * - `close`: the connection is closed after the responses to all earlier requests.
  */
 export type HandlerResult = Buffer | readonly Buffer[] | 'none' | 'close';

@@ -9,6 +9,7 @@ import {
 } from '../client/transport.ts';
 import { SecurityError } from '../security/client/errors.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../wire/apis.ts';
+import { lengthPrefix } from '../wire/frame.ts';
 import type { BrokerVersions } from './broker-versions.ts';
 import { brokerVersions, highestCommonVersion, NO_VERSIONS } from './broker-versions.ts';
 import { decodeResponseFrame } from './decode-response.ts';
@@ -119,6 +120,20 @@ export class UpstreamConnection extends Transport {
     const response = await this.exchange(frame, timeoutMs);
     response.writeInt32BE(correlationId, 0);
     return response;
+  }
+
+  /** Like {@link forward}, but passes the response and its length prefix to `write` in parts. */
+  async forwardStreaming(frame: Buffer, write: (part: Buffer) => void): Promise<void> {
+    const correlationId = frame.readInt32BE(REQUEST_CORRELATION_OFFSET);
+    let isFirst = true;
+    await this.exchange(frame, undefined, undefined, (segment, frameBytes) => {
+      if (isFirst) {
+        isFirst = false;
+        segment.writeInt32BE(correlationId, 0);
+        write(lengthPrefix(frameBytes));
+      }
+      write(segment);
+    });
   }
 
   /** Forwards a request that has no response: Produce with `acks=0`. */

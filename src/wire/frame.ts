@@ -93,29 +93,10 @@ export class FrameSplitter {
     this.lengthRead += count;
     if (this.lengthRead === LENGTH_BYTES) {
       const length = this.lengthBytes.readInt32BE(0);
-      this.validateLength(length);
+      validateFrameLength(length, this.frameBytesMax);
       this.frameBytes = length;
     }
     return start + count;
-  }
-
-  private validateLength(length: number): void {
-    if (length < 0) throw new WireError(`A frame declares a negative length (${length})`, 0);
-    if (length <= this.frameBytesMax) return;
-    throw new WireError(
-      `A frame declares ${length} bytes, at most ${this.frameBytesMax} are allowed${this.protocolHint()}`,
-      0,
-    );
-  }
-
-  /** Returns a hint for the error message if the length prefix looks like TLS or HTTP. */
-  private protocolHint(): string {
-    const [first, second] = this.lengthBytes;
-    const isTls = (first === TLS_HANDSHAKE || first === TLS_ALERT) && second === TLS_MAJOR;
-    if (isTls)
-      return ': the peer appears to use TLS, but this connection is plaintext. Use the same security.protocol on both sides.';
-    if (this.lengthBytes.equals(HTTP)) return ': this is HTTP, perhaps the admin port';
-    return '';
   }
 
   private append(part: Buffer, frameBytes: number): void {
@@ -132,4 +113,30 @@ export class FrameSplitter {
     part.copy(this.buffer, this.filled);
     this.filled = required;
   }
+}
+
+export function lengthPrefix(frameBytes: number): Buffer {
+  const prefix = Buffer.allocUnsafe(LENGTH_BYTES);
+  prefix.writeInt32BE(frameBytes, 0);
+  return prefix;
+}
+
+/** @throws WireError if the length is negative or exceeds the limit. */
+export function validateFrameLength(length: number, frameBytesMax: number): void {
+  if (length < 0) throw new WireError(`A frame declares a negative length (${length})`, 0);
+  if (length <= frameBytesMax) return;
+  throw new WireError(
+    `A frame declares ${length} bytes, at most ${frameBytesMax} are allowed${protocolHint(lengthPrefix(length))}`,
+    0,
+  );
+}
+
+/** Returns a hint for the error message if the length prefix looks like TLS or HTTP. */
+function protocolHint(prefix: Buffer): string {
+  const [first, second] = prefix;
+  const isTls = (first === TLS_HANDSHAKE || first === TLS_ALERT) && second === TLS_MAJOR;
+  if (isTls)
+    return ': the peer appears to use TLS, but this connection is plaintext. Use the same security.protocol on both sides.';
+  if (prefix.equals(HTTP)) return ': this is HTTP, perhaps the admin port';
+  return '';
 }

@@ -42,6 +42,9 @@ export type ClientLinkDependencies = {
   readonly log: Log;
 };
 
+/** `commit` is a commit that is forwarded unchanged. `rebuilt` includes probes and other commits. */
+type RequestKind = 'forwarded' | 'commit' | 'rebuilt';
+
 /** A connection that closes after this long without use is assumed to have hit an idle timeout. */
 const IDLE_MS = 60_000;
 /** The connection is closed if its write buffer does not drain within this time. */
@@ -53,6 +56,7 @@ const LINGER_MS = 5_000;
 /** The client is paused at this count, which is below the upstream connection's hard limit. */
 const PAUSE_AT_IN_FLIGHT = 5_000;
 const API_VERSION_OFFSET = 2;
+const COMMIT_KEYS: readonly number[] = [apis.OffsetCommit.key, apis.TxnOffsetCommit.key];
 
 /**
  * The upstream connection of one client connection, opened on first use. It goes to the listener's
@@ -77,8 +81,8 @@ export class DirectLink implements ClientLink {
     | { readonly released: Promise<void>; readonly release: () => void }
     | undefined;
   private isUpstreamPaused = false;
-  private forwardedInFlight = 0;
-  private rebuiltInFlight = 0;
+  private isAwaitingClient = false;
+  private readonly inFlight: Record<RequestKind, number> = { forwarded: 0, commit: 0, rebuilt: 0 };
 
   constructor(client: ClientConnection, deps: ClientLinkDependencies) {
     this.client = client;
@@ -88,20 +92,18 @@ export class DirectLink implements ClientLink {
   }
 
   forward(request: RawRequest): Promise<Buffer> {
-    this.forwardedInFlight += 1;
-    return this.pauseClientIfFull(
-      this.sendFrame(request).finally(() => {
-        this.forwardedInFlight -= 1;
-      }),
-    );
+    const kind = COMMIT_KEYS.includes(request.apiKey) ? 'commit' : 'forwarded';
+    return this.send(kind, (upstream) => upstream.forward(frameFor(upstream, request)));
   }
 
-  private async sendFrame({ frame, apiKey, apiVersion }: RawRequest): Promise<Buffer> {
-    const upstream = this.touch() ?? (await this.open());
-    frame.writeInt16BE(versionForBroker(upstream.versions, apiKey, apiVersion), API_VERSION_OFFSET);
-    const response = upstream.forward(frame);
-    this.pauseClientIfCongested(upstream);
-    return this.pauseUpstreamIfCongested(upstream, await response);
+  /** Forwards a request, and passes its response to `write` in parts as they arrive. */
+  forwardStreaming(request: RawRequest, write: (part: Buffer) => void): Promise<void> {
+    return this.send('forwarded', (upstream) =>
+      upstream.forwardStreaming(frameFor(upstream, request), (part) => {
+        write(part);
+        this.updateUpstreamReading();
+      }),
+    );
   }
 
   /** Forwards a request that has no response. */
@@ -117,21 +119,43 @@ export class DirectLink implements ClientLink {
     version: number,
     clientId: string,
   ): Promise<ResponseOf<N>> {
-    this.rebuiltInFlight += 1;
-    return this.pauseClientIfFull(
-      this.sendBody(name, body, version, clientId).finally(() => {
-        this.rebuiltInFlight -= 1;
-      }),
+    return this.send('rebuilt', (upstream) =>
+      this.sendBody(upstream, name, body, version, clientId),
     );
   }
 
-  private async sendBody<N extends ApiName>(
+  /** Runs `exchange` once the connection can be used, and applies backpressure to both sides. */
+  private send<T>(
+    kind: RequestKind,
+    exchange: (upstream: UpstreamConnection) => Promise<T>,
+  ): Promise<T> {
+    const { inFlight } = this;
+    const run = async () => {
+      inFlight[kind] += 1;
+      try {
+        const upstream = this.touch() ?? (await this.open());
+        const response = exchange(upstream);
+        this.pauseClientIfCongested(upstream);
+        this.updateUpstreamReading();
+        return await response;
+      } finally {
+        inFlight[kind] -= 1;
+        this.updateUpstreamReading();
+      }
+    };
+    const result = run();
+    if (inFlight.forwarded + inFlight.commit + inFlight.rebuilt >= PAUSE_AT_IN_FLIGHT)
+      this.client.holdUntil(result);
+    return result;
+  }
+
+  private sendBody<N extends ApiName>(
+    upstream: UpstreamConnection,
     name: N,
     body: RequestInput<N>,
     clientVersion: number,
     clientId: string,
   ): Promise<ResponseOf<N>> {
-    const upstream = this.touch() ?? (await this.open());
     // A broker would close the connection, although the client may still re-authenticate.
     if (this.clock.nowMs() >= (this.client.session.expiresAtMs ?? Number.POSITIVE_INFINITY)) {
       throw new UpstreamError('unreachable', "The client's SASL session has expired");
@@ -207,17 +231,10 @@ export class DirectLink implements ClientLink {
       const cancel = this.clock.after(LINGER_MS, () => {
         // Let rebuilt requests, such as commits, run until their own deadline. Abandoning a commit
         // would unlock its partitions while the broker may still apply it.
-        if (this.rebuiltInFlight === 0) upstream.close();
+        if (this.inFlight.rebuilt === 0) upstream.close();
       });
       upstream.onClose(cancel);
     });
-  }
-
-  /** Pauses the client if it has too many requests in flight. Returns `response` unchanged. */
-  private pauseClientIfFull<T>(response: Promise<T>): Promise<T> {
-    const inFlight = this.forwardedInFlight + this.rebuiltInFlight;
-    if (inFlight >= PAUSE_AT_IN_FLIGHT) this.client.holdUntil(response);
-    return response;
   }
 
   private handleUpstreamClose(upstream: UpstreamConnection): void {
@@ -232,6 +249,7 @@ export class DirectLink implements ClientLink {
     } else if (this.client.session.generation > 0 || idleMs < IDLE_MS) closeClient();
     else if (this.upstream === upstream) {
       this.upstream = undefined;
+      this.isUpstreamPaused = false;
       this.opening = undefined;
     }
   }
@@ -240,16 +258,35 @@ export class DirectLink implements ClientLink {
     if (upstream.isCongested) this.client.holdUntil(upstream.writable(WRITE_TIMEOUT_MS));
   }
 
-  /** Stops reading from the broker until the client catches up. Returns `response` unchanged. */
-  private pauseUpstreamIfCongested(upstream: UpstreamConnection, response: Buffer): Buffer {
-    if (this.client.isCongested && !this.isUpstreamPaused) {
-      this.isUpstreamPaused = true;
-      upstream.pause();
-      this.client.whenWritable(() => {
-        this.isUpstreamPaused = false;
-        upstream.resume();
-      });
+  /**
+   * Stops reading from the broker while the client is not keeping up, unless a commit or a rebuilt
+   * request is in flight. Such a request may hold a lock that other clients need, so the responses
+   * ahead of it are buffered, within the budget of all connections.
+   */
+  private updateUpstreamReading(): void {
+    const { client, inFlight, upstream } = this;
+    const shouldPause = client.isCongested && inFlight.commit + inFlight.rebuilt === 0;
+    if (upstream === undefined || shouldPause === this.isUpstreamPaused) return;
+    this.isUpstreamPaused = shouldPause;
+    if (!shouldPause) {
+      upstream.resume();
+      return;
     }
-    return response;
+    upstream.pause();
+    if (this.isAwaitingClient) return;
+    this.isAwaitingClient = true;
+    client.whenWritable(() => {
+      this.isAwaitingClient = false;
+      this.updateUpstreamReading();
+    });
   }
+}
+
+/** Sets the frame's API version to the one that the broker should receive. */
+function frameFor(
+  { versions }: UpstreamConnection,
+  { frame, apiKey, apiVersion }: RawRequest,
+): Buffer {
+  frame.writeInt16BE(versionForBroker(versions, apiKey, apiVersion), API_VERSION_OFFSET);
+  return frame;
 }

@@ -11,6 +11,7 @@ import type { ClusterMap } from '../../upstream/cluster-map.ts';
 import { UpstreamError, undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
+import { lengthPrefix } from '../../wire/frame.ts';
 import { type ClientLink, type ClientLinkDependencies, DirectLink } from './client-link.ts';
 import { readPrefix } from './request-prefix.ts';
 import type { RewrittenApi } from './rewrite.ts';
@@ -18,7 +19,6 @@ import { rewriteResponse } from './rewrite.ts';
 
 export type ForwarderDependencies = ClientLinkDependencies & { readonly clusterMap: ClusterMap };
 
-const LENGTH_BYTES = 4;
 const BROKER_ENDPOINT = 1;
 const CONTROLLER_ENDPOINT = 2;
 const GROUP_KEY_TYPE = 0;
@@ -134,6 +134,20 @@ export class Forwarder {
   /** Forwards requests without decoding them. */
   opaqueHandler(): Handler {
     return (request) => this.closeOnFailure(request, this.forward(request));
+  }
+
+  /** Like {@link opaqueHandler}, but starts to send a response before all of it has arrived. */
+  streamingHandler(): Handler {
+    const forwardWhole = this.opaqueHandler();
+    return (request) => {
+      const write = request.connection.streamResponse?.();
+      if (write === undefined) return forwardWhole(request);
+      const streamed = this.directLink(request.connection).forwardStreaming(request, write);
+      return this.closeOnFailure(
+        request,
+        streamed.then(() => 'none'),
+      );
+    };
   }
 
   /** Like {@link opaqueHandler}, but calls `onResponse` after each response. */
@@ -257,9 +271,7 @@ export class Forwarder {
 
 /** Returns the prefix as a separate buffer to avoid copying the response. */
 function withLengthPrefix(response: Buffer): readonly Buffer[] {
-  const length = Buffer.allocUnsafe(LENGTH_BYTES);
-  length.writeInt32BE(response.length, 0);
-  return [length, response];
+  return [lengthPrefix(response.length), response];
 }
 
 /** Reads `acks` from a Produce request, skipping the transactional id that precedes it. */
