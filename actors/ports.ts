@@ -197,7 +197,12 @@ export type DecisionCause =
   | 'expired'
   | 'delete'
   | 'migration'
-  | 'classic join';
+  | 'classic join'
+  // The remaining causes occur only in the entries of classic groups.
+  | 'observation started'
+  | 'rebalance'
+  | 'member removed'
+  | 'member replaced';
 
 /**
  * One decision in a group's history. Entries are stored and served as JSON, so the field names are
@@ -205,6 +210,8 @@ export type DecisionCause =
  */
 export type JournalEntry = {
   readonly groupId: string;
+  /** Present if the cluster coordinated the group. Both epochs are then its generation. */
+  readonly protocol?: 'classic';
   readonly atMs: number;
   readonly groupEpoch: number;
   readonly assignmentEpoch: number;

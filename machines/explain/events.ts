@@ -20,13 +20,26 @@ export type MemberIdentity = MemberRef & {
 /** Why a member was removed. `replaced` means that a static member restarted under a new id. */
 export type RemovalReason = 'left' | 'sessionTimeout' | 'rebalanceTimeout' | 'fenced' | 'replaced';
 
+type ClassicTriggerKind = 'requested' | 'probing' | 'followUp' | 'migration' | 'unknown';
+
 /** What made a new assignment necessary. */
 export type Trigger = {
   /** `changed` covers topics, the topology, configs and member metadata. */
-  readonly kind: RemovalReason | 'joined' | 'changed' | 'warmup';
+  readonly kind: RemovalReason | 'joined' | 'changed' | 'warmup' | ClassicTriggerKind;
   readonly memberId: string | null;
   /** A clause that can follow "because", such as "orders-1 left the group". */
   readonly text: string;
+  /** Present if the trigger was deduced rather than observed. */
+  readonly isInferred?: true;
+};
+
+/** How the tasks of a classic group reached their new owner. */
+export type Handover = {
+  /** The copy that the new owner's process had. `stateless` is always inferred. */
+  readonly state: 'standby' | 'disk' | 'none' | 'stateless';
+  /** How long the tasks had no owner, or null if that is unknown. */
+  readonly unownedMs: number | null;
+  readonly isTimeInferred: boolean;
 };
 
 /** Task ids, such as `0_3`. Roles without tasks are omitted. */
@@ -64,6 +77,7 @@ export type JournalEvent =
       readonly member: MemberIdentity;
       readonly reason: RemovalReason;
       readonly text: string;
+      readonly isInferred?: true;
     }
   | { readonly type: 'epochBumped'; readonly trigger: Trigger }
   /** A target assignment was installed. The entry's `report` lists the planned moves. */
@@ -82,6 +96,14 @@ export type JournalEvent =
       readonly from: MemberRef;
       readonly to: MemberRef;
       readonly cause: string | null;
+      readonly handover?: Handover;
+    }
+  /** A member of a classic group gave up active tasks and received them again. */
+  | {
+      readonly type: 'tasksReturned';
+      readonly tasks: readonly string[];
+      readonly member: MemberRef;
+      readonly handover: Omit<Handover, 'state'>;
     }
   /** The group's state changed. `from` is null for a new group. */
   | { readonly type: 'stateChanged'; readonly from: GroupState | null; readonly to: GroupState }

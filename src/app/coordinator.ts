@@ -22,6 +22,7 @@ import { Listeners } from './listeners.ts';
 import { Relay } from './relay.ts';
 import { createRequestDispatch } from './request-dispatch.ts';
 import { startAdmin } from './start-admin.ts';
+import { startClassicHistory } from './start-classic-history.ts';
 import { startPatterns } from './start-patterns.ts';
 import { startShards } from './start-shards.ts';
 import { openStorage, type Storage } from './storage.ts';
@@ -211,6 +212,8 @@ async function start(
     pool,
     readLag: mode.readLag,
     migrations: mode.gateway?.migrations,
+    classic:
+      gateway && startClassicHistory({ gateway, router, shards, history, storage, log }, closers),
     clock: systemClock,
     log,
   });

@@ -1,10 +1,20 @@
 /** Renders journal entries as plain text. Callers escape it for their output format. */
 
 import type { JournalEntry } from '../../actors/ports.ts';
-import type { EventOf, JournalEvent, Rebalance } from '../../machines/explain/events.ts';
+import type { EventOf, Handover, JournalEvent, Rebalance } from '../../machines/explain/events.ts';
 import { withNames } from './member-names.ts';
 
 const TASKS_PER_LINE = 20;
+
+/** Marks a statement that was deduced rather than observed. */
+export const INFERRED = '(inferred)';
+
+const STATE_TEXT = {
+  standby: 'the new owner had a standby or warm-up',
+  disk: 'the new owner had local state',
+  none: 'the new owner had no state',
+  stateless: `there is no state to restore ${INFERRED}`,
+};
 
 /** Returns an entry's explanation, with names in place of member ids, plus lines for its events. */
 export function entryLines({ because, events = [], names, processNames }: JournalEntry): string[] {
@@ -26,6 +36,8 @@ function eventLines(event: JournalEvent): string[] {
     }
     case 'tasksMoved':
       return [moveText(event)];
+    case 'tasksReturned':
+      return [returnText(event)];
     case 'rebalanceEnded':
       return event.rebalance.outcome === 'completed' ? [completionText(event.rebalance)] : [];
     default:
@@ -37,10 +49,27 @@ export function targetText(cause: string): string {
   return `A new target assignment was computed because ${cause}`;
 }
 
-export function moveText({ tasks, from, to, cause }: EventOf<'tasksMoved'>): string {
+export function moveText({ tasks, from, to, cause, handover }: EventOf<'tasksMoved'>): string {
+  const text = `${taskSubject(tasks)} moved from ${from.name} to ${to.name}${cause === null ? '' : ` because ${cause}`}`;
+  return handover ? `${text}; ${STATE_TEXT[handover.state]}; ${unownedText(handover)}` : text;
+}
+
+export function returnText({ tasks, member, handover }: EventOf<'tasksReturned'>): string {
+  return `${taskSubject(tasks)} returned to ${member.name}; ${unownedText(handover)}`;
+}
+
+export function listTasks(tasks: readonly string[]): string {
   const more = tasks.length > TASKS_PER_LINE ? ` and ${tasks.length - TASKS_PER_LINE} more` : '';
-  const subject = `${tasks.length === 1 ? 'Task' : 'Tasks'} ${tasks.slice(0, TASKS_PER_LINE).join(', ')}${more}`;
-  return `${subject} moved from ${from.name} to ${to.name}${cause === null ? '' : ` because ${cause}`}`;
+  return `${tasks.slice(0, TASKS_PER_LINE).join(', ')}${more}`;
+}
+
+function taskSubject(tasks: readonly string[]): string {
+  return `${tasks.length === 1 ? 'Task' : 'Tasks'} ${listTasks(tasks)}`;
+}
+
+function unownedText({ unownedMs, isTimeInferred }: Omit<Handover, 'state'>): string {
+  if (unownedMs === null) return 'the time without an owner is unknown';
+  return `no owner for ${formatDuration(unownedMs)}${isTimeInferred ? ` ${INFERRED}` : ''}`;
 }
 
 function completionText({ durationMs, movedTasks }: Rebalance): string {

@@ -40,7 +40,7 @@ export class MoveTracker {
     const covered = this.#triggers.filter(({ groupEpoch }) => groupEpoch <= after.assignmentEpoch);
     this.#triggers = this.#triggers.slice(covered.length);
     const triggers = covered.map(({ trigger }) => trigger);
-    const cause = summarize(triggers);
+    const cause = summarizeTriggers(triggers);
     const joins = new Map(
       triggers
         .filter(({ kind }) => kind === 'joined')
@@ -112,7 +112,7 @@ export class MoveTracker {
   }
 }
 
-function summarize(triggers: readonly Trigger[]): string | null {
+export function summarizeTriggers(triggers: readonly Trigger[]): string | null {
   if (triggers.length === 0) return null;
   const shown = triggers.slice(0, CAUSES_SHOWN).map(({ text }) => text);
   return `${shown.join(' and ')}${triggers.length > CAUSES_SHOWN ? ', among other changes' : ''}`;

@@ -3,13 +3,15 @@ import type { JournalEvent, TaskIdsByRole } from '../../machines/explain/events.
 import type { MovedTasks } from '../../machines/model/assignment-analysis.ts';
 import { ROLES } from '../../machines/model/tasks.ts';
 import { containsWord } from './contains-word.ts';
-import { moveText, targetText } from './entry-text.ts';
+import { moveText, returnText, targetText } from './entry-text.ts';
 import { withNames } from './member-names.ts';
 
 export type TaskStep = {
   readonly atMs: number;
   /** The assignment epoch. */
   readonly epoch: number;
+  /** Present if `epoch` is the generation of a classic group. */
+  readonly protocol?: 'classic';
   readonly kind: 'planned' | 'warmup' | 'assigned' | 'released' | 'moved' | 'note';
   readonly text: string;
 };
@@ -34,7 +36,12 @@ export function taskHistory(entries: readonly JournalEntry[], task: string): Tas
       .map((line): Line => ({ kind: kindOf(line), text: withNames(line, names, processNames) }));
     const cause = events?.find((event) => event.type === 'targetPlanned')?.cause;
     if (cause) lines.unshift({ kind: 'note', text: targetText(cause) });
-    return [...lines, ...eventLines(events ?? [], task)].map((line) => ({ atMs, epoch, ...line }));
+    return [...lines, ...eventLines(events ?? [], task)].map((line) => ({
+      atMs,
+      epoch,
+      ...(entry.protocol && { protocol: entry.protocol }),
+      ...line,
+    }));
   });
 }
 
@@ -66,7 +73,8 @@ function eventLines(events: readonly JournalEvent[], task: string): Line[] {
         });
     }
   }
-  return lines;
+  const returned = events.find((event) => event.type === 'tasksReturned');
+  return returned ? [...lines, { kind: 'assigned', text: returnText(returned) }] : lines;
 }
 
 /**
@@ -85,7 +93,10 @@ export function narrowToTask(entry: JournalEntry, task: string): JournalEntry | 
     ...omitted.map((line) => `Target of epoch ${assignmentEpoch}: ${line}`),
   ];
   const events = entry.events?.flatMap((event) => narrowEvent(event, task));
-  if (because.length === 0 && !events?.some(({ type }) => type === 'tasksChanged'))
+  if (
+    because.length === 0 &&
+    !events?.some(({ type }) => type === 'tasksChanged' || type === 'tasksReturned')
+  )
     return undefined;
   return {
     ...entry,
@@ -97,8 +108,7 @@ export function narrowToTask(entry: JournalEntry, task: string): JournalEntry | 
 
 function narrowEvent(event: JournalEvent, task: string): JournalEvent[] {
   if (event.type === 'memberRemoved' || event.type === 'targetPlanned') return [event];
-  if (event.type === 'tasksMoved' && event.tasks.includes(task))
-    return [{ ...event, tasks: [task] }];
+  if ('tasks' in event && event.tasks.includes(task)) return [{ ...event, tasks: [task] }];
   if (event.type !== 'tasksChanged') return [];
   const narrow = (tasks: TaskIdsByRole) =>
     ROLES.filter((role) => tasks[role]?.includes(task)).map((role) => [role, [task]]);

@@ -9,6 +9,7 @@ import { type Fingerprint, LiveUpdates, type Subject } from './live-updates.ts';
 import { serialize } from './serialize.ts';
 import { TimeSlicer } from './time-slicer.ts';
 import type { GroupListResponse, WhatIfRequest } from './types.ts';
+import { classicGroupList, classicGroupView, classicRevision } from './views/classic-groups.ts';
 import { GroupViews } from './views/groups.ts';
 import { HistoryViews } from './views/history.ts';
 import { machinesView } from './views/machines.ts';
@@ -19,6 +20,10 @@ import { Simulator, WHAT_IF_BODY } from './what-if/simulator.ts';
 
 const BUILDS_MAX = 32;
 const CHUNK_BYTES = 64 * 1_024;
+const LIST_QUERY = {
+  search: 'Text that group ids must contain, ignoring case',
+  limit: `From 1 to ${GROUPS_LIMIT.max}; ${GROUPS_LIMIT.defaultLimit} by default`,
+};
 const GROUP_QUERY = { group: 'The group id (required)' };
 
 type GroupRoute = Pick<Route, 'description' | 'query' | 'errors'> & {
@@ -55,10 +60,11 @@ export class ConsoleApi {
     });
   }
 
-  fingerprint(subject: Subject): Promise<Fingerprint> {
-    return this.#slicer.run(
+  async fingerprint(subject: Subject): Promise<Fingerprint> {
+    const streams = await this.#slicer.run(
       subject === null ? this.#groups.listFingerprint() : this.#groups.groupFingerprint(subject),
     );
+    return [...streams, await this.#slicer.run(classicRevision(this.#dependencies, subject))];
   }
 
   routes(): readonly Route[] {
@@ -66,12 +72,24 @@ export class ConsoleApi {
       {
         path: ['api', 'groups'],
         description: 'groups with their diagnoses, those in trouble first',
-        query: {
-          search: 'Text that group ids must contain, ignoring case',
-          limit: `From 1 to ${GROUPS_LIMIT.max}; ${GROUPS_LIMIT.defaultLimit} by default`,
-        },
+        query: LIST_QUERY,
         handle: ({ url, query }, sources) =>
           this.#respond(null, url, () => this.#list(query, sources)),
+      },
+      {
+        path: ['api', 'classic-groups'],
+        description: 'classic Streams groups that connect through the gateway',
+        query: LIST_QUERY,
+        handle: ({ url, query }) =>
+          this.#respond(null, url, () =>
+            this.#slicer.run(
+              classicGroupList(
+                this.#dependencies,
+                query.get('search') ?? '',
+                parseLimit(query, GROUPS_LIMIT),
+              ),
+            ),
+          ),
       },
       ...this.#groupRoutes().map((route) => this.#toRoute(route)),
       {
@@ -159,6 +177,16 @@ export class ConsoleApi {
         name: 'topology',
         description: 'topology graph with task owners and missing topics',
         build: (id, sources) => topologyView(view(id), sources, slicer),
+      },
+      {
+        name: 'classic-group',
+        description: 'observed members and tasks of a classic Streams group',
+        build: (id) => slicer.run(classicGroupView(this.#dependencies, id)),
+      },
+      {
+        name: 'classic-rebalances',
+        description: 'rebalances of a group under the classic protocol',
+        build: (id) => this.#history.classicRebalances(id),
       },
     ];
   }

@@ -9,6 +9,7 @@ import type {
 import type { ShardActor } from '../../../actors/shard/shard-actor.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
 import type { MigrationAdmin } from '../../gateway/migration/status.ts';
+import type { ClassicHistory } from '../../history/classic/classic-history.ts';
 import type { HistoryRecorder } from '../../history/recorder.ts';
 import type { JournalReader } from '../../store/level/level-journal.ts';
 import type { LagReader } from '../../upstream/group-lag.ts';
@@ -27,6 +28,7 @@ export type ApiDependencies = {
   /** Undefined in standalone mode, where topics hold no records. */
   readonly readLag: LagReader | undefined;
   readonly migrations?: MigrationAdmin | undefined;
+  readonly classic?: Pick<ClassicHistory, 'groupIds' | 'group'> | undefined;
   readonly clock: Clock;
   readonly log: Log;
 };

@@ -11,6 +11,7 @@ import type { GroupState } from '../../../machines/model/group.ts';
 import type { MemberProtocol, MemberState } from '../../../machines/model/member.ts';
 import type { WarmupStatus } from '../../../machines/model/refinement.ts';
 import type { Role } from '../../../machines/model/tasks.ts';
+import type { ClassicRebalance } from '../../history/classic/timeline.ts';
 
 /** `info` is normal progress, `warning` is overdue or degraded, and `error` needs an operator. */
 export type Severity = 'ok' | 'info' | 'warning' | 'error';
@@ -308,4 +309,39 @@ export type InstancesResponse = {
   readonly selfId: string;
   readonly instances: readonly InstanceRow[];
   readonly shards: readonly ShardRow[];
+};
+
+/** A Streams group that the cluster coordinates, as the gateway observes it. */
+export type ClassicGroupRow = {
+  readonly groupId: string;
+  /** `Silent` means that no member has used the gateway within its session timeout. */
+  readonly state: 'Stable' | 'Rebalancing' | 'Silent' | 'Empty';
+  readonly generation: number;
+  readonly members: number;
+  readonly processes: number;
+  /** The number of active tasks that have an owner. */
+  readonly tasks: number;
+};
+
+export type ClassicGroupListResponse = {
+  readonly total: number;
+  readonly groups: readonly ClassicGroupRow[];
+};
+
+export type ClassicGroupResponse = ClassicGroupRow & {
+  readonly probingAtMs: number | null;
+  /** Why a streams member is waiting to take the group over, if one is. */
+  readonly migrationNotice: string | null;
+  readonly unownedTasks: readonly string[];
+  readonly assignment: readonly (MemberIdentity & {
+    /** Null if no request of the member has passed through the gateway. */
+    readonly seenAtMs: number | null;
+    readonly active: readonly string[];
+    readonly standby: readonly string[];
+  })[];
+};
+
+export type ClassicRebalancesResponse = {
+  readonly nowMs: number;
+  readonly rebalances: readonly ClassicRebalance[];
 };

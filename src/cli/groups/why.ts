@@ -128,7 +128,11 @@ function formatEntry(entry: JournalEntry, task: string | undefined): string {
   const member = names?.find((named) => named.memberId === memberId)?.name ?? memberId;
   const time = formatTime(atMs);
   const target = assignmentEpoch === groupEpoch ? '' : `, assignment epoch ${assignmentEpoch}`;
-  const heading = `${time}  ${escapeLine(formatCause(cause, member))}: state ${state}, group epoch ${groupEpoch}${target}\n`;
+  const epochs =
+    entry.protocol === 'classic'
+      ? `classic generation ${groupEpoch}`
+      : `group epoch ${groupEpoch}${target}`;
+  const heading = `${time}  ${escapeLine(formatCause(cause, member))}: state ${state}, ${epochs}\n`;
   const quality =
     task === undefined && report !== undefined ? [`Quality: ${formatQuality(report.figures)}`] : [];
   const lines =

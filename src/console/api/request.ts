@@ -14,6 +14,9 @@ export type Responses = {
   assignment: Api.AssignmentResponse;
   machines: Api.MachinesResponse;
   topology: Api.TopologyResponse;
+  'classic-groups': Api.ClassicGroupListResponse;
+  'classic-group': Api.ClassicGroupResponse;
+  'classic-rebalances': Api.ClassicRebalancesResponse;
   'what-if': Api.WhatIfResponse;
 };
 

@@ -1,3 +1,4 @@
+import { ClassicGroupPage } from './classic/classic-group-page.tsx';
 import { useResource } from '../api/use-resource.ts';
 import { EmptyState } from '../components/empty-state.tsx';
 import { Loaded } from '../components/loaded.tsx';
@@ -28,7 +29,7 @@ type Props = { readonly groupId: string; readonly view: string };
 export function GroupPage({ groupId, view }: Props) {
   const resource = useResource('group', { group: groupId });
   const View = VIEWS.find(({ name }) => name === view)?.View;
-  return (
+  const page = (
     <>
       <div class="row">
         <h1>
@@ -59,4 +60,7 @@ export function GroupPage({ groupId, view }: Props) {
       </Loaded>
     </>
   );
+  // A group keeps its address when it migrates, so an open page follows it in both directions.
+  const mayBeClassic = resource.data ? resource.data.state === 'Empty' : resource.error !== undefined;
+  return mayBeClassic ? <ClassicGroupPage groupId={groupId} view={view} fallback={page} /> : page;
 }

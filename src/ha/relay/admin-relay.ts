@@ -57,6 +57,8 @@ export class AdminRelay {
         return this.#groups(route, request);
       case 'api/groups':
         return this.#share(null, request, () => this.#consoleGroups(route, request));
+      case 'api/classic-groups':
+        return this.#share(null, request, () => this.#classicGroups(route, request));
       case 'api/events':
         return eventStream(this.#live.subscribe(request.query.get('group')));
       case 'instances':
@@ -118,6 +120,12 @@ export class AdminRelay {
       .slice(0, parseLimit(request.query, GROUPS_LIMIT));
     const response: GroupListResponse = { ...list, groups, unavailableShards: missing.length };
     return { ...json({}), body: Buffer.from(`${JSON.stringify(response)}\n`) };
+  }
+
+  async #classicGroups(route: Route, request: RouteRequest): Promise<BufferedResponse> {
+    const { list } = await this.#mergeLists(route, request, 0);
+    const groups = list.groups.slice(0, parseLimit(request.query, GROUPS_LIMIT));
+    return { ...json({}), body: Buffer.from(`${JSON.stringify({ ...list, groups })}\n`) };
   }
 
   /** Returns this instance's response with the groups of all owners, sorted by id. */

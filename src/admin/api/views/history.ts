@@ -1,5 +1,6 @@
 import type { JournalEntry } from '../../../../actors/ports.ts';
 import { reconstructAssignment, retainedEpochs } from '../../../history/assignment-at.ts';
+import { classicTimeline } from '../../../history/classic/timeline.ts';
 import { rebalanceTimeline } from '../../../history/rebalances.ts';
 import { taskHistory } from '../../../history/task-history.ts';
 import type { SequencedEntry } from '../../../store/level/level-journal.ts';
@@ -7,13 +8,18 @@ import { HttpError } from '../../http-error.ts';
 import type { ApiDependencies } from '../dependencies.ts';
 import { RecentCache } from '../recent-cache.ts';
 import { mapInSteps, type TimeSlicer } from '../time-slicer.ts';
-import type { AssignmentResponse, RebalancesResponse, TaskHistoryResponse } from '../types.ts';
+import type {
+  AssignmentResponse,
+  ClassicRebalancesResponse,
+  RebalancesResponse,
+  TaskHistoryResponse,
+} from '../types.ts';
 
 const ENTRIES_MAX = 10_000;
 const CACHED_GROUPS_MAX = 8;
 const CACHE_IDLE_MS = 60_000;
 
-type Dependencies = Pick<ApiDependencies, 'journal' | 'coordinator' | 'clock'>;
+type Dependencies = Pick<ApiDependencies, 'journal' | 'coordinator' | 'classic' | 'clock'>;
 
 /** Builds views from a group's latest journal entries. A refresh reads only the new entries. */
 export class HistoryViews {
@@ -27,20 +33,26 @@ export class HistoryViews {
     this.#slicer = slicer;
   }
 
-  /**
-   * Returns a group's latest journal entries, which remain available after the group is deleted.
-   */
+  /** Returns a streams group's latest journal entries, which outlive the group. */
   async entries(groupId: string): Promise<readonly JournalEntry[]> {
-    const { coordinator, clock } = this.#dependencies;
-    this.#cancelExpiry?.();
-    this.#cancelExpiry = clock.after(CACHE_IDLE_MS, () => this.#cache.clear());
-    const entries = await this.#cache.update(groupId, async (cached) =>
-      this.#extend(groupId, (await cached) ?? []),
+    const entries = await this.#read(groupId);
+    return this.#requireKnown(
+      groupId,
+      entries.filter(({ protocol }) => protocol !== 'classic'),
     );
-    if (entries.length === 0 && coordinator.view(groupId) === undefined) {
-      throw new HttpError(404, `Cannot find group "${groupId}" or any journal entries for it`);
-    }
-    return entries;
+  }
+
+  async classicRebalances(groupId: string): Promise<ClassicRebalancesResponse> {
+    const { classic, clock } = this.#dependencies;
+    const isOpen = classic?.group(groupId)?.recorder.awaitsFollowUp;
+    const entries = this.#requireKnown(groupId, await this.#read(groupId)).filter(
+      ({ protocol }) => protocol === 'classic',
+    );
+    const nowMs = clock.nowMs();
+    return {
+      nowMs,
+      rebalances: await this.#slicer.run(classicTimeline(entries, isOpen ? nowMs : undefined)),
+    };
   }
 
   async rebalances(groupId: string): Promise<RebalancesResponse> {
@@ -54,7 +66,7 @@ export class HistoryViews {
   }
 
   async task(groupId: string, task: string): Promise<TaskHistoryResponse> {
-    const entries = await this.entries(groupId);
+    const entries = this.#requireKnown(groupId, await this.#read(groupId));
     const events = await this.#slicer.run(
       mapInSteps(entries, (entry) => taskHistory([entry], task)),
     );
@@ -74,6 +86,20 @@ export class HistoryViews {
 
   close(): void {
     this.#cancelExpiry?.();
+  }
+
+  #read(groupId: string): Promise<readonly JournalEntry[]> {
+    this.#cancelExpiry?.();
+    this.#cancelExpiry = this.#dependencies.clock.after(CACHE_IDLE_MS, () => this.#cache.clear());
+    return this.#cache.update(groupId, async (cached) =>
+      this.#extend(groupId, (await cached) ?? []),
+    );
+  }
+
+  #requireKnown(groupId: string, entries: readonly JournalEntry[]): readonly JournalEntry[] {
+    if (entries.length > 0 || this.#dependencies.coordinator.view(groupId) !== undefined)
+      return entries;
+    throw new HttpError(404, `Cannot find group "${groupId}" or any journal entries for it`);
   }
 
   async #extend(

@@ -1,3 +1,5 @@
+import { ClassicGroupList } from '../classic/classic-group-list.tsx';
+import { EmptyState } from '../../components/empty-state.tsx';
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
 import { Loaded } from '../../components/loaded.tsx';
@@ -13,9 +15,10 @@ const GROUPS_MAX = 1_000;
 export function GroupsPage() {
   const search = useRoute().parameters['q'];
   const resource = useResource('groups', { search, limit: GROUPS_MAX });
+  const classic = useResource('classic-groups', { search, limit: GROUPS_MAX }).data;
   const { data } = resource;
   const sum = (field: 'members' | 'tasks') =>
-    data?.groups.reduce((total, group) => total + group[field], 0) ?? '–';
+    data ? [...data.groups, ...(classic?.groups ?? [])].reduce((total, group) => total + group[field], 0) : '–';
   const troubled = data?.groups.filter(
     ({ severity }) => severity === 'warning' || severity === 'error',
   );
@@ -43,7 +46,7 @@ export function GroupsPage() {
       )}
       <Stats
         values={{
-          Groups: data?.total ?? '–',
+          Groups: data ? data.total + (classic?.total ?? 0) : '–',
           'Need attention': troubled?.length ?? '–',
           Members: sum('members'),
           Tasks: sum('tasks'),
@@ -52,10 +55,12 @@ export function GroupsPage() {
       <Card title="Groups" actions={<Search label="Search groups" />}>
         <Loaded resource={resource}>
           {(list) =>
-            list.total === 0 && !search ? <NoGroups list={list} /> : <GroupTable list={list} />
+            { if (list.total === 0 && classic?.total) return <EmptyState title="Only classic groups were found" />;
+ return list.total === 0 && !search ? <NoGroups list={list} /> : <GroupTable list={list} />; }
           }
         </Loaded>
       </Card>
+      {classic && <ClassicGroupList list={classic} />}
     </>
   );
 }

@@ -16,7 +16,7 @@ const OUTCOMES = {
   interrupted: { label: 'Interrupted', tone: 'warning' },
 };
 
-const COLUMNS: readonly Column<Rebalance>[] = [
+export const REBALANCE_COLUMNS: readonly Column<Rebalance>[] = [
   {
     title: 'Started',
     class: 'narrow',
@@ -78,7 +78,7 @@ export function RebalanceTable({ groupId, history: { rebalances, epochs } }: Pro
   return (
     <Table
       label="Rebalances"
-      columns={[...COLUMNS, { title: 'Changes', class: 'narrow', cell: epochLink }]}
+      columns={[...REBALANCE_COLUMNS, { title: 'Changes', class: 'narrow', cell: epochLink }]}
       rows={rows.toReversed()}
       rowKey={({ startedAtMs, firstEpoch }) => `${startedAtMs} ${firstEpoch}`}
       empty={

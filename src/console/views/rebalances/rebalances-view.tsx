@@ -1,3 +1,4 @@
+import { ClassicRebalances } from '../classic/classic-rebalances.tsx';
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
 import { Loaded } from '../../components/loaded.tsx';
@@ -8,7 +9,8 @@ import { TimeStrip } from './time-strip.tsx';
 
 export function RebalancesView({ group: { groupId } }: ViewProps) {
   const resource = useResource('rebalances', { group: groupId });
-  return (
+  const classic = useResource('classic-rebalances', { group: groupId }).data;
+  return (<>
     <Card title="Rebalance timeline" actions={<Search label="Search triggers" />}>
       <Loaded resource={resource}>
         {(history) => (
@@ -19,5 +21,6 @@ export function RebalancesView({ group: { groupId } }: ViewProps) {
         )}
       </Loaded>
     </Card>
+{classic && classic.rebalances.length > 0 && <ClassicRebalances history={classic} />}</>
   );
 }

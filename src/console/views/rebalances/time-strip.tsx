@@ -7,7 +7,7 @@ import { formatCount, formatDuration, formatTime } from '../../lib/format.ts';
 export function TimeStrip({
   history: { rebalances, nowMs },
 }: {
-  readonly history: RebalancesResponse;
+  readonly history: Pick<RebalancesResponse, 'rebalances' | 'nowMs'>;
 }) {
   const startMs = rebalances[0]?.startedAtMs;
   if (startMs === undefined) return null;

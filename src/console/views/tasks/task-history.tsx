@@ -26,10 +26,10 @@ export function TaskHistory({ groupId, task }: Props) {
             <p class="muted">The journal has no entries about this task.</p>
           ) : (
             <CappedList items={events.toReversed()} limit={20} layout="lines">
-              {({ atMs, epoch, kind, text }) => (
+              {({ atMs, epoch, protocol, kind, text }) => (
                 <div class={`event ${TONES[kind]}`}>
                   <p class="detail">
-                    <Time atMs={atMs} /> · epoch {epoch}
+                    <Time atMs={atMs} /> · {protocol === 'classic' ? 'generation' : 'epoch'} {epoch}
                   </p>
                   <Text>{text}</Text>
                 </div>

@@ -1,0 +1,60 @@
+import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
+import type { Log } from '../../actors/ports.ts';
+import type { ShardRegistry } from '../../actors/shard-registry.ts';
+import { isFrozen } from '../../machines/membership/migration-phase.ts';
+import { shardOf } from '../../machines/model/ids.ts';
+import type { Gateway } from '../gateway/gateway.ts';
+import {
+  ClassicHistory,
+  type ClassicHistoryDependencies,
+} from '../history/classic/classic-history.ts';
+import type { HistoryRecorder } from '../history/recorder.ts';
+import { systemClock } from '../lib/clock.ts';
+
+/** Records the history of classic groups, for as long as this instance has their shard and does not host them. */
+export function startClassicHistory(
+  dependencies: {
+    gateway: Gateway;
+    router: Pick<GroupCoordinator, 'view'>;
+    shards: ShardRegistry;
+    history: HistoryRecorder;
+    storage: Pick<ClassicHistoryDependencies, 'journal'>;
+    log: Log;
+  },
+  closers: (() => Promise<void>)[],
+): ClassicHistory {
+  const { gateway, router, shards, history, storage, log } = dependencies;
+  const { migrations, upstream } = gateway;
+  const classic = new ClassicHistory({
+    journal: storage.journal,
+    describe: async (groupId) =>
+      (await upstream.requestCoordinator(groupId, 'DescribeGroups', { groups: [groupId] }))
+        .groups[0],
+    isHandingBack: (groupId) => migrations.handBackOf(groupId) !== undefined,
+    clock: systemClock,
+    log,
+  });
+  const isHosted = (groupId: string) => {
+    const group = router.view(groupId)?.group;
+    return group !== undefined && group.members.size > 0 && !isFrozen(group);
+  };
+  const unsubscribe = migrations.observer.subscribe((exchange) => {
+    const { groupId } = exchange.request;
+    if (!migrations.isUnloaded(groupId) && !isHosted(groupId)) classic.observe(exchange);
+  });
+  history.subscribe(({ type }, { groupId }) => {
+    if ((type === 'stateChanged' || type === 'migrationPhaseChanged') && isHosted(groupId))
+      classic.forget(groupId);
+  });
+  shards.watch({
+    shardUnloaded(shard) {
+      for (const groupId of classic.groupIds())
+        if (shardOf(groupId, shards.all.length) === shard) classic.forget(groupId);
+    },
+  });
+  closers.push(async () => {
+    unsubscribe();
+    classic.close();
+  });
+  return classic;
+}

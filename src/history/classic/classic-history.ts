@@ -1,0 +1,267 @@
+import type { Clock, JournalEntry, Log } from '../../../actors/ports.ts';
+import {
+  CLASSIC_PROTOCOL_NAME,
+  CLASSIC_PROTOCOL_TYPE,
+} from '../../../machines/model/classic-metadata.ts';
+import { TimeSlicer, type Work } from '../../admin/api/time-slicer.ts';
+import type { ClassicExchange } from '../../gateway/migration/classic-observer.ts';
+import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
+import type { ResponseOf } from '../../wire/apis.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
+import { ObservedGroup } from './observed-group.ts';
+
+type Description = ResponseOf<'DescribeGroups'>['groups'][number];
+
+export type ClassicHistoryDependencies = {
+  readonly journal: { write(entry: JournalEntry): void };
+  /** Sends DescribeGroups with the gateway's own credentials. It settles in bounded time. */
+  readonly describe: (groupId: string) => Promise<Description | undefined>;
+  readonly isHandingBack: (groupId: string) => boolean;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+type Slot = {
+  readonly groupId: string;
+  /** Undefined while the group is skipped, which lasts until a Streams client joins it. */
+  group: ObservedGroup | undefined;
+  bytes: number;
+  /** Both times are monotonic. */
+  seenAtMs: number;
+  describeAtMs: number;
+};
+
+type Job = {
+  readonly slot: Slot;
+  readonly group: ObservedGroup;
+  readonly work: Work<void>;
+  readonly bytes: number;
+};
+
+const LIMITS = { memoryBytes: 64 * 1024 * 1024, queueBytes: 64 * 1024 * 1024 };
+/** Estimates of memory use. */
+const SLOT_BYTES = 2_000;
+const JOB_BYTES = 4_000;
+const DESCRIBES_MAX = 4;
+const DESCRIBE_INTERVAL_MS = { ordinary: 2_000, silent: 30_000, denied: 600_000 };
+const SWEEP_INTERVAL_MS = 5_000;
+const IDLE_MS_MAX = 3_600_000;
+
+/**
+ * Records the history of the Streams groups that the cluster coordinates. See docs/history.md.
+ *
+ * Exchanges are queued and processed in short time slices, in the order of their responses. When a
+ * limit is reached, history is lost and requests are unaffected.
+ */
+export class ClassicHistory {
+  readonly #deps: ClassicHistoryDependencies;
+  readonly #warnings: Pick<Log, 'warn'>;
+  readonly #slicer: TimeSlicer;
+  readonly #slots = new Map<string, Slot>();
+  readonly #queue = new Set<Job>();
+  readonly #free: typeof LIMITS;
+  #describes = 0;
+  #cancelSweep: () => void;
+
+  constructor(deps: ClassicHistoryDependencies, limits: Partial<typeof LIMITS> = {}) {
+    this.#deps = deps;
+    this.#warnings = rateLimitedWarnings(deps.log, deps.clock);
+    this.#slicer = new TimeSlicer(deps.clock);
+    this.#free = { ...LIMITS, ...limits };
+    this.#cancelSweep = deps.clock.after(SWEEP_INTERVAL_MS, () => this.#sweep());
+  }
+
+  /** Includes the groups that are skipped. */
+  groupIds(): string[] {
+    return [...this.#slots.keys()];
+  }
+
+  /** Returns undefined unless a generation of the group has been recorded. */
+  group(groupId: string): ObservedGroup | undefined {
+    const group = this.#slots.get(groupId)?.group;
+    return group?.recorder.generation && group;
+  }
+
+  observe(exchange: ClassicExchange): void {
+    const { clock, isHandingBack } = this.#deps;
+    const { groupId } = exchange.request;
+    const slot = this.#slots.get(groupId) ?? this.#open(groupId);
+    if (slot === undefined) return;
+    slot.seenAtMs = clock.monotonicMs();
+    if (exchange.api === 'JoinGroup') {
+      const { protocolType, protocols } = exchange.request;
+      if (protocols.some(({ name }) => isStreams(protocolType, name)))
+        slot.group ??= this.#newGroup(slot);
+      else if (exchange.response.errorCode === ERROR_CODES.NONE) this.#skip(slot);
+      if (isHandingBack(groupId)) slot.group?.noteHandBack(exchange.requestedAtMs);
+    }
+    const { group } = slot;
+    if (group === undefined) return;
+    this.#enqueue({
+      slot,
+      group,
+      work: group.observe(exchange, clock.nowMs()),
+      bytes: jobBytes(buffersOf(exchange)),
+    });
+  }
+
+  /** Drops a group's state and its queued work. Its journal remains. */
+  forget(groupId: string): void {
+    const slot = this.#slots.get(groupId);
+    if (slot === undefined) return;
+    this.#slots.delete(groupId);
+    this.#free.memoryBytes += slot.bytes;
+    slot.group = undefined;
+  }
+
+  close(): void {
+    this.#cancelSweep();
+    for (const groupId of this.groupIds()) this.forget(groupId);
+  }
+
+  #open(groupId: string): Slot | undefined {
+    const slot: Slot = { groupId, group: undefined, bytes: 0, seenAtMs: 0, describeAtMs: 0 };
+    if (!this.#reserve(slot)) return undefined;
+    slot.group = this.#newGroup(slot);
+    this.#slots.set(groupId, slot);
+    return slot;
+  }
+
+  #newGroup({ groupId }: Slot): ObservedGroup {
+    return new ObservedGroup(groupId, (entry) => this.#deps.journal.write(entry));
+  }
+
+  #skip(slot: Slot): void {
+    slot.group = undefined;
+    this.#reserve(slot);
+  }
+
+  /** Accounts for the slot's current size. Returns false if it does not fit. */
+  #reserve(slot: Slot): boolean {
+    const { groupId, group } = slot;
+    const bytes = SLOT_BYTES + 2 * groupId.length + (group?.estimatedBytes ?? 0);
+    if (bytes - slot.bytes > this.#free.memoryBytes) {
+      this.#warnings.warn(
+        { groupId },
+        'Cannot record the history of a classic group: the memory limit is reached',
+      );
+      return false;
+    }
+    this.#free.memoryBytes -= bytes - slot.bytes;
+    slot.bytes = bytes;
+    return true;
+  }
+
+  #enqueue(job: Job): void {
+    if (job.bytes > this.#free.queueBytes) {
+      this.#warnings.warn(
+        { groupId: job.slot.groupId },
+        'Cannot record the history of a classic group: the queue is full',
+      );
+      // With a request missing, later explanations could be wrong.
+      this.#skip(job.slot);
+      return;
+    }
+    this.#free.queueBytes -= job.bytes;
+    if (this.#queue.add(job).size === 1) void this.#slicer.run(this.#drain());
+  }
+
+  *#drain(): Work<void> {
+    for (const job of this.#queue) {
+      yield* this.#run(job);
+      yield;
+      this.#queue.delete(job);
+      this.#free.queueBytes += job.bytes;
+    }
+  }
+
+  *#run({ slot, group, work }: Job): Work<void> {
+    try {
+      while (slot.group === group && !work.next().done) yield;
+    } catch (err) {
+      this.#warnings.warn(
+        { groupId: slot.groupId, err },
+        'Skipping a generation of a classic group that cannot be decoded',
+      );
+      this.#skip(slot);
+    }
+    if (slot.group !== group) return;
+    if (!this.#reserve(slot)) this.#skip(slot);
+    else if (group.unrecordedGenerationId !== undefined)
+      void this.#describe(slot, group, 'ordinary');
+  }
+
+  /** Asks the cluster about a group. If that is not possible now, a heartbeat or sweep asks again. */
+  async #describe(slot: Slot, group: ObservedGroup, pace: 'ordinary' | 'silent'): Promise<void> {
+    const { clock, describe } = this.#deps;
+    const { groupId } = slot;
+    if (this.#describes >= DESCRIBES_MAX || clock.monotonicMs() < slot.describeAtMs) return;
+    const generationId = group.unrecordedGenerationId;
+    this.#describes++;
+    slot.describeAtMs = Number.POSITIVE_INFINITY;
+    const description = await describe(groupId).catch((err: unknown) => {
+      if (slot.group === group)
+        this.#warnings.warn({ groupId, err }, 'Cannot describe a classic group for its history');
+      return undefined;
+    });
+    this.#describes--;
+    const isDenied = description?.errorCode === ERROR_CODES.GROUP_AUTHORIZATION_FAILED;
+    slot.describeAtMs = clock.monotonicMs() + DESCRIBE_INTERVAL_MS[isDenied ? 'denied' : pace];
+    if (isDenied)
+      this.#warnings.warn(
+        { groupId },
+        "Cannot describe a classic group for its history. If it is a Streams application, grant DESCRIBE on it to the gateway's principal.",
+      );
+    else if (description !== undefined && slot.group === group)
+      this.#accept(slot, group, description, generationId);
+  }
+
+  #accept(
+    slot: Slot,
+    group: ObservedGroup,
+    description: Description,
+    generationId: number | undefined,
+  ): void {
+    const { errorCode, groupState, protocolType, protocolData, members } = description;
+    if (errorCode !== ERROR_CODES.NONE && errorCode !== ERROR_CODES.GROUP_ID_NOT_FOUND) return;
+    const nowMs = this.#deps.clock.nowMs();
+    const bytes = jobBytes(
+      members.flatMap((member) => [member.memberMetadata, member.memberAssignment]),
+    );
+    if (members.length === 0) {
+      // A group of another type is reported as missing, although its classic members send heartbeats.
+      if (group.recorder.generation === undefined) this.#skip(slot);
+      else this.#enqueue({ slot, group, bytes, work: group.emptied(nowMs) });
+    } else if (groupState === 'Stable' && generationId !== undefined) {
+      if (!isStreams(protocolType, protocolData)) this.#skip(slot);
+      else
+        this.#enqueue({ slot, group, bytes, work: group.described(generationId, members, nowMs) });
+    }
+  }
+
+  #sweep(): void {
+    const { clock } = this.#deps;
+    this.#cancelSweep = clock.after(SWEEP_INTERVAL_MS, () => this.#sweep());
+    const [monotonicMs, nowMs] = [clock.monotonicMs(), clock.nowMs()];
+    for (const slot of this.#slots.values()) {
+      if (monotonicMs - slot.seenAtMs > IDLE_MS_MAX) this.forget(slot.groupId);
+      else if (slot.group?.mayHaveExpired(nowMs)) void this.#describe(slot, slot.group, 'silent');
+    }
+  }
+}
+
+function isStreams(protocolType: string, protocolName: string): boolean {
+  return protocolType === CLASSIC_PROTOCOL_TYPE && protocolName === CLASSIC_PROTOCOL_NAME;
+}
+
+function buffersOf({ api, request, response }: ClassicExchange): Buffer[] {
+  if (api === 'JoinGroup')
+    return [...request.protocols, ...response.members].map(({ metadata }) => metadata);
+  return api === 'SyncGroup'
+    ? [response, ...request.assignments].map(({ assignment }) => assignment)
+    : [];
+}
+
+function jobBytes(buffers: readonly Buffer[]): number {
+  return buffers.reduce((sum, { length }) => sum + length, JOB_BYTES);
+}

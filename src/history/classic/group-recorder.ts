@@ -1,0 +1,365 @@
+import type { DecisionCause, JournalEntry } from '../../../actors/ports.ts';
+import type { MemberIdentity, Trigger } from '../../../machines/explain/events.ts';
+import type { GroupState } from '../../../machines/model/group.ts';
+import { mapInSteps, type Work } from '../../admin/api/time-slicer.ts';
+import { summarizeTriggers } from '../move-tracker.ts';
+import { advanceRebalance, type OpenRebalance } from '../rebalances.ts';
+import { type Generation, type GenerationMember, memberKey } from './generation.ts';
+import { Handovers } from './handovers.ts';
+import {
+  changeSection,
+  heldOnlyBy,
+  holdingSection,
+  outlookSection,
+  type Section,
+  triggerSection,
+} from './sections.ts';
+import {
+  type Contact,
+  disappeared,
+  HAND_BACK,
+  inferTrigger,
+  type Join,
+  joined,
+  type Removal,
+  restarted,
+  statedTrigger,
+} from './triggers.ts';
+
+/** What has been observed since the last recorded generation. */
+export type Round = {
+  startedAtMs: number;
+  /** By member id. */
+  readonly joins: Map<string, Join>;
+  /** The ids of the members that were told to rejoin. */
+  readonly prompted: Set<string>;
+  readonly removals: Removal[];
+  isHandBack: boolean;
+  /** The latest generation that a follower completed, and when it and the one before it did so. */
+  synced?: {
+    readonly generationId: number;
+    readonly atMs: number;
+    readonly previousAtMs: number | null;
+  };
+};
+
+/** A large generation is split, so that each entry fits in a record of the journal topic. */
+const SECTIONS_PER_ENTRY = 50;
+
+/** Writes a classic group's journal by comparing each generation with the one before it. */
+export class GroupRecorder {
+  readonly handovers = new Handovers();
+  readonly #groupId: string;
+  readonly #contacts: ReadonlyMap<string, Contact>;
+  readonly #write: (entry: JournalEntry) => void;
+  #generation: Pick<Generation, 'generationId' | 'probingAtMs'> | undefined;
+  #members = new Map<string, GenerationMember>();
+  #open: OpenRebalance | undefined;
+
+  constructor(
+    groupId: string,
+    contacts: ReadonlyMap<string, Contact>,
+    write: (entry: JournalEntry) => void,
+  ) {
+    this.#groupId = groupId;
+    this.#contacts = contacts;
+    this.#write = write;
+  }
+
+  /** Undefined until a generation has been recorded. */
+  get generation(): Pick<Generation, 'generationId' | 'probingAtMs'> | undefined {
+    return this.#generation;
+  }
+
+  /** The members by {@link memberKey}. */
+  get members(): ReadonlyMap<string, GenerationMember> {
+    return this.#members;
+  }
+
+  get awaitsFollowUp(): boolean {
+    return this.#open !== undefined;
+  }
+
+  identityOf({
+    memberId,
+    name,
+    instanceId,
+    clientId,
+    processId,
+  }: GenerationMember): MemberIdentity {
+    const clientHost = this.#contacts.get(memberId)?.clientHost ?? 'unknown';
+    return { memberId, name, instanceId, clientId, clientHost, processId };
+  }
+
+  /** Records a generation that was formed before the observation began. */
+  *begin(generation: Generation, atMs: number): Work<void> {
+    yield* this.handovers.survey(generation, []);
+    const holdings = yield* mapInSteps(generation.members, holdingSection);
+    this.#install(generation);
+    const because = [
+      'The gateway began to observe the group; it did not see how this generation was formed',
+    ];
+    for (const sections of split([{ because }, ...holdings, outlookSection(generation)]))
+      this.#write(this.#entry('observation started', 'Stable', atMs, sections));
+  }
+
+  *rebalance(generation: Generation, round: Round, atMs: number): Work<void> {
+    const next = byKey(generation.members);
+    if (this.#generation === undefined) this.#members = byKey(claimants(generation, round));
+    yield* this.removeMissing(next, round, atMs);
+    const triggers = this.#triggers(generation, round, atMs);
+    const cause = summarizeTriggers([...(this.#open?.rebalance.triggers ?? []), ...triggers]);
+    const byId = new Map(generation.members.map((member) => [member.memberId, member]));
+    const missed = this.#missedBefore(generation);
+    const opening: Section = this.#open
+      ? { because: ['This is a follow-up round of the same rebalance'] }
+      : { events: [{ type: 'rebalanceStarted' }] };
+    const copies = yield* this.handovers.survey(generation, this.#members.values());
+    const revocations = yield* mapInSteps(generation.members, (member) =>
+      this.#revoke(member, round, { cause, atMs, missed }),
+    );
+    const grants = yield* mapInSteps(generation.members, (member): Section => {
+      const before = this.#members.get(memberKey(member));
+      const { because, events } = changeSection('added', member, before);
+      const joins =
+        before?.memberId === member.memberId
+          ? []
+          : [{ type: 'memberJoined', member: this.identityOf(member) } as const];
+      return {
+        member,
+        because,
+        events: [...joins, ...events, ...this.handovers.assign(member, copies, atMs)],
+      };
+    });
+    this.#install(generation);
+    yield* this.#writeRound(generation, round, atMs, [
+      opening,
+      ...triggers.map((trigger) => triggerSection(trigger, byId.get(trigger.memberId ?? ''))),
+      {
+        because:
+          missed > 0
+            ? [
+                `No assignment was observed for the previous ${missed === 1 ? 'generation' : `${missed} generations`}`,
+              ]
+            : [],
+      },
+      ...revocations,
+      ...grants,
+      outlookSection(generation),
+    ]);
+  }
+
+  /** Removes the members that are gone without having sent LeaveGroup through the gateway. */
+  *removeMissing(remaining: ReadonlyMap<string, unknown>, round: Round, atMs: number): Work<void> {
+    for (const [key, member] of this.#members) {
+      if (remaining.has(key)) continue;
+      const removal = disappeared(member, this.#contacts.get(member.memberId), { ...round, atMs });
+      round.removals.push(removal);
+      this.remove(member, removal, atMs);
+      yield;
+    }
+  }
+
+  remove(member: GenerationMember, removal: Removal, atMs: number): void {
+    const { isInferred = false, text: cause } = removal;
+    const releasedAtMs = isInferred
+      ? (this.#contacts.get(member.memberId)?.seenAtMs ?? null)
+      : atMs;
+    this.handovers.release(member.active, {
+      from: member,
+      atMs: releasedAtMs,
+      isTimeInferred: isInferred,
+      cause,
+    });
+    this.#members.delete(memberKey(member));
+    const state = this.#members.size === 0 ? 'Empty' : 'Assigning';
+    const entry = this.#entry('member removed', state, atMs, [
+      this.#removalSection(member, removal),
+    ]);
+    if (state !== 'Empty' || this.#open === undefined) this.#write(entry);
+    else this.#end(advanceRebalance(this.#open, entry), entry, 'abandoned');
+  }
+
+  /** Records that a static member restarted and kept its tasks, which causes no rebalance. */
+  replace(member: GenerationMember, memberId: string, atMs: number): void {
+    const successor = {
+      ...member,
+      memberId,
+      clientId: this.#contacts.get(memberId)?.clientId ?? member.clientId,
+    };
+    this.#members.set(memberKey(member), successor);
+    this.#write(
+      this.#entry('member replaced', 'Stable', atMs, [
+        this.#removalSection(member, restarted(member)),
+        { events: [{ type: 'memberJoined', member: this.identityOf(successor) }] },
+        changeSection('added', successor),
+      ]),
+    );
+  }
+
+  #triggers({ members }: Generation, round: Round, atMs: number): Trigger[] {
+    const triggers: Trigger[] = [...(round.isHandBack ? [HAND_BACK] : []), ...round.removals];
+    const rejoins = [];
+    for (const member of members) {
+      const before = this.#members.get(memberKey(member));
+      const join = round.joins.get(member.memberId);
+      if (before === undefined) triggers.push(joined(member));
+      else if (before.memberId !== member.memberId) triggers.push(restarted(member));
+      else if (join !== undefined) rejoins.push({ ...join, member });
+    }
+    const stated = rejoins
+      .sort((a, b) => a.atMs - b.atMs)
+      .flatMap((rejoin) => statedTrigger(rejoin) ?? []);
+    // A follow-up round continues a rebalance, so it counts as a trigger only if nothing else does.
+    triggers.push(...stated.filter(({ kind }) => kind !== 'followUp'));
+    if (triggers.length > 0 || this.#open !== undefined) return triggers;
+    return [
+      stated[0] ??
+        inferTrigger(rejoins, atMs >= (this.#generation?.probingAtMs ?? Number.POSITIVE_INFINITY)),
+    ];
+  }
+
+  /** Releases the active tasks that a member gave up before this generation or has to give up now. */
+  #revoke(
+    member: GenerationMember,
+    round: Round,
+    { cause, atMs, missed }: { cause: string | null; atMs: number; missed: number },
+  ): Section {
+    const from = this.#members.get(memberKey(member));
+    if (from === undefined) return {};
+    const release = (
+      tasks: readonly string[],
+      sinceMs: number | null | undefined,
+      isTimeInferred: boolean,
+    ) => this.handovers.release(tasks, { from, cause, atMs: sinceMs ?? null, isTimeInferred });
+    const lost = heldOnlyBy(from, member).active ?? [];
+    if (from.memberId !== member.memberId)
+      release(from.active, this.#contacts.get(from.memberId)?.seenAtMs, true);
+    // Under eager rebalancing, a member gives up all of its tasks before it rejoins.
+    else if (member.claimed === null)
+      release(from.active, round.joins.get(member.memberId)?.atMs, missed > 0);
+    else {
+      // A task that is no longer claimed was revoked in a generation that was not observed.
+      const claimed = new Set(missed > 0 ? member.claimed : lost);
+      release(
+        lost.filter((task) => claimed.has(task)),
+        atMs,
+        false,
+      );
+      release(
+        lost.filter((task) => !claimed.has(task)),
+        round.synced?.previousAtMs,
+        true,
+      );
+    }
+    return changeSection('removed', from, member);
+  }
+
+  #missedBefore({ generationId }: Generation): number {
+    // A group uses up a generation when it becomes empty.
+    if (this.#generation === undefined || this.#members.size === 0) return 0;
+    return generationId - this.#generation.generationId - 1;
+  }
+
+  *#writeRound(
+    { needsFollowUp }: Generation,
+    round: Round,
+    atMs: number,
+    sections: readonly Section[],
+  ): Work<void> {
+    this.#open ??= advanceRebalance(
+      undefined,
+      this.#entry('rebalance', 'Assigning', round.startedAtMs, []),
+    );
+    const parts = split(sections);
+    for (const part of parts) {
+      const entry = this.#entry('rebalance', needsFollowUp ? 'Reconciling' : 'Stable', atMs, part);
+      this.#open = advanceRebalance(this.#open, entry);
+      if (needsFollowUp || part !== parts.at(-1)) this.#write(entry);
+      else this.#end(this.#open, entry, 'completed');
+      yield;
+    }
+  }
+
+  #end(
+    { rebalance }: OpenRebalance,
+    entry: JournalEntry,
+    outcome: 'completed' | 'abandoned',
+  ): void {
+    this.#open = undefined;
+    if (outcome === 'completed') this.handovers.clear();
+    this.#write({
+      ...entry,
+      events: [
+        ...(entry.events ?? []),
+        { type: 'rebalanceEnded', rebalance: { ...rebalance, outcome } },
+      ],
+    });
+  }
+
+  #install({ generationId, probingAtMs, members }: Generation): void {
+    this.#generation = { generationId, probingAtMs };
+    this.#members = byKey(members);
+  }
+
+  #removalSection(member: GenerationMember, { kind: reason, text, isInferred }: Removal): Section {
+    return {
+      member,
+      because: [`Member ${text}`],
+      events: [
+        ...changeSection('removed', member).events,
+        {
+          type: 'memberRemoved',
+          member: this.identityOf(member),
+          reason,
+          text,
+          ...(isInferred && { isInferred }),
+        },
+      ],
+    };
+  }
+
+  #entry(
+    cause: DecisionCause,
+    state: GroupState,
+    atMs: number,
+    sections: readonly Section[],
+  ): JournalEntry {
+    const generationId = this.#generation?.generationId ?? 0;
+    const mentioned = new Map(
+      sections.flatMap(({ member }) => (member ? [[member.memberId, member]] : [])),
+    );
+    return {
+      groupId: this.#groupId,
+      protocol: 'classic',
+      atMs,
+      groupEpoch: generationId,
+      assignmentEpoch: generationId,
+      state,
+      cause,
+      memberId: null,
+      because: sections.flatMap(({ because = [] }) => because),
+      events: sections.flatMap(({ events = [] }) => events),
+      // Whole identities let a search find a member whose join is not in the journal.
+      names: Array.from(mentioned.values(), (member) => this.identityOf(member)),
+    };
+  }
+}
+
+/** Reconstructs the members of an unobserved generation from what they claimed when they rejoined. */
+function claimants({ members }: Generation, { isHandBack }: Round): GenerationMember[] {
+  return members
+    .filter(({ isFirstJoin }) => isHandBack || !isFirstJoin)
+    .map((member) => ({ ...member, active: member.claimed ?? [], standby: [] }));
+}
+
+function byKey(members: readonly GenerationMember[]): Map<string, GenerationMember> {
+  return new Map(members.map((member) => [memberKey(member), member]));
+}
+
+function split(sections: readonly Section[]): Section[][] {
+  const remaining = sections.filter(({ because, events }) => because?.length || events?.length);
+  const parts: Section[][] = [];
+  while (remaining.length > 0) parts.push(remaining.splice(0, SECTIONS_PER_ENTRY));
+  return parts;
+}

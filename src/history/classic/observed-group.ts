@@ -1,0 +1,275 @@
+import type { JournalEntry } from '../../../actors/ports.ts';
+import { mapInSteps, type Work } from '../../admin/api/time-slicer.ts';
+import {
+  type ClassicApi,
+  type ClassicExchange,
+  DEFAULT_TIMEOUTS,
+} from '../../gateway/migration/classic-observer.ts';
+import type { UpstreamMember } from '../../gateway/placeholder/upstream-group.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
+import {
+  decodeGeneration,
+  type EncodedMember,
+  type GenerationMember,
+  memberKey,
+} from './generation.ts';
+import { GroupRecorder, type Round } from './group-recorder.ts';
+import { type Contact, left, statedReason } from './triggers.ts';
+
+type Exchange<Api extends ClassicApi> = Extract<ClassicExchange, { api: Api }>;
+type Sender = { readonly memberId: string; readonly groupInstanceId: string | null };
+
+/** The subscriptions that a leader has received, until it sends the assignments. */
+type Proposal = {
+  readonly generationId: number;
+  readonly leaderId: string;
+  readonly members: readonly Omit<EncodedMember, 'assignment' | 'clientId'>[];
+  readonly bytes: number;
+};
+
+/** Estimates of memory use, apart from the ids. */
+const MEMBER_BYTES = 1_000;
+const TASK_BYTES = 64;
+/** A coordinator forms a dynamic member's id from its client id and a UUID. */
+const MEMBER_ID_SUFFIX = /-[0-9a-f-]{36}$/;
+
+/**
+ * Assembles the generations of one classic group from its requests.
+ *
+ * The leader's JoinGroup response and SyncGroup request cover every member, including those that
+ * bypass the gateway. A generation whose leader was not observed has to be described by the cluster.
+ */
+export class ObservedGroup {
+  readonly recorder: GroupRecorder;
+  readonly #contacts = new Map<string, Contact>();
+  /** The instance id of each member of the recorded generation, by member id. */
+  readonly #instanceIds = new Map<string, string | null>();
+  #round: Round | undefined;
+  #proposal: Proposal | undefined;
+  #unrecordedGenerationId: number | undefined;
+  #memberBytes = 0;
+
+  constructor(groupId: string, write: (entry: JournalEntry) => void) {
+    this.recorder = new GroupRecorder(groupId, this.#contacts, write);
+  }
+
+  get contacts(): ReadonlyMap<string, Readonly<Contact>> {
+    return this.#contacts;
+  }
+
+  get isRebalancing(): boolean {
+    return this.#round !== undefined || this.recorder.awaitsFollowUp;
+  }
+
+  /** The generation in which members send heartbeats, if its assignment has not been seen. */
+  get unrecordedGenerationId(): number | undefined {
+    return this.#unrecordedGenerationId;
+  }
+
+  get estimatedBytes(): number {
+    return (
+      this.#memberBytes + (this.#proposal?.bytes ?? 0) + this.recorder.handovers.size * TASK_BYTES
+    );
+  }
+
+  /** Whether all members have been silent for their session timeout. No rebalance reveals that. */
+  mayHaveExpired(nowMs: number): boolean {
+    for (const { seenAtMs, timeouts = DEFAULT_TIMEOUTS } of this.#contacts.values())
+      if (nowMs - seenAtMs < timeouts.sessionTimeoutMs) return false;
+    return this.recorder.members.size > 0;
+  }
+
+  noteHandBack(atMs: number): void {
+    if (this.recorder.generation === undefined) this.#roundSince(atMs).isHandBack = true;
+  }
+
+  /** @throws WireError if the exchange completes a generation that cannot be decoded. */
+  *observe(exchange: ClassicExchange, atMs: number): Work<void> {
+    if (exchange.api === 'JoinGroup') return yield* this.#join(exchange, atMs);
+    if (exchange.api === 'LeaveGroup') return yield* this.#leave(exchange, atMs);
+    const { request, response } = exchange;
+    this.#touch(request.memberId, exchange, atMs);
+    const age = this.#ageOf(request.memberId, request.generationId);
+    if (response.errorCode === ERROR_CODES.REBALANCE_IN_PROGRESS) {
+      if (age !== 'past') this.#roundSince(atMs).prompted.add(request.memberId);
+    } else if (age === 'unrecorded') {
+      if (exchange.api === 'SyncGroup') yield* this.#sync(exchange, atMs);
+      else this.#unrecordedGenerationId = request.generationId;
+    }
+  }
+
+  /**
+   * Records the cluster's description of a Stable group, unless the group has moved on since.
+   *
+   * @throws WireError
+   */
+  *described(generationId: number, members: readonly UpstreamMember[], nowMs: number): Work<void> {
+    if (generationId !== this.#unrecordedGenerationId) return;
+    const encoded = members.map((member) => ({
+      memberId: member.memberId,
+      instanceId: member.groupInstanceId,
+      clientId: member.clientId,
+      subscription: member.memberMetadata,
+      assignment: member.memberAssignment,
+    }));
+    const synced = this.#round?.synced;
+    yield* this.#record(
+      generationId,
+      encoded,
+      synced?.generationId === generationId ? synced.atMs : nowMs,
+    );
+  }
+
+  /** Records that the cluster lists no members, unless one has been heard from since. */
+  *emptied(atMs: number): Work<void> {
+    if (!this.mayHaveExpired(atMs)) return;
+    yield* this.recorder.removeMissing(new Map(), this.#roundSince(atMs), atMs);
+    this.#endRound();
+  }
+
+  *#join(exchange: Exchange<'JoinGroup'>, atMs: number): Work<void> {
+    const { request, response, requestedAtMs } = exchange;
+    if (response.errorCode !== ERROR_CODES.NONE) return;
+    const { memberId, generationId } = response;
+    const { groupInstanceId, sessionTimeoutMs, rebalanceTimeoutMs } = request;
+    this.#touch(memberId, exchange, atMs).timeouts = { sessionTimeoutMs, rebalanceTimeoutMs };
+    const known = this.#member({ memberId, groupInstanceId });
+    if (known !== undefined && generationId === this.recorder.generation?.generationId) {
+      if (known.memberId === memberId) return;
+      this.recorder.replace(known, memberId, atMs);
+      this.#dropFormerMembers();
+      return;
+    }
+    this.#unrecordedGenerationId = undefined;
+    const { joins, prompted } = this.#roundSince(requestedAtMs);
+    if (!joins.has(memberId))
+      joins.set(memberId, {
+        atMs: requestedAtMs,
+        reason: statedReason(request.reason),
+        wasPrompted: prompted.has(memberId),
+      });
+    if (response.leader !== memberId || response.skipAssignment) return;
+    let bytes = 0;
+    const members = yield* mapInSteps(
+      response.members,
+      ({ memberId, groupInstanceId: instanceId, metadata }) => {
+        bytes += memberBytes(memberId, instanceId) + metadata.length;
+        return { memberId, instanceId, subscription: Buffer.from(metadata) };
+      },
+    );
+    this.#proposal = { generationId, leaderId: memberId, members, bytes };
+  }
+
+  *#sync({ request }: Exchange<'SyncGroup'>, atMs: number): Work<void> {
+    const { generationId } = request;
+    const round = this.#roundSince(atMs);
+    if (round.synced?.generationId !== generationId)
+      round.synced = { generationId, atMs, previousAtMs: round.synced?.atMs ?? null };
+    const proposal = this.#proposal;
+    if (proposal?.generationId !== generationId || proposal.leaderId !== request.memberId) return;
+    const assignments = new Map(
+      request.assignments.map(({ memberId, assignment }) => [memberId, assignment]),
+    );
+    const members = yield* mapInSteps(proposal.members, (member) => ({
+      ...member,
+      clientId:
+        this.#contacts.get(member.memberId)?.clientId ??
+        member.memberId.replace(MEMBER_ID_SUFFIX, ''),
+      assignment: assignments.get(member.memberId) ?? Buffer.alloc(0),
+    }));
+    yield* this.#record(generationId, members, atMs);
+  }
+
+  *#leave({ request, response }: Exchange<'LeaveGroup'>, atMs: number): Work<void> {
+    // Before version 3, the request names one member and the response lists none.
+    const leavers =
+      request.members.length === 0
+        ? [{ memberId: request.memberId, groupInstanceId: null, reason: null }]
+        : request.members.filter(
+            (_, index) => response.members[index]?.errorCode === ERROR_CODES.NONE,
+          );
+    for (const leaver of leavers) {
+      const member = this.#member(leaver);
+      yield;
+      if (member === undefined) continue;
+      const removal = left(member, statedReason(leaver.reason));
+      this.#unrecordedGenerationId = undefined;
+      this.#roundSince(atMs).removals.push(removal);
+      this.recorder.remove(member, removal, atMs);
+      if (this.recorder.members.size === 0) this.#endRound();
+    }
+  }
+
+  *#record(generationId: number, members: readonly EncodedMember[], atMs: number): Work<void> {
+    const generation = yield* decodeGeneration(generationId, members);
+    if (this.recorder.generation === undefined && this.#round === undefined)
+      yield* this.recorder.begin(generation, atMs);
+    else yield* this.recorder.rebalance(generation, this.#roundSince(atMs), atMs);
+    this.#endRound();
+  }
+
+  /** The generations of a deleted group start again, so the sender has to be known as well. */
+  #ageOf(memberId: string, generationId: number): 'past' | 'current' | 'unrecorded' {
+    const recordedId = this.recorder.generation?.generationId ?? -1;
+    if (generationId > recordedId || !this.#instanceIds.has(memberId)) return 'unrecorded';
+    return generationId === recordedId ? 'current' : 'past';
+  }
+
+  /** A static member may omit its instance id, as the Java client does in LeaveGroup. */
+  #member({ memberId, groupInstanceId }: Sender): GenerationMember | undefined {
+    const instanceId = groupInstanceId ?? this.#instanceIds.get(memberId) ?? null;
+    return this.recorder.members.get(memberKey({ memberId, instanceId }));
+  }
+
+  #touch(memberId: string, { clientId, clientHost }: ClassicExchange, seenAtMs: number): Contact {
+    const known = this.#contacts.get(memberId);
+    if (known === undefined) this.#memberBytes += memberBytes(memberId, clientId);
+    const contact = known ?? { clientId, clientHost, seenAtMs };
+    contact.seenAtMs = seenAtMs;
+    this.#contacts.set(memberId, contact);
+    return contact;
+  }
+
+  #roundSince(atMs: number): Round {
+    this.#round ??= {
+      startedAtMs: atMs,
+      joins: new Map(),
+      prompted: new Set(),
+      removals: [],
+      isHandBack: false,
+    };
+    this.#round.startedAtMs = Math.min(this.#round.startedAtMs, atMs);
+    return this.#round;
+  }
+
+  #endRound(): void {
+    this.#round = undefined;
+    this.#proposal = undefined;
+    this.#unrecordedGenerationId = undefined;
+    this.#dropFormerMembers();
+  }
+
+  #dropFormerMembers(): void {
+    this.#instanceIds.clear();
+    this.#memberBytes = 0;
+    for (const {
+      memberId,
+      instanceId,
+      clientId,
+      active,
+      standby,
+      stored,
+      claimed,
+    } of this.recorder.members.values()) {
+      this.#instanceIds.set(memberId, instanceId);
+      const tasks = active.length + standby.length + stored.length + (claimed?.length ?? 0);
+      this.#memberBytes += memberBytes(memberId, instanceId, clientId) + tasks * TASK_BYTES;
+    }
+    for (const memberId of this.#contacts.keys())
+      if (!this.#instanceIds.has(memberId)) this.#contacts.delete(memberId);
+  }
+}
+
+function memberBytes(...ids: readonly (string | null)[]): number {
+  return ids.reduce((sum, id) => sum + 2 * (id?.length ?? 0), MEMBER_BYTES);
+}
