@@ -23,7 +23,7 @@ const HIDDEN_DETAIL = "The details require the DESCRIBE permission on all of the
 const namesSources = ({ status }: Status) => SOURCE_STATUSES.includes(status);
 
 export function mayNameTopics({ partitionsByUserEndpoint, statuses }: HeartbeatResponse): boolean {
-  return partitionsByUserEndpoint !== null || statuses.some(namesSources);
+  return (partitionsByUserEndpoint?.length ?? 0) > 0 || statuses.some(namesSources);
 }
 
 export async function hideTopics(

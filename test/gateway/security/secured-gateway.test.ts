@@ -4,6 +4,7 @@ import { type RunningCoordinator, startCoordinator } from '../../../src/app/coor
 import { resolveConfig } from '../../../src/config/resolve.ts';
 import { type GuardedApi, NEEDED_RIGHTS } from '../../../src/gateway/security/needed-rights.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
+import { RESOURCE_TYPES } from '../../../src/server/handlers/config-resources.ts';
 import { type ApiName, apis, type RequestInput } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
@@ -264,6 +265,40 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
         async () => cluster.topics.get('a-log') && cluster.topics.get('b-log'),
       );
       expect(security.requests).not.to.include('headgate CreateTopics');
+    });
+
+    it('sends the endpoints only once it has verdicts on their topics (I-12)', async () => {
+      const userEndpoint = { host: 'a', port: 1 };
+      const request = { ...joinRequest('queries', 'm', READS_IN), userEndpoint };
+      const owner = await connect('owner');
+      const configs = [{ name: 'streams.initial.rebalance.delay.ms', value: '0' }];
+      await call(owner, 'IncrementalAlterConfigs', {
+        resources: [{ resourceType: RESOURCE_TYPES.group, resourceName: 'queries', configs }],
+      });
+      const { memberEpoch } = await waitFor('the task', async () => {
+        const response = await call(owner, HEARTBEAT, request);
+        return response.activeTasks?.length ? response : undefined;
+      });
+      const alice = await connect('alice');
+      const heartbeat = () =>
+        call(alice, HEARTBEAT, {
+          groupId: 'queries',
+          memberId: 'm',
+          memberEpoch,
+          endpointInformationEpoch: -1,
+        });
+      const partitions = async () =>
+        (await heartbeat()).partitionsByUserEndpoint?.[0]?.activePartitions;
+      security.denied = /alice DESCRIBE TOPIC/;
+      expect(await partitions()).to.deep.equal([]);
+      security.forcedError = ERROR_CODES.UNKNOWN_SERVER_ERROR;
+      expect(await heartbeat()).to.include({
+        errorCode: NONE,
+        partitionsByUserEndpoint: null,
+        endpointInformationEpoch: -1,
+      });
+      Object.assign(security, { denied: undefined, forcedError: undefined });
+      expect(await partitions()).to.deep.equal([{ topic: 'in', partitions: [0] }]);
     });
 
     const pattern = { sourceTopicRegex: ['p-.*'] };
