@@ -8,9 +8,11 @@ import { loadavg } from 'node:os';
 import { throwIfError } from '../../src/client/client-error.ts';
 import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
+import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeDeployment } from '../../test/support/gateway/fake-deployment.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../test/support/ha/instance-set.ts';
-import { joinAndReconcile, SOURCE_TOPIC } from '../lib/load-client.ts';
+import { waitFor } from '../../test/support/wait-for.ts';
+import { SOURCE_TOPIC } from '../lib/load-client.ts';
 import { printResults } from '../lib/output.ts';
 import { quantile } from '../lib/quantile.ts';
 import { readCpuSeconds } from '../lib/server-process.ts';
@@ -20,6 +22,7 @@ const GROUPS = 50;
 const GROUP_SIZE = 30;
 const IN_FLIGHT_PER_INSTANCE = 100;
 const TURN_MS = 2_000;
+/** The members receive and acknowledge their assignments during the warm-up. */
 const WARMUP_TURNS = 3;
 const TURNS = 7;
 
@@ -50,8 +53,18 @@ async function deploy(instanceCount: number): Promise<Subject> {
       return new ScriptedMember(connection, { groupId, topics: [SOURCE_TOPIC] });
     }),
   );
-  await joinAndReconcile(members);
+  for (let index = 0; index < members.length; index += IN_FLIGHT_PER_INSTANCE) {
+    await Promise.all(members.slice(index, index + IN_FLIGHT_PER_INSTANCE).map(joinWhenReady));
+  }
   return { instances, hosts, members, samplesUs: [] };
+}
+
+/** A group's first members may have to retry until its placeholder has joined. */
+function joinWhenReady(member: ScriptedMember): Promise<true> {
+  return waitFor(
+    'a join',
+    async () => (await member.join()).errorCode === ERROR_CODES.NONE || undefined,
+  );
 }
 
 async function totalCpuSeconds({ instances, hosts }: Subject): Promise<number> {

@@ -155,6 +155,9 @@ export class InstanceSet {
     const flags = Object.entries(settings).flatMap((entry) => ['--set', entry.join('=')]);
     const child = new HeadgateProcess(['serve', ...flags, ...this.#options.flags]);
     this.#started.push({ host, child });
+    // The first instances create a hundred partitions, which can take a busy cluster a long time.
+    const hasOutput = waitFor(`${host} to start`, async () => child.out[0], SETTLE_TIMEOUT_MS);
+    await Promise.race([hasOutput, child.exited]);
     await child.ready();
     this.#responsive.add(host);
   }
