@@ -269,6 +269,8 @@ describe('resolveConfig()', () => {
       topicListPollMs: 30_000,
       placeholderSessionTimeoutMs: undefined,
       failFast: false,
+      authorization: { cacheMs: 30_000, isApacheKafka: false },
+      allowsSharedIdentity: false,
       gatewayAddresses: new Map(),
       advertisedAddresses: new Map(),
       portBase: undefined,
