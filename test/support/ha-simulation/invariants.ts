@@ -51,9 +51,11 @@ export class Invariants {
     for (const [memberId, told] of this.#acknowledged) {
       if (told.groupId !== groupId || told.atMs >= startedAtMs) continue;
       const member = group?.members.get(memberId);
-      const isIncluded = member
-        ? member.memberEpoch >= told.memberEpoch
-        : this.#removedMembers.has(memberId) && (group?.groupEpoch ?? 0) > told.memberEpoch;
+      // A delayed join can bring a removed member back, without an epoch at first.
+      const wasRemoved =
+        this.#removedMembers.has(memberId) && (group?.groupEpoch ?? 0) > told.memberEpoch;
+      const storedEpoch = member?.memberEpoch ?? 0;
+      const isIncluded = storedEpoch === 0 ? wasRemoved : storedEpoch >= told.memberEpoch;
       if (!isIncluded) this.report('lost change', `epoch ${told.memberEpoch} of ${memberId}`);
     }
   }
