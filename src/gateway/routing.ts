@@ -1,7 +1,10 @@
 import type { VersionRange } from '../upstream/broker-versions.ts';
 import { type ApiName, apis } from '../wire/apis.ts';
 
-/** How the gateway handles an API. See "Request routing" in docs/gateway.md. */
+/**
+ * How the gateway handles an API. See "Request routing" in docs/gateway.md. For a group that is
+ * migrating, `ClassicRouter` overrides the handling of commits and classic group requests.
+ */
 export type Handling =
   /** Handled by Headgate alone. */
   | 'local'

@@ -82,6 +82,7 @@ async function expectExactAfterHandBack(
 suite('on Apache Kafka 4.4.0 with default settings', ({ gateway, own }) => {
   let cluster: string;
   let direct: WireClient;
+  let roundTrip: Promise<void>;
   let group: ScriptedGroup | undefined;
 
   before(async () => {
@@ -98,6 +99,9 @@ suite('on Apache Kafka 4.4.0 with default settings', ({ gateway, own }) => {
     await direct.call('CreateTopics', 5, { topics, timeoutMs: 30_000 });
     // The first lookup makes the broker create its offsets topic.
     await direct.call('FindCoordinator', 3, { key: 'any' });
+    // The round trip runs beside the other tests, and the last test reports its result.
+    roundTrip = runRoundTrip();
+    roundTrip.catch(() => undefined);
   });
 
   afterEach(() => group?.kill());
@@ -176,7 +180,10 @@ suite('on Apache Kafka 4.4.0 with default settings', ({ gateway, own }) => {
     await group.expectUnharmed(...members);
   });
 
-  it('rolls an exactly-once application to the streams protocol and back under load', async () => {
+  it('rolls an exactly-once application to the streams protocol and back under load', () =>
+    roundTrip);
+
+  async function runRoundTrip(): Promise<void> {
     const app = await gateway().deploy({
       groupId: 'app',
       cluster,
@@ -190,7 +197,7 @@ suite('on Apache Kafka 4.4.0 with default settings', ({ gateway, own }) => {
     await operator.handBack();
     await expectExactAfterHandBack(app, operator);
     expect(app.audit.counts.retriedCommits).to.equal(0);
-  });
+  }
 });
 
 if (process.env['TEST_EXTENDED'] === '1') {

@@ -75,13 +75,17 @@ export function policyBlockers(
 }
 
 /** Whether the group may be a running Streams application. A rebalance hides the protocol name. */
-export function isClassicApplication(group: UpstreamMembership): boolean {
+export function isClassicApplication(
+  group: UpstreamMembership,
+  observed: ObservedMembers,
+): boolean {
   const { members, placeholder, protocolType, protocolName } = group;
   return (
     members.length > 0 &&
     placeholder === undefined &&
     protocolType === CLASSIC_PROTOCOL_TYPE &&
-    [CLASSIC_PROTOCOL_NAME, ''].includes(protocolName)
+    [CLASSIC_PROTOCOL_NAME, ''].includes(protocolName) &&
+    members.every(({ memberId }) => observed.get(memberId)?.join?.isStreams ?? true)
   );
 }
 
@@ -124,10 +128,12 @@ function inspectMember(
     clientId: member.clientId,
     clientHost: observed.clientHost,
   };
+  const { sessionTimeoutMs, rebalanceTimeoutMs } = observed.join ?? DEFAULT_TIMEOUTS;
   try {
     const imported = {
       ...named,
-      ...(observed.timeouts ?? DEFAULT_TIMEOUTS),
+      sessionTimeoutMs,
+      rebalanceTimeoutMs,
       instanceId: member.groupInstanceId,
       subscription: decodeSubscription(member.memberMetadata),
       assignment: decodeAssignment(member.memberAssignment),

@@ -1,4 +1,5 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
+import { CLASSIC_PROTOCOL_NAME } from '../../../machines/model/classic-metadata.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import type { ClientConnection, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { decodeWithinLimits } from '../../server/request-limits.ts';
@@ -28,7 +29,7 @@ export type ObservedMember = {
   /** Undefined while the member is rebalancing. */
   readonly generationId: number | undefined;
   /** Undefined if the member joined before the gateway started. */
-  readonly timeouts: MemberTimeouts | undefined;
+  readonly join: ObservedJoin | undefined;
   /** The monotonic time of the latest response. */
   readonly seenAtMs: number;
   /** The time between the two latest responses. */
@@ -37,13 +38,15 @@ export type ObservedMember = {
   readonly connection: WeakRef<Pick<ClientConnection, 'isClosed'>>;
 };
 
-export type MemberTimeouts = {
+export type ObservedJoin = {
+  /** Whether the member offered the protocol of Kafka Streams. */
+  readonly isStreams: boolean;
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
 };
 
 /** The defaults of Kafka Streams, which apply to a member whose JoinGroup was not observed. */
-export const DEFAULT_TIMEOUTS: MemberTimeouts = {
+export const DEFAULT_TIMEOUTS = {
   sessionTimeoutMs: 45_000,
   rebalanceTimeoutMs: 300_000,
 };
@@ -115,8 +118,8 @@ export class ClassicObserver {
   sweep(): void {
     const nowMs = this.#clock.monotonicMs();
     this.forget(
-      (_, { seenAtMs, timeouts = DEFAULT_TIMEOUTS }) =>
-        nowMs - seenAtMs > timeouts.sessionTimeoutMs + RETENTION_MS,
+      (_, { seenAtMs, join }) =>
+        nowMs - seenAtMs > (join ?? DEFAULT_TIMEOUTS).sessionTimeoutMs + RETENTION_MS,
     );
   }
 
@@ -139,8 +142,9 @@ export class ClassicObserver {
       this.#update(groupId, request.memberId, connection, generationId);
     } else if (response.errorCode !== ERROR_CODES.REBALANCE_IN_PROGRESS) {
       const { sessionTimeoutMs, rebalanceTimeoutMs } = request;
-      const timeouts = { sessionTimeoutMs, rebalanceTimeoutMs };
-      this.#update(groupId, response.memberId, connection, undefined, timeouts);
+      const isStreams = request.protocols.some(({ name }) => name === CLASSIC_PROTOCOL_NAME);
+      const join = { isStreams, sessionTimeoutMs, rebalanceTimeoutMs };
+      this.#update(groupId, response.memberId, connection, undefined, join);
     }
   }
 
@@ -149,7 +153,7 @@ export class ClassicObserver {
     memberId: string,
     connection: ClientConnection,
     generationId: number | undefined,
-    timeouts?: MemberTimeouts,
+    join?: ObservedJoin,
   ): void {
     const previous = this.#groups.get(groupId)?.get(memberId);
     const addedBytes = previous === undefined ? memberBytes(groupId, memberId) : 0;
@@ -165,7 +169,7 @@ export class ClassicObserver {
     members.set(memberId, {
       clientHost: connection.clientHost,
       generationId,
-      timeouts: timeouts ?? previous?.timeouts,
+      join: join ?? previous?.join,
       seenAtMs,
       intervalMs: seenAtMs - (previous?.seenAtMs ?? seenAtMs),
       connection: new WeakRef(connection),

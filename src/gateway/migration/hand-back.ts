@@ -65,8 +65,10 @@ export class HandBack {
     }
     const isAnonymous = memberId === '' && groupInstanceId === null;
     if (this.#stage === 'rejoining' && isAnonymous) return 'newcomer';
-    // A static member that uses another id has either rejoined or restarted.
-    this.forget({ memberId: '', groupInstanceId });
+    // A static member has restarted if it has no id. It can know its new id only after the release,
+    // so until then an unknown id belongs to a fenced predecessor.
+    if (memberId === '' || this.#stage === 'released')
+      this.forget({ memberId: '', groupInstanceId });
     return 'upstream';
   }
 

@@ -233,7 +233,8 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     }
     for (const groupId of placeholders.withOutdatedTopics()) this.#resubscribe(groupId);
     for (const [groupId, sinceMs] of this.#classicSinceMs) {
-      if (nowMs - sinceMs >= settings.group(groupId).sessionTimeoutMs) void this.handBack(groupId);
+      const isDue = nowMs - sinceMs >= settings.group(groupId).sessionTimeoutMs;
+      if (isDue && this.#isBackOffOver(groupId)) void this.handBack(groupId);
     }
   }
 
@@ -242,21 +243,25 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
   }
 
   #mayTakeOver(groupId: string): boolean {
-    const { migrationPolicy, placeholders, clock } = this.#deps;
+    const { migrationPolicy, placeholders } = this.#deps;
     return (
       policyAllows(migrationPolicy, 'upgrade') &&
       !this.isMigrating(groupId) &&
       !this.isUnloaded(groupId) &&
       !this.#hasMembers(groupId) &&
       placeholders.identity(groupId) === undefined &&
-      clock.monotonicMs() >= (this.#setbacks.get(groupId)?.retryAtMs ?? 0)
+      this.#isBackOffOver(groupId)
     );
+  }
+
+  #isBackOffOver(groupId: string): boolean {
+    return this.#deps.clock.monotonicMs() >= (this.#setbacks.get(groupId)?.retryAtMs ?? 0);
   }
 
   async #attemptTakeover(join: HeartbeatRequest): Promise<void> {
     const { groupId } = join;
     const group = await describeGroup(this.#deps, groupId);
-    if (!isClassicApplication(group)) {
+    if (!isClassicApplication(group, this.observer.members(groupId))) {
       this.#setbacks.delete(groupId);
       return;
     }

@@ -54,7 +54,7 @@ export function upstreamGroupStatus(
   };
   if (members.length === 0 && group.placeholder === undefined)
     return { ...status, nextStep: NO_MEMBERS };
-  if (!isClassicApplication(group)) return { ...status, blockers: [NOT_STREAMS] };
+  if (!isClassicApplication(group, observed)) return { ...status, blockers: [NOT_STREAMS] };
   const inspection = inspectClassicGroup(group, observed);
   const hasStandbys = inspection.members.some(
     ({ assignment }) => assignment.standbyTasks.length > 0,

@@ -68,8 +68,9 @@ async function submit(
 ): Promise<readonly Blocker[]> {
   const { groupId } = join;
   const isRejoining = gate.inFlight(groupId, ['JoinGroup', 'SyncGroup']).length > 0;
-  if (isRejoining || !isClassicApplication(group)) return [REBALANCING];
-  const { blockers, ...imported } = inspectClassicGroup(group, observer.members(groupId));
+  const observed = observer.members(groupId);
+  if (isRejoining || !isClassicApplication(group, observed)) return [REBALANCING];
+  const { blockers, ...imported } = inspectClassicGroup(group, observed);
   if (blockers.length > 0) return blockers;
   const error = await command({ groupId, join, ...imported });
   if (error === undefined) return [];

@@ -1,0 +1,120 @@
+import { expect } from 'chai';
+import { REBALANCE_NOW } from '../../../machines/model/classic-metadata.ts';
+import { blockersText } from '../../../src/gateway/migration/blockers.ts';
+import type { ObservedMember } from '../../../src/gateway/migration/classic-observer.ts';
+import { upstreamGroupStatus } from '../../../src/gateway/migration/status-report.ts';
+import type {
+  UpstreamMember,
+  UpstreamMembership,
+} from '../../../src/gateway/placeholder/upstream-group.ts';
+import { encodeConsumerSubscription } from '../../../src/wire/classic-streams/consumer-protocol.ts';
+import { GROUP_SETTINGS } from '../../support/machines/in-memory-coordinator.ts';
+import {
+  classicAssignment,
+  classicSubscription,
+} from '../../support/migration/scripted-members.ts';
+
+type Changes = {
+  group?: Partial<UpstreamMembership>;
+  member?: Partial<UpstreamMember>;
+  observed?: Partial<ObservedMember>;
+};
+
+const MEMBER: UpstreamMember = {
+  memberId: 'm',
+  groupInstanceId: null,
+  clientId: 'orders-1',
+  clientHost: '/10.0.0.1',
+  memberMetadata: classicSubscription([0]),
+  memberAssignment: classicAssignment([0, 1]),
+};
+const OBSERVED: ObservedMember = {
+  clientHost: '/10.0.0.7',
+  generationId: 3,
+  join: undefined,
+  seenAtMs: 0,
+  intervalMs: 0,
+  connection: new WeakRef({ isClosed: false }),
+};
+const REBALANCING = { isStable: false, protocolName: '' };
+
+function statusWith({ group, member, observed }: Changes) {
+  return upstreamGroupStatus(
+    {
+      exists: true,
+      isStable: true,
+      protocolType: 'consumer',
+      protocolName: 'stream',
+      placeholder: undefined,
+      members: [{ ...MEMBER, ...member }],
+      ...group,
+    },
+    new Map([['m', { ...OBSERVED, ...observed }]]),
+    { groupId: 'g', policy: 'upgrade', settings: GROUP_SETTINGS, blockers: [] },
+  );
+}
+
+function withVersion(version: number): Changes {
+  const userData = Buffer.from([0, 0, 0, version]);
+  return {
+    member: { memberMetadata: encodeConsumerSubscription({ consumerVersion: 0, userData }) },
+  };
+}
+
+describe('the readiness of a classic group (OM-7)', () => {
+  const cases: Record<string, [Changes, RegExp]> = {
+    'a rebalance': [{ group: REBALANCING }, /^The group is rebalancing/],
+    'plain consumers': [{ group: { protocolName: 'range' } }, /not a Kafka Streams application/],
+    'plain consumers that are rebalancing': [
+      {
+        group: REBALANCING,
+        observed: { join: { isStreams: false, sessionTimeoutMs: 1, rebalanceTimeoutMs: 1 } },
+      },
+      /not a Kafka Streams application/,
+    ],
+    'a missing SyncGroup': [
+      { observed: { generationId: undefined } },
+      /orders-1 .* has not received its assignment/,
+    ],
+    'a revocation': [
+      { member: { memberMetadata: classicSubscription([2]) } },
+      /^Member orders-1 \(10.0.0.7\) is revoking tasks. Wait/,
+    ],
+    'a follow-up rebalance': [
+      { member: { memberAssignment: classicAssignment([0], { nextRebalanceMs: REBALANCE_NOW }) } },
+      /orders-1 .* follow-up/,
+    ],
+    'an old metadata version': [withVersion(6), /orders-1 .* version 6.* upgrade.from/],
+    'a future metadata version': [withVersion(12), /orders-1 .* version 12.* offline/],
+    'undecodable bytes': [
+      { member: { memberAssignment: MEMBER.memberAssignment.subarray(0, 9) } },
+      /orders-1 .* cannot use.* offline/,
+    ],
+    'many direct members': [
+      { group: { members: new Array(50).fill({ ...MEMBER, memberId: 'other' }) } },
+      /^(Member orders-1 \(10.0.0.1\) [\w ]+\. ){3}Restart .* lists 47 more.$/,
+    ],
+  };
+  for (const [title, [changes, message]] of Object.entries(cases)) {
+    it(`is blocked by ${title}`, () => {
+      expect(blockersText(statusWith(changes).blockers)).to.match(message);
+    });
+  }
+
+  it('is not blocked by a scheduled probing rebalance', () => {
+    const memberAssignment = classicAssignment([0], { nextRebalanceMs: 600_000n });
+    expect(statusWith({ member: { memberAssignment } })).to.deep.include({
+      blockers: [],
+      warnings: [],
+    });
+  });
+
+  it('warns that standbys would be lost', () => {
+    const memberAssignment = classicAssignment([0], {
+      standbyTasks: [{ subtopologyId: '0', partition: 1, partitions: [] }],
+    });
+    expect(statusWith({ member: { memberAssignment } }).warnings.join()).to.include(
+      'streams.num.standby.replicas',
+    );
+  });
+});
