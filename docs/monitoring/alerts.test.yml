@@ -63,6 +63,32 @@ tests:
         eval_time: 4m
         exp_samples: [{ labels: '{alertname="HeadgateLeaseLost"}', value: 1 }]
 
+  - name: a peer stays unreachable
+    interval: 1m
+    input_series:
+      - series: headgate_peers{state="unreachable"}
+        values: 0 1 0 1x3
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: [{ labels: '{alertname="HeadgatePeerUnreachable"}', value: 1 }]
+
+  - name: one failover is tolerated, a lasting lack of owners is not
+    interval: 1m
+    input_series:
+      - series: headgate_relay_requests_total{outcome="unavailable"}
+        values: 0 50x9 60+10x10
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 17m
+        exp_samples: [{ labels: '{alertname="HeadgateRelayFailing"}', value: 1 }]
+
   - name: one handover is tolerated, continual unloading is not
     interval: 1m
     input_series:

@@ -31,6 +31,24 @@ groups:
           summary: An instance cannot confirm its membership and serves no shards
           description: Check the log, and the broker that coordinates the instance group.
 
+      - alert: HeadgatePeerUnreachable
+        expr: headgate_peers{state="unreachable"} > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: An instance cannot connect to another live instance
+          description: Run "headgate instances" to see the reason, and check the peer port and secret.
+
+      - alert: HeadgateRelayFailing
+        expr: rate(headgate_relay_requests_total{outcome="unavailable"}[2m]) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Group requests keep finding no reachable shard owner
+          description: Run "headgate instances" to find the shards that are not active.
+
       - alert: HeadgateShardsFlapping
         expr: rate(headgate_shard_unloads_total[5m]) > 0
         for: 30m

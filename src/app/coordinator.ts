@@ -231,6 +231,7 @@ async function start(
     log,
   };
   const admin = await startAdmin(config, dependencies, closers);
+  shards.watch(api);
   closers.push(async () => api.close());
   // The handover comes first in a shutdown, so that it does not wait for slow clients.
   closers.push(async () => relay?.leave());

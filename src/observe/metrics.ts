@@ -98,7 +98,7 @@ export function createMetrics({
     watchPlaceholders: (counts) => addPlaceholderMetrics(registry, counts),
     watchMigrations: (source) => addMigrationMetrics(registry, source),
     watchUpstream: (upstream) => addUpstreamMetrics(registry, upstream),
-    watchRelay: (statistics) => addRelayMetrics(registry, statistics),
+    watchRelay: addRelayMetrics(registry),
     watchOwnership: (source) => addOwnershipMetrics(registry, source),
     watchStore: (store) => addStoreMetrics(registry, store),
     watchGroups: (lookUp) => {

@@ -9,8 +9,15 @@ export type RelayStatistics = {
   peers(): { readonly connected: number; readonly unreachable: number };
 };
 
-/** Registers the metrics of the traffic between instances. */
-export function addRelayMetrics(registry: Registry, statistics: RelayStatistics): void {
+/**
+ * Registers the metrics of the traffic between instances, and returns a function that sets their
+ * source. They stay at zero with a local store.
+ */
+export function addRelayMetrics(registry: Registry): (source: RelayStatistics) => void {
+  let statistics: RelayStatistics = {
+    requests: () => ({ relayed: 0, lost: 0, unavailable: 0 }),
+    peers: () => ({ connected: 0, unreachable: 0 }),
+  };
   new Counter({
     name: 'headgate_relay_requests_total',
     help: 'Kafka requests for shards that this instance does not serve, by outcome',
@@ -32,4 +39,7 @@ export function addRelayMetrics(registry: Registry, statistics: RelayStatistics)
     },
     () => statistics.peers(),
   );
+  return (source) => {
+    statistics = source;
+  };
 }

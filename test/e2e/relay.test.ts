@@ -122,11 +122,9 @@ describe('three instances with default settings', () => {
   });
 
   it('alters, describes and lists configs from any instance', async () => {
-    deployment.cluster
-      .broker(1)
-      .on('ListConfigResources', () => ({
-        configResources: [{ resourceType: RESOURCE_TYPES.topic, resourceName: 'in' }],
-      }));
+    deployment.cluster.broker(1).on('ListConfigResources', () => ({
+      configResources: [{ resourceType: RESOURCE_TYPES.topic, resourceName: 'in' }],
+    }));
     const resources = [
       ...groupIds.map((resourceName) => ({
         resourceType: RESOURCE_TYPES.group,
@@ -270,5 +268,30 @@ describe('three instances with default settings', () => {
       expect([NONE, ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS]).to.include.members(codes);
       return codes.every((code) => code === NONE) || undefined;
     });
+  });
+});
+
+describe('a shard that returns to an instance', () => {
+  let deployment: FakeDeployment;
+  after(() => deployment.close());
+
+  it('shows no time in state from before it left', async () => {
+    deployment = await FakeDeployment.open({
+      'offsets.topic.num.partitions': '2',
+      'ha.heartbeat.interval.ms': '20',
+    });
+    const first = await deployment.start();
+    const client = await deployment.connect(first.address);
+    // These two groups are in different shards.
+    for (const id of ['a', 'b']) await (await joinMember(client, id)).leave();
+    const second = await deployment.start();
+    await deployment.balanced();
+    const moved = second.coordinator.groupIds();
+    await second.stop();
+    await deployment.balanced();
+    const { groups } = await first.get<GroupListResponse>('/api/groups');
+    expect(idsOf({ groups: groups.filter(({ stateSinceMs }) => stateSinceMs === null) }))
+      .to.deep.equal(moved)
+      .and.have.length(1);
   });
 });

@@ -121,6 +121,11 @@ export class ConsoleApi {
     ];
   }
 
+  /** Drops what is known about the groups, because they can now change on another instance. */
+  shardUnloaded(_: number, groupIds: readonly string[]): void {
+    this.#groups.forget(groupIds);
+  }
+
   /** Ends the event streams, which would otherwise hold up the server's shutdown. */
   close(): void {
     this.#isClosed = true;

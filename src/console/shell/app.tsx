@@ -11,7 +11,8 @@ import { TopBar } from './top-bar.tsx';
 
 export function App() {
   const [section, groupId, view = 'overview'] = useRoute().path;
-  const [title, ListPage] = section === 'instances' ? ['Instances', InstancesPage] : ['Groups', GroupsPage];
+  const [title, ListPage] =
+    section === 'instances' ? ['Instances', InstancesPage] : ['Groups', GroupsPage];
   const [isPaused, setIsPaused] = useState(false);
   const { connection, lastEventAtMs } = useLiveUpdates(groupId, isPaused);
   const [error] = useErrorBoundary((cause) => reportError(cause));

@@ -7,7 +7,11 @@ import { Stats } from '../components/stats.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { Id, Text } from '../components/text.tsx';
 
-const SHARD_TONES: Readonly<Record<string, string>> = { active: 'ok', failed: 'error', unreachable: 'error' };
+const SHARD_TONES: Readonly<Record<string, string>> = {
+  active: 'ok',
+  failed: 'error',
+  unreachable: 'error',
+};
 
 const LOAD_COLUMNS: readonly Column<InstanceRow | ShardRow>[] = [
   countColumn('Groups', ({ groups }) => groups ?? undefined),
@@ -18,7 +22,9 @@ export function InstancesPage() {
   return (
     <>
       <h1>Headgate instances</h1>
-      <Loaded resource={useResource('instances', {})}>{(response) => <Deployment {...response} />}</Loaded>
+      <Loaded resource={useResource('instances', {})}>
+        {(response) => <Deployment {...response} />}
+      </Loaded>
     </>
   );
 }
@@ -34,12 +40,32 @@ function Deployment({ selfId, instances, shards }: InstancesResponse) {
           <Text>{`Instance ${id} is unreachable. ${error}`}</Text>
         </p>
       ))}
-      <Stats values={{ Instances: instances.length, Unreachable: unreachable.length, 'Active shards': active.length, 'Unavailable shards': unavailable.length }} />
+      <Stats
+        values={{
+          Instances: instances.length,
+          Unreachable: unreachable.length,
+          'Active shards': active.length,
+          'Unavailable shards': unavailable.length,
+        }}
+      />
       <Card title="Running instances">
-        <Table label="Instances" columns={instanceColumns(selfId)} rows={instances} rowKey={({ id }) => id} empty="This instance is not a member of the instance group" />
+        <Table
+          label="Instances"
+          columns={instanceColumns(selfId)}
+          rows={instances}
+          rowKey={({ id }) => id}
+          empty="This instance is not a member of the instance group"
+        />
       </Card>
       <Card title="Shard owners">
-        <Table label="Shards" prefix="shard-" columns={shardColumns(instances)} rows={[...unavailable, ...active]} rowKey={({ shard }) => shard} empty="No shards" />
+        <Table
+          label="Shards"
+          prefix="shard-"
+          columns={shardColumns(instances)}
+          rows={[...unavailable, ...active]}
+          rowKey={({ shard }) => shard}
+          empty="No shards"
+        />
       </Card>
     </>
   );
@@ -52,7 +78,11 @@ function instanceColumns(selfId: string): readonly Column<InstanceRow>[] {
       title: 'Status',
       cell({ id, error }) {
         if (id === selfId) return <span class="badge info">This instance</span>;
-        return error === null ? <span class="badge ok">Connected</span> : <span class="badge error">Unreachable</span>;
+        return error === null ? (
+          <span class="badge ok">Connected</span>
+        ) : (
+          <span class="badge error">Unreachable</span>
+        );
       },
     },
     textColumn('Address', ({ address }) => address),
@@ -72,7 +102,10 @@ function shardColumns(instances: readonly InstanceRow[]): readonly Column<ShardR
       cell: ({ state }) => <span class={`badge ${SHARD_TONES[state] ?? 'warning'}`}>{state}</span>,
     },
     textColumn('Owner', ({ owner }) => owner),
-    textColumn('Peer address', ({ owner }) => instances.find(({ id }) => id === owner)?.peerAddress ?? null),
+    textColumn(
+      'Peer address',
+      ({ owner }) => instances.find(({ id }) => id === owner)?.peerAddress ?? null,
+    ),
     ...LOAD_COLUMNS,
   ];
 }

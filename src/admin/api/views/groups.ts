@@ -111,6 +111,10 @@ export class GroupViews {
     ];
   }
 
+  forget(groupIds: readonly string[]): void {
+    for (const groupId of groupIds) this.#activity.delete(groupId);
+  }
+
   close(): void {
     this.#lags?.close();
   }
