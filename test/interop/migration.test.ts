@@ -226,8 +226,10 @@ if (process.env['TEST_EXTENDED'] === '1') {
       await app.settled();
       await app.whilePaused('b', () => app.settled(['c']));
       await app.settled();
-      await app.roll('streams', ['b']);
-      await app.roll('classic');
+      await app.stop('c');
+      // Kafka Streams 3.9.2 cannot open the stores that release 4.4.0 wrote in the directory of `c`.
+      app.start('a', 'classic', { config });
+      await app.settled();
       await operator.handBack();
       await expectExactAfterHandBack(app, operator);
     });
