@@ -25,6 +25,11 @@ const TURN_MS = 2_000;
 /** The members receive and acknowledge their assignments during the warm-up. */
 const WARMUP_TURNS = 3;
 const TURNS = 7;
+/** No member may expire while the others are still joining. */
+const LONG_SESSIONS = ['session', 'max.session'].flatMap((name) => [
+  '--set',
+  `group.streams.${name}.timeout.ms=3600000`,
+]);
 
 type Subject = {
   readonly instances: InstanceSet;
@@ -39,7 +44,7 @@ async function deploy(instanceCount: number): Promise<Subject> {
   const { cluster } = await FakeDeployment.open();
   cleanups.push(() => cluster.stop());
   cluster.setTopic(SOURCE_TOPIC, GROUP_SIZE);
-  const flags = ['--upstream', `127.0.0.1:${cluster.broker(1).port}`];
+  const flags = ['--upstream', `127.0.0.1:${cluster.broker(1).port}`, ...LONG_SESSIONS];
   const instances = await InstanceSet.create({ flags, hasBalancer: false });
   cleanups.push(() => instances.destroy());
   const hosts = INSTANCE_HOSTS.slice(0, instanceCount);
@@ -49,7 +54,7 @@ async function deploy(instanceCount: number): Promise<Subject> {
     Array.from({ length: GROUPS * GROUP_SIZE }, async (_, index) => {
       const address = instances.bootstrapAddresses[index % instanceCount] as BrokerAddress;
       const connection = await ClientConnection.open(address, { clientId: 'bench' });
-      const groupId = `orders-${Math.floor(index / instanceCount) % GROUPS}`;
+      const groupId = `orders-${Math.floor(index / GROUP_SIZE)}`;
       return new ScriptedMember(connection, { groupId, topics: [SOURCE_TOPIC] });
     }),
   );
@@ -74,7 +79,10 @@ async function totalCpuSeconds({ instances, hosts }: Subject): Promise<number> {
 
 /** Returns the CPU time of all instances per heartbeat, in microseconds. */
 async function takeTurn(subject: Subject): Promise<number> {
-  const waiting = [...subject.members];
+  // Consecutive heartbeats come from different groups, as they do in production.
+  const waiting = subject.members.map(
+    (_, index, all) => all[(index * (GROUP_SIZE + 1)) % all.length],
+  );
   const startSeconds = await totalCpuSeconds(subject);
   const endMs = performance.now() + TURN_MS;
   let heartbeats = 0;
