@@ -159,6 +159,8 @@ export type TaskHistoryResponse = {
   readonly events: readonly {
     readonly atMs: number;
     readonly epoch: number;
+    /** Present if `epoch` is the generation of a classic group. */
+    readonly protocol?: 'classic';
     readonly kind: 'planned' | 'warmup' | 'assigned' | 'released' | 'moved' | 'note';
     readonly text: string;
   }[];

@@ -1,5 +1,6 @@
 /** Reduces the metadata of a classic Streams group to what its history needs. */
 
+import { PersistentMap } from '../../../machines/lib/persistent-map.ts';
 import {
   ASSIGNOR_ERRORS,
   type ClassicAssignment,
@@ -13,7 +14,7 @@ import { mapInSteps, type Work } from '../../admin/api/time-slicer.ts';
 import { decodeAssignment } from '../../wire/classic-streams/assignment.ts';
 import { decodeSubscription } from '../../wire/classic-streams/subscription.ts';
 import { WireError } from '../../wire/wire-error.ts';
-import { nameMembers } from '../member-names.ts';
+import { MemberNames } from '../member-names.ts';
 
 export type EncodedMember = {
   readonly memberId: string;
@@ -101,15 +102,12 @@ export function* decodeGeneration(
       ownedPartitions: owned.length === 0 ? null : ownedPartitions,
     };
   });
-  const names = nameMembers(encoded);
-  const members = yield* mapInSteps(
-    decoded.entries(),
-    ([index, { ownedPartitions, ...member }]) => ({
-      ...member,
-      name: names[index]?.name ?? member.memberId,
-      claimed: ownedPartitions && tasksOf(ownedPartitions, subtopologyByTopic),
-    }),
-  );
+  const names = yield* nameInSteps(encoded);
+  const members = yield* mapInSteps(decoded, ({ ownedPartitions, ...member }) => ({
+    ...member,
+    name: names.nameOf(member.memberId),
+    claimed: ownedPartitions && tasksOf(ownedPartitions, subtopologyByTopic),
+  }));
   return { generationId, members, needsFollowUp, probingAtMs, assignorError, stateful };
 }
 
@@ -123,6 +121,17 @@ export function memberKey({
 
 export function subtopologyOf(task: string): string {
   return task.slice(0, task.indexOf('_'));
+}
+
+function* nameInSteps(members: readonly EncodedMember[]): Work<MemberNames> {
+  const names = new MemberNames();
+  let byId = PersistentMap.empty<Omit<EncodedMember, 'subscription' | 'assignment'>>();
+  for (const member of members) {
+    byId = byId.set(member.memberId, member);
+    names.update(byId);
+    yield;
+  }
+  return names;
 }
 
 function checkLimit(count: number, max: number, unit: string): void {

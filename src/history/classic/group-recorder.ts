@@ -21,6 +21,7 @@ import {
   inferTrigger,
   type Join,
   joined,
+  type Rejoin,
   type Removal,
   restarted,
   statedTrigger,
@@ -199,12 +200,12 @@ export class GroupRecorder {
 
   #triggers({ members }: Generation, round: Round, atMs: number): Trigger[] {
     const triggers: Trigger[] = [...(round.isHandBack ? [HAND_BACK] : []), ...round.removals];
-    const rejoins = [];
+    const rejoins: Rejoin[] = [];
     for (const member of members) {
       const before = this.#members.get(memberKey(member));
       const join = round.joins.get(member.memberId);
       if (before === undefined) triggers.push(joined(member));
-      else if (before.memberId !== member.memberId) triggers.push(restarted(member));
+      else if (hasJustRestarted(before, member)) triggers.push(restarted(member));
       else if (join !== undefined) rejoins.push({ ...join, member });
     }
     const stated = rejoins
@@ -233,25 +234,18 @@ export class GroupRecorder {
       isTimeInferred: boolean,
     ) => this.handovers.release(tasks, { from, cause, atMs: sinceMs ?? null, isTimeInferred });
     const lost = heldOnlyBy(from, member).active ?? [];
-    if (from.memberId !== member.memberId)
+    if (hasJustRestarted(from, member)) {
       release(from.active, this.#contacts.get(from.memberId)?.seenAtMs, true);
-    // Under eager rebalancing, a member gives up all of its tasks before it rejoins.
-    else if (member.claimed === null)
-      release(from.active, round.joins.get(member.memberId)?.atMs, missed > 0);
-    else {
+    } else if (missed > 0) {
       // A task that is no longer claimed was revoked in a generation that was not observed.
-      const claimed = new Set(missed > 0 ? member.claimed : lost);
-      release(
-        lost.filter((task) => claimed.has(task)),
-        atMs,
-        false,
-      );
-      release(
-        lost.filter((task) => !claimed.has(task)),
-        round.synced?.previousAtMs,
-        true,
-      );
-    }
+      const claimed = new Set(member.claimed);
+      const unclaimed = lost.filter((task) => !claimed.has(task));
+      release(lost, atMs, false);
+      release(unclaimed, round.synced?.previousAtMs, true);
+    } else if (member.claimed === null) {
+      // Under eager rebalancing, a member gives up all of its tasks before it rejoins.
+      release(from.active, round.joins.get(member.memberId)?.atMs, false);
+    } else release(lost, atMs, false);
     return changeSection('removed', from, member);
   }
 
@@ -351,6 +345,11 @@ function claimants({ members }: Generation, { isHandBack }: Round): GenerationMe
   return members
     .filter(({ isFirstJoin }) => isHandBack || !isFirstJoin)
     .map((member) => ({ ...member, active: member.claimed ?? [], standby: [] }));
+}
+
+/** A static member that already holds tasks under its new id restarted earlier, unobserved. */
+function hasJustRestarted(before: GenerationMember, member: GenerationMember): boolean {
+  return before.memberId !== member.memberId && member.isFirstJoin;
 }
 
 function byKey(members: readonly GenerationMember[]): Map<string, GenerationMember> {

@@ -112,6 +112,8 @@ export class ObservedGroup {
       subscription: member.memberMetadata,
       assignment: member.memberAssignment,
     }));
+    // Without an earlier generation, a static member's restart cannot be told from a rebalance.
+    if (this.recorder.generation === undefined && !this.#round?.isHandBack) this.#round = undefined;
     const synced = this.#round?.synced;
     yield* this.#record(
       generationId,

@@ -1,7 +1,6 @@
 /** Explains why a classic group rebalanced, from the requests that passed through the gateway. */
 
 import type { RemovalReason, Trigger } from '../../../machines/explain/events.ts';
-import type { MemberTimeouts } from '../../gateway/migration/classic-observer.ts';
 import { formatDuration, INFERRED } from '../entry-text.ts';
 import type { GenerationMember } from './generation.ts';
 
@@ -10,7 +9,7 @@ export type Contact = {
   readonly clientId: string;
   readonly clientHost: string;
   seenAtMs: number;
-  timeouts?: MemberTimeouts;
+  timeouts?: { readonly sessionTimeoutMs: number; readonly rebalanceTimeoutMs: number };
 };
 
 /** A member's first JoinGroup request since the last recorded generation. */

@@ -19,6 +19,9 @@ export function GroupsPage() {
   const { data } = resource;
   const sum = (field: 'members' | 'tasks') =>
     data ? [...data.groups, ...(classic?.groups ?? [])].reduce((total, group) => total + group[field], 0) : '–';
+  // A classic group is in both lists while a streams member waits to take it over.
+  const ids = new Set(data?.groups.map(({ groupId }) => groupId));
+  const listedTwice = classic?.groups.filter(({ groupId }) => ids.has(groupId)).length ?? 0;
   const troubled = data?.groups.filter(
     ({ severity }) => severity === 'warning' || severity === 'error',
   );
@@ -46,7 +49,7 @@ export function GroupsPage() {
       )}
       <Stats
         values={{
-          Groups: data ? data.total + (classic?.total ?? 0) : '–',
+          Groups: data ? data.total + (classic?.total ?? 0) - listedTwice : '–',
           'Need attention': troubled?.length ?? '–',
           Members: sum('members'),
           Tasks: sum('tasks'),

@@ -1,0 +1,54 @@
+import type { Page } from 'playwright-core';
+import { FakeDeployment } from '../support/gateway/fake-deployment.ts';
+import { ScriptedGroup } from '../support/migration/scripted-group.ts';
+import { PARTITIONS, TOPIC } from '../support/migration/scripted-members.ts';
+import { expectAccessible, expectCount, link, rows, see, withPage } from './browser.ts';
+
+describe('console with a classic group', () => {
+  let page: Page;
+  let deployment: FakeDeployment;
+  let group: ScriptedGroup;
+  withPage((opened) => {
+    page = opened;
+  });
+  after(async () => {
+    group?.kill();
+    await deployment?.close();
+  });
+
+  it('shows members, tasks and rebalances, and follows a takeover', async () => {
+    deployment = await FakeDeployment.open();
+    deployment.cluster.setTopic(TOPIC, PARTITIONS.length);
+    const { address, adminAddress, adminUrl } = await deployment.start();
+    await deployment.balanced();
+    group = new ScriptedGroup(
+      { port: address.port, adminPort: Number(adminAddress?.port) },
+      'orders',
+    );
+    const first = group.classic('a', { instanceId: 'pod-0', sessionTimeoutMs: 4_000 });
+    await group.sharing(first);
+    group.classic('b', { instanceId: '<b>pod-1' });
+
+    await page.goto(`${adminUrl}/console/`);
+    await expectCount(rows(page, 'Classic groups'), 1);
+    await expectAccessible(page, 'classic-groups');
+    await link(page, 'orders').click();
+    await expectCount(rows(page, 'Members'), 2);
+    first.kill();
+    await expectAccessible(page, 'classic-members');
+    await link(page, '0_2').click();
+    await expectCount(rows(page, 'Tasks'), PARTITIONS.length);
+    await see(page, 'Task 0_2 moved from pod-0 to <b>pod-1 because');
+    await link(page, 'Rebalances').click();
+    await see(
+      rows(page, 'Classic rebalances'),
+      'pod-0 missed its session timeout of 4 s (inferred)',
+    );
+    await expectAccessible(page, 'classic-rebalances');
+
+    group.streams('s');
+    await rows(page, 'Rebalances').first().waitFor();
+    await link(page, 'What-if').waitFor();
+    await expectCount(rows(page, 'Classic rebalances'), 3);
+  });
+});
