@@ -1,13 +1,13 @@
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { formatHostPort } from '../../config/host-port.ts';
+import { TimeSlicer } from '../../lib/time-slicer.ts';
 import { HttpError } from '../http-error.ts';
 import { GROUP_ERRORS, json, parseLimit, type Route, requireGroup } from '../route.ts';
 import { type AdminSources, GROUPS_LIMIT, type HttpResponse } from '../routes.ts';
 import { type ApiDependencies, shardFor } from './dependencies.ts';
 import { type Fingerprint, LiveUpdates, type Subject } from './live-updates.ts';
 import { serialize } from './serialize.ts';
-import { TimeSlicer } from './time-slicer.ts';
 import type { GroupListResponse, WhatIfRequest } from './types.ts';
 import { classicGroupList, classicGroupView, classicRevision } from './views/classic-groups.ts';
 import { GroupViews } from './views/groups.ts';

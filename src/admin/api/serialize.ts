@@ -1,4 +1,4 @@
-import type { Work } from './time-slicer.ts';
+import type { Work } from '../../lib/time-slicer.ts';
 
 const ITEMS_PER_STEP = 64;
 

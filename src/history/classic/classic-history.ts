@@ -3,9 +3,9 @@ import {
   CLASSIC_PROTOCOL_NAME,
   CLASSIC_PROTOCOL_TYPE,
 } from '../../../machines/model/classic-metadata.ts';
-import { TimeSlicer, type Work } from '../../admin/api/time-slicer.ts';
 import type { ClassicExchange } from '../../gateway/migration/classic-observer.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
+import { TimeSlicer, type Work } from '../../lib/time-slicer.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { ObservedGroup } from './observed-group.ts';

@@ -10,7 +10,7 @@ import {
   RUNNING_OFFSET_SUM,
 } from '../../../machines/model/classic-metadata.ts';
 import { byCodeUnits } from '../../../machines/model/ids.ts';
-import { mapInSteps, type Work } from '../../admin/api/time-slicer.ts';
+import { mapInSteps, type Work } from '../../lib/time-slicer.ts';
 import { decodeAssignment } from '../../wire/classic-streams/assignment.ts';
 import { decodeSubscription } from '../../wire/classic-streams/subscription.ts';
 import { WireError } from '../../wire/wire-error.ts';

@@ -1,7 +1,7 @@
 import type { DecisionCause, JournalEntry } from '../../../actors/ports.ts';
 import type { MemberIdentity, Trigger } from '../../../machines/explain/events.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
-import { mapInSteps, type Work } from '../../admin/api/time-slicer.ts';
+import { mapInSteps, type Work } from '../../lib/time-slicer.ts';
 import { summarizeTriggers } from '../move-tracker.ts';
 import { advanceRebalance, type OpenRebalance } from '../rebalances.ts';
 import { type Generation, type GenerationMember, memberKey } from './generation.ts';

@@ -1,5 +1,5 @@
 import type { EventOf, Handover, MemberRef } from '../../../machines/explain/events.ts';
-import type { Work } from '../../admin/api/time-slicer.ts';
+import type { Work } from '../../lib/time-slicer.ts';
 import { qualify } from '../member-names.ts';
 import { type Generation, type GenerationMember, memberKey, subtopologyOf } from './generation.ts';
 

@@ -1,11 +1,11 @@
 import type { JournalEntry } from '../../../actors/ports.ts';
-import { mapInSteps, type Work } from '../../admin/api/time-slicer.ts';
 import {
   type ClassicApi,
   type ClassicExchange,
   DEFAULT_TIMEOUTS,
 } from '../../gateway/migration/classic-observer.ts';
 import type { UpstreamMember } from '../../gateway/placeholder/upstream-group.ts';
+import { mapInSteps, type Work } from '../../lib/time-slicer.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import {
   decodeGeneration,

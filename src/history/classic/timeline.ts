@@ -1,6 +1,6 @@
 import type { JournalEntry } from '../../../actors/ports.ts';
 import type { Rebalance } from '../../../machines/explain/events.ts';
-import { mapInSteps, type Work } from '../../admin/api/time-slicer.ts';
+import { mapInSteps, type Work } from '../../lib/time-slicer.ts';
 import { moveText, returnText } from '../entry-text.ts';
 import { rebalanceTimeline } from '../rebalances.ts';
 

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
 import type { ApiDependencies } from '../../../src/admin/api/dependencies.ts';
-import { TimeSlicer } from '../../../src/admin/api/time-slicer.ts';
 import { buildScenario } from '../../../src/admin/api/what-if/scenario.ts';
 import { Simulator } from '../../../src/admin/api/what-if/simulator.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
+import { TimeSlicer } from '../../../src/lib/time-slicer.ts';
 import { AssignorPool } from '../../../workers/pool.ts';
 import { RecordedGroup, twoMembers } from '../../history/recorded-group.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';

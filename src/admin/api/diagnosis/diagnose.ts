@@ -1,5 +1,5 @@
 import type { Group } from '../../../../machines/model/group.ts';
-import type { Work } from '../time-slicer.ts';
+import type { Work } from '../../../lib/time-slicer.ts';
 import type { Diagnosis, Severity } from '../types.ts';
 import { namesOf } from '../views/members.ts';
 import { counted, type DiagnosisInput, toFinding } from './finding.ts';

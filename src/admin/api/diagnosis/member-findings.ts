@@ -6,8 +6,8 @@ import { byCodeUnits } from '../../../../machines/model/ids.ts';
 import type { Member } from '../../../../machines/model/member.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
+import type { Work } from '../../../lib/time-slicer.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
-import type { Work } from '../time-slicer.ts';
 import { countAllRoles, countHeld } from '../views/members.ts';
 import { type Context, counted, type Draft, duration, LISTED_MAX, who } from './finding.ts';
 

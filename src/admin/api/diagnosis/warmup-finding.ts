@@ -1,7 +1,7 @@
 import type { TaskMove, WarmupStatus } from '../../../../machines/model/refinement.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
+import type { Work } from '../../../lib/time-slicer.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
-import type { Work } from '../time-slicer.ts';
 import { type Context, counted, type Draft, duration, LISTED_MAX, who } from './finding.ts';
 
 /** A warm-up counts as stalled after this many offset report intervals without progress. */

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import { byCodeUnits } from '../../../../machines/model/ids.ts';
 import type { ObservedGroup } from '../../../history/classic/observed-group.ts';
+import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import { HttpError } from '../../http-error.ts';
 import type { ApiDependencies } from '../dependencies.ts';
 import type { Subject } from '../live-updates.ts';
-import { mapInSteps, type Work } from '../time-slicer.ts';
 import type { ClassicGroupListResponse, ClassicGroupResponse, ClassicGroupRow } from '../types.ts';
 
 type Dependencies = Pick<ApiDependencies, 'classic' | 'migrations' | 'clock'>;

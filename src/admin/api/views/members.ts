@@ -6,7 +6,7 @@ import { type Member, protocolOf } from '../../../../machines/model/member.ts';
 import { countTasks } from '../../../../machines/model/task-list.ts';
 import { ROLES, type Role, type TasksByRole } from '../../../../machines/model/tasks.ts';
 import { MemberNames } from '../../../history/member-names.ts';
-import { mapInSteps, type Work } from '../time-slicer.ts';
+import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import type { MemberRow, MembersResponse, ProcessRow } from '../types.ts';
 
 const PROCESS_ID_PREFIX_LENGTH = 8;

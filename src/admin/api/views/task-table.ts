@@ -1,6 +1,6 @@
 import { taskKey } from '../../../../machines/model/task-list.ts';
 import type { TaskList } from '../../../../machines/model/tasks.ts';
-import type { Work } from '../time-slicer.ts';
+import type { Work } from '../../../lib/time-slicer.ts';
 import { sortNaturally } from './members.ts';
 
 type TaskId = { readonly task: string; readonly subtopologyId: string; readonly partition: number };

@@ -1,12 +1,12 @@
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import type { Group } from '../../../../machines/model/group.ts';
+import { mapInSteps, type TimeSlicer, type Work } from '../../../lib/time-slicer.ts';
 import { topologyDot } from '../../../topology-view/render/dot.ts';
 import { renderTopology } from '../../../topology-view/render/render-topology.ts';
 import { LayoutError } from '../../../topology-view/render/svg.ts';
 import { currentTopology, type GroupTopology } from '../../../topology-view/view.ts';
 import type { AdminSources } from '../../routes.ts';
 import { RecentCache } from '../recent-cache.ts';
-import { mapInSteps, type TimeSlicer, type Work } from '../time-slicer.ts';
 import type { TopologyResponse } from '../types.ts';
 import { membersView } from './members.ts';
 

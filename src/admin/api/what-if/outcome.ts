@@ -3,7 +3,7 @@ import type { GroupResult } from '../../../../machines/model/assignment.ts';
 import type { AssignmentAnalysis } from '../../../../machines/model/assignment-analysis.ts';
 import { countTasks } from '../../../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE, type TasksByRole } from '../../../../machines/model/tasks.ts';
-import { mapInSteps, type Work } from '../time-slicer.ts';
+import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import type { TaskCounts, WhatIfMove, WhatIfResponse } from '../types.ts';
 import { TaskTable } from '../views/task-table.ts';
 import type { Scenario } from './scenario.ts';

@@ -5,8 +5,8 @@ import { ASSIGNORS } from '../../../../machines/model/assignors.ts';
 import type { Group } from '../../../../machines/model/group.ts';
 import { NO_TASKS_BY_ROLE } from '../../../../machines/model/tasks.ts';
 import type { KeyValue } from '../../../../machines/model/topology.ts';
+import type { Work } from '../../../lib/time-slicer.ts';
 import { HttpError } from '../../http-error.ts';
-import type { Work } from '../time-slicer.ts';
 import type { ProcessRow, WhatIfRequest, WhatIfResponse } from '../types.ts';
 import { membersView } from '../views/members.ts';
 

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../actors/ports.ts';
+import type { Clock } from '../../actors/ports.ts';
 
 /** A computation that yields wherever it may be paused. */
 export type Work<T> = Generator<void, T>;
