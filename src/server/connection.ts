@@ -62,8 +62,11 @@ type Lifecycle =
   | { readonly name: 'closed' };
 
 const OPEN: Lifecycle = { name: 'open' };
-/** The connection is congested while its socket has more than this many bytes to send. */
-const WRITE_BACKLOG_BYTES_MAX = 1024 * 1024;
+/**
+ * The connection is congested while its socket has more than this many bytes to send. One segment of
+ * a streamed response fits, and two do not.
+ */
+const WRITE_BACKLOG_BYTES_MAX = 384 * 1024;
 /** How long a closing connection may take to send its remaining responses. */
 const LINGER_MS = 5_000;
 /**
