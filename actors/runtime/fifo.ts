@@ -1,34 +1,34 @@
-/** The array is compacted once this many items, and at least half of all, have been taken. */
-const COMPACTION_MIN_ITEMS = 4096;
+type Link<T> = { readonly item: T; next: Link<T> | undefined };
 
-/** An unbounded FIFO queue with amortized O(1) removal. The caller enforces any size limit. */
+/** An unbounded FIFO queue, implemented as a linked list. The caller enforces any size limit. */
 export class Fifo<T> {
-  #items: (T | undefined)[] = [];
-  #head = 0;
+  #head: Link<T> | undefined;
+  #tail: Link<T> | undefined;
+  #size = 0;
 
   get size(): number {
-    return this.#items.length - this.#head;
+    return this.#size;
   }
 
   get first(): T | undefined {
-    return this.#items[this.#head];
+    return this.#head?.item;
   }
 
   push(item: T): void {
-    this.#items.push(item);
+    const link = { item, next: undefined };
+    if (this.#tail === undefined) this.#head = link;
+    else this.#tail.next = link;
+    this.#tail = link;
+    this.#size++;
   }
 
   take(): T | undefined {
-    if (this.#head === this.#items.length) return undefined;
-    const item = this.#items[this.#head];
-    this.#items[this.#head++] = undefined;
-    if (this.#head === this.#items.length) {
-      this.#items.length = 0;
-      this.#head = 0;
-    } else if (this.#head >= COMPACTION_MIN_ITEMS && this.#head * 2 >= this.#items.length) {
-      this.#items = this.#items.slice(this.#head);
-      this.#head = 0;
-    }
-    return item;
+    const link = this.#head;
+    if (link === undefined) return undefined;
+    this.#head = link.next;
+    if (--this.#size === 0) this.#tail = undefined;
+    // A removed link in V8's old generation would keep all later links alive until a full collection.
+    link.next = undefined;
+    return link.item;
   }
 }

@@ -29,7 +29,7 @@ type GroupQueue<T> = { readonly key: string | symbol; readonly messages: Fifo<T>
  */
 export class Mailbox<T> {
   readonly #options: MailboxOptions<T>;
-  readonly #queues = new Map<string | symbol, GroupQueue<T>>();
+  #queues = new Map<string | symbol, GroupQueue<T>>();
   /** The queues in round-robin order. Each is listed once, under the cost of its next message. */
   readonly #ready: Readonly<Record<MessageCost, Fifo<GroupQueue<T>>>> = {
     short: new Fifo(),
@@ -79,7 +79,7 @@ export class Mailbox<T> {
     this.#size--;
     const item = queue.messages.take();
     const next = queue.messages.first;
-    if (next === undefined) this.#queues.delete(queue.key);
+    if (next === undefined) this.#remove(queue);
     else this.#markReady(queue, next);
     return item;
   }
@@ -96,6 +96,15 @@ export class Mailbox<T> {
       while (queues.size > 0) queues.take();
     this.#size = 0;
     return drained;
+  }
+
+  /**
+   * Replaces the map instead of emptying it. V8 reallocates the table of a map that becomes empty,
+   * and for a long-lived map, only a full garbage collection frees the old table.
+   */
+  #remove({ key }: GroupQueue<T>): void {
+    if (this.#size === 0) this.#queues = new Map();
+    else this.#queues.delete(key);
   }
 
   #markReady(queue: GroupQueue<T>, next: T): void {

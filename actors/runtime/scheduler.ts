@@ -1,4 +1,5 @@
 import type { Clock, RuntimeMetrics } from '../ports.ts';
+import { Fifo } from './fifo.ts';
 import type { MessageCost } from './mailbox.ts';
 
 /** An actor whose message processing is driven by the {@link Scheduler}. */
@@ -29,9 +30,9 @@ export class Scheduler {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'soon'>;
   readonly #metrics: Pick<RuntimeMetrics, 'processed'>;
   /** The actors that may have a message of each cost, in round-robin order. */
-  readonly #ready: Readonly<Record<MessageCost, Set<Schedulable>>> = {
-    short: new Set(),
-    long: new Set(),
+  readonly #ready: Readonly<Record<MessageCost, ActorQueue>> = {
+    short: new ActorQueue(),
+    long: new ActorQueue(),
   };
   #isTickScheduled = false;
 
@@ -74,9 +75,7 @@ export class Scheduler {
     if (ready.size === 0) return;
     const startedMs = this.#clock.monotonicMs();
     let elapsedMs = 0;
-    // Set iteration also visits actors that are re-added during the loop, which gives round-robin.
-    for (const actor of ready) {
-      ready.delete(actor);
+    for (let actor = ready.take(); actor !== undefined; actor = ready.take()) {
       if (!actor.canProcess(cost)) continue;
       tick.actors.add(actor);
       actor.processNext(cost);
@@ -92,6 +91,31 @@ export class Scheduler {
     for (const actor of actors) actor.endTick();
     this.#metrics.processed(elapsedMs);
     this.#scheduleTick();
+  }
+}
+
+/**
+ * A FIFO queue that holds each actor at most once. A `Set` would do the same, but constant additions
+ * and deletions make it leave garbage that only a full collection frees.
+ */
+class ActorQueue {
+  readonly #actors = new Fifo<Schedulable>();
+  readonly #isQueued = new Map<Schedulable, boolean>();
+
+  get size(): number {
+    return this.#actors.size;
+  }
+
+  add(actor: Schedulable): void {
+    if (this.#isQueued.get(actor)) return;
+    this.#isQueued.set(actor, true);
+    this.#actors.push(actor);
+  }
+
+  take(): Schedulable | undefined {
+    const actor = this.#actors.take();
+    if (actor !== undefined) this.#isQueued.set(actor, false);
+    return actor;
   }
 }
 

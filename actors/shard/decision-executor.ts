@@ -1,6 +1,7 @@
 import type { QualityUpdate } from '../../machines/assignment/record-quality.ts';
 import { explainTarget } from '../../machines/explain/explain-moves.ts';
 import type { PendingExplanation } from '../../machines/model/assignment-analysis.ts';
+import { copyEntry } from '../../machines/model/copy.ts';
 import { emptyGroupEntry } from '../../machines/model/empty.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import { apply } from '../../machines/state/apply.ts';
@@ -60,7 +61,7 @@ export class DecisionExecutor {
       // written would fail the others.
       const batch = records.length > 0 ? this.#log.admit(records) : undefined;
       let entry = nextEntry ?? records.reduce(apply, before ?? emptyGroupEntry(groupId));
-      if (entry.transient !== transient) entry = { ...entry, transient };
+      if (entry.transient !== transient) entry = copyEntry(entry, { transient });
       this.#log.put(entry);
       this.countShortIntervalMembers(before, entry);
       if (batch !== undefined) this.#log.addBatch(groupId, before, batch);
@@ -78,7 +79,8 @@ export class DecisionExecutor {
           : { groupId, promise: this.#buildTargetEntry(summary, pendingExplanation, analysis) },
       );
     }
-    for (const effect of effects) this.#executeEffect(groupId, effect);
+    // Timers retain the group id, so give them the entry's string rather than each request's copy.
+    for (const effect of effects) this.#executeEffect(entry?.groupId ?? groupId, effect);
     return entry;
   }
 

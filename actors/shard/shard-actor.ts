@@ -6,6 +6,7 @@ import {
   type ShardState,
   stepShard,
 } from '../../machines/charts/shard-machine.ts';
+import { copyEntry } from '../../machines/model/copy.ts';
 import { ApiError, unreachable } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
@@ -451,7 +452,7 @@ export class ShardActor implements Schedulable {
     for (const entry of this.#log.entries.values()) {
       const transient = topicsChanged(entry, names);
       if (transient === undefined) continue;
-      this.#log.put({ ...entry, transient });
+      this.#log.put(copyEntry(entry, { transient }));
       if (!transient.patterns.due) continue;
       this.#decideInternally(entry.groupId, 'topics changed', null, (current, context) =>
         current === undefined ? undefined : decideSearch(current, context),
@@ -462,7 +463,8 @@ export class ShardActor implements Schedulable {
   #recordQuality(groupId: string, update: QualityUpdate): void {
     const entry = this.#log.get(groupId);
     const transient = recordQuality(entry, update);
-    if (entry !== undefined && transient !== undefined) this.#log.put({ ...entry, transient });
+    if (entry !== undefined && transient !== undefined)
+      this.#log.put(copyEntry(entry, { transient }));
   }
 
   #scheduleSweep(): void {

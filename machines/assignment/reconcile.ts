@@ -1,6 +1,7 @@
 /** Computes which tasks a member must revoke, may run or has to wait for on each heartbeat. */
 
 import { heartbeatTransition, type MemberAction, NO_ACTIONS } from '../charts/member-machine.ts';
+import { copyMember } from '../model/copy.ts';
 import type { Holders } from '../model/group.ts';
 import type { CurrentAssignment, Member } from '../model/member.ts';
 import {
@@ -106,7 +107,7 @@ export function reconcile(input: ReconcileInput): ReconcileResult {
     pendingRevocation,
   };
   return {
-    member: sameAssignment(next, member) ? member : { ...member, ...next },
+    member: sameAssignment(next, member) ? member : copyMember(member, next),
     waitingFor: diff.blocked,
     actions,
   };

@@ -1,4 +1,5 @@
 import type { PendingExplanation, QualityMetrics } from '../model/assignment-analysis.ts';
+import { copyTransient } from '../model/copy.ts';
 import type { GroupEntry } from '../model/group.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
 
@@ -19,5 +20,5 @@ export function recordQuality(
 ): GroupTransientState | undefined {
   if (entry?.group === undefined || entry.transient.incarnation !== incarnation) return undefined;
   if (entry.group.assignmentTimestampMs !== group.assignmentTimestampMs) return undefined;
-  return { ...entry.transient, targetQuality: quality };
+  return copyTransient(entry.transient, { targetQuality: quality });
 }

@@ -92,7 +92,7 @@ export function concludeHeartbeat(
     (memberTransient.onShortInterval || context.mayShortenInterval);
 
   if (bumpsEndpointEpoch && storesEndpointEpoch) builder.updateTransient({ endpointEpoch });
-  recordResponse(builder, memberId, { acknowledged, onShortInterval });
+  recordResponse(builder, after.memberId, { acknowledged, onShortInterval });
   requestInternalTopics(builder, client);
   return heartbeatResponse({
     member: after,

@@ -10,6 +10,7 @@ import {
   replaceMember,
   resumeStaticMember,
 } from '../membership/static-member.ts';
+import { copyMember } from '../model/copy.ts';
 import { newGroup, newMember, newTransientState } from '../model/empty.ts';
 import { ApiError, unreachable } from '../model/errors.ts';
 import type { GroupEntry } from '../model/group.ts';
@@ -101,7 +102,7 @@ function decideJoin(
   switch (join.kind) {
     case 'new': {
       const processId = context.behaviour.processIdDefaultsToMemberId ? memberId : '';
-      const member = { ...newMember(memberId), processId };
+      const member = copyMember(newMember(memberId), { processId });
       return processHeartbeat(builder, member, request, client, { ...admission, isNew: true });
     }
     case 'rejoin':

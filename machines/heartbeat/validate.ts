@@ -79,6 +79,7 @@ export function validateOwnedTasks(
   configured: ConfiguredTopology | undefined,
   behaviour: Behaviour,
 ): void {
+  if ((request.activeTasks ?? request.standbyTasks ?? request.warmupTasks) === null) return;
   if (configured === undefined || configured.problem !== undefined) return;
   if (behaviour.topologyUpdates && member.topologyEpoch < configured.topologyEpoch) return;
   const heldTasks = [member.assigned, member.pendingRevocation];

@@ -143,10 +143,9 @@ let lastKey = '';
 let lastHash = 0;
 
 function hashOf(key: string): number {
-  if (key !== lastKey) {
-    lastHash = computeHash(key);
-    lastKey = key;
-  }
+  if (key !== lastKey) lastHash = computeHash(key);
+  // Keep the latest of two equal strings, so that the next comparison is one of references.
+  lastKey = key;
   return lastHash;
 }
 
@@ -362,7 +361,8 @@ function diff<V>(
     return;
   }
   // At least one side is a leaf or a collision, so there are no shared subtrees to skip.
-  const removed = new Map(walk(before));
+  const removed = new Map<string, V>();
+  visit(before, (key, value) => removed.set(key, value));
   visit(after, (key, value) => {
     const previous = removed.get(key);
     removed.delete(key);
@@ -376,11 +376,9 @@ function diffBranches<V>(before: Branch<V>, after: Branch<V>, callback: ChangeCa
   let afterIndex = 0;
   for (let bits = before.bitmap | after.bitmap; bits !== 0; bits &= bits - 1) {
     const bit = bits & -bits;
-    diff(
-      (before.bitmap & bit) === 0 ? undefined : before.children[beforeIndex++],
-      (after.bitmap & bit) === 0 ? undefined : after.children[afterIndex++],
-      callback,
-    );
+    const oldChild = (before.bitmap & bit) === 0 ? undefined : before.children[beforeIndex++];
+    const newChild = (after.bitmap & bit) === 0 ? undefined : after.children[afterIndex++];
+    if (oldChild !== newChild) diff(oldChild, newChild, callback);
   }
 }
 

@@ -292,5 +292,6 @@ export function listTasks(
     for (let j = 0; j < count; j++) partitions[j] = (tasks[i++] as number) - first;
     list.push({ subtopologyId: subtopologyIds[subtopology] as string, partitions });
   }
-  return list;
+  // The copy drops the spare capacity that `push` has reserved.
+  return list.slice();
 }

@@ -241,19 +241,18 @@ export function appendTask(tasks: MutableTaskList, subtopologyId: string, partit
 export function unionActiveTasks(a: ActiveTaskList, b: ActiveTaskList): ActiveTaskList {
   if (a.length === 0) return b;
   if (b.length === 0) return a;
-  const epochs = new Map<string, number>();
-  for (const list of [a, b]) {
-    forEachTask(list, (subtopologyId, partition, epoch) => {
-      epochs.set(taskKey(subtopologyId, partition), epoch);
-    });
-  }
-  return unionTasks(a, b).map(({ subtopologyId, partitions }) => ({
-    subtopologyId,
-    partitions,
-    assignmentEpochs: partitions.map(
-      (partition) => epochs.get(taskKey(subtopologyId, partition)) ?? 0,
-    ),
-  }));
+  return unionTasks(a, b).map(({ subtopologyId, partitions }) => {
+    const [left, right] = [findEntry(a, subtopologyId), findEntry(b, subtopologyId)];
+    const assignmentEpochs = partitions.map(
+      (partition) => epochOf(right, partition) ?? epochOf(left, partition) ?? 0,
+    );
+    return { subtopologyId, partitions, assignmentEpochs };
+  });
+}
+
+function epochOf(entry: ActiveTaskIds | undefined, partition: number): number | undefined {
+  const index = binarySearch(entry?.partitions ?? NO_NUMBERS, partition);
+  return index < 0 ? undefined : entry?.assignmentEpochs[index];
 }
 
 /** Gives every task the same assignment epoch. */
@@ -290,10 +289,15 @@ export function selectTasks(
 ): TaskList {
   if (tasks.length === 0) return tasks;
   return tasks
-    .map((entry) => ({
-      subtopologyId: entry.subtopologyId,
-      partitions: entry.partitions.filter((partition) => keep(entry.subtopologyId, partition)),
-    }))
+    .map((entry) => {
+      const { subtopologyId } = entry;
+      const partitions = entry.partitions.filter((partition) => keep(subtopologyId, partition));
+      // Reusing a whole entry lets a member's assignment share its arrays with its target.
+      return {
+        subtopologyId,
+        partitions: partitions.length === entry.partitions.length ? entry.partitions : partitions,
+      };
+    })
     .filter((entry) => entry.partitions.length > 0);
 }
 

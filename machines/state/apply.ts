@@ -1,5 +1,6 @@
 import { nextGroupState } from '../charts/group-machine.ts';
 import type { PersistentMap } from '../lib/persistent-map.ts';
+import { copyEntry, copyGroup, copyMember } from '../model/copy.ts';
 import { newGroup, newMember } from '../model/empty.ts';
 import { invariant, unreachable } from '../model/errors.ts';
 import type { CommittedOffset, Group, GroupEntry, Offsets } from '../model/group.ts';
@@ -35,12 +36,12 @@ const DELETED_EPOCH = -1;
 export function apply(entry: GroupEntry, record: GroupRecord): GroupEntry {
   invariant(record.groupId === entry.groupId, 'a record must be applied to its own group');
   if (record.type === 'offsetCommit') {
-    return { ...entry, offsets: applyOffset(entry.offsets, record) };
+    return copyEntry(entry, { offsets: applyOffset(entry.offsets, record) });
   }
   if (record.value === null && entry.group === undefined) return entry;
   const group = applyToGroup(entry.group ?? newGroup(entry.groupId), record);
   if (group === entry.group) return entry;
-  return { ...entry, group: group === undefined ? undefined : deriveState(group) };
+  return copyEntry(entry, { group: group === undefined ? undefined : deriveState(group) });
 }
 
 /** Computes a group's targets after a batch of records, at most one per member. */
@@ -60,10 +61,9 @@ export function applyTargets(entry: GroupEntry, targetState: TargetState): Group
   const { targets, offTarget, targetTaskCount } = targetState;
   const group = entry.group ?? newGroup(entry.groupId);
   if (targets === group.targets) return entry;
-  return {
-    ...entry,
-    group: deriveState({ ...group, targets, offTarget, targetTaskCount }),
-  };
+  return copyEntry(entry, {
+    group: deriveState(copyGroup(group, { targets, offTarget, targetTaskCount })),
+  });
 }
 
 type StreamsRecord = Exclude<GroupRecord, OffsetCommitRecord>;
@@ -81,7 +81,7 @@ function applyToGroup(group: Group, record: StreamsRecord): Group | undefined {
     case 'currentAssignment':
       return applyCurrentAssignment(group, record);
     case 'topology':
-      return { ...group, topology: record.value ?? undefined };
+      return copyGroup(group, { topology: record.value ?? undefined });
     case 'migration': {
       const { migration: _, ...rest } = group;
       return record.value === null ? rest : { ...rest, migration: record.value };
@@ -94,7 +94,7 @@ function applyToGroup(group: Group, record: StreamsRecord): Group | undefined {
 }
 
 function applyGroupMetadata(group: Group, { value }: GroupMetadataRecord): Group | undefined {
-  if (value !== null) return { ...group, ...value };
+  if (value !== null) return copyGroup(group, value);
   invariant(group.members.size === 0, 'members must be deleted before their group');
   invariant(
     group.assignmentEpoch === DELETED_EPOCH,
@@ -108,7 +108,7 @@ function applyGroupMetadata(group: Group, { value }: GroupMetadataRecord): Group
 function applyMemberMetadata(group: Group, { memberId, value }: MemberMetadataRecord): Group {
   const before = group.members.get(memberId);
   if (value !== null) {
-    return withMember(group, { ...(before ?? newMember(memberId)), ...value });
+    return withMember(group, copyMember(before ?? newMember(memberId), value));
   }
   if (before === undefined) return group;
   invariant(
@@ -129,16 +129,18 @@ function applyClassicMember(group: Group, { memberId, value }: ClassicMemberReco
 function applyCurrentAssignment(group: Group, { memberId, value }: CurrentAssignmentRecord): Group {
   const before = group.members.get(memberId);
   if (value !== null) {
-    return withMember(group, { ...(before ?? newMember(memberId)), ...value });
+    return withMember(group, copyMember(before ?? newMember(memberId), value));
   }
   if (before === undefined) return group;
-  return withMember(group, {
-    ...before,
-    memberEpoch: DELETED_EPOCH,
-    previousMemberEpoch: DELETED_EPOCH,
-    assigned: NO_HELD_TASKS,
-    pendingRevocation: NO_HELD_TASKS,
-  });
+  return withMember(
+    group,
+    copyMember(before, {
+      memberEpoch: DELETED_EPOCH,
+      previousMemberEpoch: DELETED_EPOCH,
+      assigned: NO_HELD_TASKS,
+      pendingRevocation: NO_HELD_TASKS,
+    }),
+  );
 }
 
 function applyTarget(group: Group, record: TargetMemberRecord): Group {
@@ -147,13 +149,13 @@ function applyTarget(group: Group, record: TargetMemberRecord): Group {
     value === null ? group.targets.delete(memberId) : group.targets.set(memberId, value);
   if (targets === group.targets) return group;
   const { offTarget, targetTaskCount } = trackTargetChanges(group, [record]);
-  return { ...group, targets, offTarget, targetTaskCount };
+  return copyGroup(group, { targets, offTarget, targetTaskCount });
 }
 
 function applyTargetMetadata(group: Group, { value }: TargetMetadataRecord): Group {
-  if (value !== null) return { ...group, ...value };
+  if (value !== null) return copyGroup(group, value);
   invariant(group.targets.size === 0, 'targets must be deleted before the target metadata');
-  return { ...group, assignmentEpoch: DELETED_EPOCH, assignmentTimestampMs: 0 };
+  return copyGroup(group, { assignmentEpoch: DELETED_EPOCH, assignmentTimestampMs: 0 });
 }
 
 function withMember(group: Group, member: Member): Group {
@@ -165,8 +167,7 @@ function withMember(group: Group, member: Member): Group {
     before?.assigned,
     assigned,
   );
-  return {
-    ...group,
+  return copyGroup(group, {
     members: group.members.set(memberId, member),
     staticMembers: updateStaticMembers(group.staticMembers, before, member),
     holders: updateHolders(group.holders, before, member),
@@ -178,7 +179,7 @@ function withMember(group: Group, member: Member): Group {
       member,
       1,
     ),
-  };
+  });
 }
 
 function withoutMember(group: Group, member: Member): Group {
@@ -189,8 +190,7 @@ function withoutMember(group: Group, member: Member): Group {
     assigned,
     undefined,
   );
-  return {
-    ...group,
+  return copyGroup(group, {
     members: group.members.delete(memberId),
     staticMembers: updateStaticMembers(group.staticMembers, member, undefined),
     holders: updateHolders(group.holders, member, undefined),
@@ -198,7 +198,7 @@ function withoutMember(group: Group, member: Member): Group {
     offTarget,
     targetTaskCount,
     stableMembersByEpoch: adjustStableCount(group.stableMembersByEpoch, member, -1),
-  };
+  });
 }
 
 function countEndpoints(member: Member | undefined): number {
@@ -244,7 +244,7 @@ function deriveState(group: Group): Group {
     assignmentEpoch,
     unreconciledMembers: members.size - reconciledMembers,
   });
-  return state === group.state ? group : { ...group, state };
+  return state === group.state ? group : copyGroup(group, { state });
 }
 
 function applyOffset(offsets: Offsets, record: OffsetCommitRecord): Offsets {

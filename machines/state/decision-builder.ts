@@ -1,4 +1,5 @@
 import type { PendingExplanation } from '../model/assignment-analysis.ts';
+import { copyEntry, copyMemberTransient, copyTransient } from '../model/copy.ts';
 import { emptyGroupEntry, INITIAL_MEMBER_TRANSIENT } from '../model/empty.ts';
 import { invariant } from '../model/errors.ts';
 import type { Group, GroupEntry } from '../model/group.ts';
@@ -42,7 +43,7 @@ export class DecisionBuilder {
     context: DecisionContext,
   ): DecisionBuilder {
     return new DecisionBuilder(
-      { ...(entry ?? emptyGroupEntry(group.groupId)), group, transient },
+      copyEntry(entry ?? emptyGroupEntry(group.groupId), { group, transient }),
       context,
     );
   }
@@ -115,11 +116,11 @@ export class DecisionBuilder {
   }
 
   updateTransient(transient: Partial<GroupTransientState>): void {
-    this.#transient = { ...this.#transient, ...transient };
+    this.#transient = copyTransient(this.#transient, transient);
   }
 
   updateMemberTransient(memberId: string, transient: Partial<MemberTransientState>): void {
-    const next = { ...this.transientOf(memberId), ...transient };
+    const next = copyMemberTransient(this.transientOf(memberId), transient);
     this.updateTransient({ members: this.#transient.members.set(memberId, next) });
   }
 

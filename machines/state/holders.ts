@@ -1,11 +1,13 @@
 import type { PersistentMap } from '../lib/persistent-map.ts';
 import type { Holders } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
-import { forEachTask, taskKey } from '../model/task-list.ts';
-import type { HeldTasks, TaskList } from '../model/tasks.ts';
+import { forEachTask, subtractTasks, taskKey } from '../model/task-list.ts';
+import { NO_HELD_TASKS, type TaskList } from '../model/tasks.ts';
 
 /** A member holds both its assigned tasks and those pending revocation. */
 type Holding = Pick<Member, 'processId' | 'assigned' | 'pendingRevocation'>;
+
+const HELD_FIELDS = ['assigned', 'pendingRevocation'] as const;
 
 /**
  * Updates the index of task holders after a member changes. Undefined means an absent member.
@@ -27,24 +29,27 @@ export function updateHolders(
   }
   let { active, standby, warmup } = holders;
   if (before !== undefined) {
-    for (const tasks of heldTaskSets(before)) {
-      active = release(active, tasks.active, before.processId);
-      standby = adjustCounts(standby, tasks.standby, before.processId, -1);
-      warmup = adjustCounts(warmup, tasks.warmup, before.processId, -1);
+    const { processId } = before;
+    for (const field of HELD_FIELDS) {
+      const tasks = before[field];
+      const kept = after?.processId === processId ? after[field] : NO_HELD_TASKS;
+      active = release(active, subtractTasks(tasks.active, kept.active), processId);
+      standby = adjustCounts(standby, subtractTasks(tasks.standby, kept.standby), processId, -1);
+      warmup = adjustCounts(warmup, subtractTasks(tasks.warmup, kept.warmup), processId, -1);
     }
   }
   if (after !== undefined) {
-    for (const tasks of heldTaskSets(after)) {
-      active = claim(active, tasks.active, after.processId);
-      standby = adjustCounts(standby, tasks.standby, after.processId, 1);
-      warmup = adjustCounts(warmup, tasks.warmup, after.processId, 1);
+    const { processId } = after;
+    for (const field of HELD_FIELDS) {
+      const tasks = after[field];
+      const kept = before?.processId === processId ? before[field] : NO_HELD_TASKS;
+      // Claim the kept active tasks too, because a replayed record may have overwritten them.
+      active = claim(active, tasks.active, processId);
+      standby = adjustCounts(standby, subtractTasks(tasks.standby, kept.standby), processId, 1);
+      warmup = adjustCounts(warmup, subtractTasks(tasks.warmup, kept.warmup), processId, 1);
     }
   }
   return { active, standby, warmup };
-}
-
-function heldTaskSets(holding: Holding): readonly HeldTasks[] {
-  return [holding.assigned, holding.pendingRevocation];
 }
 
 function claim(

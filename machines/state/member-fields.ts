@@ -1,5 +1,6 @@
 /** Updates, compares and extracts the stored fields of a member. */
 
+import { copyMember } from '../model/copy.ts';
 import { byCodeUnits, JOIN_EPOCH } from '../model/ids.ts';
 import type { CurrentAssignment, Endpoint, Member, MemberMetadata } from '../model/member.ts';
 import type { KeyValue } from '../model/topology.ts';
@@ -14,8 +15,7 @@ import type { Client, HeartbeatRequest } from './commands.ts';
 export function updateMetadata(member: Member, request: HeartbeatRequest, client: Client): Member {
   if (hasNoMetadataUpdate(member, request, client)) return member;
   const { rebalanceTimeoutMs } = request;
-  return {
-    ...member,
+  return copyMember(member, {
     instanceId: request.instanceId ?? member.instanceId,
     rackId: request.rackId ?? member.rackId,
     clientId: client.clientId,
@@ -28,7 +28,7 @@ export function updateMetadata(member: Member, request: HeartbeatRequest, client
         ? request.userEndpoint
         : (request.userEndpoint ?? member.userEndpoint),
     clientTags: request.clientTags === null ? member.clientTags : sortedTags(request.clientTags),
-  };
+  });
 }
 
 function hasNoMetadataUpdate(member: Member, request: HeartbeatRequest, client: Client): boolean {
@@ -45,8 +45,11 @@ function hasNoMetadataUpdate(member: Member, request: HeartbeatRequest, client: 
   );
 }
 
+const NO_TAGS: readonly KeyValue[] = [];
+
 /** Sorts tags by key. The last value of a duplicate key wins. */
 function sortedTags(tags: readonly KeyValue[]): readonly KeyValue[] {
+  if (tags.length === 0) return NO_TAGS;
   const byKey = new Map(tags.map(({ key, value }) => [key, value]));
   return [...byKey].sort(([a], [b]) => byCodeUnits(a, b)).map(([key, value]) => ({ key, value }));
 }
@@ -85,6 +88,7 @@ export function sameEndpoint(a: Endpoint | null, b: Endpoint | null): boolean {
 
 /** Whether two lists contain the same pairs in the same order. */
 export function sameKeyValues(a: readonly KeyValue[], b: readonly KeyValue[]): boolean {
+  if (a === b) return true;
   return (
     a.length === b.length &&
     a.every(({ key, value }, index) => key === b[index]?.key && value === b[index]?.value)

@@ -1,10 +1,12 @@
 /** Validates and compares topologies, and lists their topics. None of this needs topic metadata. */
 
+import { flatMap } from '../lib/flat-map.ts';
 import { truncateList } from '../lib/truncate-list.ts';
 import { ApiError } from '../model/errors.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { CopartitionGroup, Subtopology, TopicInfo, Topology } from '../model/topology.ts';
+import { sameKeyValues } from '../state/member-fields.ts';
 
 /** Kafka's internal topics. Other names that start with two underscores are ordinary topics. */
 const KAFKA_TOPICS: ReadonlySet<string> = new Set([
@@ -99,8 +101,7 @@ export function sameTopology(a: Topology, b: Topology, behaviour: Behaviour): bo
     const other = others.get(subtopology.subtopologyId);
     if (other === undefined) return false;
     // Members of one application almost always send identical lists, so try the cheap test first.
-    if (JSON.stringify(orderedForm(subtopology)) === JSON.stringify(orderedForm(other)))
-      return true;
+    if (sameInOrder(subtopology, other)) return true;
     return behaviour.ignoreTopologyListOrder && canonicalForm(subtopology) === canonicalForm(other);
   });
 }
@@ -303,15 +304,15 @@ function checkCountsAgree(repartitionTopics: readonly TopicInfo[]): string | und
 }
 
 function sources(topology: Topology): readonly string[] {
-  return topology.subtopologies.flatMap((subtopology) => subtopology.sourceTopics);
+  return flatMap(topology.subtopologies, (subtopology) => subtopology.sourceTopics);
 }
 
 function sinks(topology: Topology): readonly string[] {
-  return topology.subtopologies.flatMap((subtopology) => subtopology.repartitionSinkTopics);
+  return flatMap(topology.subtopologies, (subtopology) => subtopology.repartitionSinkTopics);
 }
 
 function repartitionInfos(topology: Topology): readonly TopicInfo[] {
-  return topology.subtopologies.flatMap((subtopology) => subtopology.repartitionSourceTopics);
+  return flatMap(topology.subtopologies, (subtopology) => subtopology.repartitionSourceTopics);
 }
 
 function repartitions(topology: Topology): readonly string[] {
@@ -319,7 +320,7 @@ function repartitions(topology: Topology): readonly string[] {
 }
 
 function changelogInfos(topology: Topology): readonly TopicInfo[] {
-  return topology.subtopologies.flatMap((subtopology) => subtopology.stateChangelogTopics);
+  return flatMap(topology.subtopologies, (subtopology) => subtopology.stateChangelogTopics);
 }
 
 function changelogs(topology: Topology): readonly string[] {
@@ -334,20 +335,37 @@ function invalidTopology(message: string): ApiError {
   return new ApiError('STREAMS_INVALID_TOPOLOGY', message);
 }
 
-/** Returns a comparable form of a subtopology that preserves list order. */
-function orderedForm(subtopology: Subtopology): unknown {
-  return [
-    subtopology.sourceTopics,
-    subtopology.sourceTopicRegex,
-    subtopology.stateChangelogTopics.map(orderedInfo),
-    subtopology.repartitionSinkTopics,
-    subtopology.repartitionSourceTopics.map(orderedInfo),
-    subtopology.copartitionGroups.map((group) => [
-      group.sourceTopics,
-      group.sourceTopicRegex,
-      group.repartitionSourceTopics,
-    ]),
-  ];
+/** Whether two subtopologies have the same lists in the same order. */
+function sameInOrder(a: Subtopology, b: Subtopology): boolean {
+  return (
+    sameList(a.sourceTopics, b.sourceTopics) &&
+    sameList(a.sourceTopicRegex, b.sourceTopicRegex) &&
+    sameList(a.stateChangelogTopics, b.stateChangelogTopics, sameInfo) &&
+    sameList(a.repartitionSinkTopics, b.repartitionSinkTopics) &&
+    sameList(a.repartitionSourceTopics, b.repartitionSourceTopics, sameInfo) &&
+    sameList(a.copartitionGroups, b.copartitionGroups, sameIndexes)
+  );
+}
+
+function sameInfo(a: TopicInfo, b: TopicInfo): boolean {
+  return (
+    a.name === b.name &&
+    a.partitions === b.partitions &&
+    a.replicationFactor === b.replicationFactor &&
+    sameKeyValues(a.topicConfigs, b.topicConfigs)
+  );
+}
+
+function sameIndexes(a: CopartitionGroup, b: CopartitionGroup): boolean {
+  return ALL_INDEXES.every(({ list }) => sameList(a[list], b[list]));
+}
+
+function sameList<T>(
+  a: readonly T[],
+  b: readonly T[],
+  isSame: (a: T, b: T) => boolean = Object.is,
+): boolean {
+  return a.length === b.length && a.every((item, index) => isSame(item, b[index] as T));
 }
 
 function orderedInfo(topic: TopicInfo): unknown {

@@ -1,5 +1,6 @@
 import type { GroupChange, JournalEntry, SettingsPort } from '../../actors/ports.ts';
 import type { JournalEvent, MemberRef, TaskIdsByRole } from '../../machines/explain/events.ts';
+import { flatMap } from '../../machines/lib/flat-map.ts';
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { phaseOf } from '../../machines/membership/migration-phase.ts';
 import type { Group } from '../../machines/model/group.ts';
@@ -32,20 +33,24 @@ export class GroupHistory {
 
   record(entry: JournalEntry, change: GroupChange): JournalEntry {
     const events = this.#memberEvents(entry, change);
-    const names = this.#mentionedNames(entry, events);
+    const mentionedIds = flatMap(entry.because, generatedIdsIn);
+    const names = this.#mentionedNames(entry, mentionedIds, events);
     this.#processNames.update(change.after?.members ?? NO_MEMBERS);
-    const processNames = this.#processNames.mentionedIn(entry.because);
-    const named = {
-      ...entry,
-      ...(names.length > 0 && { names }),
-      ...(processNames && { processNames }),
-    };
-    if (change.before === change.after) return { ...named, events };
-    events.push(...this.#groupEvents({ ...named, events }, change));
+    const processNames = this.#processNames.namesOf(mentionedIds);
+    // Unlike a spread, `Object.assign` does not give each entry a hidden class of its own in V8.
+    const named: JournalEntry = Object.assign(
+      {},
+      entry,
+      names.length > 0 && { names },
+      processNames && { processNames },
+      { events },
+    );
+    if (change.before === change.after) return named;
+    events.push(...this.#groupEvents(named, change));
     events.push(...this.#moves.complete(events));
-    events.push(...this.#rebalanceEvents({ ...named, events }, change));
+    events.push(...this.#rebalanceEvents(named, change));
     this.#isFirstChange = false;
-    return { ...named, events };
+    return named;
   }
 
   #memberEvents(entry: JournalEntry, change: GroupChange): JournalEvent[] {
@@ -76,16 +81,24 @@ export class GroupHistory {
     return events;
   }
 
-  #mentionedNames(entry: JournalEntry, events: readonly JournalEvent[]): MemberRef[] {
-    const texts = [...entry.because, ...(entry.report?.moves.map(({ said }) => said) ?? [])];
-    const ids = new Set(texts.flatMap(generatedIdsIn));
+  #mentionedNames(
+    entry: JournalEntry,
+    mentionedIds: readonly string[],
+    events: readonly JournalEvent[],
+  ): MemberRef[] {
+    const ids = new Set(mentionedIds);
+    for (const { said } of entry.report?.moves ?? []) {
+      for (const id of generatedIdsIn(said)) ids.add(id);
+    }
     if (entry.memberId !== null) ids.add(entry.memberId);
     const removed = events.find((event) => event.type === 'memberRemoved')?.member;
-    return Array.from(ids, (memberId) =>
-      memberId === removed?.memberId
-        ? { memberId, name: removed.name }
-        : this.#names.refOf(memberId),
-    ).filter(({ memberId, name }) => name !== memberId);
+    return [...ids]
+      .map((memberId) =>
+        memberId === removed?.memberId
+          ? { memberId, name: removed.name }
+          : this.#names.refOf(memberId),
+      )
+      .filter(({ memberId, name }) => name !== memberId);
   }
 
   #groupEvents(entry: JournalEntry, change: GroupChange): JournalEvent[] {

@@ -8,6 +8,7 @@ const STREAM_THREAD = /-StreamThread-(\d+)-consumer$/;
 /** A UUID in Kafka's base64 form or standard form, or a classic member id, which ends in a UUID. */
 const GENERATED_ID =
   /(?<![\w-])(?:\w[\w.-]{0,255}-[0-9a-f-]{36}|[\w-]{22}|[0-9a-f-]{36})(?![\w-])/g;
+const WHOLE_GENERATED_ID = new RegExp(`^${GENERATED_ID.source}$`);
 const UUID_LENGTH = 36;
 const NAME_LENGTH_MAX = 48;
 const ID_PREFIX_LENGTH = 6;
@@ -101,7 +102,7 @@ export function withNames(
 }
 
 function isGenerated(memberId: string): boolean {
-  return generatedIdsIn(memberId)[0] === memberId;
+  return WHOLE_GENERATED_ID.test(memberId);
 }
 
 function baseName({ memberId, instanceId, clientId }: Nameable): string {

@@ -1,4 +1,5 @@
 import type { EventOf, JournalEvent, MemberRef, Trigger } from '../../machines/explain/events.ts';
+import { flatMap } from '../../machines/lib/flat-map.ts';
 import type { Group } from '../../machines/model/group.ts';
 import { hasTask } from '../../machines/model/task-list.ts';
 import { NO_TASKS } from '../../machines/model/tasks.ts';
@@ -57,7 +58,7 @@ export class MoveTracker {
    */
   complete(events: readonly JournalEvent[]): JournalEvent[] {
     const removal = events.find((event) => event.type === 'memberRemoved');
-    return events.flatMap((event) => {
+    return flatMap(events, (event) => {
       if (event.type !== 'tasksChanged') return [];
       const release = { from: event.member, removal };
       for (const task of event.removed.active ?? []) {

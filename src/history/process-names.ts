@@ -1,6 +1,6 @@
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type { Member } from '../../machines/model/member.ts';
-import { generatedIdsIn, processName } from './member-names.ts';
+import { processName } from './member-names.ts';
 
 /** Tracks the display names of a group's processes. */
 export class ProcessNames {
@@ -17,12 +17,13 @@ export class ProcessNames {
     this.#members = members;
   }
 
-  /** Returns the names of the processes whose UUIDs occur in the lines, or undefined if none do. */
-  mentionedIn(lines: readonly string[]): Record<string, string> | undefined {
-    const names = lines.flatMap(generatedIdsIn).flatMap((id) => {
+  /** Returns the names of the processes that have these ids, or undefined if there are none. */
+  namesOf(ids: readonly string[]): Record<string, string> | undefined {
+    const names: [id: string, name: string][] = [];
+    for (const id of ids) {
       const name = this.#processes.get(id)?.name;
-      return name === undefined ? [] : [[id, name] as const];
-    });
+      if (name !== undefined) names.push([id, name]);
+    }
     return names.length === 0 ? undefined : Object.fromEntries(names);
   }
 

@@ -50,7 +50,13 @@ export function encodeMovedHeader(shardCount: number, topic: string): Buffer {
 
 /** Builds a key from one of the {@link prefixes} and the given parts. */
 export function keyOf(prefix: number, ...parts: readonly Uint8Array[]): Buffer {
-  return Buffer.concat([Buffer.of(prefix), ...parts]);
+  const key = Buffer.allocUnsafe(parts.reduce((bytes, part) => bytes + part.length, 1));
+  let offset = key.writeUInt8(prefix);
+  for (const part of parts) {
+    key.set(part, offset);
+    offset += part.length;
+  }
+  return key;
 }
 
 /** Encodes a uint16 as big-endian, so that keys sort numerically. */

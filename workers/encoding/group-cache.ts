@@ -14,6 +14,11 @@ const READ_BUDGET = 5_000;
  * member's epoch may have changed since the last run.
  */
 const LARGE_GROUP_MEMBERS = 200;
+/**
+ * Small groups are cheap to encode again, so few are cached. Otherwise thousands of stable groups
+ * would each retain an encoding and an outdated snapshot of their members.
+ */
+export const SMALL_GROUPS_MAX = 32;
 
 type CacheEntry = {
   readonly view: ProblemView;
@@ -31,6 +36,8 @@ export class GroupCache {
   readonly #bytesMax: number;
   /** Ordered from least to most recently used. */
   readonly #entries = new Map<string, CacheEntry>();
+  /** The ids of the cached groups below {@link LARGE_GROUP_MEMBERS}, in the same order. */
+  readonly #smallGroupIds = new Set<string>();
   #bytes = 0;
 
   constructor(buffers: BufferPool, { bytesMax = BYTES_MAX } = {}) {
@@ -68,18 +75,23 @@ export class GroupCache {
     } finally {
       if (isCached) {
         entry.isEncoding = false;
-        this.#put(problem.groupId, entry);
+        this.#put(problem, entry);
       }
     }
   }
 
-  /** Updates the cached group ahead of a run, reading at most {@link READ_BUDGET} items. */
+  /**
+   * Updates the cached group ahead of a run, reading at most {@link READ_BUDGET} items. A small group
+   * does not displace another, because many of them would then evict each other on every heartbeat.
+   */
   prepare(problem: GroupProblem): void {
+    const isSmall = problem.members.size < LARGE_GROUP_MEMBERS;
+    if (isSmall && this.#smallGroupIds.size >= SMALL_GROUPS_MAX) return;
     const entry = this.#getOrCreate(problem);
     if (entry.isEncoding) return;
     entry.group.update(problem);
     entry.group.readMembers(READ_BUDGET);
-    this.#put(problem.groupId, entry);
+    this.#put(problem, entry);
   }
 
   /** Removes a group, even if it is being encoded. */
@@ -109,12 +121,17 @@ export class GroupCache {
   /**
    * Marks a group as most recently used, then evicts groups until the cache is within its limit.
    */
-  #put(groupId: string, entry: CacheEntry): void {
+  #put({ groupId, members }: GroupProblem, entry: CacheEntry): void {
     if (!entry.isCacheable) return;
     this.#evict(groupId);
     this.#entries.set(groupId, entry);
     entry.bytes = entry.group.bytes;
     this.#bytes += entry.bytes;
+    if (members.size < LARGE_GROUP_MEMBERS) this.#smallGroupIds.add(groupId);
+    for (const oldestId of this.#smallGroupIds) {
+      if (this.#smallGroupIds.size <= SMALL_GROUPS_MAX) break;
+      this.#evict(oldestId);
+    }
     for (const [oldestId] of this.#entries) {
       if (this.#bytes <= this.#bytesMax) break;
       this.#evict(oldestId);
@@ -125,6 +142,7 @@ export class GroupCache {
     const entry = this.#entries.get(groupId);
     if (entry === undefined) return;
     this.#entries.delete(groupId);
+    this.#smallGroupIds.delete(groupId);
     this.#bytes -= entry.bytes;
   }
 }

@@ -48,10 +48,12 @@ export class RankedCandidates {
 
   /** Memory usage, including the spare lists. */
   get bytes(): number {
-    return [this.#lists, this.#spare]
-      .filter((lists) => lists !== undefined)
-      .flatMap((lists) => Object.values(lists))
-      .reduce((sum, { byteLength }) => sum + byteLength, 0);
+    let bytes = 0;
+    for (const lists of [this.#lists, this.#spare]) {
+      if (lists === undefined) continue;
+      for (const { byteLength } of Object.values(lists)) bytes += byteLength;
+    }
+    return bytes;
   }
 
   /** Builds all lists from scratch. `members` is indexed by member number. */

@@ -145,8 +145,14 @@ function encodeValue(record: GroupRecord): Buffer | null {
 }
 
 function encodeGroupMetadata(value: NonNullable<GroupMetadataRecord['value']>): Buffer {
-  const { groupEpoch, ...rest } = value;
-  return encodeRecordValue('StreamsGroupMetadata', VALUE_VERSION, { epoch: groupEpoch, ...rest });
+  return encodeRecordValue('StreamsGroupMetadata', VALUE_VERSION, {
+    epoch: value.groupEpoch,
+    metadataHash: value.metadataHash,
+    validatedTopologyEpoch: value.validatedTopologyEpoch,
+    lastAssignmentConfigs: value.lastAssignmentConfigs,
+    storedDescriptionTopologyEpoch: value.storedDescriptionTopologyEpoch,
+    failedDescriptionTopologyEpoch: value.failedDescriptionTopologyEpoch,
+  });
 }
 
 function encodeCurrentAssignment(value: NonNullable<CurrentAssignmentRecord['value']>): Buffer {
