@@ -26,8 +26,25 @@ const SESSION_TIMEOUT_MS = 3_600_000;
 /** The IPC messages that report-loop-delay.ts handles inside the server. */
 export type LoopDelayCommand = 'start' | 'stop';
 
+export const LONG_SESSIONS: readonly string[] = [
+  `group.streams.max.session.timeout.ms=${SESSION_TIMEOUT_MS}`,
+  `group.streams.session.timeout.ms=${SESSION_TIMEOUT_MS}`,
+];
+
+/** Like {@link withDefaultServer}, but with long sessions and without assignment delays. */
+export function withServer<T>(
+  settings: readonly string[],
+  work: (server: ChildProcess, address: BrokerAddress) => Promise<T>,
+): Promise<T> {
+  const noDelays = [
+    'group.streams.initial.rebalance.delay.ms=0',
+    'group.streams.assignment.interval.ms=0',
+  ];
+  return withDefaultServer([...noDelays, ...LONG_SESSIONS, ...settings], work);
+}
+
 /** Runs `work` against a new server with a temporary store, then removes both. */
-export async function withServer<T>(
+export async function withDefaultServer<T>(
   settings: readonly string[],
   work: (server: ChildProcess, address: BrokerAddress) => Promise<T>,
 ): Promise<T> {
@@ -71,14 +88,7 @@ export async function readCpuSeconds({
 }
 
 function startServer(dataDir: string, extraSettings: readonly string[]): ChildProcess {
-  const settings = [
-    'group.streams.initial.rebalance.delay.ms=0',
-    'group.streams.assignment.interval.ms=0',
-    `group.streams.max.session.timeout.ms=${SESSION_TIMEOUT_MS}`,
-    `group.streams.session.timeout.ms=${SESSION_TIMEOUT_MS}`,
-    'log.level=error',
-    ...extraSettings,
-  ];
+  const settings = ['log.level=error', ...extraSettings];
   return spawn(
     process.execPath,
     [

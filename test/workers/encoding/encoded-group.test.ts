@@ -15,7 +15,7 @@ import {
   writeProblem,
 } from '../../../workers/encoding/encode.ts';
 import { EncodedGroup } from '../../../workers/encoding/encoded-group.ts';
-import { GroupCache } from '../../../workers/encoding/group-cache.ts';
+import { GroupCache, SMALL_GROUPS_MAX } from '../../../workers/encoding/group-cache.ts';
 import runAssignment from '../../../workers/thread.ts';
 import {
   assignDirectly,
@@ -325,6 +325,15 @@ describe('GroupCache', () => {
     expect(groups.groupIds).to.deep.equal(['h', 'g', 'j']);
     groups.prepare(problemOf('k', 1000));
     expect(groups.groupIds).to.deep.equal([]);
+  });
+
+  it('keeps only the small groups that ran last, and evicts none to prepare another', async () => {
+    const groups = new GroupCache(new BufferPool());
+    (await groups.encode(problemOf('large', 40, 300))).release();
+    const smallIds = Array.from({ length: SMALL_GROUPS_MAX + 2 }, (_, index) => `small-${index}`);
+    for (const groupId of smallIds) (await groups.encode(problemOf(groupId, 4))).release();
+    groups.prepare(problemOf('waiting', 4));
+    expect(groups.groupIds).to.deep.equal(['large', ...smallIds.slice(2)]);
   });
 
   it('does not cache a forgotten group again when its pending run finishes', async () => {

@@ -1,0 +1,83 @@
+// `npm run bench:compare`: reproduces the comparison with Kafka and HAProxy in docs/performance.md.
+
+import { readFile, writeFile } from 'node:fs/promises';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import {
+  type BenchOption,
+  countListOption,
+  flagOption,
+  formatLegend,
+  JSON_OPTION,
+  runBench,
+} from '../lib/command-line.ts';
+import { clearProgress, describeMachine } from '../lib/output.ts';
+import { drawChart } from './compare/chart.ts';
+import { type Figure, formatTable, parseReports, type Report } from './compare/report.ts';
+import { ROWS } from './compare/rows.ts';
+
+const options = {
+  rows: countListOption(
+    ROWS.map((_, index) => index + 1),
+    'rows to measure',
+    ROWS.length,
+  ),
+  quick: flagOption('use small workloads, only to check that the comparison runs'),
+  chart: pathOption('write an SVG chart of the ratios'),
+  from: pathOption('read the saved output of earlier runs instead of measuring'),
+  json: JSON_OPTION,
+};
+
+const notes = `${formatLegend('Rows:', Object.fromEntries(ROWS.map(({ description }, index) => [index + 1, description])))}
+Rows 3 and 4 alternate between the servers and report medians after a warm-up. CPU includes all
+threads. Group settings are defaults, except that sessions outlast the other server's rounds.
+Kafka has a 4 GB heap, otherwise default JVM options, and four __consumer_offsets partitions.
+
+The last line of output is JSON. To combine runs, append their output to one file for --from.
+The comparison needs an idle Linux machine, JDK 17 and Maven. Row 1 also needs haproxy.
+`;
+
+function pathOption(description: string): BenchOption<string | undefined> {
+  return {
+    description,
+    expected: 'a file path',
+    defaultValue: undefined,
+    parse: (text) => text || undefined,
+  };
+}
+
+/** Stops at the first row that fails, and keeps the figures of the earlier ones. */
+async function measureRows(rows: readonly number[], quick: boolean): Promise<Report> {
+  const figures: Figure[] = [];
+  for (const [index, { measure }] of ROWS.entries()) {
+    const row = index + 1;
+    if (!rows.includes(row)) continue;
+    try {
+      for (const figure of await measure(quick)) figures.push({ row, ...figure });
+    } catch (error) {
+      console.error(`Row ${row} failed: ${errorMessage(error)}`);
+      process.exitCode = 1;
+      break;
+    }
+  }
+  return { machine: describeMachine(), quick, figures };
+}
+
+async function readRows(rows: readonly number[], path: string): Promise<Report> {
+  try {
+    const report = parseReports(await readFile(path, 'utf8'));
+    return { ...report, figures: report.figures.filter(({ row }) => rows.includes(row)) };
+  } catch (cause) {
+    throw new Error(`Cannot read results from ${path}: ${errorMessage(cause)}`, { cause });
+  }
+}
+
+// Ctrl-C also reaches the child processes. Their failure ends the run, which stops the servers.
+process.once('SIGINT', clearProgress);
+
+await runBench('compare', { options, notes }, async ({ rows, quick, chart, from, json }) => {
+  const report = await (from === undefined ? measureRows(rows, quick) : readRows(rows, from));
+  if (report.figures.length === 0) throw new Error('There are no results for the selected rows');
+  if (!json) console.log(`${formatTable(report)}\n`);
+  console.log(JSON.stringify(report));
+  if (chart !== undefined) await writeFile(chart, drawChart(report));
+});

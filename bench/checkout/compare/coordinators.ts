@@ -1,0 +1,69 @@
+// Starts a Kafka broker and a standalone Headgate server, and runs the load driver against them.
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { formatHostPort } from '../../../src/config/host-port.ts';
+import { KAFKA_VERSION } from '../../../test/support/kafka/java-program.ts';
+import { startKafka } from '../../../test/support/oracle.ts';
+import { inTemporaryFolder } from '../../../test/support/temporary-folder.ts';
+import { quantile } from '../../lib/quantile.ts';
+import { LONG_SESSIONS, withDefaultServer } from '../../lib/server-process.ts';
+import type { Figure } from './report.ts';
+import { type Flags, runScript } from './run-script.ts';
+
+/** The heap is large, so that a shortage of memory does not slow Kafka with 100,000 members. */
+const KAFKA_ENVIRONMENT = { ORACLE_JVM: '', ORACLE_HEAP: '4g' };
+
+export type Workload = {
+  readonly mode: 'join' | 'steady' | 'churn';
+  /** The number of initial rounds that are discarded, because both servers are still compiling. */
+  readonly warmupRounds: number;
+  readonly rounds: number;
+  readonly flags: Flags;
+};
+
+/** Returns each server's median for one of the load driver's metrics. */
+type Medians = (metric: string) => Pick<Figure, 'headgate' | 'baseline'>;
+type Rounds = readonly Readonly<Record<string, number | null>>[];
+
+/** Calls `work` with a function that runs a workload on the two servers in alternating rounds. */
+export function withCoordinators<T>(
+  work: (run: (workload: Workload) => Promise<Medians>) => Promise<T>,
+): Promise<T> {
+  return inTemporaryFolder(async (folder) => {
+    console.error('Starting Kafka');
+    const settings = Object.fromEntries(LONG_SESSIONS.map((pair) => pair.split('=')));
+    const kafka = await startKafka(KAFKA_VERSION, settings, KAFKA_ENVIRONMENT);
+    try {
+      const a = `${kafka.address},${kafka.pid}`;
+      return await withDefaultServer(LONG_SESSIONS, (server, address) => {
+        const b = `${formatHostPort(address)},${server.pid}`;
+        return work((workload) => runWorkload(workload, { a, b }, join(folder, 'rounds.json')));
+      });
+    } finally {
+      await kafka.stop();
+    }
+  });
+}
+
+async function runWorkload(
+  { mode, warmupRounds, rounds, flags }: Workload,
+  targets: Flags,
+  json: string,
+): Promise<Medians> {
+  console.error(`Running ${mode} on Kafka (a) and Headgate (b)`);
+  const summary = await runScript(['test/oracle/load.mjs', 'compare', mode], {
+    ...flags,
+    ...targets,
+    rounds: warmupRounds + rounds,
+    json,
+  });
+  console.error(`These figures include the warm-up rounds:\n${summary}`);
+  const { a, b }: Record<'a' | 'b', Rounds> = JSON.parse(await readFile(json, 'utf8')).rounds;
+  const median = (side: Rounds, metric: string) => {
+    const values = side.slice(warmupRounds).map((round) => round[metric]);
+    if (values.every((value) => typeof value === 'number')) return quantile(values, 0.5);
+    throw new Error(`The load driver did not measure "${metric}"`);
+  };
+  return (metric) => ({ baseline: median(a, metric), headgate: median(b, metric) });
+}

@@ -1,0 +1,138 @@
+// The rows of the comparison. Each runs another benchmark and selects figures from its results.
+
+import { KAFKA_VERSION } from '../../../test/support/kafka/java-program.ts';
+import type { AssignReport } from '../../assign/report.ts';
+import { formatNumber } from '../../lib/output.ts';
+import { type Workload, withCoordinators } from './coordinators.ts';
+import type { Figure } from './report.ts';
+import { runScript } from './run-script.ts';
+
+type Figures = Promise<Omit<Figure, 'row'>[]>;
+
+export const ROWS = [
+  { description: 'gateway CPU and throughput, against HAProxy', measure: measureDataPath },
+  { description: 'the highly_available assignor, against sticky', measure: measureAssignors },
+  {
+    description: 'server CPU for joins, heartbeats and churn, against Kafka',
+    measure: measureRequests,
+  },
+  { description: 'latency and memory with 100,000 members, against Kafka', measure: measureFleet },
+];
+
+const AGAINST_KAFKA = { baselineName: `Kafka ${KAFKA_VERSION}`, better: 'lower' } as const;
+const QUICK_ROUNDS = { warmupRounds: 1, rounds: 1 };
+
+async function measureDataPath(quick: boolean): Figures {
+  const output = await runScript(['dist/bench/checkout/data-path.js'], {
+    json: true,
+    protocol: 'PLAINTEXT',
+    ...(quick && { records: 20_000, rounds: 1 }),
+  });
+  const results = JSON.parse(output).PLAINTEXT;
+  const select = (key: string) => ({
+    baselineName: 'HAProxy',
+    headgate: results[key].headgate,
+    baseline: results[key].haproxy,
+  });
+  return [
+    { label: 'Gateway CPU per GiB', unit: 'ms', better: 'lower', ...select('cpuMsPerGiB') },
+    {
+      label: 'Produce throughput',
+      unit: 'MiB/s',
+      better: 'higher',
+      ...select('produceMiBPerSecond'),
+    },
+    {
+      label: 'Consume throughput',
+      unit: 'MiB/s',
+      better: 'higher',
+      ...select('consumeMiBPerSecond'),
+    },
+  ];
+}
+
+async function measureAssignors(quick: boolean): Figures {
+  const flags = quick
+    ? { grid: 'small', warm: 0, measure: 0.05 }
+    : { grid: 'quick', warm: 3, measure: 2 };
+  const { rows }: AssignReport = JSON.parse(
+    await runScript(['dist/bench/assign.js'], { ...flags, rounds: 1, json: true }),
+  );
+  const geometricMeanUs = (assignor: string) => {
+    const cases = rows.filter(({ cell }) => cell.startsWith(assignor));
+    return (
+      cases.reduce((product, { kernelUs }) => product * (kernelUs ?? 0), 1) ** (1 / cases.length)
+    );
+  };
+  return [
+    {
+      label: 'Assignment time of highly_available',
+      unit: 'µs',
+      better: 'lower',
+      headgate: geometricMeanUs('highly_available'),
+      baselineName: "Headgate's sticky",
+      baseline: geometricMeanUs('sticky'),
+    },
+  ];
+}
+
+function measureRequests(quick: boolean): Figures {
+  const members = quick ? 100 : 1_000;
+  const group = { members, groups: 1, tasks: 10 * members };
+  return withCoordinators(async (run) => {
+    const steady = await run(heartbeats(quick));
+    const join = await run({
+      mode: 'join',
+      ...(quick ? QUICK_ROUNDS : { warmupRounds: 6, rounds: 5 }),
+      flags: group,
+    });
+    const churn = await run({
+      mode: 'churn',
+      ...(quick ? QUICK_ROUNDS : { warmupRounds: 1, rounds: 3 }),
+      flags: { ...group, events: quick ? 1 : 3, bystanders: members, warmup: 0, seconds: 0.5 },
+    });
+    const size = `${formatNumber(members)} members with ${formatNumber(group.tasks)} tasks`;
+    return [
+      { label: `CPU to join ${size}`, unit: 's', ...join('server CPU, s') },
+      { label: 'CPU per heartbeat', unit: 'µs', ...steady('server CPU per heartbeat, µs') },
+      {
+        label: 'CPU per leave or rejoin in that group',
+        unit: 'ms',
+        ...churn('server CPU per event, all, ms'),
+      },
+    ].map((figure) => ({ ...figure, ...AGAINST_KAFKA }));
+  });
+}
+
+function measureFleet(quick: boolean): Figures {
+  const fleet = quick
+    ? { members: 2_000, connections: 160, rate: 400, seconds: 1 }
+    : { members: 100_000, connections: 8_000, rate: 20_000, seconds: 5 };
+  return withCoordinators(async (run) => {
+    // Warm both servers first, so that compiled code does not count as the memory of the members.
+    await run({ ...heartbeats(quick), rounds: 1 });
+    const steady = await run({
+      mode: 'steady',
+      ...(quick ? QUICK_ROUNDS : { warmupRounds: 1, rounds: 3 }),
+      flags: { ...fleet, 'group-size': 100, warmup: 1, stay: true },
+    });
+    const size = `${formatNumber(fleet.members)} members, ${formatNumber(fleet.rate)} heartbeats/s`;
+    return [
+      { label: `p99 latency at ${size}`, unit: 'ms', ...steady('p99, ms') },
+      {
+        label: 'Resident memory added per member',
+        unit: 'KiB',
+        ...steady('server RSS grown, KB per member'),
+      },
+    ].map((figure) => ({ ...figure, ...AGAINST_KAFKA }));
+  });
+}
+
+/** Stable members send heartbeats as fast as the server responds. The full warm-up lasts 20 s. */
+function heartbeats(quick: boolean): Workload {
+  return {
+    mode: 'steady',
+    ...(quick ? QUICK_ROUNDS : { warmupRounds: 10, rounds: 5 }),
+    flags: { members: quick ? 200 : 2_000, 'group-size': 100, warmup: 0, seconds: quick ? 0.5 : 2 },
+  };
+}
