@@ -4,7 +4,7 @@ import type { CommitRequest } from '../../../machines/state/commands.ts';
 import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
-import { undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
+import { UpstreamError, undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import { apis, type RequestOf, type ResponseInput, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
@@ -184,7 +184,9 @@ export class OffsetCommits {
       .catch(undefinedIfUnreachable)
       .catch((error: unknown) => {
         // The commit may still reach the broker, and must not overwrite a later one when it does.
-        if (identity !== undefined) placeholders.replaceIdentity(groupId, identity);
+        const isInDoubt =
+          error instanceof UpstreamError && (error.fault === 'lost' || error.fault === 'timeout');
+        if (isInDoubt && identity !== undefined) placeholders.replaceIdentity(groupId, identity);
         throw error;
       });
     if (response === undefined) {
