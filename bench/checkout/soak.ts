@@ -83,7 +83,6 @@ async function measurePeriod(origin: string, load: SoakLoad, endMs: number): Pro
 }
 
 async function measureWithConsole(origin: string, load: SoakLoad): Promise<Period[]> {
-  const periodMs = (load.endMs - performance.now()) / PERIODS;
   const browser = await chromium.launch({
     executablePath: findChromium(),
     args: ['--disable-gpu'],
@@ -93,6 +92,7 @@ async function measureWithConsole(origin: string, load: SoakLoad): Promise<Perio
     while (load.totals.joins < 3 * GROUPS.length) await sleep(SAMPLE_INTERVAL_MS);
     await page.goto(`${origin}/console/#/groups/${GROUPS[0]}/tasks`);
     await rows(page, 'Processes').first().waitFor();
+    const periodMs = (load.endMs - performance.now()) / PERIODS;
     const periods: Period[] = [];
     for (let left = PERIODS - 1; left >= 0; left--) {
       showProgress(`Period ${PERIODS - left} of ${PERIODS}`);
