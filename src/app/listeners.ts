@@ -67,6 +67,7 @@ export class Listeners {
       },
       tls: security?.tlsAcceptor,
       gate: security?.gate,
+      recorder: security?.recorder,
       capacity: this.#capacity,
       clock: systemClock,
       log,

@@ -51,6 +51,13 @@ export function isRetriable({ failure, error, cause }: ClientError): boolean {
   return failure === 'unreachable' || failure === 'timeout' || failure === 'lost';
 }
 
+/** Brokers usually send these errors without a message. */
+const DENIAL_REASONS: Partial<Record<string, string>> = {
+  GROUP_AUTHORIZATION_FAILED: "access was denied. Check the user's ACLs on the group",
+  TOPIC_AUTHORIZATION_FAILED: "access was denied. Check the user's ACLs on the topics",
+  CLUSTER_AUTHORIZATION_FAILED: "access was denied. Check the user's ACLs on the cluster",
+};
+
 /**
  * Throws a {@link ClientError} if a response, or an entry in one, has an error.
  *
@@ -62,7 +69,7 @@ export function throwIfError(
 ): void {
   const error = errorName(result.errorCode);
   if (error === 'NONE') return;
-  const reason = result.errorMessage ?? 'the broker sent no error message';
+  const reason = result.errorMessage ?? DENIAL_REASONS[error] ?? 'the broker sent no error message';
   throw new ClientError('rejected', `Cannot ${action}: ${error}: ${reason}`, { error });
 }
 

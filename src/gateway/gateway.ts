@@ -219,6 +219,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
 
   function handlers(local: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
     const shared = {
+      authorizeGroup: security?.layer.authorizeGroup,
       coordinator,
       forwarder,
       pool,
@@ -293,7 +294,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       local,
       ordinary: table,
       requireRead: async (request, groupId) =>
-        security?.layer.requireRead(request, groupId) ?? ERROR_CODES.NONE,
+        security?.layer.authorizeGroup(request, 'Heartbeat', groupId) ?? ERROR_CODES.NONE,
     });
     return new Map([...table, ...classic.handlers()]);
   }

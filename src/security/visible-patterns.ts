@@ -22,8 +22,9 @@ export class VisiblePatterns implements PatternsPort {
     this.#clock = clock;
   }
 
+  /** A takeover passes no group id, and filters the matches by the members' subscriptions itself. */
   async search(patterns: readonly string[], groupId?: string): Promise<PatternSearch> {
-    if (groupId === undefined) return this.#patterns.search(patterns);
+    if (groupId === undefined) return this.#searchAllTopics(patterns);
     const heartbeat = await this.#nextHeartbeat(groupId);
     if (heartbeat === undefined)
       return { kind: 'failed', reason: 'No member has sent a heartbeat' };
@@ -31,10 +32,7 @@ export class VisiblePatterns implements PatternsPort {
   }
 
   async searchAs(heartbeat: IncomingRequest, patterns: readonly string[]): Promise<PatternSearch> {
-    const search = await this.#patterns.search(patterns);
-    // The original reason contains a count that includes hidden topics.
-    if (search.kind === 'unusable')
-      return { ...search, reason: 'a pattern matches too many topics' };
+    const search = await this.#searchAllTopics(patterns);
     if (search.kind !== 'found') return search;
     const visible = await describableTopics(
       this.#authorizer,
@@ -58,6 +56,14 @@ export class VisiblePatterns implements PatternsPort {
   /** Fails the waiting searches. */
   close(): void {
     for (const finish of this.#waiting.values()) finish();
+  }
+
+  async #searchAllTopics(patterns: readonly string[]): Promise<PatternSearch> {
+    const search = await this.#patterns.search(patterns);
+    // The original reason contains a count that includes hidden topics.
+    return search.kind === 'unusable'
+      ? { ...search, reason: 'a pattern matches too many topics' }
+      : search;
   }
 
   #nextHeartbeat(groupId: string): Promise<IncomingRequest | undefined> {

@@ -1,8 +1,10 @@
 import type { Socket } from 'node:net';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
+import type { FailureReason, SecurityRecorder } from '../security/security-recorder.ts';
 import { ANONYMOUS_SESSION, type Session } from '../security/session.ts';
 import { apis } from '../wire/apis.ts';
+import { looksLikeTls } from '../wire/frame.ts';
 import { BatchWriter } from '../wire/socket/batch-writer.ts';
 import { type Delivery, FrameReader } from '../wire/socket/frame-reader.ts';
 import { readInPlace } from '../wire/socket/read-in-place.ts';
@@ -34,6 +36,7 @@ export type ConnectionDependencies = {
   readonly session?: Session | undefined;
   /** If true, only small frames are accepted until the first SASL exchange is complete. */
   readonly requiresSasl?: boolean;
+  readonly recorder?: SecurityRecorder | undefined;
   readonly listener: ListenerInfo;
   readonly dispatch: Dispatch;
   readonly limits: ConnectionLimits;
@@ -78,6 +81,8 @@ const LINGER_AT_STOP_MS = 500;
 const HALF_CLOSED_MS = 20_000;
 /** The frame limit before authentication. It leaves room for a large OAuth token. */
 const UNAUTHENTICATED_FRAME_BYTES_MAX = 65_536;
+const TLS_ON_PLAINTEXT_PORT =
+  "The client started TLS on a plaintext port. Set the client's security.protocol to PLAINTEXT or SASL_PLAINTEXT, or Headgate's to SSL or SASL_SSL.";
 const API_KEY_BYTES = 2;
 const NO_API = -1;
 
@@ -108,7 +113,9 @@ export class Connection implements ClientConnection, BufferHolder {
   private readonly writer: BatchWriter;
   private readonly capacity: Capacity;
   private readonly requiresSasl: boolean;
+  private readonly recorder: SecurityRecorder | undefined;
 
+  private isFirstRead = true;
   /** The frames that the current read has completed. */
   private receivedFrames: Buffer[] | undefined;
   private readonly requests: RequestQueue;
@@ -137,6 +144,7 @@ export class Connection implements ClientConnection, BufferHolder {
     this.listener = dependencies.listener;
     this.session = dependencies.session ?? ANONYMOUS_SESSION;
     this.requiresSasl = dependencies.requiresSasl ?? false;
+    this.recorder = dependencies.recorder;
     this.socket = socket;
     this.dispatch = dependencies.dispatch;
     this.limits = limits;
@@ -283,6 +291,11 @@ export class Connection implements ClientConnection, BufferHolder {
     if (this.lifecycle.name !== 'open') return;
     const nowMs = this.clock.monotonicMs();
     this.lastActivityMs = nowMs;
+    if (this.isFirstRead && looksLikeTls(buffer.subarray(0, byteCount))) {
+      this.abortUnauthenticated('tls', TLS_ON_PLAINTEXT_PORT);
+      return;
+    }
+    this.isFirstRead = false;
     try {
       this.reader.consume(buffer, byteCount);
     } catch (error) {
@@ -322,6 +335,21 @@ export class Connection implements ClientConnection, BufferHolder {
     this.abort();
   }
 
+  /** A misconfigured client reconnects in a loop, so this uses the recorder's rate-limited log. */
+  private abortUnauthenticated(reason: FailureReason, detail: string): void {
+    if (this.recorder === undefined) {
+      this.abortOnBadFrame(detail);
+      return;
+    }
+    this.recorder.authenticationFailed({
+      port: 'client',
+      reason,
+      client: this.clientHost,
+      detail,
+    });
+    this.abort();
+  }
+
   /** Dispatches frames as far as the limits allow, then ends, pauses or resumes the socket. */
   private proceed(): void {
     while (!this.requests.isEmpty && !this.isBackpressured()) {
@@ -340,8 +368,9 @@ export class Connection implements ClientConnection, BufferHolder {
   private checkUnauthenticatedFrame(): void {
     const declaredBytes = this.reader.undeliveredBytes;
     if (!this.isReading || declaredBytes <= UNAUTHENTICATED_FRAME_BYTES_MAX) return;
-    this.abortOnBadFrame(
-      `A frame declares ${declaredBytes} bytes, at most ${UNAUTHENTICATED_FRAME_BYTES_MAX} are allowed before authentication`,
+    this.abortUnauthenticated(
+      'protocol',
+      `A frame declares ${declaredBytes} bytes, but at most ${UNAUTHENTICATED_FRAME_BYTES_MAX} are allowed before authentication. Check the client's security.protocol and the size of its token.`,
     );
   }
 

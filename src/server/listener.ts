@@ -3,6 +3,7 @@ import { createServer } from 'node:net';
 import type { Clock, Log } from '../../actors/ports.ts';
 import type { AuthenticationGate } from '../security/listener/authentication-gate.ts';
 import type { TlsAcceptor } from '../security/listener/tls-acceptor.ts';
+import type { SecurityRecorder } from '../security/security-recorder.ts';
 import type { Session } from '../security/session.ts';
 import { Capacity } from './capacity.ts';
 import type { ConnectionLimits } from './connection.ts';
@@ -33,6 +34,7 @@ export type ListenerOptions = {
   readonly tls?: TlsAcceptor | undefined;
   /** The gate that guards the handlers of `dispatch`, if clients must use SASL. */
   readonly gate?: AuthenticationGate | undefined;
+  readonly recorder?: SecurityRecorder | undefined;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics?: ServerMetrics;
@@ -199,12 +201,13 @@ class OpenListener implements Listener {
   }
 
   private serve(socket: Socket, session?: Session): void {
-    const { dispatch, limits, gate, clock, log, metrics } = this.options;
+    const { dispatch, limits, gate, recorder, clock, log, metrics } = this.options;
     const connection = new Connection({
       capacity: this.capacity,
       socket,
       session,
       requiresSasl: gate !== undefined,
+      recorder,
       listener: this.info,
       dispatch,
       limits,

@@ -131,11 +131,14 @@ export function validateFrameLength(length: number, frameBytesMax: number): void
   );
 }
 
+/** Whether the bytes begin with the header of a TLS handshake or alert record. */
+export function looksLikeTls([first, second]: Buffer): boolean {
+  return (first === TLS_HANDSHAKE || first === TLS_ALERT) && second === TLS_MAJOR;
+}
+
 /** Returns a hint for the error message if the length prefix looks like TLS or HTTP. */
 function protocolHint(prefix: Buffer): string {
-  const [first, second] = prefix;
-  const isTls = (first === TLS_HANDSHAKE || first === TLS_ALERT) && second === TLS_MAJOR;
-  if (isTls)
+  if (looksLikeTls(prefix))
     return ': the peer appears to use TLS, but this connection is plaintext. Use the same security.protocol on both sides.';
   if (prefix.equals(HTTP)) return ': this is HTTP, perhaps the admin port';
   return '';

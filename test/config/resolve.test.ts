@@ -71,7 +71,7 @@ describe('resolveConfig()', () => {
       'group.streams.max.size = "many" (a.properties, line 1): expected an integer from 1 to 2147483647',
       'port = "70000" (a.properties, line 2): expected an integer from 0 to 65535',
       'not.a.setting.at.all (a.properties, line 3): unknown setting',
-      'HEADGATE_STORE = "disk" (environment): expected level or memory',
+      'HEADGATE_STORE = "disk" (environment): expected level, kafka or memory',
       'group.streams.sesion.timeout.ms (command line): unknown setting. ' +
         'Did you mean group.streams.session.timeout.ms?',
       'protocol.profile = "kip2" (command line): expected kip or kafka',

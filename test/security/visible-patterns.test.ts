@@ -20,6 +20,21 @@ function setUp(hasVerdicts: boolean) {
   return { clock, patterns, search: patterns.search(['.*'], 'g') };
 }
 
+describe("a takeover's search through VisiblePatterns", () => {
+  it('does not reveal how many topics match', async () => {
+    const unusable = { kind: 'unusable', reason: '12345 topics match' } as const;
+    const patterns = new VisiblePatterns(
+      { search: async () => unusable },
+      { allows: () => false },
+      new ManualClock(),
+    );
+    expect(await patterns.search(['.*'])).to.deep.equal({
+      ...unusable,
+      reason: 'a pattern matches too many topics',
+    });
+  });
+});
+
 describe("a shard's search through VisiblePatterns", () => {
   it("uses the rights of the group's next heartbeat", async () => {
     const { patterns, search } = setUp(true);

@@ -395,6 +395,7 @@ export async function deleteGroups(
 
 function describeDeleteError(error: string): string {
   if (error === 'NON_EMPTY_GROUP') return 'the group still has members';
+  if (error === 'GROUP_AUTHORIZATION_FAILED') return 'the user needs DELETE on the group';
   return error === 'GROUP_ID_NOT_FOUND'
     ? 'the group does not exist'
     : 'no error message from the broker';

@@ -1,4 +1,5 @@
 import type { RequestInput, ResponseOf } from '../../wire/apis.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
 import { GROUP_RESOURCE } from '../admin.ts';
 import { ClientError, firstEntry, throwIfError } from '../client-error.ts';
 import type { ClusterClient } from '../cluster-client.ts';
@@ -54,10 +55,11 @@ export function coordinatorLink(
         ],
       });
       const { errorCode, configs } = firstEntry(results, 'DescribeConfigs');
-      throwIfError(
-        { errorCode, errorMessage: hint },
-        `read the session timeout of group "${groupId}"`,
-      );
+      const errorMessage =
+        errorCode === ERROR_CODES.GROUP_AUTHORIZATION_FAILED
+          ? 'Grant the user DESCRIBE_CONFIGS on the group, or pass sessionTimeoutMs'
+          : hint;
+      throwIfError({ errorCode, errorMessage }, `read the session timeout of group "${groupId}"`);
       const timeoutMs = Number(configs.find(({ name }) => name === SESSION_TIMEOUT_CONFIG)?.value);
       if (timeoutMs > 0) return timeoutMs;
       throw new ClientError(

@@ -13,6 +13,7 @@ import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { PlaceholderIdentity } from '../placeholder/requests.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { readPrefix } from '../proxy/request-prefix.ts';
+import type { AuthorizeGroup } from '../security/authorization-layer.ts';
 import {
   placeholderFault,
   translateUpstreamError,
@@ -23,6 +24,8 @@ export type OffsetCommitsDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly forwarder: Forwarder;
   readonly placeholders: Placeholders;
+  /** Undefined unless clients authenticate with SASL. */
+  readonly authorizeGroup?: AuthorizeGroup | undefined;
   /** Topic metadata, which validation depends on. */
   readonly topics: Pick<UpstreamTopics, 'ensureCached' | 'refineError'>;
   /** Locks on the partitions that have a commit in flight. */
@@ -77,7 +80,8 @@ export class OffsetCommits {
 
   /**
    * Forwards a commit whose version is too old to decode. If the commit is for a streams group that
-   * has members, closes the connection instead, because the commit cannot be validated.
+   * has members, closes the connection instead, because the commit cannot be validated. An
+   * unauthorized client must not learn that, so its commit is forwarded for the cluster to deny.
    */
   private async forwardOldVersion(
     request: IncomingRequest,
@@ -85,7 +89,10 @@ export class OffsetCommits {
   ): Promise<HandlerResult> {
     const groupId = readPrefix(request, (reader) => reader.str());
     const { error, state = 'Empty' } = await this.deps.coordinator().streamsGroup(groupId);
-    if (error !== 'NONE' || state !== 'Empty') return 'close';
+    if (error !== 'NONE' || state !== 'Empty') {
+      const denial = await this.deps.authorizeGroup?.(request, 'OffsetCommit', groupId);
+      if (denial !== ERROR_CODES.GROUP_AUTHORIZATION_FAILED) return 'close';
+    }
     const forwarded = this.deps.forwarder.forward(request);
     releaseNext();
     return forwarded;
@@ -118,6 +125,8 @@ export class OffsetCommits {
     body: CommitBody,
     releaseNext: () => void,
   ): Promise<ErrorCodes> {
+    const denial = await this.deps.authorizeGroup?.(request, name, body.groupId);
+    if (denial) return forAllPartitions(body.topics, denial);
     // Fetch any uncached topics first. Otherwise validation would report them as missing.
     if (!(await this.deps.topics.ensureCached(body.topics.map((topic) => topic.name)))) {
       return forAllPartitions(body.topics, LOADING);

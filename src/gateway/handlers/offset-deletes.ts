@@ -8,6 +8,7 @@ import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
 import { groupErrorCode } from '../placeholder/failure.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
+import type { AuthorizeGroup } from '../security/authorization-layer.ts';
 import { translateUpstreamError } from './commit-errors.ts';
 import { partitionKey } from './offset-commits.ts';
 
@@ -15,6 +16,8 @@ export type OffsetDeleteDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly forwarder: Forwarder;
   readonly placeholders: Placeholders;
+  /** Undefined unless clients authenticate with SASL. */
+  readonly authorizeGroup?: AuthorizeGroup | undefined;
   /** Topic metadata, which validation depends on. */
   readonly topics: Pick<UpstreamTopics, 'ensureCached' | 'refineError'>;
 };
@@ -50,10 +53,18 @@ export function offsetDeleteHandler(deps: OffsetDeleteDependencies): Handler {
 }
 
 async function deleteStreamsOffsets(
-  { coordinator, forwarder, placeholders, topics: metadata }: OffsetDeleteDependencies,
+  {
+    coordinator,
+    forwarder,
+    placeholders,
+    topics: metadata,
+    authorizeGroup,
+  }: OffsetDeleteDependencies,
   request: IncomingRequest,
   { groupId, topics }: Body,
 ): Promise<ResponseInput<'OffsetDelete'>> {
+  const denial = await authorizeGroup?.(request, 'OffsetDelete', groupId);
+  if (denial) return { errorCode: denial };
   // These topics are usually in no topology, so their metadata may not be cached.
   if (!(await metadata.ensureCached(topics.map(({ name }) => name)))) return { errorCode: LOADING };
   const validation = await coordinator().validateOffsetDelete({

@@ -8,6 +8,7 @@ import { ZERO_UUID } from '../../wire/reader.ts';
 import type { KeyedLocks } from '../placeholder/keyed-locks.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
+import type { AuthorizeGroup } from '../security/authorization-layer.ts';
 import { translateUpstreamError } from './commit-errors.ts';
 import { partitionKey } from './offset-commits.ts';
 
@@ -15,6 +16,8 @@ export type OffsetFetchDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly forwarder: Forwarder;
   readonly placeholders: Placeholders;
+  /** Undefined unless clients authenticate with SASL. */
+  readonly authorizeGroup?: AuthorizeGroup | undefined;
   /** The partition locks that `OffsetCommits` holds while a commit is in flight. */
   readonly locks: KeyedLocks;
 };
@@ -57,7 +60,7 @@ export function offsetFetchHandler(deps: OffsetFetchDependencies): Handler {
       const body = decodeBody('OffsetFetch', request);
       const validated = await Promise.all(
         requestedGroups(body, apiVersion).map((group) =>
-          validateGroup(deps, group, body.requireStable),
+          validateGroup(deps, request, group, body.requireStable),
         ),
       );
       if (validated.every(({ validation }) => validation === 'foreign')) {
@@ -80,7 +83,8 @@ export function offsetFetchHandler(deps: OffsetFetchDependencies): Handler {
 }
 
 async function validateGroup(
-  { coordinator, placeholders, locks }: OffsetFetchDependencies,
+  { coordinator, placeholders, locks, authorizeGroup }: OffsetFetchDependencies,
+  request: IncomingRequest,
   group: Group,
   requireStable: boolean,
 ): Promise<ValidatedGroup> {
@@ -90,6 +94,8 @@ async function validateGroup(
     return { group, validation: errorCode(error), lockedPartitions: NO_PARTITIONS };
   }
   if (state === undefined) return { group, validation: 'foreign', lockedPartitions: NO_PARTITIONS };
+  const denial = await authorizeGroup?.(request, 'OffsetFetch', groupId);
+  if (denial) return { group, validation: denial, lockedPartitions: NO_PARTITIONS };
   const topics = group.topics?.map(({ name, partitionIndexes: partitions }) => ({
     name,
     partitions,

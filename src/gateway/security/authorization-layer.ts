@@ -2,6 +2,7 @@ import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import { invariant } from '../../../machines/model/errors.ts';
 import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
 import type { Right } from '../../security/authorize.ts';
+import { requiredRights } from '../../security/required-rights.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { apis, type RequestInput, type RequestOf } from '../../wire/apis.ts';
@@ -22,6 +23,28 @@ export type AuthorizationLayerDependencies = {
   readonly authorizer: ClusterAuthorizer;
   readonly coordinator: () => GroupCoordinator;
 };
+
+/**
+ * Checks the right that an API needs on a group, and resolves to NONE or to the error code for the
+ * client. A handler calls this when it finds a streams group, because the group may have been
+ * created after the request passed the {@link AuthorizationLayer}.
+ */
+export type AuthorizeGroup = (
+  request: IncomingRequest,
+  api: GuardedApi,
+  groupId: string,
+) => Promise<number>;
+
+/**
+ * These requests need more rights if one of their groups is created during the probes. Their
+ * handlers would deny a right that was not probed, so the rights are determined a second time.
+ */
+const RECHECKED_APIS: readonly GuardedApi[] = [
+  'StreamsGroupDescribe',
+  'DescribeGroups',
+  'ConsumerGroupDescribe',
+  'DeleteGroups',
+];
 
 /**
  * Obtains the cluster's verdicts before the gateway answers any part of a request itself. Without
@@ -50,18 +73,14 @@ export class AuthorizationLayer {
     return table;
   }
 
-  /**
-   * Authorizes a member's request for a group that became local only after the request had passed
-   * this layer. Resolves to NONE or to the error code for the client.
-   */
-  async requireRead(request: IncomingRequest, groupId: string): Promise<number> {
-    const rights: Right[] = [{ operation: 'READ', type: 'GROUP', name: groupId }];
+  readonly authorizeGroup: AuthorizeGroup = async (request, api, groupId) => {
+    const rights = requiredRights(api, 'GROUP', [groupId]);
     const outcome = await this.#deps.authorizer.fetch(request, rights);
     if (outcome !== 'decided') return retriableError(outcome);
     return this.#denied(request, rights).length === 0
       ? ERROR_CODES.NONE
       : ERROR_CODES.GROUP_AUTHORIZATION_FAILED;
-  }
+  };
 
   #guardHeartbeats(handler: Handler): Handler {
     const { authorizer } = this.#deps;
@@ -98,8 +117,21 @@ export class AuthorizationLayer {
   }
 
   async #fetchVerdicts<N extends GuardedApi>(api: N, body: RequestOf<N>, request: IncomingRequest) {
+    const { authorizer } = this.#deps;
+    const rights = await this.#neededRights(api, body, request);
+    const isAdmitted =
+      api === 'Heartbeat' && rights.every(({ name }) => authorizer.admitsMember(request, name));
+    const outcome: FetchOutcome = isAdmitted ? 'decided' : await authorizer.fetch(request, rights);
+    if (outcome !== 'decided' || !RECHECKED_APIS.includes(api)) return { rights, outcome };
+    const probed = new Set(rights.map(rightKey));
+    const current = await this.#neededRights(api, body, request);
+    const added = current.filter((right) => !probed.has(rightKey(right)));
+    return { rights: current, outcome: await authorizer.fetch(request, added) };
+  }
+
+  #neededRights<N extends GuardedApi>(api: N, body: RequestOf<N>, request: IncomingRequest) {
     const { authorizer, coordinator } = this.#deps;
-    const rights = await NEEDED_RIGHTS[api](body, {
+    return NEEDED_RIGHTS[api](body, {
       api,
       apiVersion: request.apiVersion,
       coordinator: coordinator(),
@@ -107,12 +139,6 @@ export class AuthorizationLayer {
         (await authorizer.prepare(request, wanted)) &&
         this.#denied(request, wanted, 'filter').length === 0,
     });
-    const isAdmitted =
-      api === 'Heartbeat' && rights.every(({ name }) => authorizer.admitsMember(request, name));
-    return {
-      rights,
-      outcome: isAdmitted ? 'decided' : await authorizer.fetch(request, rights),
-    } as const;
   }
 
   async #enforce<N extends GuardedApi>(
@@ -144,6 +170,10 @@ export class AuthorizationLayer {
       ({ operation, type, name }) => !authorizer.allows(connection, operation, type, name, purpose),
     );
   }
+}
+
+function rightKey({ operation, type, name }: Right): string {
+  return `${operation} ${type} ${name}`;
 }
 
 function readGroupUnlessJoining(reader: Reader): string | undefined {

@@ -110,8 +110,8 @@ export class ClusterAuthorizer implements Authorizer {
 
   /**
    * Whether an existing member may heartbeat without waiting for a probe. An expired verdict is
-   * refreshed in the background, and stays valid while the broker does not respond. A verdict that
-   * was left unused for a second cache period is not trusted.
+   * refreshed in the background, and stays valid while the broker does not respond. If no refresh
+   * has started within twice the cache time, the member must wait for a new verdict.
    */
   admitsMember(request: IncomingRequest, groupId: string): boolean {
     const { clock, cacheMs, log } = this.#deps;

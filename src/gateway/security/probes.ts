@@ -110,7 +110,7 @@ export class Probes {
 
   async #group(operation: Operation, groupId: string): Promise<ProbeResult> {
     if (isConfigOperation(operation)) return this.#groupConfigs(operation, groupId);
-    // The handlers reject an empty id with a permanent error, which is better than endless retries.
+    // An empty id counts as allowed, so that the handler rejects it and the client stops retrying.
     const invalidId = groupId === '' ? [INVALID_GROUP_ID] : [];
     if (operation === 'READ') {
       const { errorCode } = await this.#send('Heartbeat', { groupId, ...PROBE_MEMBER });

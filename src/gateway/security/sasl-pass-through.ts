@@ -6,8 +6,8 @@ import type { Forwarder } from '../proxy/forward.ts';
 
 type Mechanism = {
   /**
-   * Whether a response without an error code completes the exchange. The code alone proves nothing:
-   * a broker also sends it with SCRAM's first challenge and with the rejection of a bearer token.
+   * Whether a response without an error code completes the exchange. A broker also reports no
+   * error with SCRAM's first challenge, and when it rejects a bearer token.
    */
   readonly isComplete: (round: number, response: string) => boolean;
   /** Extracts the user from the client's first message. The name is used only in logs. */

@@ -19,12 +19,6 @@ export type TlsAcceptorOptions = {
 
 type OnSecure = (socket: TLSSocket, session: Session) => void;
 
-type Handshake = {
-  readonly succeed: OnSecure;
-  /** Closes the socket. A failure without a detail is not recorded. */
-  readonly fail: (reason: FailureReason, detail: string | undefined) => void;
-};
-
 /**
  * Runs TLS handshakes on sockets that a TCP listener has accepted. The listener can therefore apply
  * its connection limit before any cryptographic work is done.
@@ -32,7 +26,8 @@ type Handshake = {
 export class TlsAcceptor {
   readonly #options: TlsAcceptorOptions;
   readonly #server: Server;
-  readonly #handshakes = new WeakMap<Socket, Handshake>();
+  /** The callbacks of the handshakes in progress, by {@link connectionKey}. */
+  readonly #handshakes = new Map<string, OnSecure>();
 
   constructor(options: TlsAcceptorOptions) {
     const { context, clientAuth } = options;
@@ -45,49 +40,72 @@ export class TlsAcceptor {
     context.onChange((material) => this.#server.setSecureContext(material.options));
     this.#server.on('secureConnection', (socket) => this.#handleSecure(socket));
     this.#server.on('tlsClientError', (error, socket) =>
-      this.#handshakeOf(socket)?.fail('tls', describeTlsFailure(error, socket)),
+      this.#fail(socket, 'tls', describeTlsFailure(error, socket)),
     );
+    // Node.js reports a rejected certificate after closing the socket, which then knows its address
+    // only if it was read before. This event provides the socket in time. The key is not used.
+    this.#server.on('keylog', (_key, socket) => void socket.remoteAddress);
   }
 
   /** Calls `onSecure` if the handshake succeeds in time, and otherwise closes the socket. */
   accept(socket: Socket, onSecure: OnSecure): void {
-    const { recorder, clock, timeoutMs } = this.#options;
-    const client = clientHost(socket.remoteAddress);
-    const fail: Handshake['fail'] = (reason, detail) => {
+    const { clock, timeoutMs } = this.#options;
+    const key = connectionKey(socket);
+    if (key === undefined) {
       socket.destroy();
-      if (detail !== undefined)
-        recorder.authenticationFailed({ port: 'client', reason, client, detail });
-    };
+      return;
+    }
     const cancelDeadline = clock.after(timeoutMs, () =>
-      fail('timeout', `The TLS handshake was not complete after ${timeoutMs} ms.`),
+      this.#fail(socket, 'timeout', `The TLS handshake was not complete after ${timeoutMs} ms.`),
     );
-    socket.once('close', cancelDeadline);
+    const finish = () => {
+      cancelDeadline();
+      // A new connection can reuse the key before this socket's `close` event.
+      if (this.#handshakes.get(key) === succeed) this.#handshakes.delete(key);
+    };
+    socket.once('close', finish);
     // A client that closes its side cannot finish the handshake, so its socket is released at once.
     socket.allowHalfOpen = false;
     const succeed: OnSecure = (secureSocket, session) => {
-      cancelDeadline();
+      finish();
       secureSocket.allowHalfOpen = true;
       onSecure(secureSocket, session);
     };
-    this.#handshakes.set(socket, { succeed, fail });
+    this.#handshakes.set(key, succeed);
     this.#server.emit('connection', socket);
   }
 
   #handleSecure(socket: TLSSocket): void {
-    const handshake = this.#handshakeOf(socket);
+    const key = connectionKey(socket);
+    const succeed = key === undefined ? undefined : this.#handshakes.get(key);
     const certificate = socket.getPeerX509Certificate();
     // Renegotiation is expensive, and could replace the certificate that gave the principal.
     socket.disableRenegotiation();
     socket.on('error', () => socket.destroy());
-    if (certificate === undefined) handshake?.succeed(socket, ANONYMOUS_SESSION);
-    else if (!socket.authorized) handshake?.fail('tls', describeRejectedCertificate(socket));
-    else handshake?.succeed(socket, { principal: principalOf(certificate), generation: 0 });
+    if (succeed === undefined) socket.destroy();
+    else if (certificate === undefined) succeed(socket, ANONYMOUS_SESSION);
+    else if (!socket.authorized) this.#fail(socket, 'tls', describeRejectedCertificate(socket));
+    else succeed(socket, { principal: principalOf(certificate), generation: 0 });
   }
 
-  /** Node.js has no public way to find the TCP socket of a TLS socket that has already closed. */
-  #handshakeOf(socket: TLSSocket): Handshake | undefined {
-    return this.#handshakes.get((socket as TLSSocket & { _parent: Socket })._parent);
+  /** Closes the socket. A failure without a detail is not recorded. */
+  #fail(socket: Socket, reason: FailureReason, detail: string | undefined): void {
+    const client = clientHost(socket.remoteAddress);
+    socket.destroy();
+    if (detail !== undefined)
+      this.#options.recorder.authenticationFailed({ port: 'client', reason, client, detail });
   }
+}
+
+/** Returns a key that a TLS socket shares with its TCP socket, or undefined if the client is gone. */
+function connectionKey({
+  remoteAddress,
+  remotePort,
+  localAddress,
+  localPort,
+}: Socket): string | undefined {
+  if (remoteAddress === undefined) return undefined;
+  return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
 }
 
 /** Formats the subject as Kafka does (RFC 2253). Node.js escapes the values, but lists them in reverse. */

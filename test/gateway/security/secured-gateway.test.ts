@@ -4,6 +4,7 @@ import { type RunningCoordinator, startCoordinator } from '../../../src/app/coor
 import { resolveConfig } from '../../../src/config/resolve.ts';
 import { type GuardedApi, NEEDED_RIGHTS } from '../../../src/gateway/security/needed-rights.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
+import { reply } from '../../../src/server/api-handler.ts';
 import { RESOURCE_TYPES } from '../../../src/server/handlers/config-resources.ts';
 import { type ApiName, apis, type RequestInput } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
@@ -22,6 +23,7 @@ import { waitFor } from '../../support/wait-for.ts';
 
 const { NONE, GROUP_AUTHORIZATION_FAILED, TOPIC_AUTHORIZATION_FAILED } = ERROR_CODES;
 const HEARTBEAT = 'StreamsGroupHeartbeat';
+const API_VERSION_OFFSET = 6;
 const READS_IN = { sourceTopics: ['in'] };
 
 describe('a gateway in front of a cluster with SASL and ACLs', () => {
@@ -49,6 +51,11 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
     cluster = await FakeCluster.open(systemClock);
     for (const [name, count] of Object.entries({ in: 1, other: 1, 'p-open': 2, 'p-hidden': 5 }))
       cluster.setTopic(name, count);
+    for (const broker of cluster.brokers)
+      broker.versions = new Map(broker.versions).set(apis.OffsetCommit.key, {
+        min: 0,
+        max: apis.OffsetCommit.maxVersion,
+      });
     security = new FakeSecurity(cluster);
     const { config } = resolveConfig({
       flags: {
@@ -178,6 +185,79 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       expect(await join(/alice DESCRIBE TOPIC/)).to.equal(TOPIC_AUTHORIZATION_FAILED);
       expect(placeholderJoins()).not.to.include('late');
       expect(await join(undefined)).to.equal(NONE);
+    });
+
+    /** Makes the broker answer its next FindCoordinator, the DESCRIBE probe, after a group is created. */
+    function createDuringProbe(groupId: string): void {
+      const broker = cluster.broker(1);
+      const { intercept } = broker;
+      broker.intercept = async (request, next) => {
+        if (request.apiKey === apis.FindCoordinator.key) {
+          broker.intercept = intercept;
+          await call(await connect('owner'), HEARTBEAT, joinRequest(groupId, 'm', READS_IN));
+        }
+        return intercept(request, next);
+      };
+    }
+
+    it('describes a group that is created during the probe', async () => {
+      createDuringProbe('new');
+      const { groups } = await call(await connect('alice'), 'StreamsGroupDescribe', {
+        groupIds: ['new'],
+      });
+      expect(groups.map(({ errorCode }) => errorCode)).to.deep.equal([NONE]);
+    });
+
+    it('does not reveal the members of a forbidden group that is created during the probe', async () => {
+      security.denied = /alice \w+ GROUP private/;
+      createDuringProbe('private');
+      const response = await call(await connect('alice'), 'OffsetFetch', {
+        groups: [{ groupId: 'g' }, { groupId: 'private', memberId: 'm', memberEpoch: 99 }],
+      });
+      expect(errorsOf('OffsetFetch', response)).to.deep.equal(['GROUP_AUTHORIZATION_FAILED']);
+    });
+
+    for (const api of ['OffsetCommit', 'TxnOffsetCommit', 'OffsetFetch', 'OffsetDelete'] as const) {
+      it(`denies ${api} for a group that is created just after the layer looked for it`, async () => {
+        security.denied = /bob/;
+        const client = await connect('bob');
+        const { coordinator } = gateway;
+        const { view, streamsGroup } = coordinator;
+        // The group is missing for the first lookup only.
+        coordinator.view = (id) => (id === 'g' ? undefined : view.call(coordinator, id));
+        coordinator.streamsGroup = async () => {
+          Object.assign(coordinator, { view, streamsGroup });
+          return { error: 'NONE', state: undefined };
+        };
+        expect(errorsOf(api, await call(client, api, requests[api]))).to.deep.equal([
+          'GROUP_AUTHORIZATION_FAILED',
+        ]);
+      });
+    }
+
+    it('does not reveal through OffsetCommit version 0 that a forbidden group has members', async () => {
+      security.denied = /bob/;
+      const broker = cluster.broker(1);
+      const { intercept } = broker;
+      broker.intercept = (request, next) =>
+        request.apiKey === apis.OffsetCommit.key
+          ? reply('OffsetCommit', { ...request, apiVersion: 2 }, {})
+          : intercept(request, next);
+      async function isAnswered(user: string, groupId: string): Promise<boolean> {
+        const client = await connect(user);
+        // The codec lacks version 0, but the gateway reads only the group id, which comes first.
+        const frame = client.request('OffsetCommit', 2, { groupId });
+        frame.writeInt16BE(0, API_VERSION_OFFSET);
+        client.write(frame);
+        return (await client.take(1)).length === 1;
+      }
+      const answers = await Promise.all([
+        isAnswered('bob', 'absent'),
+        isAnswered('bob', 'g'),
+        isAnswered('alice', 'g'),
+      ]);
+      broker.intercept = intercept;
+      expect(answers).to.deep.equal([true, true, false]);
     });
 
     it('forwards the requests of other groups without a probe', async () => {

@@ -148,7 +148,8 @@ describe('AuthenticationGate', () => {
   it('rejects a large frame from its length alone before authentication (SEC-9)', async () => {
     client.write(largeList().subarray(0, 10));
     await client.closed;
-    expect(JSON.stringify(server.log.lines)).to.contain('allowed before authentication');
+    expect(server.failures.map(({ reason }) => reason)).to.deep.equal(['protocol']);
+    expect(server.failures[0]?.detail).to.contain('allowed before authentication');
   });
 
   it('does not extend the deadline for ApiVersions requests', async () => {

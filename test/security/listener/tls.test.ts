@@ -179,10 +179,18 @@ describe('TLS listeners', () => {
 
   it('names the remedy for a TLS client on a plaintext port', async () => {
     server = await openSecureListener({});
-    await connectClient().closed;
-    expect(JSON.stringify(server.log.nonDebugLines)).to.match(
-      /appears to use TLS.*security\.protocol/,
-    );
+    await expectRejected(connectClient(), /TLS on a plaintext port.*security\.protocol/);
+    expect(server.log.nonDebugLines).to.deep.equal([]);
+  });
+
+  it('keeps the deadlines of concurrent handshakes from one host apart', async () => {
+    await start();
+    const client = connectClient();
+    const silent = await WireClient.connect(server.port);
+    await serverName(client);
+    await server.clock.advance(AUTHENTICATION_TIMEOUT_MS);
+    await silent.closed;
+    expect(await serverName(client)).to.equal('first');
   });
 
   it('counts a socket against the connection limit until its handshake deadline', async () => {

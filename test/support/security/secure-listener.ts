@@ -61,6 +61,7 @@ export async function openSecureListener(options: {
     limits: { ...TEST_LIMITS, connectionsMax },
     gate: backend && gate,
     tls: tls && new TlsAcceptor({ ...shared, ...tls }),
+    recorder,
     capacity,
     clock,
     log,
