@@ -5,7 +5,7 @@ import type { Config } from '../config/config.ts';
 import type { GroupOwnership } from '../gateway/placeholder/placeholder.ts';
 import { followClaims, groupOwnership } from '../ha/ownership/shard-claims.ts';
 import type { Instance } from '../ha/ownership/shard-directory.ts';
-import { ShardOwnership } from '../ha/ownership/shard-ownership.ts';
+import { type CheckPeers, ShardOwnership } from '../ha/ownership/shard-ownership.ts';
 import { systemClock } from '../lib/clock.ts';
 import { storeNames } from '../store/kafka/format.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
@@ -18,11 +18,8 @@ export type HighAvailability = {
   readonly ownership: ShardOwnership;
   readonly groups: GroupOwnership;
   /** Joins the other instances and loads this instance's shards. */
-  start(addresses: Omit<Instance, 'id'>): Promise<void>;
+  start(addresses: Omit<Instance, 'id'>, checkPeers: CheckPeers): Promise<void>;
 };
-
-/** The settings from which every instance derives the same address for a broker. */
-const SHARED_SETTINGS: readonly string[] = ['gateway.first.node.id', 'gateway.port.base'];
 
 /** Returns undefined unless the store is in Kafka. The getters are not called before `start`. */
 export function createHighAvailability(dependencies: {
@@ -51,14 +48,18 @@ export function createHighAvailability(dependencies: {
     groupId,
     ownership,
     groups: groupOwnership(sharedLog, shards),
-    start(addresses) {
+    start(addresses, checkPeers) {
       followClaims(sharedLog, shards());
-      return ownership.start({ ...addresses, settingsDigest: digestSharedSettings(config) });
+      return ownership.start(
+        { ...addresses, settingsDigest: digestSharedSettings(config) },
+        checkPeers,
+      );
     },
   };
 }
 
-function digestSharedSettings({ settings }: Config): string {
-  const texts = SHARED_SETTINGS.map((shared) => settings.find(({ name }) => name === shared)?.text);
-  return createHash('sha256').update(JSON.stringify(texts)).digest('base64url');
+/** Covers the settings from which every instance derives the same address for a broker. */
+function digestSharedSettings({ values }: Config): string {
+  const shared = [values['gateway.first.node.id'] ?? 0, values['gateway.port.base']];
+  return createHash('sha256').update(JSON.stringify(shared)).digest('base64url');
 }

@@ -6,7 +6,7 @@ import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import type { Gateway } from '../gateway/gateway.ts';
 import { routes } from '../gateway/routing.ts';
 import { advertisedPeerHost } from '../ha/peer/advertised-peer-host.ts';
-import { checkRunningInstances } from '../ha/peer/check-running-instances.ts';
+import { checkInstances, checkRunningInstances } from '../ha/peer/check-running-instances.ts';
 import { type ConnectOptions, connectToPeer } from '../ha/peer/connect-to-peer.ts';
 import type { PeerHandlers } from '../ha/peer/peer-channel.ts';
 import { PeerServer } from '../ha/peer/peer-server.ts';
@@ -155,7 +155,9 @@ export class Relay {
     const port = await this.#server.listen({ host, port: values['ha.peer.port'] });
     const peer = { host: values['ha.peer.advertised.host'] ?? advertisedPeerHost(host), port };
     log.info({ address: formatHostPort(peer) }, 'Accepting connections from other instances');
-    await ha.start({ peer, advertised });
+    await ha.start({ peer, advertised }, (instances) =>
+      checkInstances(instances, this.#connectOptions),
+    );
   }
 
   /** Hands the shards over and closes the peer port. This instance's clients are still relayed. */

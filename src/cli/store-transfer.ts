@@ -90,20 +90,32 @@ async function withClient(
   }
 }
 
-/** The settings include `gateway.addresses`, so that clients find each broker at its old port. */
-function formatSettings(
-  { store, listen, upstream }: Config,
-  stored: readonly StoredAddress[],
-): string {
+/** The settings let clients find each broker at its old port. */
+function formatSettings(config: Config, stored: readonly StoredAddress[]): string {
+  const lines = ['store=kafka', `ha.name=${config.store.name}`, ...portSettings(config, stored)];
+  return lines.map((line) => `  ${line}\n`).join('');
+}
+
+/** Prefers `gateway.first.node.id`, which names no host and therefore suits every instance. */
+function portSettings({ listen, upstream }: Config, stored: readonly StoredAddress[]): string[] {
+  const configured = [...(upstream?.gatewayAddresses ?? [])];
+  const [firstNodeId, ...others] = new Set(stored.map(({ nodeId, index }) => nodeId - index));
+  const followsBootstrapPort = stored.every(({ index, port }) => port === listen.port + 1 + index);
+  if (configured.length === 0) {
+    if (firstNodeId === undefined) return [];
+    if (followsBootstrapPort && others.length === 0 && firstNodeId >= 0)
+      return [`gateway.first.node.id=${firstNodeId}`];
+  }
   const addresses = new Map([
     ...stored.map(({ nodeId, port }) => [nodeId, { host: listen.host, port }] as const),
-    ...(upstream?.gatewayAddresses ?? []),
+    ...configured,
   ]);
   const pairs = Array.from(
     addresses,
     ([nodeId, address]) => `${nodeId}=${formatHostPort(address)}`,
   );
-  const lines = ['store=kafka', `ha.name=${store.name}`];
-  if (pairs.length > 0) lines.push(`gateway.addresses=${pairs.join(',')}`);
-  return lines.map((line) => `  ${line}\n`).join('');
+  return [
+    '# An instance listens on these addresses, so adjust the hosts if necessary.',
+    `gateway.addresses=${pairs.join(',')}`,
+  ];
 }

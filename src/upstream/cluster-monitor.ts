@@ -53,7 +53,8 @@ export class ClusterMonitor {
   /**
    * Waits until the cluster responds. Returns false if the monitor was closed first.
    *
-   * @throws If the store belongs to another cluster, or on any failure if `failFast` is set.
+   * @throws If the store belongs to another cluster, if the settings give a broker no valid port,
+   *   or on any failure if `failFast` is set.
    */
   async connect(failFast: boolean): Promise<boolean> {
     const { pool, store } = this.#deps;
@@ -72,7 +73,7 @@ export class ClusterMonitor {
         const needsAdvice = error.fault === 'unreachable' && findSecurityError(error) === undefined;
         const advice = needsAdvice ? '. Check upstream.bootstrap.servers.' : '';
         const failure = new UpstreamError(error.fault, error.message + advice, { cause: error });
-        if (failFast) throw failure;
+        if (failFast || isPortOutOfRange(error)) throw failure;
         this.#warn(failure, 'Upstream cannot be reached yet');
         await this.#sleep(Math.min(RETRY_FIRST_MS * 2 ** attempt, RETRY_MAX_MS));
       }
@@ -143,4 +144,9 @@ export class ClusterMonitor {
       };
     });
   }
+}
+
+/** A port that is in use can become free, but only a change of settings corrects an invalid one. */
+function isPortOutOfRange({ cause }: UpstreamError): boolean {
+  return cause instanceof Error && 'code' in cause && cause.code === 'ERANGE';
 }

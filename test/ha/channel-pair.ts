@@ -5,7 +5,12 @@ import { PeerChannel, type PeerHandlers } from '../../src/ha/peer/peer-channel.t
 export const SILENCE_MAX_MS = 10_000;
 
 /** Connects two channels in memory. Corking an end's socket makes that end appear frozen. */
-export function channelPair(clock: Clock, nearHandlers: PeerHandlers, farHandlers: PeerHandlers) {
+export function channelPair(
+  clock: Clock,
+  nearHandlers: PeerHandlers,
+  farHandlers: PeerHandlers,
+  callsMax?: number,
+) {
   const createEnd = (handlers: PeerHandlers, other: () => Duplex) => {
     const writes: Buffer[] = [];
     const socket = new Duplex({
@@ -21,7 +26,7 @@ export function channelPair(clock: Clock, nearHandlers: PeerHandlers, farHandler
     return {
       socket,
       writes,
-      channel: new PeerChannel(socket, { handlers, clock, silenceMaxMs: SILENCE_MAX_MS }),
+      channel: new PeerChannel(socket, { handlers, clock, callsMax, silenceMaxMs: SILENCE_MAX_MS }),
     };
   };
   const near = createEnd(nearHandlers, (): Duplex => far.socket);

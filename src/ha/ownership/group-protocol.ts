@@ -9,6 +9,8 @@ import type { Instance } from './shard-directory.ts';
 export type InstanceMetadata = Instance & {
   /** A digest of the settings that must be equal on all instances. */
   readonly settingsDigest: string;
+  /** True once the instance has checked that the others accept it, until it stops. */
+  readonly isAdmitted?: boolean;
 };
 
 /** What an instance sends in JoinGroup. */

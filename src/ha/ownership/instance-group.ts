@@ -37,7 +37,7 @@ type Membership = {
   state: 'joining' | 'stable' | 'ended';
   memberId: string;
   generationId: number | undefined;
-  /** A monotonic time at which the current or next rebalance had not yet started. */
+  /** When the group was last known to be stable. Any later rebalance started after this time. */
   stableAtMs: number;
 };
 
@@ -119,7 +119,7 @@ export class InstanceGroup {
     const { upstream, groupId, clock, sessionTimeoutMs } = this.#options;
     let succeededAtMs = clock.monotonicMs();
     let isRunning = true;
-    // Once the condition has been false, a later call of this method is responsible for it.
+    // This loop never resumes. If the condition becomes true again, the caller starts a new loop.
     const shouldContinue = () => (isRunning &&= condition());
     const repeat = async (coordinator: BrokerRequester) => {
       while (shouldContinue()) {

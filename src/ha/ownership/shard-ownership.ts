@@ -22,6 +22,9 @@ export type ShardOwnershipOptions = Omit<InstanceGroupOptions, 'protocolName'> &
   readonly shards: () => Pick<ShardRegistry, 'all' | 'drain'>;
 };
 
+/** Rejects if these instances refuse connections from this one. */
+export type CheckPeers = (instances: readonly Instance[]) => Promise<void>;
+
 /** How long a shard may finish its writes before a handover. Unloading it earlier is also safe. */
 const DRAIN_MS = 250;
 const LEAVE_TIMEOUT_MS = 2_000;
@@ -36,7 +39,8 @@ export class ShardOwnership implements ShardDirectory {
   readonly #options: ShardOwnershipOptions;
   readonly #lease: Lease;
   readonly #listeners: (() => void)[] = [];
-  #state: 'starting' | 'running' | 'stopped' = 'starting';
+  /** An instance is `admitted` after its peer check, and `running` from its first lease. */
+  #state: 'joining' | 'admitted' | 'running' | 'stopped' = 'joining';
   #group: InstanceGroup | undefined;
   #map = NO_SHARD_MAP;
 
@@ -77,20 +81,29 @@ export class ShardOwnership implements ShardDirectory {
    * Joins the instance group. Resolves once the instance holds the lease and has attempted to load
    * the shards of its first assignment.
    *
+   * @param checkPeers must succeed before any shard loads. Its rejection is passed on.
    * @throws UpstreamError if the cluster's ACLs or settings do not allow the instance to join.
    */
-  start(self: Omit<InstanceMetadata, 'id'>): Promise<void> {
+  start(self: Omit<InstanceMetadata, 'id' | 'isAdmitted'>, checkPeers?: CheckPeers): Promise<void> {
     if (this.#state === 'stopped') return Promise.resolve();
     const instance = { ...self, id: this.selfId };
     const options = { ...this.#options, protocolName: protocolName(this.#options.shardCount) };
     this.#unloadAll();
     return new Promise((resolve, reject) => {
       this.#group = new InstanceGroup(options, {
-        subscription: () => encode({ instance, shards: this.assignedShards() }),
+        subscription: () =>
+          encode({
+            instance: { ...instance, isAdmitted: this.#isAdmitted },
+            shards: this.assignedShards(),
+          }),
         assign: (subscriptions) => encode(this.#assign(subscriptions)),
-        assigned: (assignment) => this.#apply(assignment, instance),
+        assigned: async (assignment) => {
+          const next = await this.#apply(assignment, instance);
+          if (this.#state === 'joining') await this.#admit(checkPeers).catch(reject);
+          return next;
+        },
         renewed: (untilMs) => {
-          if (this.#state === 'stopped') return;
+          if (!this.#isAdmitted) return;
           this.#lease.extendTo(untilMs);
           const loading = this.#loadAssigned();
           if (this.#state === 'running' || !this.#lease.isHeld()) return;
@@ -115,6 +128,22 @@ export class ShardOwnership implements ShardDirectory {
     await shards().drain(shards().all, DRAIN_MS);
     this.#lease.end();
     await withTimeout(clock, LEAVE_TIMEOUT_MS, this.#group.leave());
+  }
+
+  get #isAdmitted(): boolean {
+    return this.#state === 'admitted' || this.#state === 'running';
+  }
+
+  /**
+   * Checks this instance against the admitted ones. If all instances are new, they check against the
+   * first in the shard map, so that two instances never both exit because of each other.
+   */
+  async #admit(checkPeers: CheckPeers | undefined): Promise<void> {
+    const { instances } = this.#map;
+    const admitted = instances.filter(({ isAdmitted }) => isAdmitted);
+    const references = admitted.length > 0 ? admitted : instances.slice(0, 1);
+    await checkPeers?.(references.filter(({ id }) => id !== this.selfId));
+    if (this.#state === 'joining') this.#state = 'admitted';
   }
 
   #assign(encoded: readonly Buffer[]): ShardMap {
@@ -158,8 +187,9 @@ export class ShardOwnership implements ShardDirectory {
   }
 
   /**
-   * A load fences the shard's current writer, even a rightful one. It therefore starts only when the
-   * coordinator has just confirmed the membership, which also paces the loads after failed writes.
+   * A load fences whichever instance is writing the shard, even its real owner. This method is
+   * therefore called only just after the coordinator has confirmed the membership. As a result, a
+   * shard whose writes keep failing reloads at most once per heartbeat.
    */
   async #loadAssigned(): Promise<void> {
     if (this.#state === 'stopped' || !this.#lease.isHeld()) return;

@@ -27,6 +27,8 @@ export type ChannelOptions = {
   readonly handlers: PeerHandlers;
   /** The channel closes if the peer sends nothing for this long, for example while it is frozen. */
   readonly silenceMaxMs: number;
+  /** The limit on calls in flight, in each direction. */
+  readonly callsMax?: number | undefined;
   readonly clock: Clock;
 };
 
@@ -39,8 +41,7 @@ type PendingCall = {
 
 /** The interval of pings and deadline checks. One timer serves all calls. */
 const TICK_MS = 500;
-/** The limit on calls in flight, in each direction. */
-export const CALLS_MAX = 100_000;
+const DEFAULT_CALLS_MAX = 100_000;
 /** New calls fail while more than this many bytes are waiting to be sent. */
 const CONGESTED_BYTES = 64 * 1024 * 1024;
 /** Results cannot be refused, so the channel closes if they pile up beyond this size. */
@@ -56,6 +57,7 @@ export class PeerChannel {
   readonly closed: Promise<string>;
   readonly #socket: Duplex;
   readonly #options: ChannelOptions;
+  readonly #callsMax: number;
   readonly #splitter = new FrameSplitter(FRAME_BYTES_MAX);
   readonly #pending = new Map<number, PendingCall>();
   readonly #outgoing: Buffer[] = [];
@@ -70,6 +72,7 @@ export class PeerChannel {
   constructor(socket: Duplex, options: ChannelOptions) {
     this.#socket = socket;
     this.#options = options;
+    this.#callsMax = options.callsMax ?? DEFAULT_CALLS_MAX;
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
     });
@@ -83,7 +86,7 @@ export class PeerChannel {
   call<M extends Method>(method: M, body: Params<M>, timeoutMs: number): Promise<Result<M>> {
     return new Promise((resolve, reject) => {
       if (this.#state === 'closed') throw new PeerError('unsent', 'The peer is not connected');
-      if (this.#pending.size >= CALLS_MAX || this.#unsentBytes > CONGESTED_BYTES) {
+      if (this.#pending.size >= this.#callsMax || this.#unsentBytes > CONGESTED_BYTES) {
         throw new PeerError('unsent', 'Too many requests are waiting for the peer');
       }
       const callId = this.#nextCallId();
@@ -181,7 +184,7 @@ export class PeerChannel {
     try {
       const handler = method && this.#options.handlers[method];
       if (handler === undefined) throw new Error('The peer does not support this request');
-      if (type === 'call' && this.#callsBeingServed > CALLS_MAX)
+      if (type === 'call' && this.#callsBeingServed > this.#callsMax)
         throw new Error('The peer is overloaded');
       const result = await handler(body as never, this);
       if (type === 'call') this.#send({ type: 'result', method, callId, body: result });

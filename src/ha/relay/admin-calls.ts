@@ -21,7 +21,7 @@ export type BufferedResponse = HttpResponse & { readonly body: Buffer };
 
 /** This is the admin server's own response timeout. */
 const TIMEOUT_MS = 10_000;
-/** The limit for requests that ask all instances, and that go on without a frozen one. */
+/** A request to all instances waits this long for each, then omits those that have not responded. */
 export const SURVEY_TIMEOUT_MS = 3_000;
 
 /**
@@ -101,7 +101,7 @@ export class AdminCalls {
     return { response: response ? { ...response, headers } : null };
   }
 
-  /** The shards are checked twice, because the groups of an unloaded shard seem not to exist. */
+  /** Discards the response if a shard unloaded meanwhile, because its groups would be missing. */
   async #run(
     shards: readonly number[],
     route: Route,

@@ -7,7 +7,7 @@ import { ALL_KEYS, encodeHeader, HEADER_KEY, keyOf, prefixes, toJson } from '../
 import { LevelKeyValues } from '../level/level-key-values.ts';
 import { createStore } from '../recovery/create-store.ts';
 import { StoreError } from '../store-error.ts';
-import { decodeJournalValue, FIRST_SHARD, toLayoutValue } from './format.ts';
+import { decodeJournalValue, FIRST_SHARD, requireNoImport, toLayoutValue } from './format.ts';
 import { PartitionReader } from './partition-reader.ts';
 import { ShardSnapshot } from './shard-snapshot.ts';
 import type { StoreClient } from './store-client.ts';
@@ -57,6 +57,7 @@ export async function readAsLevelEntries(
     const text = `Cannot find a store in the topic ${client.names.stateTopic}. Check ha.name.`;
     throw new StoreError('foreign', text);
   }
+  requireNoImport(claim, client.names);
   const identity = encodeGatewayIdentity({ upstream: clusterId, storeId: claim.storeId });
   async function* chunks(): AsyncGenerator<readonly Entry[]> {
     yield [[HEADER_KEY, encodeHeader(client.shardCount)], identity];

@@ -32,7 +32,13 @@ export const CLAIM_KEY = uint16Key(RECORD_TYPES.claim);
 export type StoredRecord = { readonly key: Buffer; readonly value: Buffer | null };
 
 /** The JSON value of a claim record. */
-export type Claim = { readonly format: number; readonly shards: number; readonly storeId: string };
+export type Claim = {
+  readonly format: number;
+  readonly shards: number;
+  readonly storeId: string;
+  /** Set in the first shard while an import has not committed its records. */
+  readonly importing?: true;
+};
 
 /** The JSON value of a journal record: an entry, or a count of entries that are missing. */
 export type JournalValue = {
@@ -56,14 +62,18 @@ export function storeNames(name: string) {
   };
 }
 
-export function encodeClaim(shards: number, storeId: string): StoredRecord {
-  const claim: Claim = { format: KAFKA_FORMAT_VERSION, shards, storeId };
+export function encodeClaim(
+  shards: number,
+  storeId: string,
+  flags?: Pick<Claim, 'importing'>,
+): StoredRecord {
+  const claim: Claim = { format: KAFKA_FORMAT_VERSION, shards, storeId, ...flags };
   return { key: CLAIM_KEY, value: toJson(claim) };
 }
 
 /** @throws StoreError if the claim is invalid, or has a newer format or another shard count. */
 export function decodeClaim(value: Buffer | undefined, topic: string, shardCount: number): Claim {
-  const { format, shards, storeId } = parseObject<Claim>(value);
+  const { format, shards, storeId, importing } = parseObject<Claim>(value);
   if (typeof format === 'number' && format > KAFKA_FORMAT_VERSION) {
     const text = `Cannot use the topic ${topic}: it has format version ${format}, but this build supports up to ${KAFKA_FORMAT_VERSION}. Upgrade Headgate.`;
     throw new StoreError('newerFormat', text);
@@ -76,7 +86,17 @@ export function decodeClaim(value: Buffer | undefined, topic: string, shardCount
     const text = `Cannot use the topic ${topic}: it was written with offsets.topic.num.partitions=${shards}, not ${shardCount}. Restore the setting or use a different ha.name.`;
     throw new StoreError('wrongShardCount', text);
   }
-  return { format, shards, storeId };
+  return { format, shards, storeId, ...(importing && { importing }) };
+}
+
+/** @throws StoreError if the first shard's claim shows a running or interrupted import. */
+export function requireNoImport(
+  { importing }: Claim,
+  { stateTopic, journalTopic }: StoreNames,
+): void {
+  if (!importing) return;
+  const text = `Cannot use the topic ${stateTopic}: an import has not finished. If it was interrupted, run "headgate store import" again, or delete ${stateTopic} and ${journalTopic} to start without any groups.`;
+  throw new StoreError('locked', text);
 }
 
 /** Returns the shard that stores a layout key, or undefined if the state topic does not hold it. */

@@ -13,6 +13,7 @@ import { readShard } from './export-store.ts';
 import {
   encodeClaim,
   encodeJournalRecord,
+  FIRST_SHARD,
   type StoredRecord,
   shardOfKey,
   toStoredRecord,
@@ -71,9 +72,13 @@ export async function importStore(
     await requireExactPartitionCount(client);
     await validateTopic(client, names.stateTopic);
     if (!hasJournal) await createJournalTopic(client, brokerCount, options.journalBounds);
-    const written = await copy(client, await readContents(source, shardCount), storeId);
-    await Promise.all(written.map((contents) => verify(client, contents)));
     const header = encodeMovedHeader(shardCount, names.stateTopic);
+    const wasImported = isDeepStrictEqual(await source.get(HEADER_KEY), header);
+    const written = await copy(client, await readContents(source, shardCount), {
+      storeId,
+      wasImported,
+    });
+    await Promise.all(written.map((contents) => verify(client, contents)));
     await source.write([{ type: 'put', key: HEADER_KEY, value: header }], { sync: true });
     return {
       stateRecords: written.reduce((sum, { state }) => sum + state.length, 0),
@@ -154,7 +159,7 @@ function toJournalRecord([key, value]: Entry): StoredRecord | undefined {
 async function copy(
   client: StoreClient,
   shards: readonly ShardContents[],
-  storeId: string,
+  { storeId, wasImported }: { readonly storeId: string; readonly wasImported: boolean },
 ): Promise<ShardContents[]> {
   const { stateTopic, journalTopic, importTransaction } = client.names;
   const producer = new TransactionalProducer(client, {
@@ -164,12 +169,13 @@ async function copy(
   });
   // This aborts the transaction of an interrupted import, which would block the reads below.
   await producer.initialize();
-  const planned = await Promise.all(shards.map((contents) => plan(client, contents)));
+  const planned = await Promise.all(shards.map((contents) => plan(client, contents, wasImported)));
   const claim = encodeClaim(client.shardCount, storeId);
+  const stateBytesMax = await validateTopic(client, stateTopic);
   const writes = [
     {
       topic: stateTopic,
-      messageBytesMax: await validateTopic(client, stateTopic),
+      messageBytesMax: stateBytesMax,
       partitions: planned.map(({ state }) => [
         claim,
         ...state.map(([key, value]) => toStoredRecord({ type: 'put', key, value })),
@@ -185,6 +191,12 @@ async function copy(
     requireFit(partitions.flat(), topic, messageBytesMax);
   // A frozen instance is no longer in the group, but it could still write when it resumes.
   await Promise.all(shards.map(({ shard }) => shardProducer(client, shard).initialize()));
+  // Without this marker, instances would mistake an interrupted import for an empty store. The claim
+  // in the next transaction replaces it.
+  const marker = encodeClaim(client.shardCount, storeId, { importing: true });
+  await producer.addPartitions(stateTopic, [FIRST_SHARD]);
+  await producer.send({ topic: stateTopic, partition: FIRST_SHARD }, [marker], stateBytesMax);
+  await producer.commit();
   for (const { topic, partitions, messageBytesMax } of writes) {
     await producer.addPartitions(topic, [...partitions.keys()]);
     await Promise.all(
@@ -201,11 +213,18 @@ async function copy(
  * Checks that a shard is empty, or holds exactly what an earlier import wrote. A journal partition
  * that has records is left as it is, so that no entry appears twice.
  */
-async function plan(client: StoreClient, contents: ShardContents): Promise<ShardContents> {
+async function plan(
+  client: StoreClient,
+  contents: ShardContents,
+  wasImported: boolean,
+): Promise<ShardContents> {
   const { stateTopic, journalTopic } = client.names;
   const existing = await readShard(client, contents.shard);
   if (existing.length > 0 && !isDeepStrictEqual(existing, contents.state)) {
-    const text = `Cannot import into the topic ${stateTopic}: it already holds other state. Use a different ha.name, or delete ${stateTopic} and ${journalTopic} to discard that state.`;
+    const reason = wasImported
+      ? 'the directory has already been imported, and the topic has changed since. Start the instances with store=kafka.'
+      : `it already holds other state. Use a different ha.name, or delete ${stateTopic} and ${journalTopic} to discard that state.`;
+    const text = `Cannot import into the topic ${stateTopic}: ${reason}`;
     throw new StoreError('foreign', text);
   }
   const hasJournal = (await readJournal(client, contents.shard)).length > 0;

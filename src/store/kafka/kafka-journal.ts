@@ -68,6 +68,8 @@ export class KafkaJournal implements JournalPort, JournalReader {
     if (this.#isClosed || this.#options.bytesMax === 0) return;
     const dropped = this.#pending.add(entry);
     if (dropped !== undefined) this.#drop([lossOf(dropped)], 'the write buffer is full');
+    // A running flush takes the entry. Further flushes would pile up while Kafka rejects writes.
+    if (this.#flushing !== undefined) return;
     this.#cancelTimer ??= this.#options.client.clock.after(
       FLUSH_AFTER_MS,
       () => void this.#flush(),
@@ -123,11 +125,15 @@ export class KafkaJournal implements JournalPort, JournalReader {
   async #flush(): Promise<void> {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
-    while (this.#pending.size > 0 || this.#flushing !== undefined) {
-      this.#flushing ??= this.#writeEntries(this.#pending.take(WRITE_MAX)).finally(() => {
-        this.#flushing = undefined;
-      });
-      await this.#flushing;
+    if (this.#pending.size > 0) this.#flushing ??= this.#writeUntilEmpty();
+    await this.#flushing;
+  }
+
+  async #writeUntilEmpty(): Promise<void> {
+    try {
+      while (this.#pending.size > 0) await this.#writeEntries(this.#pending.take(WRITE_MAX));
+    } finally {
+      this.#flushing = undefined;
     }
   }
 

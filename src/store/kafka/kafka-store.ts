@@ -2,7 +2,7 @@ import type { Log } from '../../../actors/ports.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import type { JournalBounds } from '../level/level-journal.ts';
 import { StoreError, singleLineMessage } from '../store-error.ts';
-import { FIRST_SHARD, isBrokerConfig } from './format.ts';
+import { FIRST_SHARD, isBrokerConfig, requireNoImport } from './format.ts';
 import { KafkaJournal } from './kafka-journal.ts';
 import { KafkaLog } from './kafka-log.ts';
 import { ShardSnapshot } from './shard-snapshot.ts';
@@ -14,6 +14,7 @@ import {
   findTopics,
   requireExactPartitionCount,
   validateTopic,
+  warnIfUnderReplicated,
 } from './topics.ts';
 import { shardProducer } from './transactional-producer.ts';
 
@@ -49,6 +50,8 @@ export async function openKafkaStore(
   const brokerConfigs = new ShardSnapshot(client, FIRST_SHARD, isBrokerConfig);
   const claim = await brokerConfigs.update('stable');
   if (claim === undefined) await requireExactPartitionCount(client);
+  else requireNoImport(claim, client.names);
+  await warnIfUnderReplicated(client, brokerCount, log);
   if (!hasJournal) await createJournalTopic(client, brokerCount, journalBounds);
   const messageBytesMax = await validateTopic(client, journalTopic);
   await shardProducer(client, FIRST_SHARD).checkAccess();

@@ -1,5 +1,6 @@
 /** Creates and validates the topics of the Kafka store. */
 
+import type { Log } from '../../../actors/ports.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import type { JournalBounds } from '../level/level-journal.ts';
 import { StoreError } from '../store-error.ts';
@@ -138,7 +139,30 @@ export function validateTopic(client: StoreClient, topic: string): Promise<numbe
   });
 }
 
-/** Until a claim records the shard count, the state topic's partition count stands for it. */
+/**
+ * Warns if the state topic is less durable than the cluster allows. That is also the case if Headgate
+ * created the topic before all brokers had started.
+ */
+export async function warnIfUnderReplicated(
+  client: StoreClient,
+  brokerCount: number,
+  log: Log,
+): Promise<void> {
+  if (brokerCount < REPLICATION_FACTOR) return;
+  const topic = client.names.stateTopic;
+  const [{ partitions }, configs] = await client.retry(`use the topic ${topic}`, () =>
+    Promise.all([client.describeTopic(topic), describeConfigs(client, topic)]),
+  );
+  const replicas = Math.min(...partitions.map(({ replicaNodes }) => replicaNodes.length));
+  const minInSyncReplicas = Number(configs.get('min.insync.replicas') ?? replicas);
+  if (replicas >= REPLICATION_FACTOR && minInSyncReplicas > 1) return;
+  log.warn(
+    { topic, replicas, minInSyncReplicas },
+    `The failure of one broker can lose group state or make it unavailable. Give the topic ${topic} ${REPLICATION_FACTOR} replicas and min.insync.replicas=2.`,
+  );
+}
+
+/** A topic without a claim records no shard count, so its partition count must match exactly. */
 export async function requireExactPartitionCount(client: StoreClient): Promise<void> {
   const {
     shardCount,

@@ -1,11 +1,18 @@
 import { expect } from 'chai';
 import type { PeerError } from '../../../src/ha/peer/peer-error.ts';
-import { decodeFrame, encodeFrame, type PeerFrame } from '../../../src/ha/peer/protocol.ts';
+import {
+  decodeFrame,
+  encodeFrame,
+  FRAME_BYTES_MAX,
+  type PeerFrame,
+} from '../../../src/ha/peer/protocol.ts';
 import { WireError } from '../../../src/wire/wire-error.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 import { channelPair, SILENCE_MAX_MS } from '../channel-pair.ts';
 
+const CALLS_MAX = 10;
+const REFUSED = 'unsent: Too many requests are waiting for the peer';
 const describeError = ({ fault, message }: PeerError) => `${fault}: ${message}`;
 
 /** Returns a pair of channels, and a call that the far end answers after a delay. */
@@ -20,6 +27,7 @@ function open() {
           clock.after(Number(groupId), () => resolve({ revision: `after ${groupId}` })),
         ),
     },
+    CALLS_MAX,
   );
   const call = (delayMs: number, timeoutMs = 60_000) =>
     pair.near.channel
@@ -52,6 +60,55 @@ describe('PeerChannel', () => {
     await clock.advance(SILENCE_MAX_MS + 500);
     expect(await result).to.equal('lost: The peer has sent nothing for 10000 ms');
     expect(await call(0)).to.equal('unsent: The peer is not connected');
+  });
+
+  it('refuses calls beyond the limit until earlier ones have ended', async () => {
+    const { near, clock, call } = open();
+    near.socket.cork();
+    for (let count = 1; count < CALLS_MAX; count++) void call(0, 1);
+    const results = [call(0, 1), call(0, 1)];
+    await clock.advance(500);
+    results.push(call(0, 1));
+    await clock.advance(500);
+    const sent = 'lost: The peer did not respond in time';
+    expect(await Promise.all(results)).to.deep.equal([sent, REFUSED, sent]);
+  });
+
+  it('fails a call while it is serving too many', async () => {
+    const clock = new ManualClock();
+    const never = new Promise<never>(() => {});
+    const { near } = channelPair(clock, {}, { addresses: () => never }, CALLS_MAX);
+    const frame = encodeFrame({ type: 'call', method: 'addresses', callId: 0, body: {} });
+    near.socket.write(Buffer.alloc(CALLS_MAX * frame.length, frame));
+    const result = near.channel.call('addresses', {}, 1).catch(describeError);
+    await clock.advance(500);
+    expect(await result).to.equal('lost: The peer is overloaded');
+  });
+
+  it('refuses calls, and later closes, as unsent bytes pile up', async () => {
+    const { near, clock, call } = open();
+    const mebibyte = Buffer.alloc(1024 * 1024);
+    const callAfterQueueing = async (mebibytes: number) => {
+      for (let count = 0; count < mebibytes; count++) near.socket.write(mebibyte);
+      await clock.advance(500);
+      const result = call(0, 1);
+      await clock.advance(500);
+      return result;
+    };
+    near.socket.cork();
+    expect(await callAfterQueueing(63)).to.equal('lost: The peer did not respond in time');
+    expect(await callAfterQueueing(1)).to.equal(REFUSED);
+    expect(await callAfterQueueing(256)).to.equal('unsent: The peer is not connected');
+    expect(await near.channel.closed).to.equal('The peer is not reading its responses');
+  });
+
+  it('refuses a call that is too large, and stays open', async () => {
+    const { near, clock, call } = open();
+    const params = { connectionId: 1, frame: Buffer.alloc(FRAME_BYTES_MAX) };
+    const results = [near.channel.call('upstreamForward', params, 1).catch(describeError), call(0)];
+    await clock.advance(500);
+    expect(await results[0]).to.match(/^unsent: .*the limit between instances/);
+    expect(await results[1]).to.equal('after 0');
   });
 
   it('completes the calls in flight before an orderly close', async () => {

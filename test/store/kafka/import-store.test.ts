@@ -50,6 +50,17 @@ const importError = async (...args: Parameters<typeof runImport>) =>
   String(await rejectionOf(runImport(...args)));
 const openFolder = (folder: string) => LevelKeyValues.open({ folder, shardCount: 2 });
 
+/** Calls `action` just before the records are committed. An earlier commit marks the import. */
+function interceptFinalCommit(instance: KafkaInstance, action: () => void): void {
+  instance.interceptNext('EndTxn', (commitMarker) => {
+    instance.interceptNext('EndTxn', (commitRecords) => {
+      action();
+      return commitRecords();
+    });
+    return commitMarker();
+  });
+}
+
 describe('importStore', () => {
   it(
     'can be repeated after an interruption at each kind of write, and after success',
@@ -62,6 +73,11 @@ describe('importStore', () => {
         });
         expect(await importError(instance, folder)).to.include('crashed');
       }
+      const unverified = new KafkaInstance(kafka);
+      interceptFinalCommit(unverified, () => {
+        unverified.requestsMax = 0;
+      });
+      expect(await importError(unverified, folder)).to.include('crashed');
       await (await openFolder(folder)).close();
       await runImport(new KafkaInstance(kafka), folder);
       await runImport(new KafkaInstance(kafka), folder);
@@ -69,6 +85,45 @@ describe('importStore', () => {
       expect(String(await rejectionOf(openFolder(folder)))).to.include(
         'it was imported into the topic headgate-state',
       );
+    }),
+  );
+
+  it(
+    'lets nobody use the topic until an interrupted import has been repeated',
+    withExport(async (folder, kafka) => {
+      const instance = new KafkaInstance(kafka);
+      const crashOnceShardIsWritten = () =>
+        instance.interceptNext('Produce', (send) => {
+          const response = send();
+          if (kafka.partition(STATE_TOPIC, 1).endOffset > 0n) instance.requestsMax = 0;
+          else crashOnceShardIsWritten();
+          return response;
+        });
+      crashOnceShardIsWritten();
+      expect(await importError(instance, folder)).to.include('crashed');
+      const expectRefusal = async (use: Promise<unknown>) =>
+        expect(String(await rejectionOf(use))).to.include('an import has not finished');
+      await expectRefusal(new KafkaInstance(kafka).open());
+      // This aborts the import's transaction, as the broker does when it times out.
+      await kafka.request('any', 'InitProducerId', { transactionalId: 'headgate-import' });
+      await expectRefusal(new KafkaInstance(kafka).open());
+      await expectRefusal(
+        exportStore(new KafkaInstance(kafka).client, CLUSTER_ID, join(folder, 'new')),
+      );
+      await runImport(new KafkaInstance(kafka), folder);
+      await expectImported(kafka);
+    }),
+  );
+
+  it(
+    'does not advise deleting the topic if it is newer than the imported directory',
+    withExport(async (folder, kafka) => {
+      await runImport(new KafkaInstance(kafka), folder);
+      const { recordLog } = await new KafkaInstance(kafka).open([1]);
+      await recordLog.append([batchOf(1, epochRecord('g', 7))]);
+      expect(await importError(new KafkaInstance(kafka), folder))
+        .to.include('has already been imported')
+        .and.not.include('delete');
     }),
   );
 
@@ -120,9 +175,8 @@ describe('importStore', () => {
     'leaves the directory usable if the verification fails',
     withExport(async (folder, kafka) => {
       const instance = new KafkaInstance(kafka);
-      instance.interceptNext('EndTxn', (send) => {
+      interceptFinalCommit(instance, () => {
         kafka.partition(STATE_TOPIC, 1).put(encodeRecord(epochRecord('g', 1)).key, null);
-        return send();
       });
       expect(await importError(instance, folder)).to.include('failed verification: shard 1');
       await (await openFolder(folder)).close();

@@ -60,6 +60,28 @@ describe('KafkaJournal', () => {
     }
   });
 
+  it('schedules no further flush while a write is stalled, and catches up afterwards', async () => {
+    const { journal, instance } = await open();
+    const { clock } = instance;
+    let resume = () => {};
+    instance.interceptNext(
+      'Produce',
+      (send) =>
+        new Promise((resolve) => {
+          resume = () => resolve(send());
+        }),
+    );
+    journal.write(journalEntry('g', 1));
+    await clock.settle();
+    // This clock moves forward whenever a short timer is set.
+    const stalledAtMs = clock.monotonicMs();
+    journal.write(journalEntry('g', 2));
+    expect(clock.monotonicMs()).to.equal(stalledAtMs);
+    resume();
+    await clock.settle();
+    expect(await epochs((await open()).journal)).to.deep.equal([1, 2]);
+  });
+
   it('warns about entries that it cannot write, and stores their count later', async () => {
     kafka.createTopic('headgate-state', 2, { 'cleanup.policy': 'compact' });
     kafka.createTopic(JOURNAL_TOPIC, 2, { 'max.message.bytes': '1000' });

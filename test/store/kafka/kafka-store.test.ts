@@ -96,6 +96,23 @@ describe('the Kafka store', () => {
     }
   });
 
+  for (const [brokerCount, replicas, minInSync, warnings] of [
+    [3, 1, 2, 1],
+    [3, 3, 1, 1],
+    [3, 3, 2, 0],
+    [1, 1, 1, 0],
+  ] as const) {
+    it(`${warnings ? 'warns about' : 'accepts'} replication factor ${replicas} with min.insync.replicas=${minInSync} in a cluster of ${brokerCount}`, async () => {
+      kafka.brokerCount = brokerCount;
+      kafka.replicationFactor = replicas;
+      kafka.createTopic(STATE_TOPIC, 2, {
+        'cleanup.policy': 'compact',
+        'min.insync.replicas': String(minInSync),
+      });
+      expect((await open()).instance.log.texts('warn')).to.have.length(warnings);
+    });
+  }
+
   it('ignores surplus partitions only once a claim records the shard count', async () => {
     await open();
     const narrow = () => new KafkaInstance(kafka, 1).open([0]);

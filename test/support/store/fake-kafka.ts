@@ -48,6 +48,9 @@ export class FakeKafka implements Brokers {
   /** If set, a commit is acknowledged but stays invisible until {@link writeMarkers} is called. */
   defersMarkers = false;
   fetchBytesMax = Number.MAX_SAFE_INTEGER;
+  /** These two numbers only appear in Metadata. */
+  brokerCount = 1;
+  replicationFactor = 1;
   #lastId = 0;
 
   /** Executes the request at once. Both messages pass through the codec. */
@@ -104,13 +107,14 @@ export class FakeKafka implements Brokers {
 
   readonly #handlers: Handlers = {
     Metadata: ({ topics }) => ({
-      brokers: [{ nodeId: 1, host: 'localhost', port: 0 }],
+      brokers: nodeIds(this.brokerCount).map((nodeId) => ({ nodeId, host: 'localhost', port: 0 })),
       topics: (topics ?? []).map(({ name }) => {
         const topic = this.topics.get(name ?? '');
         if (topic === undefined) return { name, ...UNKNOWN_TOPIC };
         const partitions = topic.partitions.map((_, partitionIndex) => ({
           partitionIndex,
           leaderId: 1,
+          replicaNodes: nodeIds(this.replicationFactor),
         }));
         return { name, topicId: topic.topicId, partitions };
       }),
@@ -254,6 +258,10 @@ export class FakeKafka implements Brokers {
       ? { errorCode: ERROR_CODES.INVALID_REQUEST }
       : partition.produce(batch);
   }
+}
+
+function nodeIds(count: number): number[] {
+  return Array.from({ length: count }, (_, index) => index + 1);
 }
 
 function complete(transaction: Transaction, committed: boolean): void {
