@@ -13,6 +13,7 @@ import { MigrationOperator, ScriptedGroup } from '../support/migration/scripted-
 import { classicJoin, PARTITIONS, TOPIC } from '../support/migration/scripted-members.ts';
 import { oracleSkipReason, startKafka } from '../support/oracle.ts';
 import { WireClient } from '../support/server/wire-client.ts';
+import { classicHistoryCases } from './classic-history-cases.ts';
 
 /** Instance `a` has two threads, and `b` is a static member. */
 const INSTANCES = { a: { threads: 2 }, b: { instanceId: 'b' } };
@@ -106,6 +107,8 @@ suite('on Apache Kafka 4.4.0 with default settings', ({ gateway, own }) => {
 
   afterEach(() => group?.kill());
   after(() => direct?.destroy());
+
+  classicHistoryCases(() => cluster);
 
   it('keeps the offsets of source topics and keeps other members out (OM-2 to OM-5)', async () => {
     const groupId = 'protected';
