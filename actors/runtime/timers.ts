@@ -1,14 +1,15 @@
 import type { Clock } from '../ports.ts';
+import { type TimerKey, TimerMap } from './timer-map.ts';
 
 /** An expired timer. The receiver must call {@link Timers.claim} before acting on it. */
 export type FiredTimer<T> = {
-  readonly key: string;
+  readonly key: TimerKey;
   readonly generation: number;
   readonly payload: T;
 };
 
 type Entry<T> = {
-  key: string;
+  key: TimerKey;
   payload: T;
   generation: number;
   delayMs: number;
@@ -27,7 +28,7 @@ const BUCKETS_AHEAD = 6000;
 
 /**
  * The keyed timers of one shard, grouped into time buckets that share one clock timer. Postponing a
- * timer, as every heartbeat does, costs one map lookup.
+ * timer, as every heartbeat does, only updates its entry.
  *
  * An expired timer is queued in the shard's mailbox and may be re-armed or cancelled while it waits
  * there. Re-arming changes the timer's generation number, so {@link claim} can detect both cases.
@@ -35,7 +36,7 @@ const BUCKETS_AHEAD = 6000;
 export class Timers<T> {
   readonly #clock: Clock;
   readonly #onFire: (fired: FiredTimer<T>) => void;
-  readonly #entries = new Map<string, Entry<T>>();
+  readonly #entries = new TimerMap<Entry<T>>();
   readonly #buckets = new Map<number, Entry<T>[]>();
   #generation = 0;
   /** All buckets up to and including this one have been processed. */
@@ -61,23 +62,23 @@ export class Timers<T> {
     return [...this.#buckets.values()].reduce((sum, bucket) => sum + bucket.length, 0);
   }
 
-  has(key: string): boolean {
-    return this.#entries.has(key);
+  has(key: TimerKey): boolean {
+    return this.#entries.get(key) !== undefined;
   }
 
-  remainingMs(key: string): number | undefined {
+  remainingMs(key: TimerKey): number | undefined {
     const entry = this.#entries.get(key);
     return entry && Math.max(0, entry.deadlineMs - this.#clock.monotonicMs());
   }
 
   /** Returns the time since the timer was last armed or rescheduled. */
-  elapsedMs(key: string): number | undefined {
+  elapsedMs(key: TimerKey): number | undefined {
     const entry = this.#entries.get(key);
     return entry && this.#clock.monotonicMs() - (entry.deadlineMs - entry.delayMs);
   }
 
   /** Starts a timer, replacing any timer with the same key. */
-  arm(key: string, delayMs: number, payload: T): void {
+  arm(key: TimerKey, delayMs: number, payload: T): void {
     const entry = this.#entries.get(key);
     if (entry !== undefined) {
       entry.payload = payload;
@@ -103,7 +104,7 @@ export class Timers<T> {
    *
    * @returns false if there is no such timer.
    */
-  reschedule(key: string, delayMs: number): boolean {
+  reschedule(key: TimerKey, delayMs: number): boolean {
     const entry = this.#entries.get(key);
     if (entry === undefined) return false;
     entry.generation = ++this.#generation;
@@ -115,7 +116,7 @@ export class Timers<T> {
     return true;
   }
 
-  cancel(key: string): void {
+  cancel(key: TimerKey): void {
     this.#entries.delete(key);
   }
 

@@ -40,10 +40,8 @@ export class Effects {
     const timers = this.#timers;
     switch (effect.type) {
       case 'armSession': {
-        const { memberId } = effect;
-        const key = sessionKey(groupId, memberId);
-        if (timers.reschedule(key, effect.delayMs)) return;
-        timers.arm(key, effect.delayMs, { type: 'session', groupId, memberId });
+        const key = sessionKey(groupId, effect.memberId);
+        if (!timers.reschedule(key, effect.delayMs)) timers.arm(key, effect.delayMs, key);
         return;
       }
       case 'armRebalance': {

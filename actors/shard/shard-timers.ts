@@ -8,12 +8,16 @@ import type { Timers } from '../runtime/timers.ts';
 import type { GroupEntries } from './messages.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
-// The first letter of a key identifies the kind of timer. Member keys include the length of the
-// group id, so that the ids ("ab", "c") and ("a", "bc") produce different keys.
-export function sessionKey(groupId: string, memberId: string): string {
-  return `s${groupId.length}:${groupId}${memberId}`;
+/** The key of a session timer also serves as its payload. */
+export function sessionKey(
+  groupId: string,
+  memberId: string,
+): Extract<TimerPurpose, { type: 'session' }> {
+  return { type: 'session', groupId, memberId };
 }
 
+// The first letter of the other keys identifies the kind of timer. This key includes the length of
+// the group id, so that the ids ("ab", "c") and ("a", "bc") produce different keys.
 export function rebalanceKey(groupId: string, memberId: string): string {
   return `r${groupId.length}:${groupId}${memberId}`;
 }
@@ -72,7 +76,7 @@ function armGroup(entry: GroupEntry, timers: Timers<TimerPurpose>, context: Deci
     if (effect.type === 'armSession') {
       const key = sessionKey(groupId, effect.memberId);
       if (timers.has(key)) continue;
-      timers.arm(key, effect.delayMs, { type: 'session', groupId, memberId: effect.memberId });
+      timers.arm(key, effect.delayMs, key);
     } else if (effect.type === 'armRebalance') {
       const { memberId, memberEpoch } = effect;
       const purpose = { type: 'rebalance', groupId, memberId, memberEpoch } as const;
