@@ -48,9 +48,9 @@ export function concludeHeartbeat(
 ): HeartbeatResponse {
   const { context } = builder;
   const { request, client } = heartbeat;
-  const { memberId } = request;
   const owned = ownedTasks(request);
-  const stored = builder.member(memberId);
+  const stored = builder.member(request.memberId);
+  const { memberId } = stored;
   const before = heartbeat.resumed ? resumeStaticMember(stored) : stored;
   const after = reconcileMember(builder, before, owned);
   builder.addEffect(sessionTimerEffect(after, context.settings));
@@ -92,7 +92,7 @@ export function concludeHeartbeat(
     (memberTransient.onShortInterval || context.mayShortenInterval);
 
   if (bumpsEndpointEpoch && storesEndpointEpoch) builder.updateTransient({ endpointEpoch });
-  recordResponse(builder, after.memberId, { acknowledged, onShortInterval });
+  recordResponse(builder, memberId, { acknowledged, onShortInterval });
   requestInternalTopics(builder, client);
   return heartbeatResponse({
     member: after,

@@ -172,7 +172,8 @@ export function processHeartbeat(
   { isNew, created, resumed }: Admission,
 ): HeartbeatDecision {
   const { context } = builder;
-  const { memberId } = request;
+  // The stored id is the string that the maps hold, so lookups compare it by reference.
+  const { memberId } = stored;
   const joined = request.memberEpoch === JOIN_EPOCH;
   const wasEmpty = builder.group.members.size === 0;
 
@@ -184,7 +185,7 @@ export function processHeartbeat(
   const metadataHash = updateTopology(builder, request, wasEmpty, reasons);
   validateTaskOffsets(request);
   validateOwnedTasks(request, member, builder.transient.configured, context.behaviour);
-  recordTaskOffsets(builder, request, client);
+  recordTaskOffsets(builder, memberId, request, client);
   // A heartbeat bumps the group epoch at most once.
   if (!bumpIfNeeded(builder, reasons, metadataHash)) maybeAdvanceWarmups(builder, memberId);
   if (joined && wasEmpty) startInitialDelay(builder, request);
@@ -287,10 +288,11 @@ function missingTagsSuffix(member: Member, { rackAwareAssignmentTags }: GroupSet
 /** Stores the reported task offsets and the request version in the member's transient state. */
 function recordTaskOffsets(
   builder: DecisionBuilder,
+  memberId: string,
   request: HeartbeatRequest,
   client: Client,
 ): void {
-  const { memberId, taskOffsets, taskEndOffsets } = request;
+  const { taskOffsets, taskEndOffsets } = request;
   const previous = builder.transientOf(memberId);
   const hasNoOffsets = taskOffsets === null && taskEndOffsets === null;
   if (hasNoOffsets && previous.heartbeatVersion === client.apiVersion) return;

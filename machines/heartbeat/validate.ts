@@ -79,23 +79,24 @@ export function validateOwnedTasks(
   configured: ConfiguredTopology | undefined,
   behaviour: Behaviour,
 ): void {
-  if ((request.activeTasks ?? request.standbyTasks ?? request.warmupTasks) === null) return;
   if (configured === undefined || configured.problem !== undefined) return;
   if (behaviour.topologyUpdates && member.topologyEpoch < configured.topologyEpoch) return;
-  const heldTasks = [member.assigned, member.pendingRevocation];
-  const isHeld = (subtopologyId: string, partition: number) =>
-    heldTasks.some(({ active, standby, warmup }) =>
-      [active, standby, warmup].some((tasks) => hasTask(tasks, subtopologyId, partition)),
-    );
-  for (const list of [request.activeTasks, request.standbyTasks, request.warmupTasks]) {
-    if (list !== null) rejectUnknownTasks(list, configured, isHeld);
-  }
+  const { activeTasks, standbyTasks, warmupTasks } = request;
+  if (activeTasks !== null) rejectUnknownTasks(activeTasks, configured, member);
+  if (standbyTasks !== null) rejectUnknownTasks(standbyTasks, configured, member);
+  if (warmupTasks !== null) rejectUnknownTasks(warmupTasks, configured, member);
+}
+
+function isHeld(member: Member, subtopologyId: string, partition: number): boolean {
+  return [member.assigned, member.pendingRevocation].some(({ active, standby, warmup }) =>
+    [active, standby, warmup].some((tasks) => hasTask(tasks, subtopologyId, partition)),
+  );
 }
 
 function rejectUnknownTasks(
   list: readonly TaskIds[],
   { subtopologies }: ConfiguredTopology,
-  isHeld: (subtopologyId: string, partition: number) => boolean,
+  member: Member,
 ): void {
   for (const { subtopologyId, partitions } of list) {
     const subtopology = subtopologies.find(
@@ -103,7 +104,8 @@ function rejectUnknownTasks(
     );
     const taskCount = subtopology?.taskCount ?? 0;
     const unknownPartition = partitions.find(
-      (candidate) => (candidate < 0 || candidate >= taskCount) && !isHeld(subtopologyId, candidate),
+      (candidate) =>
+        (candidate < 0 || candidate >= taskCount) && !isHeld(member, subtopologyId, candidate),
     );
     if (subtopology === undefined && (unknownPartition !== undefined || partitions.length === 0)) {
       reject(`Subtopology "${subtopologyId}" is not in the topology`);

@@ -167,9 +167,10 @@ function filterTasks<T extends TaskIds>(
   let changed = false;
   for (const entry of a) {
     const other = partitionsOf(b, entry.subtopologyId);
-    const picked = entry.partitions.filter(
-      (partition) => hasNumber(other, partition) === keepCommon,
-    );
+    const isPicked = (partition: number) => hasNumber(other, partition) === keepCommon;
+    const picked = entry.partitions.every(isPicked)
+      ? entry.partitions
+      : entry.partitions.filter(isPicked);
     if (picked.length === entry.partitions.length) {
       result.push(entry);
       continue;
@@ -184,8 +185,9 @@ function filterTasks<T extends TaskIds>(
 function pick<T extends TaskIds>(entry: T, partitions: readonly number[]): T {
   const epochs = (entry as Partial<ActiveTaskIds>).assignmentEpochs;
   if (epochs === undefined) return { ...entry, partitions };
-  const selected = new Set(partitions);
-  const assignmentEpochs = epochs.filter((_, i) => selected.has(entry.partitions[i] ?? -1));
+  const assignmentEpochs = epochs.filter((_, i) =>
+    hasNumber(partitions, entry.partitions[i] ?? -1),
+  );
   return { ...entry, partitions, assignmentEpochs };
 }
 

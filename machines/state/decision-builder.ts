@@ -90,8 +90,9 @@ export class DecisionBuilder {
   }
 
   addEffect(effect: Effect): void {
-    this.#effects ??= [];
-    this.#effects.push(effect);
+    // Most decisions have one effect, and a push to an empty array would reserve space for many.
+    if (this.#effects === undefined) this.#effects = [effect];
+    else this.#effects.push(effect);
   }
 
   /** Adds a line to the decision's journal entry. */

@@ -57,19 +57,24 @@ export class GroupHistory {
     const oldMembers = change.before?.members ?? NO_MEMBERS;
     const newMembers = change.after?.members ?? NO_MEMBERS;
     const events: JournalEvent[] = [];
+    const changes: { memberId: string; before: Member | undefined; after: Member | undefined }[] =
+      [];
+    oldMembers.forEachChange(newMembers, (memberId, before, after) => {
+      changes.push({ memberId, before, after });
+    });
     // Removed members are named first, while they still count as part of the group.
     const names = this.#names.update(oldMembers);
-    oldMembers.forEachChange(newMembers, (memberId, before, after) => {
-      if (before === undefined || after !== undefined) return;
+    for (const { memberId, before, after } of changes) {
+      if (before === undefined || after !== undefined) continue;
       const member = names.identityOf(before);
       const settings = this.#settings.group(entry.groupId);
       const { reason, predicate } = describeRemoval(entry.cause, before, settings);
       events.push(...taskEvents(names.refOf(memberId), before, undefined));
       events.push({ type: 'memberRemoved', member, reason, text: `${member.name} ${predicate}` });
-    });
+    }
     names.update(newMembers);
-    oldMembers.forEachChange(newMembers, (memberId, before, after) => {
-      if (after === undefined) return;
+    for (const { memberId, before, after } of changes) {
+      if (after === undefined) continue;
       const member = names.refOf(memberId);
       if (before === undefined)
         events.push({ type: 'memberJoined', member: names.identityOf(after) });
@@ -77,7 +82,7 @@ export class GroupHistory {
       const from = before?.state ?? 'stable';
       if (from !== after.state)
         events.push({ type: 'memberStateChanged', member, from, to: after.state });
-    });
+    }
     return events;
   }
 
