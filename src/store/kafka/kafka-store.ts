@@ -45,6 +45,7 @@ export async function openKafkaStore(
     const text = `The topic ${stateTopic} has been deleted, but ${journalTopic} still exists. Restore the state with "headgate store import", or delete ${journalTopic} to start without any groups.`;
     throw new StoreError('damaged', text);
   }
+  if (!hasJournal) log.info({ stateTopic, journalTopic }, 'Creating the topics of the Kafka store');
   if (!hasState) await createStateTopic(client, brokerCount);
   await validateTopic(client, stateTopic);
   const brokerConfigs = new ShardSnapshot(client, FIRST_SHARD, isBrokerConfig);

@@ -35,6 +35,14 @@ describe('the Kafka store', () => {
     expect(kafka.topics.get(JOURNAL_TOPIC)?.configs).to.include({ 'retention.ms': '604800000' });
   });
 
+  it('logs that it creates the topics, because no port opens until it has finished', async () => {
+    const stores = [await open(0), await open(1)];
+    expect(stores.map(({ instance }) => instance.log.texts('info'))).to.deep.equal([
+      ['Creating the topics of the Kafka store'],
+      [],
+    ]);
+  });
+
   describe('refuses to open, and changes nothing, with', () => {
     const configure = (topic: string, name: string, value: string) => () =>
       Object.assign(kafka.topics.get(topic)?.configs ?? {}, { [name]: value });
