@@ -1,4 +1,3 @@
-import { ClassicGroupPage } from './classic/classic-group-page.tsx';
 import { useResource } from '../api/use-resource.ts';
 import { EmptyState } from '../components/empty-state.tsx';
 import { Loaded } from '../components/loaded.tsx';
@@ -6,6 +5,7 @@ import { StateBadge } from '../components/state-badge.tsx';
 import { Tab } from '../components/tab.tsx';
 import { Id, Text } from '../components/text.tsx';
 import { groupHref } from '../lib/route.ts';
+import { ClassicGroupPage } from './classic/classic-group-page.tsx';
 import { EpochsView } from './epochs/epochs-view.tsx';
 import { MachinesView } from './machines/machines-view.tsx';
 import { OverviewView } from './overview/overview-view.tsx';
@@ -61,6 +61,8 @@ export function GroupPage({ groupId, view }: Props) {
     </>
   );
   // A group keeps its address when it migrates, so an open page follows it in both directions.
-  const mayBeClassic = resource.data ? resource.data.state === 'Empty' : resource.error !== undefined;
+  const mayBeClassic = resource.data
+    ? resource.data.state === 'Empty'
+    : resource.error !== undefined;
   return mayBeClassic ? <ClassicGroupPage groupId={groupId} view={view} fallback={page} /> : page;
 }

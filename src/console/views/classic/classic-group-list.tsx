@@ -12,21 +12,45 @@ const COLUMNS: readonly Column<ClassicGroupRow>[] = [
     title: 'Group',
     class: 'prose',
     sortKey: ({ groupId }) => groupId,
-    cell: ({ groupId }) => <a href={groupHref(groupId)}><strong><Id>{groupId}</Id></strong></a>,
+    cell: ({ groupId }) => (
+      <a href={groupHref(groupId)}>
+        <strong>
+          <Id>{groupId}</Id>
+        </strong>
+      </a>
+    ),
   },
-  { title: 'State', sortKey: ({ state }) => state, cell: (group) => <ClassicBadge group={group} /> },
+  {
+    title: 'State',
+    sortKey: ({ state }) => state,
+    cell: (group) => <ClassicBadge group={group} />,
+  },
   countColumn('Generation', ({ generation }) => generation),
   countColumn('Processes', ({ processes }) => processes),
   countColumn('Members', ({ members }) => members),
   countColumn('Tasks', ({ tasks }) => tasks),
 ];
 
-export function ClassicGroupList({ list: { groups, total } }: { readonly list: ClassicGroupListResponse }) {
+export function ClassicGroupList({
+  list: { groups, total },
+}: {
+  readonly list: ClassicGroupListResponse;
+}) {
   if (total === 0) return null;
-  const note = total > groups.length ? `The first ${formatNumber(groups.length)} of ${formatNumber(total)}` : 'Coordinated by the cluster';
+  const note =
+    total > groups.length
+      ? `The first ${formatNumber(groups.length)} of ${formatNumber(total)}`
+      : 'Coordinated by the cluster';
   return (
     <Card title="Classic groups" actions={<span class="muted">{note}</span>}>
-      <Table label="Classic groups" prefix="classic-" columns={COLUMNS} rows={groups} rowKey={({ groupId }) => groupId} empty="No group matches the search" />
+      <Table
+        label="Classic groups"
+        prefix="classic-"
+        columns={COLUMNS}
+        rows={groups}
+        rowKey={({ groupId }) => groupId}
+        empty="No group matches the search"
+      />
     </Card>
   );
 }

@@ -30,19 +30,36 @@ export function ClassicGroupPage({ groupId, view, fallback }: Props) {
       {(group) => (
         <>
           <div class="row">
-            <h1><Id>{groupId}</Id></h1>
+            <h1>
+              <Id>{groupId}</Id>
+            </h1>
             <ClassicBadge group={group} />
           </div>
           <p class="notice info">
-            This group uses the classic protocol. The cluster coordinates it, and Headgate observes the requests that pass through the gateway.
+            This group uses the classic protocol. The cluster coordinates it, and Headgate observes
+            the requests that pass through the gateway.
           </p>
-          {group.migrationNotice !== null && <p class="notice warning"><Text>{group.migrationNotice}</Text></p>}
+          {group.migrationNotice !== null && (
+            <p class="notice warning">
+              <Text>{group.migrationNotice}</Text>
+            </p>
+          )}
           <nav class="tabs" aria-label="Views">
             {VIEWS.map(({ name, label }, index) => (
-              <Tab key={name} href={groupHref(groupId, name)} label={label} shortcut={String(index + 1)} isCurrent={name === view} />
+              <Tab
+                key={name}
+                href={groupHref(groupId, name)}
+                label={label}
+                shortcut={String(index + 1)}
+                isCurrent={name === view}
+              />
             ))}
           </nav>
-          {View ? <View group={group} /> : <EmptyState title="A classic group does not have this view" />}
+          {View ? (
+            <View group={group} />
+          ) : (
+            <EmptyState title="A classic group does not have this view" />
+          )}
         </>
       )}
     </Loaded>

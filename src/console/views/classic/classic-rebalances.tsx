@@ -27,9 +27,25 @@ const COLUMNS: readonly Column<ClassicRebalancesResponse['rebalances'][number]>[
     class: 'prose',
     cell: ({ firstEpoch, lastEpoch, moves, moveCount }) => (
       <>
-        <p class="detail">{firstEpoch === lastEpoch ? `Generation ${lastEpoch}` : `Generations ${firstEpoch}–${lastEpoch}`}</p>
-        {moveCount > 0 && <CappedList items={moves} limit={3} layout="lines">{(text) => <p><Text>{text}</Text></p>}</CappedList>}
-        {moveCount > moves.length && <p class="detail">The journal has {formatCount(moveCount - moves.length, 'more move')}.</p>}
+        <p class="detail">
+          {firstEpoch === lastEpoch
+            ? `Generation ${lastEpoch}`
+            : `Generations ${firstEpoch}–${lastEpoch}`}
+        </p>
+        {moveCount > 0 && (
+          <CappedList items={moves} limit={3} layout="lines">
+            {(text) => (
+              <p>
+                <Text>{text}</Text>
+              </p>
+            )}
+          </CappedList>
+        )}
+        {moveCount > moves.length && (
+          <p class="detail">
+            The journal has {formatCount(moveCount - moves.length, 'more move')}.
+          </p>
+        )}
       </>
     ),
   },
@@ -40,7 +56,9 @@ type Props = { readonly history: ClassicRebalancesResponse; readonly actions?: C
 export function ClassicRebalances({ history, actions }: Props) {
   const matches = useSearch();
   const { rebalances } = history;
-  const rows = rebalances.filter(({ triggers, moves }) => matches(...triggers.flatMap(({ text, memberId }) => [text, memberId]), ...moves));
+  const rows = rebalances.filter(({ triggers, moves }) =>
+    matches(...triggers.flatMap(({ text, memberId }) => [text, memberId]), ...moves),
+  );
   return (
     <Card title="Rebalances under the classic protocol" actions={actions}>
       <TimeStrip history={history} />
@@ -50,7 +68,11 @@ export function ClassicRebalances({ history, actions }: Props) {
         columns={COLUMNS}
         rows={rows.toReversed()}
         rowKey={({ startedAtMs, firstEpoch }) => `${startedAtMs} ${firstEpoch}`}
-        empty={rebalances.length === 0 ? 'No rebalance has been observed yet' : 'No rebalance matches the search'}
+        empty={
+          rebalances.length === 0
+            ? 'No rebalance has been observed yet'
+            : 'No rebalance matches the search'
+        }
       />
     </Card>
   );

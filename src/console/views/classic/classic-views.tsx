@@ -20,12 +20,29 @@ type Member = ClassicGroupResponse['assignment'][number];
 type Task = { readonly task: string; readonly active: string[]; readonly standby: string[] };
 
 const MEMBER_COLUMNS: readonly Column<Member>[] = [
-  { title: 'Member', sortKey: ({ name }) => name, cell: ({ name }) => <strong><Id>{name}</Id></strong> },
-  { title: 'Host', sortKey: ({ clientHost }) => clientHost, cell: ({ clientHost }) => <Id>{clientHost.replace(/^\//, '')}</Id> },
+  {
+    title: 'Member',
+    sortKey: ({ name }) => name,
+    cell: ({ name }) => (
+      <strong>
+        <Id>{name}</Id>
+      </strong>
+    ),
+  },
+  {
+    title: 'Host',
+    sortKey: ({ clientHost }) => clientHost,
+    cell: ({ clientHost }) => <Id>{clientHost.replace(/^\//, '')}</Id>,
+  },
   {
     title: 'Last request',
     sortKey: ({ seenAtMs }) => seenAtMs ?? '',
-    cell: ({ seenAtMs }) => (seenAtMs === null ? <span class="badge warning">Not seen by the gateway</span> : <Time atMs={seenAtMs} />),
+    cell: ({ seenAtMs }) =>
+      seenAtMs === null ? (
+        <span class="badge warning">Not seen by the gateway</span>
+      ) : (
+        <Time atMs={seenAtMs} />
+      ),
   },
   tasksColumn('Active', 'active'),
   tasksColumn('Standby or warm-up', 'standby'),
@@ -36,7 +53,12 @@ const TASK_COLUMNS: readonly Column<Task>[] = [
   {
     title: 'Owner',
     sortKey: ({ active }) => active.join(),
-    cell: ({ active }) => (active.length === 0 ? <span class="badge warning">No owner</span> : <Text>{active.join(', ')}</Text>),
+    cell: ({ active }) =>
+      active.length === 0 ? (
+        <span class="badge warning">No owner</span>
+      ) : (
+        <Text>{active.join(', ')}</Text>
+      ),
   },
   { title: 'Standby or warm-up', cell: ({ standby }) => <Text>{standby.join(', ') || '–'}</Text> },
 ];
@@ -45,27 +67,42 @@ function tasksColumn(title: string, role: 'active' | 'standby'): Column<Member> 
   return {
     title,
     sortKey: (member) => member[role].length,
-    cell: (member) => <CappedList items={member[role]} limit={12}>{(task) => <TaskLink task={task} class={role} />}</CappedList>,
+    cell: (member) => (
+      <CappedList items={member[role]} limit={12}>
+        {(task) => <TaskLink task={task} class={role} />}
+      </CappedList>
+    ),
   };
 }
 
 export function ClassicOverview({ group }: Props) {
   const matches = useSearch();
   const rows = group.assignment
-    .filter(({ name, memberId, clientId, clientHost, processId }) => matches(name, memberId, clientId, clientHost, processId))
+    .filter(({ name, memberId, clientId, clientHost, processId }) =>
+      matches(name, memberId, clientId, clientHost, processId),
+    )
     .sort((a, b) => compareNaturally(a.name, b.name));
   return (
     <>
-      <Stats values={{
-        Generation: group.generation,
-        Processes: group.processes,
-        Members: group.members,
-        'Active tasks': group.tasks,
-        'Without owner': group.unownedTasks.length,
-        'Next probing rebalance': group.probingAtMs === null ? null : <Time atMs={group.probingAtMs} />,
-      }} />
+      <Stats
+        values={{
+          Generation: group.generation,
+          Processes: group.processes,
+          Members: group.members,
+          'Active tasks': group.tasks,
+          'Without owner': group.unownedTasks.length,
+          'Next probing rebalance':
+            group.probingAtMs === null ? null : <Time atMs={group.probingAtMs} />,
+        }}
+      />
       <Card title="Members" actions={<Search label="Search members" />}>
-        <Table label="Members" columns={MEMBER_COLUMNS} rows={rows} rowKey={({ memberId }) => memberId} empty={group.members === 0 ? 'The group has no members' : 'No member matches the search'} />
+        <Table
+          label="Members"
+          columns={MEMBER_COLUMNS}
+          rows={rows}
+          rowKey={({ memberId }) => memberId}
+          empty={group.members === 0 ? 'The group has no members' : 'No member matches the search'}
+        />
       </Card>
     </>
   );
@@ -74,12 +111,24 @@ export function ClassicOverview({ group }: Props) {
 export function ClassicTasks({ group }: Props) {
   const matches = useSearch();
   const selected = useRoute().parameters['task'];
-  const rows = tasksOf(group).filter(({ task, active, standby }) => matches(task, ...active, ...standby));
+  const rows = tasksOf(group).filter(({ task, active, standby }) =>
+    matches(task, ...active, ...standby),
+  );
   return (
     <>
-      {selected && <Card title={<Text>{`Task ${selected}`}</Text>}><TaskHistory groupId={group.groupId} task={selected} /></Card>}
+      {selected && (
+        <Card title={<Text>{`Task ${selected}`}</Text>}>
+          <TaskHistory groupId={group.groupId} task={selected} />
+        </Card>
+      )}
       <Card title="Tasks" actions={<Search label="Search tasks" />}>
-        <Table label="Tasks" columns={TASK_COLUMNS} rows={rows} rowKey={({ task }) => task} empty="No tasks were found" />
+        <Table
+          label="Tasks"
+          columns={TASK_COLUMNS}
+          rows={rows}
+          rowKey={({ task }) => task}
+          empty="No tasks were found"
+        />
       </Card>
     </>
   );
@@ -90,7 +139,11 @@ export function ClassicTimeline({ group: { groupId } }: Props) {
   const hosted = useResource('rebalances', { group: groupId }).data;
   return (
     <>
-      <Loaded resource={resource}>{(history) => <ClassicRebalances history={history} actions={<Search label="Search rebalances" />} />}</Loaded>
+      <Loaded resource={resource}>
+        {(history) => (
+          <ClassicRebalances history={history} actions={<Search label="Search rebalances" />} />
+        )}
+      </Loaded>
       {hosted && hosted.rebalances.length > 0 && (
         <Card title="Rebalances under the streams protocol">
           <RebalanceTable groupId={groupId} history={{ ...hosted, epochs: [] }} />
@@ -101,10 +154,14 @@ export function ClassicTimeline({ group: { groupId } }: Props) {
 }
 
 function tasksOf({ assignment, unownedTasks }: ClassicGroupResponse): Task[] {
-  const ids = [...unownedTasks, ...assignment.flatMap(({ active, standby }) => [...active, ...standby])];
+  const ids = [
+    ...unownedTasks,
+    ...assignment.flatMap(({ active, standby }) => [...active, ...standby]),
+  ];
   const tasks = new Map<string, Task>(ids.map((task) => [task, { task, active: [], standby: [] }]));
   for (const member of assignment) {
-    for (const role of ['active', 'standby'] as const) for (const task of member[role]) tasks.get(task)?.[role].push(member.name);
+    for (const role of ['active', 'standby'] as const)
+      for (const task of member[role]) tasks.get(task)?.[role].push(member.name);
   }
   return [...tasks.values()].sort((a, b) => compareNaturally(a.task, b.task));
 }

@@ -1,12 +1,12 @@
-import { ClassicGroupList } from '../classic/classic-group-list.tsx';
-import { EmptyState } from '../../components/empty-state.tsx';
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
+import { EmptyState } from '../../components/empty-state.tsx';
 import { Loaded } from '../../components/loaded.tsx';
 import { Search } from '../../components/search.tsx';
 import { Stats } from '../../components/stats.tsx';
 import { formatCount, formatNumber } from '../../lib/format.ts';
 import { useRoute } from '../../lib/route.ts';
+import { ClassicGroupList } from '../classic/classic-group-list.tsx';
 import { GroupTable } from './group-table.tsx';
 import { NoGroups } from './no-groups.tsx';
 
@@ -18,7 +18,12 @@ export function GroupsPage() {
   const classic = useResource('classic-groups', { search, limit: GROUPS_MAX }).data;
   const { data } = resource;
   const sum = (field: 'members' | 'tasks') =>
-    data ? [...data.groups, ...(classic?.groups ?? [])].reduce((total, group) => total + group[field], 0) : '–';
+    data
+      ? [...data.groups, ...(classic?.groups ?? [])].reduce(
+          (total, group) => total + group[field],
+          0,
+        )
+      : '–';
   // A classic group is in both lists while a streams member waits to take it over.
   const ids = new Set(data?.groups.map(({ groupId }) => groupId));
   const listedTwice = classic?.groups.filter(({ groupId }) => ids.has(groupId)).length ?? 0;
@@ -57,10 +62,15 @@ export function GroupsPage() {
       />
       <Card title="Groups" actions={<Search label="Search groups" />}>
         <Loaded resource={resource}>
-          {(list) =>
-            { if (list.total === 0 && classic?.total) return <EmptyState title="Only classic groups were found" />;
- return list.total === 0 && !search ? <NoGroups list={list} /> : <GroupTable list={list} />; }
-          }
+          {(list) => {
+            if (list.total === 0 && classic?.total)
+              return <EmptyState title="Only classic groups were found" />;
+            return list.total === 0 && !search ? (
+              <NoGroups list={list} />
+            ) : (
+              <GroupTable list={list} />
+            );
+          }}
         </Loaded>
       </Card>
       {classic && <ClassicGroupList list={classic} />}
