@@ -43,8 +43,8 @@ export class BatchWriter {
     for (const bytes of batch) bufferPool.write(socket, bytes);
     if (batch.length > 1) socket.uncork();
     // Clear the array instead of replacing it. A discarded array in the old generation would keep
-    // its buffers alive until the next full garbage collection.
-    batch.length = 0;
+    // its buffers alive until the next full garbage collection. Popping keeps its capacity.
+    while (batch.length > 0) batch.pop();
     this.#batchBytes = 0;
   }
 }
