@@ -33,6 +33,7 @@ threads. Group settings are defaults, except that sessions outlast the other ser
 Kafka has a 4 GB heap, otherwise default JVM options, and four __consumer_offsets partitions.
 
 The last line of output is JSON. To combine runs, append their output to one file for --from.
+A chart is written only with --chart, for example --chart docs/images/comparison.svg.
 The comparison needs an idle Linux machine, JDK 17 and Maven. Row 1 also needs haproxy.
 `;
 
@@ -74,7 +75,7 @@ async function readRows(rows: readonly number[], path: string): Promise<Report> 
 // Ctrl-C also reaches the child processes. Their failure ends the run, which stops the servers.
 process.once('SIGINT', clearProgress);
 
-await runBench('compare', { options, notes }, async ({ rows, quick, chart, from, json }) => {
+await runBench('bench:compare', { options, notes }, async ({ rows, quick, chart, from, json }) => {
   const report = await (from === undefined ? measureRows(rows, quick) : readRows(rows, from));
   if (report.figures.length === 0) throw new Error('There are no results for the selected rows');
   if (!json) console.log(`${formatTable(report)}\n`);

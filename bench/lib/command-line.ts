@@ -81,6 +81,8 @@ export function choiceOption<const Choice extends string, Default extends Choice
  * Runs a benchmark with the arguments of this process, and reports any failure in one line.
  *
  * `--help` prints `notes` below the options.
+ *
+ * @param name A subcommand of `headgate bench`, or an npm script such as `bench:compare`.
  */
 export async function runBench<O extends Options>(
   name: string,
@@ -174,5 +176,6 @@ function formatHelp(name: string, options: Options): string {
       : [`--${key} VALUE`, `${description}: ${expected} (default: ${defaultValue ?? 'see below'})`],
   );
   const legend = formatLegend('Options:', Object.fromEntries(entries));
-  return `Usage: headgate bench ${name} [options]\n\n${legend}`;
+  const command = name.startsWith('bench:') ? `npm run ${name} --` : `headgate bench ${name}`;
+  return `Usage: ${command} [options]\n\n${legend}`;
 }

@@ -5,10 +5,15 @@ import type { Member } from '../../machines/model/member.ts';
 
 const UUID = /([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
 const STREAM_THREAD = /-StreamThread-(\d+)-consumer$/;
-/** A UUID in Kafka's base64 form or standard form, or a classic member id, which ends in a UUID. */
-const GENERATED_ID =
-  /(?<![\w-])(?:\w[\w.-]{0,255}-[0-9a-f-]{36}|[\w-]{22}|[0-9a-f-]{36})(?![\w-])/g;
-const WHOLE_GENERATED_ID = new RegExp(`^${GENERATED_ID.source}$`);
+/** A UUID in Kafka's base64 form or standard form. */
+const STREAMS_ID = String.raw`[\w-]{22}|[0-9a-f-]{36}`;
+/** A client id followed by a UUID. The lookahead spares shorter words the backtracking. */
+const CLASSIC_ID = String.raw`(?=[\w.-]{38})\w[\w.-]{0,255}-[0-9a-f-]{36}`;
+const GENERATED_ID = new RegExp(
+  String.raw`(?<![\w-])(?:${CLASSIC_ID}|${STREAMS_ID})(?![\w-])`,
+  'g',
+);
+const WHOLE_GENERATED_ID = new RegExp(`^(?:${STREAMS_ID}|${CLASSIC_ID})$`);
 const UUID_LENGTH = 36;
 const NAME_LENGTH_MAX = 48;
 const ID_PREFIX_LENGTH = 6;
