@@ -21,10 +21,11 @@ const GROUPS = 50;
 /** A multiple of three, so that exactly two thirds of the heartbeats are relayed. */
 const GROUP_SIZE = 30;
 const IN_FLIGHT_PER_INSTANCE = 100;
-const TURN_MS = 2_000;
+/** A count rather than a duration, so that a busy machine does not shorten the warm-up. */
+const HEARTBEATS_PER_TURN = 20_000;
 /** The members receive and acknowledge their assignments during the warm-up. */
-const WARMUP_TURNS = 3;
-const TURNS = 7;
+const WARMUP_TURNS = 5;
+const TURNS = 5;
 /** No member may expire while the others are still joining. */
 const LONG_SESSIONS = ['session', 'max.session'].flatMap((name) => [
   '--set',
@@ -84,10 +85,9 @@ async function takeTurn(subject: Subject): Promise<number> {
     (_, index, all) => all[(index * (GROUP_SIZE + 1)) % all.length],
   );
   const startSeconds = await totalCpuSeconds(subject);
-  const endMs = performance.now() + TURN_MS;
   let heartbeats = 0;
   const send = async () => {
-    for (; performance.now() < endMs; heartbeats++) {
+    for (; heartbeats < HEARTBEATS_PER_TURN; heartbeats++) {
       const member = waiting.shift() as ScriptedMember;
       const response = await (member.assigned === member.owned
         ? member.heartbeat()
@@ -129,3 +129,5 @@ try {
 } finally {
   for (const cleanup of cleanups.reverse()) await cleanup();
 }
+// The fake cluster's session timers would keep the process alive.
+process.exit();
