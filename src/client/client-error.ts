@@ -69,7 +69,7 @@ export function throwIfError(
 ): void {
   const error = errorName(result.errorCode);
   if (error === 'NONE') return;
-  const reason = result.errorMessage ?? DENIAL_REASONS[error] ?? 'the broker sent no error message';
+  const reason = result.errorMessage || DENIAL_REASONS[error] || 'the broker sent no error message';
   throw new ClientError('rejected', `Cannot ${action}: ${error}: ${reason}`, { error });
 }
 

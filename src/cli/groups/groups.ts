@@ -384,7 +384,7 @@ export async function deleteGroups(
   else {
     const rows = results.map(({ groupId, error, message }) => [
       groupId,
-      error === 'NONE' ? 'deleted' : `${error}: ${message ?? describeDeleteError(error)}`,
+      error === 'NONE' ? 'deleted' : `${error}: ${message || describeDeleteError(error)}`,
     ]);
     io.out(formatTable(['GROUP', 'RESULT'], rows));
   }

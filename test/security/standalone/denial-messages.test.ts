@@ -3,8 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { type RunningCoordinator, startCoordinator } from '../../../src/app/coordinator.ts';
+import { throwIfError } from '../../../src/client/client-error.ts';
 import { resolveConfig } from '../../../src/config/resolve.ts';
 import { joinGroup } from '../../../src/library/client.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { FakeIo } from '../../support/fake-io.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
@@ -56,6 +58,11 @@ describe('the messages for a missing ACL', () => {
       expect(String(await rejectionOf(joining))).to.include(remedy);
     });
   }
+
+  it("replaces the empty message of a broker's FindCoordinator response", () => {
+    const entry = { errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED, errorMessage: '' };
+    expect(() => throwIfError(entry, 'describe')).to.throw("Check the user's ACLs on the group");
+  });
 
   it('groups delete names the right', async () => {
     const io = new FakeIo();
