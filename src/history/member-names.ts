@@ -18,7 +18,7 @@ const UUID_LENGTH = 36;
 const NAME_LENGTH_MAX = 48;
 const ID_PREFIX_LENGTH = 6;
 
-type Nameable = Pick<Member, 'memberId' | 'instanceId' | 'clientId'>;
+export type Nameable = Pick<Member, 'memberId' | 'instanceId' | 'clientId'>;
 
 /** Derives short, unique display names for a group's members from their instance or client ids. */
 export class MemberNames {
@@ -81,7 +81,7 @@ export function qualify({ memberId, name }: MemberRef): MemberRef {
 }
 
 /** Names a member's process. The start of the process id tells processes of the same name apart. */
-export function processName(member: Member): string {
+export function processName(member: Nameable & Pick<Member, 'processId'>): string {
   const threadSuffix = member.instanceId === null ? /-t\d+$/ : /-\d+$/;
   return `${baseName(member).replace(threadSuffix, '')}#${member.processId.slice(0, ID_PREFIX_LENGTH)}`;
 }

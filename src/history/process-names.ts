@@ -1,11 +1,14 @@
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type { Member } from '../../machines/model/member.ts';
-import { processName } from './member-names.ts';
+import { type Nameable, processName } from './member-names.ts';
+
+/** A process is named after its first member. Few names are ever shown, so none is stored. */
+type Process = Nameable & { readonly processId: string; memberCount: number };
 
 /** Tracks the display names of a group's processes. */
 export class ProcessNames {
   #members = PersistentMap.empty<Member>();
-  readonly #processes = new Map<string, { readonly name: string; memberCount: number }>();
+  readonly #processes = new Map<string, Process>();
 
   /** Updates the names for a new set of members, in time proportional to the difference. */
   update(members: PersistentMap<Member>): void {
@@ -21,15 +24,15 @@ export class ProcessNames {
   namesOf(ids: readonly string[]): Record<string, string> | undefined {
     const names: [id: string, name: string][] = [];
     for (const id of ids) {
-      const name = this.#processes.get(id)?.name;
-      if (name !== undefined) names.push([id, name]);
+      const entry = this.#processes.get(id);
+      if (entry !== undefined) names.push([id, processName(entry)]);
     }
     return names.length === 0 ? undefined : Object.fromEntries(names);
   }
 
   #count(member: Member, delta: number): void {
-    const { processId } = member;
-    const entry = this.#processes.get(processId) ?? { name: processName(member), memberCount: 0 };
+    const { processId, memberId, instanceId, clientId } = member;
+    const entry = this.#processes.get(processId) ?? { processId, memberId, instanceId, clientId, memberCount: 0 };
     entry.memberCount += delta;
     if (entry.memberCount === 0) this.#processes.delete(processId);
     else this.#processes.set(processId, entry);
