@@ -32,7 +32,13 @@ export class ProcessNames {
 
   #count(member: Member, delta: number): void {
     const { processId, memberId, instanceId, clientId } = member;
-    const entry = this.#processes.get(processId) ?? { processId, memberId, instanceId, clientId, memberCount: 0 };
+    const entry = this.#processes.get(processId) ?? {
+      processId,
+      memberId,
+      instanceId,
+      clientId,
+      memberCount: 0,
+    };
     entry.memberCount += delta;
     if (entry.memberCount === 0) this.#processes.delete(processId);
     else this.#processes.set(processId, entry);

@@ -16,10 +16,12 @@ export const ROWS = [
     description: 'server CPU for joins, heartbeats and churn, against Kafka',
     measure: measureRequests,
   },
-  { description: 'latency and memory with 100,000 members, against Kafka', measure: measureFleet },
+  { description: '100,000 members: latency against Kafka, and memory', measure: measureFleet },
 ];
 
 const AGAINST_KAFKA = { baselineName: `Kafka ${KAFKA_VERSION}`, better: 'lower' } as const;
+/** A JVM's resident memory depends mostly on its heap settings, so Kafka is no baseline for it. */
+const MEMBER_BUDGET_KIB = 3;
 const QUICK_ROUNDS = { warmupRounds: 1, rounds: 1 };
 
 async function measureDataPath(quick: boolean): Figures {
@@ -96,7 +98,7 @@ function measureRequests(quick: boolean): Figures {
       { label: `CPU to join ${size}`, unit: 's', ...join('server CPU, s') },
       { label: 'CPU per heartbeat', unit: 'µs', ...steady('server CPU per heartbeat, µs') },
       {
-        label: 'CPU per leave or rejoin in that group',
+        label: 'CPU per leave or rejoin in a group of that size',
         unit: 'ms',
         ...churn('server CPU per event, all, ms'),
       },
@@ -118,13 +120,16 @@ function measureFleet(quick: boolean): Figures {
     });
     const size = `${formatNumber(fleet.members)} members, ${formatNumber(fleet.rate)} heartbeats/s`;
     return [
-      { label: `p99 latency at ${size}`, unit: 'ms', ...steady('p99, ms') },
+      { label: `p99 latency at ${size}`, unit: 'ms', ...steady('p99, ms'), ...AGAINST_KAFKA },
       {
         label: 'Resident memory added per member',
         unit: 'KiB',
-        ...steady('server RSS grown, KB per member'),
+        better: 'lower',
+        headgate: steady('server RSS grown, KB per member').headgate,
+        baselineName: `a budget of ${MEMBER_BUDGET_KIB} KiB`,
+        baseline: MEMBER_BUDGET_KIB,
       },
-    ].map((figure) => ({ ...figure, ...AGAINST_KAFKA }));
+    ];
   });
 }
 
