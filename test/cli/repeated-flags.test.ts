@@ -68,6 +68,8 @@ describe('repeated options', () => {
       'groups reset-offsets --input-topic',
       'groups reset-offsets --topic',
       'serve --set',
+      'store export --set',
+      'store import --set',
       'store salvage --set',
       'topics create --config',
     ]);

@@ -25,8 +25,7 @@ const RARE_ENUMS = [
   ...['ownerGone', 'INCORRECTLY_PARTITIONED_TOPICS', 'MISSING_INTERNAL_TOPICS'],
 ];
 
-/** The probes of `npm test`, by snapshot name. */
-export const FAST_PROBES: Record<string, Probe> = {
+export const PROBES: Record<string, Probe> = {
   'standalone-data': (build) => probeStore(build, 'standalone'),
   'gateway-data': (build) => probeStore(build, 'gateway'),
   'standalone-server': (build) => probeServer(build, 'standalone'),
@@ -66,10 +65,7 @@ export const FAST_PROBES: Record<string, Probe> = {
     );
     return { name, bin, exports };
   },
-};
 
-/** The probes that start many processes or run benchmarks. */
-export const SLOW_PROBES: Record<string, Probe> = {
   'gateway-server': (build) => probeServer(build, 'gateway'),
 
   flags: (build) =>

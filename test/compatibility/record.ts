@@ -2,7 +2,7 @@
 import { cp, rm, writeFile } from 'node:fs/promises';
 import { basename, resolve } from 'node:path';
 import { Build } from './build.ts';
-import { FAST_PROBES, SLOW_PROBES } from './probes.ts';
+import { PROBES } from './probes.ts';
 import { runScenario, withDeployment } from './scenario.ts';
 import { fixture, serialize } from './snapshot.ts';
 
@@ -30,7 +30,7 @@ for (const mode of ['standalone', 'gateway'] as const) {
     await cp(dataDir, fixture(mode), { recursive: true, filter });
   });
 }
-for (const [name, probe] of Object.entries({ ...FAST_PROBES, ...SLOW_PROBES })) {
+for (const [name, probe] of Object.entries(PROBES)) {
   if (!isSelected(name)) continue;
   await writeFile(fixture(`${name}.json`), serialize(await probe(build)));
   console.log(`Recorded ${name}.json`);

@@ -1,6 +1,6 @@
-import { SLOW_PROBES } from './probes.ts';
+import { PROBES } from './probes.ts';
 import { testProbes } from './snapshot.ts';
 
-describe('compatibility with the release (slow)', () => {
-  testProbes(SLOW_PROBES);
+describe('compatibility with the release', () => {
+  testProbes(PROBES);
 });

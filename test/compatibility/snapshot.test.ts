@@ -1,10 +1,7 @@
 import { expect } from 'chai';
-import { FAST_PROBES } from './probes.ts';
-import { breakingChanges, serialize, shapeOf, testProbes } from './snapshot.ts';
+import { breakingChanges, serialize, shapeOf } from './snapshot.ts';
 
-describe('compatibility with the release', () => {
-  testProbes(FAST_PROBES);
-
+describe('the comparison with a recorded snapshot', () => {
   it('accepts added keys, and rejects renamed keys, renamed enums and lost elements', () => {
     for (const observe of [shapeOf, (value: unknown) => value]) {
       const recorded = JSON.parse(serialize(observe([{ role: 'active', to: null }])));

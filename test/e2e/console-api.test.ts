@@ -106,6 +106,7 @@ describe("the console's API", () => {
         ['Stable', 'Stable'],
         ['stable', undefined],
         ['active', 'active'],
+        ['Native', undefined],
       ]);
 
       const snapshot = () =>
