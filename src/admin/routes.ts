@@ -118,6 +118,7 @@ const routes: readonly Route[] = [
       after: 'The last group id of the previous page',
       limit: `From 1 to ${GROUPS_LIMIT.max}; ${GROUPS_LIMIT.defaultLimit} by default`,
     },
+    errors: { 503: 'Some shards are not available yet' },
     handle: handleGroups,
   },
   {
@@ -228,8 +229,19 @@ function handleStatus(_: RouteRequest, { addresses }: AdminSources): HttpRespons
 
 async function handleGroups(
   { query }: RouteRequest,
-  { coordinator }: AdminSources,
+  { coordinator, hasJoined }: AdminSources,
 ): Promise<HttpResponse> {
+  // With several instances, the relay checks that every shard is included.
+  const hasLocalStore = hasJoined?.() === undefined;
+  if (
+    hasLocalStore &&
+    coordinator.shards().some(({ state }) => state === 'initial' || state === 'loading')
+  ) {
+    throw new HttpError(
+      503,
+      'Cannot list all groups: the store has not been loaded yet. Try again.',
+    );
+  }
   const limit = parseLimit(query, GROUPS_LIMIT);
   const matches = await compilePattern(query.get('match'));
   const after = query.get('after');

@@ -25,6 +25,16 @@ describe('the admin server', () => {
     expect(Object.keys(JSON.parse(body).paths)).to.include('/groups/*/journal');
   });
 
+  it('GET /groups returns 503 instead of an incomplete list while the store loads', async () => {
+    for (const state of ['initial', 'loading'] as const) {
+      fixture.shards = [shardStatus(0), shardStatus(1, state)];
+      expect(await fixture.requestJson('/groups')).to.deep.equal({
+        status: 503,
+        body: { error: 'Cannot list all groups: the store has not been loaded yet. Try again.' },
+      });
+    }
+  });
+
   it('GET /health/live always returns 200', async () => {
     fixture.shards = [];
     expect(await fixture.requestJson('/health/live')).to.deep.equal({

@@ -101,7 +101,8 @@ export class KafkaLog implements SharedLog {
   release(shard: number): void {
     const released = this.#shards.get(shard);
     this.#shards.delete(shard);
-    released?.claim.abort(new StoreError('closed', `Shard ${shard} was released`));
+    const text = `This instance released shard ${shard} before the operation was confirmed. Try again.`;
+    released?.claim.abort(new StoreError('closed', text));
   }
 
   onLost(listener: (shard: number, cause: Error) => void): void {
