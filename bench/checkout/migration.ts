@@ -47,10 +47,6 @@ async function compare(gateway: AuditedGateway, cluster: string): Promise<void> 
   const online = await measure('Rolling restart to streams', () => app.roll('streams'));
   await measure('Rolling restart to classic', () => app.roll('classic'));
   await measure('Hand-back', () => operator.handBack().then(() => operator.reach('Upstream')));
-  await measure('Takeover by an additional instance', async () => app.start('c', 'streams'));
-  await app.stop('c');
-  await operator.handBack().then(() => operator.reach('Upstream'));
-  await settle();
   // This is the fastest offline conversion: the instances leave the group and restart at once.
   const offline = await measure('Offline conversion', async () => {
     await Promise.all(INSTANCES.map((name) => app.stop(name, 'close-leave')));
