@@ -85,7 +85,7 @@ groups:
           severity: critical
         annotations:
           summary: The gateway cannot hold an upstream group
-          description: Find the group in the log. Check for missing ACLs, other consumers or a second gateway.
+          description: Find the group in the log. Check for missing ACLs, other consumers or a gateway with another store.
 
       - alert: HeadgateGroupNotReady
         expr: headgate_group_state_max_seconds{state="NotReady"} > 300
@@ -152,7 +152,7 @@ groups:
           severity: warning
         annotations:
           summary: The 99th percentile of write latency is above 500 ms
-          description: Check the disk of data.dir and the CPU usage.
+          description: Check the CPU usage, and the disk of data.dir or the brokers of the Kafka store.
 
       - alert: HeadgateDiskSpaceLow
         expr: headgate_store_available_bytes < clamp_min(headgate_store_size_bytes, 256 * 1024 * 1024)

@@ -49,7 +49,7 @@ const CONNECTIONS_MAX = 100;
 const CLOSE_GRACE_MS = 1_000;
 
 /**
- * Starts the read-only HTTP server for metrics, health checks, group state, the journal and charts.
+ * Starts the HTTP server for metrics, health checks, group state, the journal and charts.
  *
  * @throws {AdminListenError} If the address cannot be bound.
  */

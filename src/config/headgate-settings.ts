@@ -223,7 +223,7 @@ export const headgateSettings = {
       parse: parseGatewayAddresses,
       format: formatGatewayAddresses,
     },
-    'The address to listen on for each upstream node id. Unlisted nodes use gateway.port.base or the ports after the client port.',
+    'The address to listen on for each upstream node id. Unlisted nodes use gateway.port.base, gateway.first.node.id or the ports after the client port.',
   ),
   'gateway.advertised.addresses': optional(
     {
@@ -242,7 +242,7 @@ export const headgateSettings = {
   'admin.port': required<AdminPort>(
     10_093,
     { type: 'int', allowed: 'an integer from 0 to 65535, or off', parse: parseAdminPort },
-    'The port of the admin API, which serves metrics, health checks, group state and the journal. Set to "off" to disable it.',
+    'The port of the admin API, which serves the web console, metrics, health checks, group state and backups. Set to "off" to disable it.',
   ),
   'admin.allowed.hosts': list<string>(
     [],
@@ -277,7 +277,7 @@ export const headgateSettings = {
   'data.dir': required(
     './headgate-data',
     { allowed: 'a directory path', parse: (text) => (text.includes('\0') ? undefined : text) },
-    'The directory of the store. A relative path is always resolved against the working directory.',
+    'With store=level, the directory of the store. A relative path is always resolved against the working directory.',
   ),
   'cluster.id': optional(
     {
