@@ -187,6 +187,7 @@ export function idleContext(partitions: number): DecisionContext {
     },
     coordinator: {
       maxGroupSize: 2 ** 31 - 1,
+      classicSessionTimeoutMs: { min: 6_000, max: 1_800_000 },
       assignorResponseWaitMs: 100,
       handoverHeartbeatIntervalMs: 300,
       warmupWaitMaxMs: 600_000,

@@ -35,7 +35,7 @@ export function hasClassicMembers({ members }: Group): boolean {
   return false;
 }
 
-type EventDetails = Partial<Pick<Migration, 'placeholder' | 'placeholderProtocolType'>> & {
+type EventDetails = Partial<Pick<Migration, 'placeholder'>> & {
   /** The journal text, which is used if the phase changes. */
   readonly reason: string;
   /** The phase before this decision, if the decision has created the group. */
@@ -88,8 +88,6 @@ function storePhase(builder: DecisionBuilder, phase: MigrationPhase, details: Ev
   const value = {
     phase,
     sinceMs: migration?.phase === phase ? migration.sinceMs : builder.context.nowMs,
-    placeholderProtocolType:
-      details.placeholderProtocolType ?? migration?.placeholderProtocolType ?? null,
     placeholder: details.placeholder ?? null,
   };
   builder.write({ type: 'migration', groupId, value });

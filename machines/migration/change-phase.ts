@@ -3,7 +3,6 @@
 import { truncateList } from '../lib/truncate-list.ts';
 import { requireGroup } from '../membership/find-member.ts';
 import { phaseOf, sendMigrationEvent } from '../membership/migration-phase.ts';
-import { CLASSIC_PROTOCOL_TYPE } from '../model/classic-metadata.ts';
 import { ApiError } from '../model/errors.ts';
 import type { Group, GroupEntry } from '../model/group.ts';
 import { policyAllows, type StoredPlaceholder } from '../model/migration.ts';
@@ -65,11 +64,7 @@ export function decideHandBack(
   const blocker = phase === 'Hosted' ? findHandBackBlocker(builder.group) : undefined;
   if (blocker !== undefined) throw refuse(blocker);
   const isAllowed = policyAllows(migrationPolicy, 'downgrade');
-  const details = {
-    reason: 'Only classic members remain',
-    placeholder,
-    placeholderProtocolType: CLASSIC_PROTOCOL_TYPE,
-  };
+  const details = { reason: 'Only classic members remain', placeholder };
   if (!sendMigrationEvent(builder, { type: 'HAND_BACK', isAllowed }, details)) {
     throw refuse(
       isAllowed

@@ -45,6 +45,7 @@ export function decideClassicJoin(
   const { groupId, memberId, subscription } = request;
   rejectIfFrozen(builder.group);
   const existing = findRejoiningMember(builder.group, request);
+  validateSessionTimeout(builder, existing, request);
   const heartbeat = heartbeatOfJoin(groupId, request, existing?.memberEpoch ?? JOIN_EPOCH);
   if (awaitPatterns(builder, heartbeat) !== undefined) {
     return builder.build({
@@ -99,6 +100,29 @@ function findRejoiningMember(group: Group, request: ClassicJoinRequest): Member 
   return mayBeNew && !group.members.has(memberId)
     ? undefined
     : requireClassicMember(group, request);
+}
+
+/**
+ * Applies a broker's limits to a new or changed session timeout. The error stops the client, so a
+ * running member keeps a timeout that the cluster or an earlier configuration has accepted.
+ */
+function validateSessionTimeout(
+  builder: DecisionBuilder,
+  existing: Member | undefined,
+  { memberId, sessionTimeoutMs }: ClassicJoinRequest,
+): void {
+  const { min, max } = builder.context.coordinator.classicSessionTimeoutMs;
+  // Until an imported member has rejoined, its stored timeout may be only an assumed default.
+  const wasAccepted =
+    existing !== undefined &&
+    (existing.classic?.sessionTimeoutMs === sessionTimeoutMs ||
+      builder.transientOf(memberId).offer === undefined);
+  const isInRange = sessionTimeoutMs >= min && sessionTimeoutMs <= max;
+  if (sessionTimeoutMs > 0 && (isInRange || wasAccepted)) return;
+  throw new ApiError(
+    'INVALID_SESSION_TIMEOUT',
+    `Classic member "${memberId}" has session.timeout.ms ${sessionTimeoutMs}, but the gateway allows ${min} to ${max}. Change it, or the gateway's group.min.session.timeout.ms or group.max.session.timeout.ms.`,
+  );
 }
 
 /** Returns either a new member, which is not stored yet, or the replacement of a static member. */

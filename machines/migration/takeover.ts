@@ -1,10 +1,6 @@
 import { validateHeartbeat } from '../heartbeat/validate.ts';
 import { rejectIfFrozen, sendMigrationEvent } from '../membership/migration-phase.ts';
-import {
-  CLASSIC_PROTOCOL_TYPE,
-  type ClassicAssignment,
-  type ClassicTask,
-} from '../model/classic-metadata.ts';
+import type { ClassicAssignment, ClassicTask } from '../model/classic-metadata.ts';
 import { newGroup, newMember, newTransientState } from '../model/empty.ts';
 import { ApiError, invariant } from '../model/errors.ts';
 import type { GroupEntry } from '../model/group.ts';
@@ -63,7 +59,6 @@ export function decideTakeover(
     {
       from: 'Upstream',
       reason: `${join.memberId} is joining the classic group of generation ${generationId} with the streams protocol`,
-      placeholderProtocolType: CLASSIC_PROTOCOL_TYPE,
     },
   );
   if (!isStarted) throw blocked(`group.streams.migration.policy is ${migrationPolicy}`);

@@ -30,8 +30,6 @@ export type Migration = {
   readonly phase: StoredPhase;
   /** Wall-clock time at which the phase began. */
   readonly sinceMs: number;
-  /** The placeholder's protocol type, or null if the migration has not changed it. */
-  readonly placeholderProtocolType: string | null;
   /** Set during a hand-back, when the placeholder cannot rejoin to learn its identity. */
   readonly placeholder: StoredPlaceholder | null;
 };

@@ -22,6 +22,8 @@ export type GroupSettings = {
 export type CoordinatorSettings = {
   /** `group.streams.max.size` */
   readonly maxGroupSize: number;
+  /** `group.min.session.timeout.ms` and `group.max.session.timeout.ms` */
+  readonly classicSessionTimeoutMs: { readonly min: number; readonly max: number };
   /** `assignor.answer.wait.ms`. At 0, a response never waits for an assignor run. */
   readonly assignorResponseWaitMs: number;
   /**

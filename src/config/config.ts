@@ -211,6 +211,10 @@ export function buildConfig(
     }),
     coordinator: {
       maxGroupSize: values['group.streams.max.size'],
+      classicSessionTimeoutMs: {
+        min: values['group.min.session.timeout.ms'],
+        max: values['group.max.session.timeout.ms'],
+      },
       assignorResponseWaitMs: values['assignor.answer.wait.ms'],
       handoverHeartbeatIntervalMs: values['handover.heartbeat.interval.ms'],
       warmupWaitMaxMs: values['warmup.wait.max.ms'],

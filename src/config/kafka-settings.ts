@@ -187,13 +187,13 @@ export const brokerSettings = {
   ),
   'group.min.session.timeout.ms': int(
     6_000,
-    { unit: 'ms', inert: true },
-    'The minimum allowed session timeout for classic groups.',
+    { unit: 'ms' },
+    "The minimum allowed session timeout for classic members of a streams group. Set it to the upstream cluster's value.",
   ),
   'group.max.session.timeout.ms': int(
     1_800_000,
-    { unit: 'ms', inert: true },
-    'The maximum allowed session timeout for classic groups.',
+    { unit: 'ms' },
+    "The maximum allowed session timeout for classic members of a streams group. Set it to the upstream cluster's value.",
   ),
   'group.initial.rebalance.delay.ms': int(
     3_000,

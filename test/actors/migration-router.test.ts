@@ -75,7 +75,6 @@ describe('MigrationRouter', () => {
     expect(fixture.group?.migration).to.deep.include({
       phase: 'HandingBack',
       placeholder: PLACEHOLDER,
-      placeholderProtocolType: 'consumer',
     });
     await run(fixture.migration.abortHandBack('g', 'a test'));
     await fixture.harness.clock.advance(2 * MEMBER_A.sessionTimeoutMs);

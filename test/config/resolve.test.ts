@@ -32,6 +32,7 @@ describe('resolveConfig()', () => {
     expect(config.upstream).to.equal(undefined);
     expect(config.coordinator).to.deep.equal({
       maxGroupSize: 2 ** 31 - 1,
+      classicSessionTimeoutMs: { min: 6_000, max: 1_800_000 },
       assignorResponseWaitMs: 100,
       handoverHeartbeatIntervalMs: 300,
       warmupWaitMaxMs: 600_000,

@@ -95,7 +95,7 @@ describe('online migration', function () {
       'member-1  classic   127.0.0.1  a',
       'member-2  classic   127.0.0.1  b',
       '',
-      'Restart the instances one at a time with group.protocol=streams.',
+      'The cluster coordinates the group. To migrate it, restart the instances one at a time with group.protocol=streams.',
       '',
     ]);
 
@@ -314,6 +314,34 @@ describe('online migration', function () {
     a.start();
     await group.reach('Upstream');
     await group.expectUnharmed(a, b);
+  });
+
+  it('does not stop a streams member that is waiting when a hand-back ends', async () => {
+    await serve();
+    const [a, b] = await group.startHosted('native');
+    await a.pause();
+    await group.handBack();
+    const streams = group.streams('later');
+    await told(/being migrated/);
+    a.start();
+    await group.sharing(a, b, streams);
+    await group.expectUnharmed(a, b);
+  });
+
+  it('does not stop a streams member if a classic member reaches the empty group first', async () => {
+    await serve();
+    cluster.broker(1).on('JoinGroup', (request, header) => {
+      const first = { ...request, ...classicJoin(), memberId: '', groupInstanceId: 'first' };
+      void upstream.handlers.JoinGroup(first, header);
+      return upstream.handlers.JoinGroup(request, header);
+    });
+    const client = await WireClient.connect(ports.port);
+    const { errorCode } = await client.call('StreamsGroupHeartbeat', 0, {
+      groupId,
+      memberId: 's',
+      ...streamsJoin(),
+    });
+    expect(errorCode).to.equal(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS);
   });
 
   it('keeps waiting for a static member when its fenced predecessor sends a heartbeat', async () => {

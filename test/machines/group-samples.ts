@@ -13,6 +13,7 @@ export const GROUP = 'g';
 
 export const COORDINATOR: CoordinatorSettings = {
   maxGroupSize: 100,
+  classicSessionTimeoutMs: { min: 6_000, max: 1_800_000 },
   assignorResponseWaitMs: 0,
   handoverHeartbeatIntervalMs: 0,
   warmupWaitMaxMs: 600_000,

@@ -20,7 +20,7 @@ import { readPrefix } from '../proxy/request-prefix.ts';
 export type HeartbeatGuardDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly placeholders: Placeholders;
-  readonly migrations: Pick<Migrations, 'admit' | 'removePredecessors'>;
+  readonly migrations: Pick<Migrations, 'admit' | 'isTakeoverCandidate' | 'removePredecessors'>;
   readonly topics: UpstreamTopics;
   readonly clock: Clock;
   /** The standalone StreamsGroupHeartbeat handler. */
@@ -35,6 +35,10 @@ type Outcome = 'ready' | Rejection;
 const WAITING: Rejection = [
   'COORDINATOR_LOAD_IN_PROGRESS',
   'Waiting for a response from the upstream cluster',
+];
+const AWAITING_TAKEOVER: Rejection = [
+  'COORDINATOR_LOAD_IN_PROGRESS',
+  'The group has classic members and has not been taken over yet',
 ];
 /** How long a heartbeat waits for the cluster before it gets a retriable error. */
 const UPSTREAM_TIMEOUT_MS = 5_000;
@@ -139,17 +143,18 @@ export class HeartbeatGuard {
   /** Joins the placeholder, after taking the group over if a classic application is using it. */
   private async claimGroup(join: RequestOf<'StreamsGroupHeartbeat'>): Promise<Outcome> {
     const { migrations, placeholders } = this.deps;
-    const obstacle = await migrations.admit(join).catch((error: unknown) => {
-      if (error instanceof UpstreamError) return error;
-      throw error;
-    });
+    const obstacle = await migrations.admit(join).catch(returnUpstreamError);
     if (typeof obstacle === 'string') return ['COORDINATOR_LOAD_IN_PROGRESS', obstacle];
     const status = await placeholders.ensureJoined(join.groupId);
     if (status === 'joined') return 'ready';
-    // A conflict stops the client, so it must be certain that the group cannot be taken over.
-    return PLACEHOLDER_ERRORS[
-      status === 'conflict' && obstacle !== undefined ? 'unavailable' : status
-    ];
+    if (status !== 'conflict') return PLACEHOLDER_ERRORS[status];
+    // A conflict stops the client, so look at the group again. Classic members may have joined it,
+    // or a hand-back may have ended, since the member was admitted.
+    const isCandidate = await migrations
+      .isTakeoverCandidate(join.groupId)
+      .catch(returnUpstreamError);
+    if (isCandidate instanceof UpstreamError) return PLACEHOLDER_ERRORS.unavailable;
+    return isCandidate ? AWAITING_TAKEOVER : PLACEHOLDER_ERRORS.conflict;
   }
 
   /**
@@ -182,6 +187,11 @@ export class HeartbeatGuard {
     this.groupsWithMetadata.add(groupId);
     return 'ready';
   }
+}
+
+function returnUpstreamError(error: unknown): UpstreamError {
+  if (error instanceof UpstreamError) return error;
+  throw error;
 }
 
 function topicsOf(topology: Topology | null | undefined): readonly string[] {

@@ -151,7 +151,7 @@ function inspectMember(
       'unsupportedMetadata',
       named,
       `has metadata that Headgate cannot use: ${error.message.replace(/\.$/, '')}`,
-      'Run Kafka Streams 2.6 to 4.4 without upgrade.from and without named topologies, or convert the group offline.',
+      'Run Kafka Streams 2.8 to 4.4 without upgrade.from and without named topologies, or convert the group offline.',
     );
   }
 }

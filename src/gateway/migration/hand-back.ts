@@ -65,8 +65,9 @@ export class HandBack {
     }
     const isAnonymous = memberId === '' && groupInstanceId === null;
     if (this.#stage === 'rejoining' && isAnonymous) return 'newcomer';
-    // A static member has restarted if it has no id. It can know its new id only after the release,
-    // so until then an unknown id belongs to a fenced predecessor.
+    // Stop waiting for a static member that has restarted, which it shows by sending no member id, or
+    // that uses its new id. It learns that id only after the placeholder has left. Before then, an
+    // unknown id comes from a fenced predecessor and says nothing about the current member.
     if (memberId === '' || this.#stage === 'released')
       this.forget({ memberId: '', groupInstanceId });
     return 'upstream';
@@ -84,7 +85,7 @@ export class HandBack {
   async #prepare(): Promise<PlaceholderIdentity | Blocker> {
     const run = this.#run;
     const { groupId, deps } = run;
-    // Commits in flight still need the current identity. A group that was just loaded has none.
+    // Keep the placeholder's current identity, if it has one, for the commits that are in flight.
     await run.placeholders.suspend(groupId, run.placeholders.identity(groupId));
     await deps.gate.drain(groupId, COMMIT_APIS);
     const identity = run.group?.migration?.placeholder ?? (await run.until(() => this.#open()));

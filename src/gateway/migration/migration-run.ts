@@ -79,7 +79,7 @@ export class MigrationRun {
 
   /**
    * Repeats an idempotent step until it returns a value. Failures are retried for as long as this
-   * instance serves the group, because a frozen group needs the cluster and the store to thaw.
+   * instance serves the group, because undoing a migration would need the cluster and the store too.
    */
   async until<T>(step: () => Promise<T | undefined>): Promise<T> {
     const { groupId } = this;

@@ -48,7 +48,7 @@ type Setback = { readonly blockers: readonly Blocker[]; readonly retryAtMs: numb
 
 /** A waiting client retries about 30 times a second, unless each response is delayed. */
 const JOIN_DELAY_MS = 1_000;
-/** An attempt holds commits, and an aborted one makes the members rebalance. */
+/** Attempts are spaced out, because each delays commits and an aborted one causes a rebalance. */
 const BACK_OFF_MS = { blocked: 2_000, aborted: 15_000 };
 /** If no attempt follows within this time, the streams member is no longer waiting. */
 const SETBACK_RETENTION_MS = 10_000;
@@ -111,6 +111,19 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     if (message !== undefined)
       await new Promise<void>((resolve) => clock.after(JOIN_DELAY_MS, resolve));
     return message;
+  }
+
+  /**
+   * Whether the group is a classic application that the policy allows the gateway to take over.
+   *
+   * @throws UpstreamError
+   */
+  async isTakeoverCandidate(groupId: string): Promise<boolean> {
+    if (!policyAllows(this.#deps.migrationPolicy, 'upgrade')) return false;
+    const group = await describeGroup(this.#deps, groupId);
+    // Another member's join may have started or completed the takeover in the meantime.
+    const hasStarted = this.isMigrating(groupId) || group.placeholder?.isForeign === false;
+    return hasStarted || isClassicApplication(group, this.observer.members(groupId));
   }
 
   /**

@@ -50,7 +50,8 @@ export function upstreamGroupStatus(
     members,
     blockers: [],
     warnings: [],
-    nextStep: 'Restart the instances one at a time with group.protocol=streams.',
+    nextStep:
+      'The cluster coordinates the group. To migrate it, restart the instances one at a time with group.protocol=streams.',
   };
   if (members.length === 0 && group.placeholder === undefined)
     return { ...status, nextStep: NO_MEMBERS };

@@ -45,7 +45,7 @@ export function takeOver(run: MigrationRun, join: HeartbeatRequest): Promise<Run
   const { groupId, deps } = run;
   return deps.gate.hold(groupId, async () => {
     await run.placeholders.suspend(groupId);
-    // The preconditions are checked again, because only now can no member change the group.
+    // Check the preconditions again, because the group may have changed before the hold began.
     const blockers = (await deps.gate.drain(groupId, GATED_APIS))
       ? await submit(deps, join, await run.describe(), (request) =>
           run.commands.beginTakeover(request),
@@ -89,7 +89,8 @@ async function finish(run: MigrationRun): Promise<RunResult> {
     await run.store(() => run.commands.completeTakeover(groupId));
     return COMPLETED;
   }
-  // The phase outlives the placeholder, so that a restart cannot leave it among classic members.
+  // Remove the placeholder before clearing the phase. In the other order, a restart between the two
+  // steps would leave the placeholder in the classic group.
   await run.removePlaceholder('The takeover was aborted');
   await run.store(() => run.commands.abortTakeover(groupId, blockersText(blockers)));
   return { outcome: 'aborted', blockers };

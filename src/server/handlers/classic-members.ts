@@ -35,6 +35,7 @@ const PROTOCOL = { protocolType: CLASSIC_PROTOCOL_TYPE, protocolName: CLASSIC_PR
 const FATAL_JOIN_ERRORS: ReadonlySet<WireErrorName> = new Set([
   'INCONSISTENT_GROUP_PROTOCOL',
   'GROUP_MAX_SIZE_REACHED',
+  'INVALID_SESSION_TIMEOUT',
   'INVALID_REQUEST',
 ] as const);
 
@@ -71,7 +72,6 @@ function handleJoin(dependencies: Dependencies): ApiHandler<'JoinGroup'> {
     if (!mayRead(dependencies, incoming, groupId)) return reject('GROUP_AUTHORIZATION_FAILED');
     const subscription = readSubscription(request);
     if (subscription instanceof ApiError) return fail(subscription);
-    if (sessionTimeoutMs <= 0) return reject('INVALID_SESSION_TIMEOUT');
     const hasGeneratedId = request.memberId === '';
     const memberId = hasGeneratedId ? generateMemberId(instanceId ?? clientId) : request.memberId;
     if (hasGeneratedId && instanceId === null && apiVersion >= MIN_VERSION_WITH_REQUIRED_ID) {

@@ -8,7 +8,6 @@ export const groupMigrationValue = message(
   {
     phase: str,
     sinceTimestamp: i64,
-    placeholderProtocolType: str.nullable(),
     placeholder: struct({ generationId: i32, memberId: str, instanceId: str }).nullable(),
   },
 );

@@ -245,6 +245,32 @@ describe('classic members of a streams group', () => {
     expect(fixture.group?.members.size).to.equal(1);
   });
 
+  for (const [sessionTimeoutMs, expected] of [
+    [0, 'INVALID_SESSION_TIMEOUT'],
+    [5_999, 'INVALID_SESSION_TIMEOUT'],
+    [6_000, 'NONE'],
+    [1_800_000, 'NONE'],
+    [1_800_001, 'INVALID_SESSION_TIMEOUT'],
+  ] as const) {
+    it(`answers a join or rejoin with a session timeout of ${sessionTimeoutMs} ms with ${expected}`, async () => {
+      await fixture.streams();
+      expect((await fixture.join('', {}, { sessionTimeoutMs })).error).to.equal(expected);
+      await fixture.rejoin('');
+      expect((await fixture.join('', {}, { sessionTimeoutMs })).error).to.equal(expected);
+    });
+  }
+
+  it('lets an imported member keep a session timeout that only the cluster allows', async () => {
+    await fixture.host(MEMBER_A);
+    const join = async (sessionTimeoutMs: number) =>
+      (await fixture.join(ALL_TASKS, {}, { sessionTimeoutMs })).error;
+    expect([await join(0), await join(3_000), await join(3_000)]).to.deep.equal([
+      'INVALID_SESSION_TIMEOUT',
+      'NONE',
+      'NONE',
+    ]);
+  });
+
   it('expires a member after its own session timeout, and makes it drop its tasks', async () => {
     await fixture.host(MEMBER_A);
     await fixture.heartbeat();

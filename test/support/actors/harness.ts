@@ -231,6 +231,7 @@ export class Harness {
       behaviour: resolveBehaviour(profile),
       coordinator: {
         maxGroupSize: 1000,
+        classicSessionTimeoutMs: { min: 6_000, max: 1_800_000 },
         assignorResponseWaitMs: profile === 'kip' ? 100 : 10_000,
         handoverHeartbeatIntervalMs: profile === 'kip' ? 300 : 0,
         warmupWaitMaxMs: 600_000,

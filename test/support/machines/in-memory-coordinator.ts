@@ -63,6 +63,7 @@ export const GROUP_SETTINGS: GroupSettings = {
 
 export const COORDINATOR_SETTINGS: CoordinatorSettings = {
   maxGroupSize: 2 ** 31 - 1,
+  classicSessionTimeoutMs: { min: 6_000, max: 1_800_000 },
   assignorResponseWaitMs: 100,
   handoverHeartbeatIntervalMs: 0,
   warmupWaitMaxMs: 600_000,

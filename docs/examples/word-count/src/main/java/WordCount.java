@@ -18,7 +18,7 @@ public final class WordCount {
         Properties config = new Properties();
         // Headgate requires only these two settings: the gateway's address and the protocol.
         config.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, args[0]);
-        config.put(StreamsConfig.GROUP_PROTOCOL_CONFIG, "streams");
+        config.put(StreamsConfig.GROUP_PROTOCOL_CONFIG, System.getProperty("group.protocol", "streams"));
 
         config.put(StreamsConfig.APPLICATION_ID_CONFIG, "word-count");
         config.put(StreamsConfig.CLIENT_ID_CONFIG, args[1]);
