@@ -1,7 +1,8 @@
 /**
- * Compares a gateway's CPU time per idle heartbeat without SASL, with cached verdicts, and with a
- * probe for every heartbeat. The gateways take turns, so that other load affects them equally. The
- * benchmark uses the tests' fake cluster, so it needs a clone of the repository, and Linux.
+ * Compares a gateway's CPU time per idle heartbeat in three configurations: without SASL, with
+ * cached authorization results, and with an authorization probe to the broker for every heartbeat.
+ * The gateways take turns, so that other load affects them equally. The benchmark needs Linux, and
+ * a clone of the repository because it uses the tests' fake cluster.
  */
 
 import { throwIfError } from '../../src/client/client-error.ts';

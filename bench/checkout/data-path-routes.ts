@@ -23,7 +23,10 @@ export type Routes = Readonly<Record<'direct' | 'haproxy' | 'headgate', Route>>;
 
 export const HOST = '127.0.0.1';
 const COMMAND_TIMEOUT_MS = 180_000;
-/** Relative to the first port. HAProxy needs a broker listener that advertises its address. */
+/**
+ * Each listener's port, as an offset from the first port. HAProxy does not rewrite metadata, so the
+ * broker has a separate listener, `behindHaproxy`, that advertises HAProxy's address.
+ */
 const PORT_OFFSETS = {
   PLAINTEXT: { direct: 0, behindHaproxy: 2, haproxy: 3 },
   SSL: { direct: 4, behindHaproxy: 5, haproxy: 6 },

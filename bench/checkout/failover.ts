@@ -34,7 +34,10 @@ const WARMUP_MS = 5_000;
 const FOLLOW_UP_MS = 2_000;
 const GROUP_CANDIDATES = 30;
 
-/** Starts one application with each transaction timeout. Both have the same coordinator. */
+/**
+ * Starts two applications, one with a long transaction timeout and one with the default. Their
+ * group ids are chosen so that both have the same coordinator.
+ */
 async function startPair(
   rig: FailoverRig,
   groupId: string,
@@ -104,7 +107,7 @@ async function measureHeadgate(
 }
 
 async function measureKafka(rig: FailoverRig, cluster: KafkaCluster): Promise<void> {
-  // The loss of the active controller would delay Kafka's failover, so the killed broker is another.
+  // Kill a broker that is not the active controller, whose loss would delay Kafka's failover.
   const candidates = Array.from({ length: GROUP_CANDIDATES }, (_, index) => `direct${index}`);
   const controllerId = activeControllerId(cluster);
   const group = (await rig.findCoordinators(candidates)).find(

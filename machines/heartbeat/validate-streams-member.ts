@@ -3,7 +3,10 @@ import { ApiError } from '../model/errors.ts';
 import type { Group } from '../model/group.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
 
-/** Applies the additional rules for a StreamsGroupHeartbeat to a group with a migration record. */
+/**
+ * Applies the additional checks that a StreamsGroupHeartbeat needs if its group is being migrated,
+ * or has been migrated, from the classic protocol.
+ */
 export function validateStreamsMember(
   group: Group,
   { memberId, topology }: HeartbeatRequest,

@@ -21,7 +21,10 @@ export type HighAvailability = {
   start(addresses: Omit<Instance, 'id'>, checkPeers: CheckPeers): Promise<void>;
 };
 
-/** Returns undefined unless the store is in Kafka. The getters are not called before `start`. */
+/**
+ * Returns undefined unless the store is in Kafka. The `upstream` and `shards` functions are not
+ * called before `start`, so the objects that they return can be created later.
+ */
 export function createHighAvailability(dependencies: {
   readonly config: Config;
   readonly storage: Storage;
@@ -58,7 +61,7 @@ export function createHighAvailability(dependencies: {
   };
 }
 
-/** Covers the settings from which every instance derives the same address for a broker. */
+/** Hashes the settings that map brokers to gateway ports, which must be equal on all instances. */
 function digestSharedSettings({ values }: Config): string {
   const shared = [values['gateway.first.node.id'] ?? 0, values['gateway.port.base']];
   return createHash('sha256').update(JSON.stringify(shared)).digest('base64url');

@@ -39,7 +39,10 @@ export type RelayDependencies = {
   readonly log: Log;
 };
 
-/** The receiver has already checked a relayed request against the versions of its broker. */
+/**
+ * The API versions that are accepted from other instances. No broker's limits apply here, because
+ * the instance that holds the client's socket has already checked the request against them.
+ */
 const RELAYED_VERSIONS: VersionTable = new Map(
   [...routes]
     .filter(([key]) => GROUP_APIS.has(key) || SPLIT_APIS.has(key))
@@ -52,7 +55,7 @@ export class Relay {
   readonly #deps: RelayDependencies;
   readonly #clients = new RelayedClients();
   readonly #requestCounts = { relayed: 0, lost: 0, unavailable: 0 };
-  /** The methods of the peer port. They are complete before the port opens. */
+  /** The methods that other instances can call. All are registered before the peer port opens. */
   readonly #served: PeerHandlers;
   readonly #connectOptions: ConnectOptions;
   readonly #server: PeerServer;
@@ -104,7 +107,10 @@ export class Relay {
     metrics.watchRelay({ requests: () => this.#requestCounts, peers: () => this.#peers.counts() });
   }
 
-  /** Serves `handlers` to the other instances, and returns the table for this one's clients. */
+  /**
+   * Serves `handlers` to the other instances. Returns the handlers for this instance's own clients,
+   * which relay a request if another instance owns its shard.
+   */
   wrapHandlers(handlers: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
     const { config, gateway, metrics, log } = this.#deps;
     const dispatch = createDispatch({
@@ -125,7 +131,9 @@ export class Relay {
     }).wrap(handlers);
   }
 
-  /** Serves the admin API to the other instances, and returns the relay for this one's port. */
+  /**
+   * Serves the admin API to the other instances, and returns the relay for the local admin port.
+   */
   serveAdmin(local: LocalAdmin): AdminRelay {
     const { ha, log } = this.#deps;
     const owners = this.#owners;

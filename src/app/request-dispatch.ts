@@ -68,7 +68,10 @@ export function createRequestDispatch(dependencies: {
   });
 }
 
-/** Adds the outermost layer, which keeps unauthenticated requests from all the others. */
+/**
+ * Wraps the handlers so that no unauthenticated request reaches them. This wrapper must be
+ * outermost.
+ */
 function withAuthentication(
   handlers: ReadonlyMap<number, Handler>,
   { gate, usersBackend }: ListenerSecurity,

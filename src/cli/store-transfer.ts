@@ -90,7 +90,9 @@ async function withClient(
   }
 }
 
-/** The settings let clients find each broker at its old port. */
+/**
+ * Formats the settings with which the new instances serve each broker on the same port as before.
+ */
 function formatSettings(config: Config, stored: readonly StoredAddress[]): string {
   const lines = ['store=kafka', `ha.name=${config.store.name}`, ...portSettings(config, stored)];
   return lines.map((line) => `  ${line}\n`).join('');

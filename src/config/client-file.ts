@@ -18,7 +18,9 @@ const JAVA_TUNING =
 const BUILT_IN_CLASS =
   /\.(OAuthBearer(Unsecured)?LoginCallbackHandler|(Default|File|ClientCredentials)JwtRetriever)$/;
 
-/** Reads a Java client properties file. Each entry is named like the setting that it stands for. */
+/**
+ * Reads a Java client properties file, and maps each property to the matching `upstream.*` setting.
+ */
 export function readClientFile(
   file: string,
   option: string,

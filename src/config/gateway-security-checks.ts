@@ -1,6 +1,10 @@
 import type { Config } from './config.ts';
 
-/** Returns why the cluster could not apply each client's own rights through this gateway, if so. */
+/**
+ * Checks that the upstream cluster sees each client of the gateway under the client's own identity,
+ * so that the right ACLs apply. Returns a description of the problem, or undefined if there is
+ * none.
+ */
 export function identityProblem({ security, upstream }: Config): string | undefined {
   if (upstream === undefined) return undefined;
   const { protocol, sasl, tls } = upstream.security;

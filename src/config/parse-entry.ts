@@ -13,9 +13,11 @@ export type ParsedEntry = Entry & {
 /** Replaces the references to config providers in a value. */
 export type Expand = (text: string) => string;
 
+/** Parses the text of one setting. If the text is invalid, the reason is added to `issues`. */
 export function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[]): ParsedEntry {
   const { key, location, text } = entry;
-  // A secret is parsed later, so that an overridden reference does not have to resolve.
+  // Secrets are parsed later by `parseWithReferences`, once precedence is known. An overridden
+  // entry may therefore refer to a file or an environment variable that does not exist.
   if (isSecret(name)) return { ...entry, parsed: undefined };
   // Reject a value that may contain a secret, even if it is valid for the setting, because accepted
   // values appear in logs and in DescribeConfigs.

@@ -7,7 +7,8 @@ const HEARTBEAT_WAIT_MS = 60_000;
 
 /**
  * Restricts the matches of source topic patterns to the topics that a member may describe. A search
- * that a shard starts has no client, so it waits for the group's next heartbeat and uses its rights.
+ * that a shard starts is not tied to any client, so it waits for the group's next heartbeat and
+ * uses the rights of that heartbeat's sender.
  */
 export class VisiblePatterns implements PatternsPort {
   readonly #patterns: PatternsPort;
@@ -22,7 +23,10 @@ export class VisiblePatterns implements PatternsPort {
     this.#clock = clock;
   }
 
-  /** A takeover passes no group id, and filters the matches by the members' subscriptions itself. */
+  /**
+   * Without a group id, the matches are not filtered. The takeover of a classic group searches that
+   * way, and then keeps only the topics to which the group's members subscribe.
+   */
   async search(patterns: readonly string[], groupId?: string): Promise<PatternSearch> {
     if (groupId === undefined) return this.#searchAllTopics(patterns);
     const heartbeat = await this.#nextHeartbeat(groupId);

@@ -1,4 +1,7 @@
-/** What a placeholder sends in JoinGroup and SyncGroup. See docs/gateway.md#placeholders. */
+/**
+ * The JoinGroup and SyncGroup contents of a placeholder, which is the classic member that a gateway
+ * keeps in the upstream group in order to commit offsets. See docs/gateway.md#placeholders.
+ */
 
 import {
   CLASSIC_PROTOCOL_NAME,
@@ -29,7 +32,10 @@ export const PROTOCOL_TYPE = 'streams-gateway';
 /** All gateways use this name, so that one placeholder can replace another without a rebalance. */
 export const PROTOCOL_NAME = 'placeholder';
 const REBALANCE_TIMEOUT_MS = 20_000;
-/** During a hand-back, the broker must keep waiting for the placeholder even if the gateway is down. */
+/**
+ * The rebalance timeout while a migrated group is returned to the broker's coordinator. It is long,
+ * because the broker must keep waiting for the placeholder even if the gateway is down.
+ */
 const OPEN_REBALANCE_TIMEOUT_MS = 3_600_000;
 
 export function gatewayProtocol(storeId: string): PlaceholderProtocol {
@@ -42,17 +48,19 @@ export function gatewayProtocol(storeId: string): PlaceholderProtocol {
 }
 
 /**
- * The protocol of a migrated group, whose type cannot change while it has members.
+ * Returns the placeholder protocol for a group that was migrated from the classic protocol. Its
+ * type is `consumer`, because a group's protocol type cannot change while the group has members.
  *
- * @param topics The broker expires the offsets of all other topics.
- * @param access Classic Streams members can share the group only with an open placeholder.
+ * @param topics The topics to subscribe to. The broker expires the offsets of all other topics.
+ * @param access `open` also offers the Streams protocol name, so that classic members can join.
  */
 export function consumerProtocol(
   storeId: string,
   topics: readonly string[],
   access: 'open' | 'closed',
 ): PlaceholderProtocol {
-  // A Streams leader fails on null user data, so it cannot assign tasks beside the placeholder.
+  // A classic Streams leader fails on null user data, so it cannot assign tasks while the
+  // placeholder is a member.
   const metadata = encodeConsumerSubscription({ consumerVersion: 0, topics, userData: null });
   const names = access === 'open' ? [PROTOCOL_NAME, CLASSIC_PROTOCOL_NAME] : [PROTOCOL_NAME];
   return {
@@ -65,7 +73,9 @@ export function consumerProtocol(
   };
 }
 
-/** Reads what a described placeholder carries. Both values are empty during a rebalance. */
+/**
+ * Reads a placeholder's store id and topics from DescribeGroups. Both are empty during a rebalance.
+ */
 export function readPlaceholder(
   protocolType: string,
   member: { readonly memberMetadata: Buffer; readonly memberAssignment: Buffer },

@@ -47,8 +47,9 @@ const RECHECKED_APIS: readonly GuardedApi[] = [
 ];
 
 /**
- * Obtains the cluster's verdicts before the gateway answers any part of a request itself. Without
- * them, the request gets a retriable error and reaches no handler. See docs/security.md.
+ * Applies the upstream cluster's ACLs to the requests that the gateway answers itself. For each
+ * right that a request needs, a harmless upstream request (a probe) obtains the cluster's verdict.
+ * If a verdict is unavailable, the request gets a retriable error. See docs/security.md.
  */
 export class AuthorizationLayer {
   readonly #deps: AuthorizationLayerDependencies;
@@ -99,8 +100,8 @@ export class AuthorizationLayer {
       if (request.apiVersion < apis[api].minVersion) return handler(request);
       const { connection } = request;
       const body = decodeBody(api, request);
-      // Later requests wait until this one is dispatched. The response is wrapped in an object so
-      // that they do not wait for it too.
+      // The connection's later requests wait until this one has reached its handler. The response
+      // promise is wrapped in an object, so that they do not also wait for the response.
       const dispatched = this.#fetchVerdicts(api, body, request).then(({ rights, outcome }) => {
         const response =
           outcome === 'decided'

@@ -42,7 +42,11 @@ export const UNDECIDED_REASONS: Readonly<Record<Exclude<FetchOutcome, 'decided'>
   unanswered: 'The upstream broker did not respond to the authorization probe',
 };
 
-/** An authorizer that serves the upstream cluster's verdicts, which must be fetched beforehand. */
+/**
+ * Authorizes requests by the upstream cluster's ACLs. `fetch` sends {@link Probes} and caches each
+ * result, called a verdict, for the client's connection. `allows` only reads that cache, so callers
+ * must fetch the verdicts first.
+ */
 export class ClusterAuthorizer implements Authorizer {
   readonly #deps: ClusterAuthorizerDependencies;
   readonly #warnings: Pick<Log, 'warn'>;
@@ -86,7 +90,7 @@ export class ClusterAuthorizer implements Authorizer {
     rights: readonly Right[],
   ): Promise<boolean> => {
     if ((await this.fetch(request, rights)) !== 'decided') return false;
-    // The connection was not held, so another request may have cleared the cache in the meantime.
+    // Other requests on this connection may have run during the fetch and cleared the cache.
     const cache = this.cacheOf(request.connection);
     return rights.every(
       ({ operation, type, name }) => cache.get(operation, type, name) !== undefined,

@@ -19,11 +19,14 @@ export type MemberTopicCreatorDependencies = {
   readonly clock: Clock;
 };
 
-/** Short, because the member's commits queue behind the request. */
+/** This timeout is short, because the member's offset commits queue behind CreateTopics. */
 const CREATE_TIMEOUT_MS = 3_000;
 /** How long a connection waits after a denied or failed validation. */
 const RETRY_MS = 4_000;
-/** Longer than any usual heartbeat interval, so that the next heartbeat reports the failure. */
+/**
+ * How long a failure is remembered. It exceeds usual heartbeat intervals, so a heartbeat reports
+ * it.
+ */
 const FAILURE_TTL_MS = 20_000;
 
 /**
@@ -82,7 +85,10 @@ export class MemberTopicCreator implements TopicCreatorPort {
     return true;
   }
 
-  /** Stores the verdicts, so that the member's next status names the denied topics, and returns those. */
+  /**
+   * Caches whether the member may create each topic, so that its next heartbeat status can name the
+   * denied topics. Returns the names of the denied topics.
+   */
   #recordVerdicts(
     connection: ClientConnection,
     outcomes: readonly CreateOutcome[],

@@ -21,7 +21,10 @@ const DENIALS: readonly number[] = [
   ERROR_CODES.TOPIC_AUTHORIZATION_FAILED,
   ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED,
 ];
-/** An invalid name cannot belong to a topic, so accepting it grants nothing. */
+/**
+ * The error codes that count as permission to describe a topic. INVALID_TOPIC_EXCEPTION is safe to
+ * include, because no topic can have an invalid name.
+ */
 const TOPIC_VISIBLE = [
   NONE,
   ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION,
@@ -33,8 +36,9 @@ const COORDINATOR_KEYS_SINCE = 4;
 const PROBE_MEMBER = { generationId: -1, memberId: 'headgate-authorization-probe' };
 
 /**
- * Determines a client's rights by sending harmless requests that need them on the client's own
- * upstream connection. A right is allowed only on a response that a broker sends after its check.
+ * Determines a client's rights by sending probes on the client's own upstream connection. A probe
+ * is a harmless request that needs the right in question. The right counts as allowed only if the
+ * broker could not have sent the response before its ACL check.
  */
 export class Probes {
   readonly #link: ClientLink;

@@ -1,5 +1,8 @@
 import type { Operation, ResourceType, Right } from '../../security/authorize.ts';
 
+/**
+ * Whether the upstream cluster allows one operation on one resource, as found by a probe request.
+ */
 export type Verdict = {
   readonly isAllowed: boolean;
   /** When the probe was sent, in monotonic time. */
@@ -17,8 +20,8 @@ type ByOperation = { [O in Operation]?: Map<string, Verdict> };
 /**
  * The latest verdicts for one client connection. Callers decide whether an entry is recent enough.
  *
- * A handler reads its verdicts some time after they were stored, so storing never evicts. Instead,
- * the owner clears an oversized cache between requests.
+ * A handler reads its verdicts some time after they were stored, so `set` never evicts an entry.
+ * Instead, `AuthorizationLayer` clears an oversized cache between requests.
  */
 export class VerdictCache {
   /** Nested, so that a lookup does not have to build a key. */

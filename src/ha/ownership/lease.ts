@@ -2,8 +2,10 @@ import type { Clock, ShardLease } from '../../../actors/ports.ts';
 
 /**
  * The period in which the upstream coordinator cannot have removed this instance from the instance
- * group, so that no other instance can own its shards. An idle member's heartbeat writes nothing,
- * so only the lease stops a previous owner from answering it.
+ * group, so that no other instance can own its shards.
+ *
+ * Fencing a previous owner's writes is not enough, because an idle member's heartbeat writes
+ * nothing. Only the end of the lease stops that owner from answering such heartbeats.
  */
 export class Lease implements ShardLease {
   readonly #clock: Clock;

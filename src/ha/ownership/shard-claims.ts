@@ -1,4 +1,7 @@
-/** Ties the loaded shards to this instance's claims in the shared log. */
+/**
+ * Keeps the loaded shards consistent with this instance's claims. A claim is the exclusive right to
+ * write a shard's records to the Kafka store.
+ */
 
 import type { ShardRegistry } from '../../../actors/shard-registry.ts';
 import { errorMessage } from '../../../machines/lib/error-message.ts';

@@ -135,8 +135,9 @@ export class ShardOwnership implements ShardDirectory {
   }
 
   /**
-   * Checks this instance against the admitted ones. If all instances are new, they check against the
-   * first in the shard map, so that two instances never both exit because of each other.
+   * Checks that the instances that are already admitted accept connections from this one. If none
+   * is admitted yet, every instance connects to the first one in the shard map, so that two
+   * incompatible instances do not both exit.
    */
   async #admit(checkPeers: CheckPeers | undefined): Promise<void> {
     const { instances } = this.#map;

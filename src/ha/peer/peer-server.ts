@@ -54,7 +54,7 @@ export class PeerServer {
       setBy: 'ha.peer.host and ha.peer.port',
     });
     this.#server.on('error', (err) => this.#warnings.warn({ err, port }, 'Accept failed'));
-    // A shutdown can overtake the startup.
+    // `close` may have been called while the port was being bound.
     if (this.#isClosed) this.#server.close();
     return port;
   }

@@ -120,7 +120,10 @@ export class AdminCalls {
     return this.#owners.servesAll(shards) ? { ...response, body } : undefined;
   }
 
-  /** A fingerprint compares immutable objects by identity, so they are numbered for the hash. */
+  /**
+   * Hashes the values from which a console view is built. Immutable objects among them are compared
+   * by identity, so the hash covers a unique number for each object instead of its contents.
+   */
   async #revision(subject: Subject): Promise<string> {
     const values = (await this.#local.fingerprint(subject)).map((value) => {
       if (typeof value !== 'object' || value === null) return String(value);

@@ -57,7 +57,9 @@ function perPartition(name: 'OffsetCommit' | 'TxnOffsetCommit'): [number, RetryR
   return [apis[name].key, respond];
 }
 
-/** Reads the group id. It is the first field, except that a transactional id precedes it. */
+/**
+ * Reads the group id, which is the second field of TxnOffsetCommit and the first of the other APIs.
+ */
 export function readGroupId(request: IncomingRequest): string {
   const { apiKey, apiVersion } = request;
   const isFlexible = isFlexibleApi(apiKey, apiVersion);

@@ -9,7 +9,9 @@ import { remoteLinkHandlers } from './remote-link.ts';
 
 type RelayedClient = {
   readonly connection: ClientConnection;
-  /** The owners that have had a request of this client, and the session that each one knows. */
+  /**
+   * The channels on which this client's requests were relayed, and the session last sent on each.
+   */
   readonly sessions: Map<PeerChannel, Session | undefined>;
   requestsInFlight: number;
 };
@@ -18,7 +20,9 @@ type RelayedClient = {
 export class RelayedClients {
   readonly #clients = new Map<number, RelayedClient>();
 
-  /** Returns the methods that owners call. An owner can use only the clients relayed to it. */
+  /**
+   * Returns the methods that shard owners call. An owner can access only the clients relayed to it.
+   */
   handlers(forwarder: Pick<Forwarder, 'link'>): PeerHandlers {
     const find = (connectionId: number, channel: PeerChannel) => {
       const client = this.#clients.get(connectionId);
@@ -74,7 +78,10 @@ export class RelayedClients {
     return client;
   }
 
-  /** A request is completed even if its client has disconnected, so that a last commit counts. */
+  /**
+   * Forgets a disconnected client once its requests have completed, so that a final commit is not
+   * lost.
+   */
   #removeIfDone({ connection, sessions, requestsInFlight }: RelayedClient): void {
     if (!connection.isClosed || requestsInFlight > 0) return;
     this.#clients.delete(connection.id);

@@ -28,10 +28,11 @@ type LinkMethod = 'upstreamForward' | 'upstreamRequest' | 'upstreamVersions';
 const LENGTH_BYTES = 4;
 
 /**
- * Sends the owner's upstream requests back to the receiver, which puts them on the client's own
- * upstream connection. They therefore have exactly the client's rights and quotas.
+ * Sends a shard owner's upstream requests back to the receiver, which is the instance that holds
+ * the client's socket. The receiver sends them on the client's own upstream connection, so they
+ * have exactly the client's rights and quotas.
  *
- * After the fault `lost`, a receiver that was frozen may still send the request at any later time.
+ * A request that fails as `lost` may still be sent at any later time, if the receiver was frozen.
  */
 export class RemoteLink implements ClientLink {
   readonly #channel: PeerChannel;

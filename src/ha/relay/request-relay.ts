@@ -71,7 +71,10 @@ const EXPANDING_APIS: ReadonlyMap<number, ApiName> = new Map(
   ).map((name) => [apis[name].key, name]),
 );
 const SMALL_FRAME_BYTES = 4_096;
-/** A held connection is subject to the idle timeout, so it is not held for a whole rebalance. */
+/**
+ * How long a relayed JoinGroup or SyncGroup delays the connection's later requests. A delay for the
+ * whole rebalance could make the connection reach its idle timeout.
+ */
 const REBALANCE_HOLD_MS = 10_000;
 
 /**
@@ -254,7 +257,10 @@ export class RequestRelay {
   }
 }
 
-/** Counts a large request against the receiver's heap budget, which thereby protects the owner. */
+/**
+ * Decodes a large request only to count it against this instance's heap budget. The shard's owner
+ * applies no such budget to relayed requests.
+ */
 function reserveHeap(request: IncomingRequest): void {
   const name =
     request.frame.length > SMALL_FRAME_BYTES ? EXPANDING_APIS.get(request.apiKey) : undefined;

@@ -59,7 +59,7 @@ export const SPLIT_APIS: ReadonlyMap<number, SplitApi> = new Map(
   ].map((api) => [apis[api.name].key, api]),
 );
 
-/** Whether the response silently lacks the groups of a shard that is not loaded. */
+/** Whether the API lists all groups. Such a response omits an unloaded shard without an error. */
 export function isListing(apiKey: number): boolean {
   return apiKey === apis.ListGroups.key || apiKey === apis.ListConfigResources.key;
 }
@@ -105,8 +105,9 @@ function batched<N extends ApiName>(
 }
 
 /**
- * Defines an API that lists all groups. Every owner merges its groups with the cluster's, but knows
- * only for its own shards which upstream groups to hide, so it contributes only those shards.
+ * Defines an API that lists all groups. Each instance's response also includes the upstream
+ * cluster's groups, but an instance knows which of them to hide only for its own shards. The merged
+ * list therefore takes each group from the owner of the group's shard.
  */
 function listing<N extends ApiName>(
   name: N,

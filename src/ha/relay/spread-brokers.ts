@@ -8,9 +8,9 @@ export type BrokerAddresses = ReadonlyMap<number, HostPort>;
  * Chooses the instance through which clients reach each broker. A client that knew only one
  * instance's addresses would never find the others after that instance froze.
  *
- * This is rendezvous hashing with a limit per instance, so all instances agree, few brokers move when
- * an instance comes or goes, and several brokers never end up on a single instance. Behind a load
- * balancer, all instances have the same addresses and the choice has no effect.
+ * This is rendezvous hashing with a limit per instance. All instances make the same choice, few
+ * brokers move when an instance joins or leaves, and no instance gets much more than an even share.
+ * Behind a load balancer, all instances have the same addresses and the choice has no effect.
  */
 export function spreadBrokers(
   nodeIds: readonly number[],

@@ -15,7 +15,8 @@ import { createOAuthLogin } from './oauth/oauth-login.ts';
 import { scramExchange } from './scram-exchange.ts';
 
 /**
- * Loads the stores and credentials that a protocol needs. As in Java, the others are ignored.
+ * Loads the key stores and credentials that a security protocol needs. As in the Java client,
+ * properties that the protocol does not use are ignored.
  *
  * @throws {PropertyError}
  */

@@ -54,7 +54,10 @@ export function handshakeHint({ tls, protocol, nameOf }: ClientSecurity): string
     : `The broker may not trust the client certificate; check its trust store and ${keyStore}`;
 }
 
-/** Explains a disconnect at the first request after ApiVersions, which is how SASL is enforced. */
+/**
+ * Explains a disconnect at the first request after ApiVersions. A SASL listener closes the
+ * connection at that point if the client has not logged in.
+ */
 export function firstRequestHint({ protocol, nameOf }: ClientSecurity): string | undefined {
   if (protocol.startsWith('SASL_')) return undefined;
   return `The listener may require a login; set ${nameOf('security.protocol')} to SASL_${protocol} and provide credentials`;

@@ -171,9 +171,10 @@ class ConnectionGate {
   }
 
   /**
-   * Waits for earlier requests, which have their own deadlines. They may still need the upstream
-   * connection, which accepts only SASL requests during an exchange, and the exchange cannot finish
-   * first because its responses are queued behind theirs.
+   * Waits for the connection's earlier requests to complete, and then starts the deadline of the
+   * re-authentication. Starting the exchange sooner could deadlock: those requests may need the
+   * upstream connection, which accepts only SASL requests during an exchange, while the SASL
+   * responses would be queued behind their responses.
    */
   async #prepareReauthentication(): Promise<void> {
     if (this.#pendingRequests > 0) {
@@ -211,7 +212,9 @@ class ConnectionGate {
     });
   }
 
-  /** Waits for the backend. Pipelined requests wait too, and are judged by the resulting state. */
+  /**
+   * Applies the backend's result when it arrives. The connection's later requests wait until then.
+   */
   #consult<T>(
     verdict: Promise<T>,
     apply: (verdict: T) => ReturnType<Handler>,

@@ -42,8 +42,9 @@ export class TlsAcceptor {
     this.#server.on('tlsClientError', (error, socket) =>
       this.#fail(socket, 'tls', describeTlsFailure(error, socket)),
     );
-    // Node.js reports a rejected certificate after closing the socket, which then knows its address
-    // only if it was read before. This event provides the socket in time. The key is not used.
+    // Node.js reports a rejected certificate only after closing the socket, and a closed socket has
+    // a remote address only if that property was read earlier. `keylog` fires during the handshake,
+    // so it serves to read the address in time. The key material is ignored.
     this.#server.on('keylog', (_key, socket) => void socket.remoteAddress);
   }
 

@@ -4,7 +4,9 @@ import { type AclRule, WILDCARD } from './acl-file.ts';
 
 const ANY_PRINCIPAL = 'User:*';
 
-/** Allowing one of the listed operations also allows the key. Denying one does not deny it. */
+/**
+ * For each operation, the other operations whose ALLOW rules imply it. DENY rules imply nothing.
+ */
 const IMPLIED_BY: Partial<Record<Operation, readonly Operation[]>> = {
   DESCRIBE: ['READ', 'WRITE', 'DELETE', 'ALTER'],
   DESCRIBE_CONFIGS: ['ALTER_CONFIGS'],

@@ -50,7 +50,7 @@ export class UsersBackend implements SaslBackend {
     return { mechanisms: MECHANISMS, exchange };
   }
 
-  /** RFC 4616. */
+  /** Verifies a PLAIN message, `[authzid] NUL user NUL password` (RFC 4616). */
   async #verifyPlain(message: string, connection: ClientConnection): Promise<SaslStep> {
     const [authorizationId, user, password, extra] = message.split('\0', 4);
     if (!user || !password || extra !== undefined) return malformed('PLAIN');

@@ -44,7 +44,10 @@ export async function hideTopics(
   return { ...filtered, statuses };
 }
 
-/** The group's patterns may have been matched with the wider rights of another member. */
+/**
+ * Whether the member may describe every topic that the group's patterns match. The patterns may
+ * have been resolved with the wider rights of another member.
+ */
 async function seesAllMatches(
   groupId: string,
   incoming: IncomingRequest,
@@ -75,7 +78,8 @@ async function filterEndpoints(
     ])
     .map(({ topic }) => topic);
   const visible = await describableTopics(authorizer, incoming, names);
-  // Without verdicts, the member keeps its epoch, so that the next response has the endpoints again.
+  // If the topics cannot be authorized now, omit the endpoints and return the member's own endpoint
+  // epoch, so that its next heartbeat asks for them again.
   if (visible === undefined)
     return { ...result, partitionsByUserEndpoint: null, endpointInformationEpoch };
   const isVisible = ({ topic }: { readonly topic: string }) => visible.has(topic);

@@ -2,7 +2,8 @@
  * The stored format of the Kafka store, which is described in docs/kafka-store.md. Every later
  * release must be able to read it.
  *
- * The rest of Headgate uses the keys of `layout.ts`. This file converts between them and records.
+ * The rest of Headgate addresses stored data by the LevelDB keys of `layout.ts`, which are called
+ * layout keys here. This file converts between layout keys and the records of the state topic.
  */
 
 import { gunzipSync, gzipSync } from 'node:zlib';
@@ -18,7 +19,7 @@ export const KAFKA_FORMAT_VERSION = 1;
 /** This shard also holds the broker configs, so every instance reads it. */
 export const FIRST_SHARD = 0;
 
-/** A key starts with its record type (int16). All other types are group records. */
+/** A record key starts with an int16 type. Any type that is not listed here is a group record. */
 const RECORD_TYPES = { claim: 30_000, overrides: 30_001, description: 30_002 } as const;
 const TYPE_BYTES = 2;
 /** The size of the prefix and the shard number in the layout key of a group record. */
@@ -31,7 +32,7 @@ export const CLAIM_KEY = uint16Key(RECORD_TYPES.claim);
 /** A null value is a tombstone. */
 export type StoredRecord = { readonly key: Buffer; readonly value: Buffer | null };
 
-/** The JSON value of a claim record. */
+/** The JSON value of the claim record, which an instance commits when it acquires a shard. */
 export type Claim = {
   readonly format: number;
   readonly shards: number;

@@ -68,7 +68,8 @@ export class KafkaJournal implements JournalPort, JournalReader {
     if (this.#isClosed || this.#options.bytesMax === 0) return;
     const dropped = this.#pending.add(entry);
     if (dropped !== undefined) this.#drop([lossOf(dropped)], 'the write buffer is full');
-    // A running flush takes the entry. Further flushes would pile up while Kafka rejects writes.
+    // A flush that is in progress also writes this entry. If each entry scheduled its own flush,
+    // they would pile up while Kafka rejects writes.
     if (this.#flushing !== undefined) return;
     this.#cancelTimer ??= this.#options.client.clock.after(
       FLUSH_AFTER_MS,

@@ -13,15 +13,20 @@ import {
 type FetchedPartition = ResponseOf<'Fetch'>['responses'][number]['partitions'][number];
 
 /**
- * How far a read must get. `stable` stops at the first open transaction. `written` waits for the
- * transactions that are open now, and an offset waits for those that began before it.
+ * Where a read ends.
+ *
+ * - `stable`: at the first open transaction, without waiting.
+ * - `written`: at or after the current high watermark, once the open transactions have ended.
+ * - An offset: at or after that offset, once the transactions that began before it have ended.
  */
 export type ReadGoal = 'stable' | 'written' | bigint;
 
 const READ_COMMITTED = 1;
 const CONSUMER_REPLICA_ID = -1;
 const EARLIEST_TIMESTAMP = -2n;
-/** A response is decoded without yielding. The broker sends a larger first batch regardless. */
+/**
+ * Limits how long decoding blocks the event loop. A response's first batch may exceed the limit.
+ */
 const FETCH_BYTES_MAX = 512 * 1024;
 /** This is long enough for the broker to abort the transaction of an owner that has crashed. */
 const OPEN_TRANSACTION_TIMEOUT_MS = 45_000;

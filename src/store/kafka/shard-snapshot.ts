@@ -24,7 +24,8 @@ export class ShardSnapshot {
   }
 
   /**
-   * Reads further, and returns the claim unless the partition is empty.
+   * Reads the new records. Returns the partition's claim record, which identifies the store and its
+   * format, or undefined if the partition is empty.
    *
    * @throws StoreError if the read fails, or if this instance must not use the partition.
    */

@@ -25,7 +25,10 @@ type NextTransaction = {
 
 const QUEUED_WRITES_MAX = 10_000;
 
-/** Writes a state partition for the duration of one claim, one transaction at a time. */
+/**
+ * Writes a shard's partition of the state topic, one transaction at a time. A writer serves one
+ * claim, which lasts from acquiring the shard until releasing it or failing to write.
+ */
 export class ShardWriter {
   readonly #options: ShardWriterOptions;
   readonly #producer: TransactionalProducer;

@@ -13,7 +13,7 @@ import {
 } from './format.ts';
 import type { ShardWriter } from './shard-writer.ts';
 
-/** `values` holds the bytes of the topic, so descriptions stay compressed until they are read. */
+/** `values` holds the bytes as stored in the topic, so topology descriptions stay compressed. */
 type AttachedShard = { readonly writer: ShardWriter; readonly values: MemoryKeyValues };
 
 /**

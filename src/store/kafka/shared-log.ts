@@ -1,11 +1,12 @@
 import type { RecordLog } from '../../../actors/ports.ts';
 
 /**
- * A record log that several instances share. Each shard has one writer at a time.
+ * A record log that several instances share. Each shard has one writer at a time, whose right to
+ * write is called its claim.
  *
- * `load` acquires a shard: it fences the previous writer, commits a claim and replays the records.
- * A failed write may have been committed, so it ends the claim, and all later writes fail until the
- * shard is loaded again. The log never acquires a shard by itself.
+ * `load` acquires a shard: it fences the previous writer, commits a claim record and replays the
+ * shard's records. A failed write may have been committed, so it ends the claim, and all later
+ * writes fail until the shard is loaded again. The log never acquires a shard by itself.
  */
 export interface SharedLog extends RecordLog {
   /**

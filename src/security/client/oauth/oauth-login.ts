@@ -44,7 +44,8 @@ export function createOAuthLogin(
 
 async function present(roundTrip: SaslRoundTrip, pairs: readonly string[]): Promise<void> {
   if ((await roundTrip(['n,,', ...pairs, SEPARATOR].join(SEPARATOR))) === '') return;
-  // Any content is an error document. The broker sends the error code after an acknowledgement.
+  // A non-empty response describes an error. The broker sends the error code only after the client
+  // has acknowledged that response.
   await roundTrip(SEPARATOR);
   throw new SecurityError("the broker rejected the token. Check the broker's log", {
     error: 'SASL_AUTHENTICATION_FAILED',
