@@ -1,4 +1,6 @@
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { JournalPort, Log, RecordLog } from '../../actors/ports.ts';
 import type { Config, UpstreamConfig } from '../config/config.ts';
 import { systemClock } from '../lib/clock.ts';
@@ -47,13 +49,14 @@ export async function openStorage(
     : openLocalStorage(config, log);
 }
 
-/** Waits for the cluster, and never touches the data directory. */
+/** Waits for the cluster, and never opens or creates the data directory. */
 async function openKafkaStorage(
   config: Config,
   upstream: UpstreamConfig,
   log: Log,
   signal: AbortSignal | undefined,
 ): Promise<Storage> {
+  warnAboutLocalStore(config.store.dataDir, log);
   const brokers = new StoreConnections(upstream, systemClock, log);
   const client = new StoreClient({
     brokers,
@@ -89,6 +92,16 @@ async function openKafkaStorage(
   } finally {
     signal?.removeEventListener('abort', disconnect);
   }
+}
+
+/** An operator who sets `store=kafka` without an import would otherwise miss the lost configs. */
+function warnAboutLocalStore(dataDir: string, log: Log): void {
+  // Every LevelDB database has this file.
+  if (!existsSync(join(dataDir, 'CURRENT'))) return;
+  log.warn(
+    { dataDir },
+    'The data directory holds a store that store=kafka does not read. Move its contents with "headgate store import", or remove it if it has been imported.',
+  );
 }
 
 async function openLocalStorage(config: Config, log: Log): Promise<Storage> {

@@ -79,6 +79,16 @@ describe('a starting instance', () => {
     expect(deployment.log.texts('error').join()).to.include('different ports');
   });
 
+  it('warns if its data directory holds a store, which it does not read', () =>
+    inTemporaryFolder(async (folder) => {
+      const warnings = () => deployment.log.texts('warn').join();
+      await (await deployment.start({ 'data.dir': folder })).stop();
+      await (await deployment.start({ store: 'level', 'data.dir': folder })).stop();
+      expect(warnings()).not.to.include('headgate store import');
+      await deployment.start({ 'data.dir': folder });
+      expect(warnings()).to.include('headgate store import');
+    }));
+
   it('keeps the broker ports after an import, with a setting that names no host', () =>
     inTemporaryFolder(async (folder) => {
       const port = await freePorts(3);
