@@ -12,8 +12,11 @@ import type { StoredPlaceholder } from '../machines/model/migration.ts';
 type Outcome = Promise<ApiError | undefined>;
 
 /**
- * The interface through which a gateway migrates groups and serves their classic members. Errors
- * are returned, never thrown. A step that the group's phase does not allow gets INVALID_REQUEST.
+ * The interface through which a gateway migrates groups and serves their classic members. A
+ * takeover moves a classic group from the cluster to Headgate, and a hand-back returns it. During
+ * either, the group is frozen: no task moves and no member expires. See docs/migration.md.
+ *
+ * Errors are returned, never thrown. A step that the group's phase forbids gets INVALID_REQUEST.
  */
 export interface MigrationCoordinator {
   /** Performs a dry run of {@link beginTakeover}. */
@@ -24,9 +27,11 @@ export interface MigrationCoordinator {
   completeTakeover(groupId: string): Outcome;
   /** Deletes the imported group. Its journal is kept. */
   abortTakeover(groupId: string, reason: string): Outcome;
-  /** Freezes a group that has only classic members. A repeated call replaces the identity. */
+  /**
+   * Freezes a group that has only classic members. A repeated call updates the stored placeholder.
+   */
   beginHandBack(groupId: string, placeholder: StoredPlaceholder | null): Outcome;
-  /** Resumes hosting. This is safe only while no member has rejoined upstream. */
+  /** Resumes coordinating the group. This is safe only while no member has rejoined upstream. */
   abortHandBack(groupId: string, reason: string): Outcome;
   /** Deletes the group. Its journal is kept. */
   completeHandBack(groupId: string): Outcome;

@@ -24,9 +24,10 @@ const HOST = { target: 'Hosted', actions: ['storePhase', 'startTimers'] } as con
 const RELEASE = { target: 'Upstream', actions: 'deleteGroup' } as const;
 
 /**
- * The phases of an online migration, which determine who coordinates a group's classic members.
- * Nobody does while the group changes hands, so no task may move and no member may expire then.
- * The guard `isAllowed` stands for `group.streams.migration.policy`.
+ * The phases of an online migration, which determine whether the cluster or Headgate coordinates a
+ * group's classic members. In TakingOver and HandingBack neither does, so the group is frozen: no
+ * task may move and no member may expire. The guard `isAllowed` stands for
+ * `group.streams.migration.policy`.
  */
 export const migrationMachine = setup({
   types: { events: {} as MigrationEvent },

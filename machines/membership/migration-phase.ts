@@ -15,7 +15,9 @@ export function phaseOf(group: Group | undefined): MigrationPhase {
   return group === undefined ? 'Upstream' : (group.migration?.phase ?? 'Native');
 }
 
-/** Whether the group is changing hands, so that its members and tasks must stay as they are. */
+/**
+ * Whether the group is moving between the cluster and Headgate, so its assignment must not change.
+ */
 export function isFrozen({ migration }: Group): boolean {
   return migration !== undefined && stepMigration(migration.phase, MEMBER_EVENT) === undefined;
 }

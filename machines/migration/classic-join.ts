@@ -30,10 +30,11 @@ import {
 } from './subscription.ts';
 
 /**
- * Decides the JoinGroup of a new or existing classic member, and fixes the assignment that its
- * SyncGroup returns. The response is the member's generation.
+ * Decides the JoinGroup of a new or existing classic member, and saves the assignment that its
+ * SyncGroup will return. The response is the member's generation.
  *
- * @param taskEndOffsets The changelog end offsets of the member's replicas, which it cannot report.
+ * @param taskEndOffsets The changelog end offsets of the member's standby and warm-up tasks, which
+ *   a classic client does not report itself.
  */
 export function decideClassicJoin(
   entry: GroupEntry | undefined,

@@ -42,7 +42,7 @@ export function decideClassicHeartbeat(
 }
 
 /**
- * Returns the assignment that the member's JoinGroup fixed.
+ * Returns the assignment that was saved at the member's JoinGroup.
  *
  * @throws ApiError REBALANCE_IN_PROGRESS if the group has been reloaded since that JoinGroup.
  */
@@ -121,7 +121,8 @@ export function reconcileClassicMember(
   const request = { ...heartbeat, endpointInformationEpoch: builder.transient.endpointEpoch };
   processHeartbeat(builder, stored, request, client, { isNew, created: false, resumed: false });
   const member = builder.member(stored.memberId);
-  // An end offset marks an active task as restoring, and the member would never report otherwise.
+  // Drop the end offsets of active tasks. An active task with an end offset counts as restoring,
+  // and a classic member never reports that a restoration has finished.
   const report = builder.transientOf(member.memberId);
   const taskEndOffsets = report.taskEndOffsets.filter(
     ({ subtopologyId, partition }) => !hasTask(member.assigned.active, subtopologyId, partition),

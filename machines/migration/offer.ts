@@ -1,4 +1,7 @@
-/** Builds the assignment of a classic member, and decides when the member must fetch a new one. */
+/**
+ * Builds the offer for a classic member, which is the assignment that its next SyncGroup returns,
+ * and decides when the member must rejoin to get a new one.
+ */
 
 import { endpointMap, inputPartitions } from '../heartbeat/endpoints.ts';
 import {
@@ -62,7 +65,9 @@ export function createOffer(
   };
 }
 
-/** Whether a member has something to learn or to report, both of which require a JoinGroup. */
+/**
+ * Whether the member must send JoinGroup, to get a new assignment or to report tasks or offsets.
+ */
 export function mustRejoin(builder: DecisionBuilder, member: Member): boolean {
   const { group, transient } = builder;
   const { offer } = builder.transientOf(member.memberId);

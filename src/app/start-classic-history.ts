@@ -11,7 +11,10 @@ import {
 import type { HistoryRecorder } from '../history/recorder.ts';
 import { systemClock } from '../lib/clock.ts';
 
-/** Records the history of classic groups, for as long as this instance has their shard and does not host them. */
+/**
+ * Starts recording the history of classic groups. A group is recorded while this instance owns its
+ * shard and the upstream cluster coordinates it.
+ */
 export function startClassicHistory(
   dependencies: {
     gateway: Gateway;

@@ -41,8 +41,9 @@ type Response = ReturnType<Handler>;
 const HOLD_MAX_MS = 8_000;
 
 /**
- * Sends each classic group request and each commit to whoever coordinates its sender: the cluster,
- * the group's shard, or nobody while a migration holds the group.
+ * Routes each classic group request and offset commit to the coordinator of its sender, which is
+ * either the upstream cluster or the group's shard. While a migration is switching between the two,
+ * the request waits.
  */
 export class ClassicRouter {
   readonly #deps: ClassicRouterDependencies;

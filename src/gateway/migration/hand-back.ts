@@ -16,7 +16,7 @@ import type { Blocker } from './status.ts';
 /** A broker rejects the JoinGroup of a new member that has waited for five minutes. */
 const WAIT_MAX_MS = 240_000;
 
-/** A member whose hosted member id is still honoured. */
+/** A member that may still use its hosted id, which is the member id that it had under Headgate. */
 type Expected = { readonly member: Member; heardAtMs: number };
 
 /**
@@ -103,7 +103,10 @@ export class HandBack {
     return identity;
   }
 
-  /** Opens the placeholder and stores its identity. No hosted member has been sent upstream yet. */
+  /**
+   * Rejoins the placeholder with a protocol that classic members can share, and stores its
+   * identity. No member has been sent to the cluster yet.
+   */
   async #open(): Promise<PlaceholderIdentity | Blocker> {
     const run = this.#run;
     const { placeholder, members, protocolType } = await run.describe();
@@ -150,7 +153,10 @@ export class HandBack {
     );
   }
 
-  /** A member is awaited until its session or its rebalance timeout ends, as in any rebalance. */
+  /**
+   * Returns true if no missing member needs to be waited for, and otherwise records those members
+   * as blockers. As in any rebalance, the wait ends at a member's session or rebalance timeout.
+   */
   #awaitsNone(missing: readonly Expected[]): true | undefined {
     const nowMs = this.#run.deps.clock.monotonicMs();
     const awaited = missing.filter(

@@ -53,7 +53,10 @@ const BACK_OFF_MS = { blocked: 2_000, aborted: 15_000 };
 /** If no attempt follows within this time, the streams member is no longer waiting. */
 const SETBACK_RETENTION_MS = 10_000;
 
-/** Decides when groups are taken over and handed back, and runs at most one driver per group. */
+/**
+ * Decides when to take a classic group over from the cluster and when to hand it back, and runs at
+ * most one such operation per group at a time. See docs/migration.md.
+ */
 export class Migrations implements GroupWatcher, MigrationAdmin {
   readonly observer: ClassicObserver;
   readonly gate: RequestGate;
@@ -152,7 +155,7 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     if (!group?.members.size || group.migration?.phase === 'HandingBack') return [];
     const blockers = this.#handBackBlockers(group);
     if (blockers.length > 0) return blockers;
-    // The stored phase starts the driver, just as it does after a restart.
+    // Storing the phase makes `groupChanged` start the hand-back, as it also does after a restart.
     const error = await this.#deps.coordinator().migration.beginHandBack(groupId, null);
     return error === undefined ? [] : [failureBlocker(error.text ?? error.error)];
   }
@@ -331,7 +334,7 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     if (outcome === 'completed') this.#setbacks.delete(groupId);
     else this.#recordSetback(groupId, blockers, BACK_OFF_MS[outcome]);
     if (operation !== undefined && outcome !== 'blocked') this.onResult(operation, outcome);
-    // A phase that was stored while this run was busy has no driver yet.
+    // If another phase was stored during this run, start the operation for that phase now.
     this.groupChanged(groupId);
   }
 

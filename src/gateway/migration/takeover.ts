@@ -97,10 +97,11 @@ async function finish(run: MigrationRun): Promise<RunResult> {
 }
 
 /**
- * Takes the next step towards an upstream group whose only member is a closed placeholder. The step
- * depends only on what the cluster lists, so the same code resumes an interrupted takeover.
+ * Takes the next step towards an upstream group whose only member is the placeholder, with a
+ * protocol that classic members cannot share. The step depends only on the members that the cluster
+ * lists, so the same code resumes an interrupted takeover.
  *
- * @returns No blockers on success, the reasons to abort, or undefined if steps remain.
+ * @returns An empty list on success, the reasons to abort, or undefined if steps remain.
  */
 async function replaceMembers(run: MigrationRun): Promise<readonly Blocker[] | undefined> {
   const { groupId } = run;

@@ -36,7 +36,10 @@ export type Round = {
   readonly prompted: Set<string>;
   readonly removals: Removal[];
   isHandBack: boolean;
-  /** The latest generation that a follower completed, and when it and the one before it did so. */
+  /**
+   * The latest generation with a successful SyncGroup. `atMs` is the time of its first response,
+   * and `previousAtMs` is the same time for the generation that was observed before it.
+   */
   synced?: {
     readonly generationId: number;
     readonly atMs: number;
@@ -334,7 +337,7 @@ export class GroupRecorder {
       memberId: null,
       because: sections.flatMap(({ because = [] }) => because),
       events: sections.flatMap(({ events = [] }) => events),
-      // Whole identities let a search find a member whose join is not in the journal.
+      // Store full identities, so that a search finds a member whose join is not in the journal.
       names: Array.from(mentioned.values(), (member) => this.identityOf(member)),
     };
   }

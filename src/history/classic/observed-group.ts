@@ -210,7 +210,10 @@ export class ObservedGroup {
     this.#endRound();
   }
 
-  /** The generations of a deleted group start again, so the sender has to be known as well. */
+  /**
+   * Compares a request's generation with the recorded one. Generation ids restart after a group is
+   * deleted, so a request from an unknown member always counts as unrecorded.
+   */
   #ageOf(memberId: string, generationId: number): 'past' | 'current' | 'unrecorded' {
     const recordedId = this.recorder.generation?.generationId ?? -1;
     if (generationId > recordedId || !this.#instanceIds.has(memberId)) return 'unrecorded';

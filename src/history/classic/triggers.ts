@@ -28,7 +28,7 @@ const REASON_LENGTH_MAX = 255;
 /** The gateway sees a response slightly later than the coordinator starts the session timer. */
 const TIMEOUT_TOLERANCE = 0.9;
 
-/** The reasons of the Java client. */
+/** These patterns match the reasons that the Java client sends in JoinGroup. */
 const PROMPTED_REASON =
   /^(group is already rebalancing|rebalance failed due to|need to re-join with)/;
 const FOLLOW_UP_REASON =
