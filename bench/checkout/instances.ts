@@ -22,7 +22,7 @@ const GROUPS = 50;
 const GROUP_SIZE = 30;
 const IN_FLIGHT_PER_INSTANCE = 100;
 /** A count rather than a duration, so that a busy machine does not shorten the warm-up. */
-const HEARTBEATS_PER_TURN = 20_000;
+const HEARTBEATS_PER_TURN = 10_000;
 /** The members receive and acknowledge their assignments during the warm-up. */
 const WARMUP_TURNS = 5;
 const TURNS = 5;

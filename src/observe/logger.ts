@@ -1,3 +1,4 @@
+import { runInNewContext } from 'node:vm';
 import { pino, stdSerializers, stdTimeFunctions } from 'pino';
 import pretty from 'pino-pretty';
 import type { Log } from '../../actors/ports.ts';
@@ -10,6 +11,28 @@ export type Logger = { readonly log: Log; flush(): void };
 const STANDARD_ERROR = 2;
 /** Log lines are dropped while this many bytes are waiting to be written. */
 const BUFFER_BYTES_MAX = 8 * 1_024 * 1_024;
+const FLUSH_TIMEOUT_MS = 1_000;
+
+/**
+ * Pino's `flushSync`, which also runs at exit, retries a failed write forever, for example after the
+ * log's reader has exited. It blocks the event loop, so only a script timeout can interrupt it.
+ */
+function openBufferedDestination(): ReturnType<typeof pino.destination> {
+  const destination = pino.destination({
+    dest: STANDARD_ERROR,
+    sync: false,
+    maxLength: BUFFER_BYTES_MAX,
+  });
+  const flush = destination.flushSync.bind(destination);
+  destination.flushSync = () => {
+    try {
+      runInNewContext('flush()', { flush }, { timeout: FLUSH_TIMEOUT_MS });
+    } catch {
+      // The remaining lines are lost, and there is no other place to report that.
+    }
+  };
+  return destination;
+}
 
 /**
  * Escapes control characters in the string fields of a JSON log line. JSON's own escaping is not
@@ -38,7 +61,7 @@ export function createLogger(
   // asynchronously, so that logging does not block the event loop.
   const destination = isPretty
     ? pretty({ destination: STANDARD_ERROR, sync: true, colorize: isTerminal })
-    : pino.destination({ dest: STANDARD_ERROR, sync: false, maxLength: BUFFER_BYTES_MAX });
+    : openBufferedDestination();
   const log = pino(
     {
       level,
