@@ -152,12 +152,12 @@ export const brokerSettings = {
   'offsets.topic.replication.factor': int(
     3,
     { min: 1, max: 32_767, inert: true },
-    'The store is not replicated.',
+    'Headgate has no offsets topic. See docs/kafka-store.md for the replication of its own topics.',
   ),
   'offsets.topic.segment.bytes': int(
     104_857_600,
     { unit: 'bytes', min: 1, inert: true },
-    'The store has no segments.',
+    'Headgate has no offsets topic.',
   ),
   'offsets.topic.compression.codec': int(0, { inert: true }, 'Headgate does not compress records.'),
   'offsets.load.buffer.size': int(
