@@ -3,6 +3,7 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { truncateList } from '../../machines/lib/truncate-list.ts';
 import type { ErrorName } from '../../machines/model/errors.ts';
 import type { TopicsView } from '../../machines/model/topics.ts';
+import { sleep } from '../lib/clock.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { TopicListCache } from './topic-list-cache.ts';
@@ -133,7 +134,7 @@ export class UpstreamTopics implements TopicsPort {
       if (!(await withTimeout(clock, remainingMs, this.fetchInNextBatch(pending)))) return false;
       pending = pending.filter((name) => this.cache.isUnconfirmed(name));
       if (pending.length > 0) {
-        await new Promise<void>((resolve) => clock.after(CONFIRMATION_POLL_MS, resolve));
+        await sleep(clock, CONFIRMATION_POLL_MS);
       }
     }
     return this.isResolved(names);

@@ -13,6 +13,11 @@ export const systemClock: Clock = {
   },
 };
 
+/** Resolves after `delayMs` have passed on the given clock. The wait cannot be cancelled. */
+export function sleep(clock: Pick<Clock, 'after'>, delayMs: number): Promise<void> {
+  return new Promise((resolve) => clock.after(delayMs, resolve));
+}
+
 function after(delayMs: number, callback: () => void): () => void {
   if (delayMs > TIMER_MS_MAX) {
     let cancel = after(TIMER_MS_MAX, () => {

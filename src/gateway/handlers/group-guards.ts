@@ -9,7 +9,7 @@ import type { Reader } from '../../wire/reader.ts';
 import { groupErrorCode } from '../placeholder/failure.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
-import { readPrefix } from '../proxy/request-prefix.ts';
+import { readGroupId, readPrefix } from '../proxy/request-prefix.ts';
 
 export type GroupGuardDependencies = {
   readonly coordinator: () => GroupCoordinator;
@@ -104,11 +104,6 @@ export class GroupGuards {
       });
     return [key, handler];
   }
-}
-
-/** Reads the group id, which is the first field of every request that this module handles. */
-function readGroupId(request: IncomingRequest): string {
-  return readPrefix(request, (reader) => readString(request, reader));
 }
 
 /** Whether a JoinGroup request has an empty member id. */

@@ -8,12 +8,12 @@ import { ERROR_CODES } from '../../wire/errors.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { withBody } from '../proxy/local-response.ts';
+import { readGroupId } from '../proxy/request-prefix.ts';
 import {
   GATED_APIS,
   type GatedApi,
   isCommit,
   isDecodable,
-  readGroupId,
   replyWithCode,
   retryLater,
 } from './gated-requests.ts';
@@ -57,7 +57,7 @@ export class ClassicRouter {
     return new Map(
       GATED_APIS.map((api): [number, Handler] => [
         apis[api].key,
-        (request) => this.#route({ api, request, groupId: readGroupId(api, request) }),
+        (request) => this.#route({ api, request, groupId: readGroupId(request) }),
       ]),
     );
   }

@@ -1,10 +1,9 @@
-/** Reads and rejects the requests that a migration has to hold or redirect. */
+/** Lists and rejects the requests that a migration has to hold or redirect. */
 
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
-import { apis, isFlexibleApi } from '../../wire/apis.ts';
+import { apis } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import { readPrefix } from '../proxy/request-prefix.ts';
 import { CLASSIC_APIS } from './classic-observer.ts';
 
 export const COMMIT_APIS = ['OffsetCommit', 'TxnOffsetCommit'] as const;
@@ -19,16 +18,6 @@ export function isCommit(api: GatedApi): api is (typeof COMMIT_APIS)[number] {
 
 export function isDecodable(api: GatedApi, { apiVersion }: IncomingRequest): boolean {
   return apiVersion >= apis[api].minVersion;
-}
-
-export function readGroupId(api: GatedApi, request: IncomingRequest): string {
-  const isFlexible = isFlexibleApi(request.apiKey, request.apiVersion);
-  return readPrefix(request, (reader) => {
-    const readString = () => (isFlexible ? reader.compactStr() : reader.str());
-    // The transactional id precedes the group id.
-    if (api === 'TxnOffsetCommit') readString();
-    return readString();
-  });
 }
 
 /**

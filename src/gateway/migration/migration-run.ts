@@ -2,6 +2,7 @@ import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock, Log } from '../../../actors/ports.ts';
 import type { ApiError } from '../../../machines/model/errors.ts';
 import type { Group } from '../../../machines/model/group.ts';
+import { sleep } from '../../lib/clock.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { rejection, toFailure } from '../placeholder/failure.ts';
@@ -98,7 +99,7 @@ export class MigrationRun {
         this.blockers = [failureBlocker(reason)];
         delayMs = Math.min(delayMs, RETRY_MAX_MS);
       }
-      await new Promise<void>((resolve) => this.#active.clock.after(delayMs, resolve));
+      await sleep(this.#active.clock, delayMs);
     }
   }
 

@@ -4,6 +4,7 @@ import type { Group } from '../../../machines/model/group.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
 import { type MigrationPolicy, policyAllows } from '../../../machines/model/migration.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
+import { sleep } from '../../lib/clock.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { toFailure } from '../placeholder/failure.ts';
@@ -111,8 +112,7 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     if (this.isMigrating(groupId))
       return `The group is being migrated. ${blockersText(this.blockers(groupId))}`.trim();
     const message = this.waitingMessage(groupId);
-    if (message !== undefined)
-      await new Promise<void>((resolve) => clock.after(JOIN_DELAY_MS, resolve));
+    if (message !== undefined) await sleep(clock, JOIN_DELAY_MS);
     return message;
   }
 

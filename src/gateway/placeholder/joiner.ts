@@ -1,5 +1,6 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
+import { sleep } from '../../lib/clock.ts';
 import { COORDINATOR_ERRORS, type UpstreamClient } from '../../upstream/client.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
@@ -129,7 +130,8 @@ export class PlaceholderJoiner {
     for (let attempt = 1; !this.isClosed && !isCancelled(); attempt++) {
       const { outcome, isFinal } = await this.attempt(options);
       if (isFinal || attempt === ATTEMPTS_MAX) return outcome;
-      await this.sleep(Math.min(BACK_OFF_FIRST_MS * 2 ** (attempt - 1), BACK_OFF_MAX_MS));
+      const delayMs = Math.min(BACK_OFF_FIRST_MS * 2 ** (attempt - 1), BACK_OFF_MAX_MS);
+      await sleep(this.deps.clock, delayMs);
     }
     return { kind: 'unavailable', reason: 'The gateway no longer serves the group' };
   }
@@ -164,11 +166,5 @@ export class PlaceholderJoiner {
     const isRetriable =
       COORDINATOR_ERRORS.includes(code) || (api === 'SyncGroup' && failure.kind === 'unavailable');
     return { outcome: failure, isFinal: !isRetriable };
-  }
-
-  private async sleep(delayMs: number): Promise<void> {
-    await new Promise<void>((resolve) => {
-      this.deps.clock.after(delayMs, resolve);
-    });
   }
 }

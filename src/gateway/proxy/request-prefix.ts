@@ -1,6 +1,7 @@
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { IncomingRequest } from '../../server/dispatch.ts';
 import { MalformedRequest } from '../../server/dispatch.ts';
+import { apis, isFlexibleApi } from '../../wire/apis.ts';
 import { Reader } from '../../wire/reader.ts';
 
 /**
@@ -14,4 +15,16 @@ export function readPrefix<T>(incoming: IncomingRequest, read: (reader: Reader) 
   } catch (error) {
     throw new MalformedRequest(errorMessage(error));
   }
+}
+
+/** Reads the group id of a request for one group. It is the first field, except in TxnOffsetCommit. */
+export function readGroupId(request: IncomingRequest): string {
+  const { apiKey, apiVersion } = request;
+  const isFlexible = isFlexibleApi(apiKey, apiVersion);
+  return readPrefix(request, (reader) => {
+    const readString = () => (isFlexible ? reader.compactStr() : reader.str());
+    // Skip the transactional id.
+    if (apiKey === apis.TxnOffsetCommit.key) readString();
+    return readString();
+  });
 }

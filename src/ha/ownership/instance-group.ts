@@ -1,5 +1,6 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
+import { sleep } from '../../lib/clock.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import type { BrokerRequester, UpstreamClient } from '../../upstream/client.ts';
 import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
@@ -264,6 +265,6 @@ export class InstanceGroup {
 
   #pause(): Promise<void> {
     const { clock, heartbeatIntervalMs } = this.#options;
-    return new Promise((resolve) => clock.after(heartbeatIntervalMs, resolve));
+    return sleep(clock, heartbeatIntervalMs);
   }
 }

@@ -1,6 +1,7 @@
 import type { Clock } from '../../../actors/ports.ts';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { invariant } from '../../../machines/model/errors.ts';
+import { sleep } from '../../lib/clock.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type {
   ClientConnection,
@@ -250,7 +251,7 @@ class ConnectionGate {
 
   async #respondAndClose(response: Buffer): Promise<Buffer> {
     const { clock } = this.#options;
-    await new Promise<void>((resolve) => clock.after(FAILURE_DELAY_MS, resolve));
+    await sleep(clock, FAILURE_DELAY_MS);
     clock.soon(() => this.#connection.closeSoon('authentication failed'));
     return response;
   }

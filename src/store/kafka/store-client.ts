@@ -1,4 +1,5 @@
 import type { Clock } from '../../../actors/ports.ts';
+import { sleep } from '../../lib/clock.ts';
 import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
@@ -117,7 +118,7 @@ export class StoreClient {
           });
         }
       }
-      await new Promise<void>((resolve) => this.clock.after(delayMs, resolve));
+      await sleep(this.clock, delayMs);
     }
   }
 

@@ -1,4 +1,5 @@
-import { readGroupId, replyWithCode } from '../../../src/gateway/migration/gated-requests.ts';
+import { replyWithCode } from '../../../src/gateway/migration/gated-requests.ts';
+import { readGroupId } from '../../../src/gateway/proxy/request-prefix.ts';
 import { decodeBody, reply } from '../../../src/server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../../src/server/dispatch.ts';
 import { apiByKey } from '../../../src/wire/apis.ts';
@@ -39,7 +40,7 @@ export class Interruptions {
         return reply(api, request, { groups: [{ groupId, errorCode: UNAVAILABLE }] });
     }
     if (api !== 'JoinGroup' && api !== 'SyncGroup' && api !== 'LeaveGroup') return next(request);
-    const groupId = readGroupId(api, request);
+    const groupId = readGroupId(request);
     const failure = replyWithCode(api, request, UNAVAILABLE);
     if (this.stopped.has(groupId)) return failure;
     const plan = this.#plans.get(groupId);
