@@ -23,34 +23,29 @@ const AGAINST_KAFKA = { baselineName: `Kafka ${KAFKA_VERSION}`, better: 'lower' 
 /** A JVM's resident memory depends mostly on its heap settings, so Kafka is no baseline for it. */
 const MEMBER_BUDGET_KIB = 3;
 const QUICK_ROUNDS = { warmupRounds: 1, rounds: 1 };
+const DATA_PATH_FIGURES = [
+  ['cpuMsPerGiB', 'Gateway CPU per GiB', 'ms', 'lower'],
+  ['produceMiBPerSecond', 'Produce throughput', 'MiB/s', 'higher'],
+  ['consumeMiBPerSecond', 'Consume throughput', 'MiB/s', 'higher'],
+  ['addedLatencyP50Us', 'Added latency, median', 'µs', 'lower'],
+] as const;
 
 async function measureDataPath(quick: boolean): Figures {
   const output = await runScript(['dist/bench/checkout/data-path.js'], {
     json: true,
-    protocol: 'PLAINTEXT',
     ...(quick && { records: 20_000, rounds: 1 }),
   });
-  const results = JSON.parse(output).PLAINTEXT;
-  const select = (key: string) => ({
-    baselineName: 'HAProxy',
-    headgate: results[key].headgate,
-    baseline: results[key].haproxy,
-  });
-  return [
-    { label: 'Gateway CPU per GiB', unit: 'ms', better: 'lower', ...select('cpuMsPerGiB') },
-    {
-      label: 'Produce throughput',
-      unit: 'MiB/s',
-      better: 'higher',
-      ...select('produceMiBPerSecond'),
-    },
-    {
-      label: 'Consume throughput',
-      unit: 'MiB/s',
-      better: 'higher',
-      ...select('consumeMiBPerSecond'),
-    },
-  ];
+  const results = JSON.parse(output);
+  return ['PLAINTEXT', 'SSL'].flatMap((protocol) =>
+    DATA_PATH_FIGURES.map(([key, label, unit, better]) => ({
+      label: protocol === 'SSL' ? `${label}, with TLS` : label,
+      unit,
+      better,
+      headgate: results[protocol][key].headgate,
+      baselineName: 'HAProxy',
+      baseline: results[protocol][key].haproxy,
+    })),
+  );
 }
 
 async function measureAssignors(quick: boolean): Figures {

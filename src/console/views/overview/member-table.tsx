@@ -16,7 +16,10 @@ const STATES: Readonly<Record<MemberRow['state'], { label: string; tone: string 
 };
 
 const PROTOCOL_COLUMN: Column<MemberRow> = {
- title: 'Protocol', sortKey: ({ protocol }) => protocol, cell: ({ protocol }) => protocol };
+  title: 'Protocol',
+  sortKey: ({ protocol }) => protocol,
+  cell: ({ protocol }) => protocol,
+};
 
 type Props = { readonly groupId: string; readonly members: readonly MemberRow[] };
 
