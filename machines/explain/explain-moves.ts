@@ -138,9 +138,13 @@ function movePhrase(
   const suffix = reasonSuffix(moveGroup, isSingular, run);
   const rolePrefix = role === 'active' ? '' : isSingular ? 'standby of ' : 'standbys of ';
   const planned = isSingular ? 'is planned' : 'are planned';
+  if (reason === 'promoted') return [rolePrefix, `${planned} for promotion to active on ${owner}`];
   if (to === undefined) return [rolePrefix, `${planned} for removal from ${owner}${suffix}`];
   if (reason === 'held' || owner === to) return [rolePrefix, `${planned} to stay with ${to}`];
   if (owner === undefined) return [rolePrefix, `${planned} for ${to}${suffix}`];
+  // A task that no member was assigned changes its planned owner, but does not move.
+  if (reason?.leaving === 'unowned' || reason?.leaving === 'unheard')
+    return [rolePrefix, `${planned} for ${to} instead of ${owner}${suffix}`];
   return [rolePrefix, `${planned} to move from ${owner} to ${to}${suffix}`];
 }
 
@@ -150,7 +154,7 @@ function reasonSuffix(
   run: AnalyzedRun | undefined,
 ): string {
   if (to === undefined) return role === 'standby' ? ': the new target has fewer standbys' : '';
-  if (reason === undefined || reason === 'held' || run === undefined) return '';
+  if (typeof reason !== 'object' || run === undefined) return '';
   const { tasks, statefulTasks, sharers } = run.analysis.quality;
   const shares = { statefulShare: statefulTasks / sharers, activeShare: tasks / sharers };
   return `: ${reasonText(reason, { assignor: run.assignor, to, isSingular, ...shares })}`;
@@ -168,7 +172,7 @@ function buildReport(
     const { role, from = null, to = null, owner, reason: why } = moveGroup;
     const tasks = taskKeys(moveGroup.tasks, remaining);
     remaining -= tasks.length;
-    const reason = why === undefined || why === 'held' ? null : why;
+    const reason = typeof why === 'object' ? why : null;
     const [, said] = movePhrase(moveGroup, true, run);
     const hasOtherOwner = owner !== undefined && owner !== from;
     moves.push({ role, from, to, reason, said, tasks, ...(hasOtherOwner && { owner }) });

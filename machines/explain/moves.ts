@@ -8,12 +8,16 @@ import {
   appendTask,
   countTasksIn,
   forEachTaskIn,
+  hasTask,
   type MutableTaskList,
 } from '../model/task-list.ts';
 import type { TaskList, TasksByRole } from '../model/tasks.ts';
 
-/** `held` means that the new owner already has the tasks. Undefined means no reason is known. */
-export type GroupReason = MoveReason | 'held' | undefined;
+/**
+ * `held` means that the new owner already has the tasks, and `promoted` that a member's standbys
+ * become its active tasks. Undefined means no reason is known.
+ */
+export type GroupReason = MoveReason | 'held' | 'promoted' | undefined;
 
 /** Tasks with the same role, source, destination and reason. */
 export type MoveGroup = {
@@ -270,7 +274,9 @@ function* findRemovedStandbys(
     visit: (subtopologyId, partition, changeIndex) => {
       if (!revoked.isNext(subtopologyId, partition, changeIndex)) return;
       revoked.take(subtopologyId, partition);
-      collector.addRemoval(subtopologyId, partition);
+      const { after } = changes[changeIndex] as TargetChange;
+      const isPromoted = hasTask(after.active, subtopologyId, partition);
+      collector.addRemoval(subtopologyId, partition, isPromoted ? 'promoted' : undefined);
     },
   });
 }
@@ -329,10 +335,10 @@ class MoveCollector {
   }
 
   /** Records that the current member loses a task and no other member receives it. */
-  addRemoval(subtopologyId: string, partition: number): void {
+  addRemoval(subtopologyId: string, partition: number, reason?: 'promoted'): void {
     this.taskCount++;
     if (!this.#isCollecting) return;
-    const group = { role: this.#role, from: this.#memberId, to: undefined, reason: undefined };
+    const group = { role: this.#role, from: this.#memberId, to: undefined, reason };
     appendTask(this.#tasksOf(group), subtopologyId, partition);
   }
 

@@ -3,6 +3,7 @@ import { ownsOnlyAssigned, rejectUnknownState, validateMemberEpoch } from '../me
 import { requireGroup, requireMember } from '../membership/find-member.ts';
 import { classifyJoin } from '../membership/join.ts';
 import { ownedTasks } from '../membership/owned.ts';
+import { removePredecessor } from '../membership/predecessor.ts';
 import { dropDuplicateReplicas } from '../membership/process-change.ts';
 import { handleRemovalEvent } from '../membership/remove-member.ts';
 import {
@@ -180,6 +181,7 @@ export function processHeartbeat(
   const member = updateMetadata(stored, request, client);
   validateMemberSize(isNew ? undefined : stored, member, context.limits);
   const reasons = registerMember(builder, stored, member, request, isNew);
+  if (isNew) reasons.push(...removePredecessor(builder, member, request.disconnectedMemberIds));
   if (joined && !isNew && member.processId !== stored.processId)
     dropDuplicateReplicas(builder, memberId);
   const metadataHash = updateTopology(builder, request, wasEmpty, reasons);

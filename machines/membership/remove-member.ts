@@ -28,24 +28,29 @@ export function handleRemovalEvent(
  * group has nothing to assign, so its assignment epoch advances immediately.
  */
 function removeMember(builder: DecisionBuilder, memberId: string, reason: string): void {
-  const { behaviour } = builder.context;
-  const member = builder.member(memberId);
   const { groupId } = builder.group;
-  for (const record of classicTombstones(builder.group, memberId)) builder.write(record);
-  for (const record of memberTombstones(groupId, memberId)) builder.write(record);
+  deleteMember(builder, memberId);
   bumpGroupEpoch(builder, [reason]);
   const { group } = builder;
-  const isEmpty = group.members.size === 0;
-  if (isEmpty) {
+  if (group.members.size === 0) {
     builder.write({
       type: 'targetMetadata',
       groupId,
       value: { assignmentEpoch: group.groupEpoch, assignmentTimestampMs: 0 },
     });
     sendMigrationEvent(builder, { type: 'EMPTIED' }, { reason: 'The group is empty' });
+    builder.updateTransient({ shutdownRequestedBy: undefined });
   }
+}
+
+/** Deletes the member's records and transient state. The caller must bump the group epoch. */
+export function deleteMember(builder: DecisionBuilder, memberId: string): void {
+  const { behaviour } = builder.context;
+  const member = builder.member(memberId);
+  const { groupId } = builder.group;
+  for (const record of classicTombstones(builder.group, memberId)) builder.write(record);
+  for (const record of memberTombstones(groupId, memberId)) builder.write(record);
   forgetMember(builder, memberId);
-  if (isEmpty) builder.updateTransient({ shutdownRequestedBy: undefined });
   if (member.userEndpoint !== null && behaviour.mergeEndpoints) {
     builder.updateTransient({ endpointEpoch: builder.transient.endpointEpoch + 1 });
   }

@@ -42,6 +42,8 @@ export type HeartbeatRequest = {
    * upstream group. The gateway adds this field; it is not on the wire.
    */
   readonly waitedMs?: number;
+  /** The group's classic members whose connections have closed. The gateway adds it to a join. */
+  readonly disconnectedMemberIds?: readonly string[];
 };
 
 export type StatusName =

@@ -2,7 +2,7 @@
 
 import { shardOf } from '../../machines/model/ids.ts';
 import { blockersText } from '../gateway/migration/blockers.ts';
-import type { MigrationAdmin } from '../gateway/migration/status.ts';
+import type { MigrationAdmin, MigrationStatus } from '../gateway/migration/status.ts';
 import { UpstreamError } from '../upstream/upstream-error.ts';
 import { STRING_BYTES_MAX } from '../wire/reader.ts';
 import { HttpError } from './http-error.ts';
@@ -14,7 +14,7 @@ export const migrationRoutes: readonly Route[] = [
     path: ['groups', ':groupId', 'migration'],
     description: 'phase, members and blockers of a migration, also before it starts',
     errors: { ...GROUP_ERRORS, 409: 'Headgate is not a gateway' },
-    handle: handleStatus,
+    handle: async (request, sources) => json(await requireStatus(request, sources)),
   },
   {
     path: ['groups', ':groupId', 'migration', 'hand-back'],
@@ -26,13 +26,13 @@ export const migrationRoutes: readonly Route[] = [
   },
 ];
 
-async function handleStatus(
+async function requireStatus(
   { path: [, groupId = ''] }: RouteRequest,
   sources: AdminSources,
-): Promise<HttpResponse> {
+): Promise<MigrationStatus> {
   try {
     const status = await requireMigrations(groupId, sources).status(groupId);
-    if (status !== undefined) return json(status);
+    if (status !== undefined) return status;
   } catch (cause) {
     if (!(cause instanceof UpstreamError)) throw cause;
     throw new HttpError(
@@ -47,8 +47,13 @@ async function handleStatus(
 async function handleHandBack(request: RouteRequest, sources: AdminSources): Promise<HttpResponse> {
   const [, groupId = ''] = request.path;
   const blockers = await requireMigrations(groupId, sources).handBack(groupId);
-  if (blockers.length === 0) return handleStatus(request, sources);
-  throw new HttpError(409, `Cannot hand back group "${groupId}". ${blockersText(blockers)}`);
+  if (blockers.length > 0)
+    throw new HttpError(409, `Cannot hand back group "${groupId}". ${blockersText(blockers)}`);
+  const status = await requireStatus(request, sources);
+  if (status.phase !== 'Upstream') return json(status);
+  // In this phase, the blockers and warnings concern a takeover.
+  const nextStep = 'There is nothing to hand back: this gateway does not coordinate the group.';
+  return json({ ...status, blockers: [], warnings: [], nextStep });
 }
 
 function requireMigrations(

@@ -49,7 +49,7 @@ export function requireGroup(
   if (view !== undefined) return view;
   throw new HttpError(
     404,
-    migrations?.waitingMessage(groupId) ?? `Cannot find streams group "${groupId}"`,
+    migrations?.notFoundMessage(groupId) ?? `Cannot find streams group "${groupId}"`,
   );
 }
 

@@ -12,7 +12,7 @@ export const INFERRED = '(inferred)';
 const STATE_TEXT = {
   standby: 'the new owner had a standby or warm-up',
   disk: 'the new owner had local state',
-  none: 'the new owner had no state',
+  none: 'the new owner reported no stored data',
   stateless: `there is no state to restore ${INFERRED}`,
 };
 

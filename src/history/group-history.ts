@@ -11,7 +11,7 @@ import { generatedIdsIn, MemberNames } from './member-names.ts';
 import { MoveTracker } from './move-tracker.ts';
 import { ProcessNames } from './process-names.ts';
 import { advanceRebalance, type OpenRebalance } from './rebalances.ts';
-import { describeRemoval, findTrigger, isWarmupStep } from './triggers.ts';
+import { describeRemoval, findTrigger, isWarmupStep, removalCause } from './triggers.ts';
 
 const NO_MEMBERS = PersistentMap.empty<Member>();
 
@@ -68,7 +68,8 @@ export class GroupHistory {
       if (before === undefined || after !== undefined) continue;
       const member = names.identityOf(before);
       const settings = this.#settings.group(entry.groupId);
-      const { reason, predicate } = describeRemoval(entry.cause, before, settings);
+      const cause = removalCause(entry.cause, before, change);
+      const { reason, predicate } = describeRemoval(cause, before, settings);
       events.push(...taskEvents(names.refOf(memberId), before, undefined));
       events.push({ type: 'memberRemoved', member, reason, text: `${member.name} ${predicate}` });
     }

@@ -9,6 +9,16 @@ import { sessionTimeoutOf } from '../../machines/state/session-timer.ts';
 import { formatDuration } from './entry-text.ts';
 import { withNames } from './member-names.ts';
 
+/** A join that removes a classic member without inheriting its instance id is a migration step. */
+export function removalCause(
+  cause: DecisionCause,
+  { classic, instanceId }: Member,
+  { after }: GroupChange,
+): DecisionCause {
+  if (cause !== 'join' || classic === undefined) return cause;
+  return instanceId !== null && after?.staticMembers.has(instanceId) ? cause : 'migration';
+}
+
 /** Describes why a member was removed. `predicate` is a phrase such as "left the group". */
 export function describeRemoval(
   cause: DecisionCause,
@@ -55,7 +65,8 @@ export function findTrigger(entry: JournalEntry, change: GroupChange): Trigger |
   const { memberId, events = [], names } = entry;
   if (change.epochReasons === undefined) return undefined;
   const removed = events.find((event) => event.type === 'memberRemoved');
-  if (removed !== undefined && removed.reason !== 'replaced') {
+  const joined = events.find((event) => event.type === 'memberJoined');
+  if (joined === undefined && removed !== undefined && removed.reason !== 'replaced') {
     return { kind: removed.reason, memberId, text: removed.text };
   }
   const clauses = change.epochReasons.map((reason) => {
@@ -65,8 +76,7 @@ export function findTrigger(entry: JournalEntry, change: GroupChange): Trigger |
       names,
     );
   });
-  const joined = events.find((event) => event.type === 'memberJoined');
-  if (joined === undefined || removed !== undefined) {
+  if (joined === undefined || removed?.reason === 'replaced') {
     const kind = isWarmupStep(change) ? 'warmup' : 'changed';
     return { kind, memberId: null, text: clauses.join(' and ') };
   }

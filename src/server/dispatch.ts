@@ -67,11 +67,12 @@ export type IncomingRequest = {
   readonly bodyOffset: number;
   readonly connection: ClientConnection;
   readonly errorCounter: ErrorCounter;
-  /**
-   * Set by the gateway on a streams group join: how long the gateway took to join the upstream
-   * group (see docs/gateway.md#placeholders).
-   */
-  readonly waitedMs?: number;
+  /** The fields that the gateway adds to a streams group join. */
+  readonly joinFields?: {
+    /** How long the gateway took to join the upstream group (see docs/gateway.md#placeholders). */
+    readonly waitedMs: number;
+    readonly disconnectedMemberIds: readonly string[];
+  };
   readonly limits: RequestLimits;
 };
 

@@ -251,6 +251,65 @@ describe('online migration', function () {
     await group.expectUnharmed(connected);
   });
 
+  describe('when a classic process restarts with the streams protocol', () => {
+    const processId = randomUUID();
+    const protocols = async () => (await group.status())?.members.map(({ protocol }) => protocol);
+
+    it('gives the tasks of its only member to the successor in the first target', async () => {
+      await serve({});
+      const classic = group.classic('a', { processId });
+      await group.sharing(classic);
+      await group.reach('Upstream');
+      classic.kill();
+      await group.sharing(group.streams('s', { processId }));
+      expect(await group.status()).to.include({ phase: 'Hosted' });
+      await group.until('the journal', async () => {
+        await cli('why');
+        return io.output.includes('4 active tasks moved');
+      });
+      expect(io.output.match(/(?<=target assignment was computed because ).*/g)).to.deep.equal([
+        's joined the group and it replaces classic member member-1 of the same process',
+      ]);
+      expect(io.output).to.include(
+        'from member-1 to s because member-1 left the streams group during a migration',
+      );
+    });
+
+    it('removes all of its classic members, but none for a rejected join', async () => {
+      await serve();
+      const members = await group.startHosted('takeover', { processId });
+      for (const member of members) member.kill();
+      const client = await WireClient.connect(ports.port);
+      for (const join of [
+        { memberId: members[0].memberId, ...streamsJoin({ processId }) },
+        { memberId: 'other-topology', ...streamsJoin({ processId, sourceTopics: ['other'] }) },
+      ]) {
+        const { errorCode } = await client.call('StreamsGroupHeartbeat', 0, { groupId, ...join });
+        expect(errorCode).to.not.equal(ERROR_CODES.NONE);
+        expect(await protocols()).to.deep.equal(['classic', 'classic']);
+      }
+      await group.sharing(group.streams('successor', { processId }));
+      expect(await protocols()).to.deep.equal(['streams']);
+    });
+  });
+
+  it('points from describe and members to the commands that show a classic group', async () => {
+    await serve({});
+    await group.startClassic();
+    for (const command of ['describe', 'members']) {
+      expect(await cli(command)).to.equal(1);
+      expect(io.errors).to.match(/classic group.*groups migration.*groups why/);
+    }
+  });
+
+  it('says that an upstream group needs no hand-back, whatever blocks its takeover', async () => {
+    await serve({});
+    const connect = () => WireClient.connect(cluster.broker(1).port);
+    await group.sharing(group.classic('direct', { connect }));
+    expect(await cli('migration', '--hand-back')).to.equal(0);
+    expect(io.output).to.include('There is nothing to hand back').and.not.include('Blocked');
+  });
+
   it('subscribes the placeholder to a topic that a pattern matches later (OM-4)', async () => {
     await serve({ ...NO_DELAYS, 'upstream.topic.list.poll.ms': '1000' });
     const members = await group.startClassic();

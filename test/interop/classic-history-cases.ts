@@ -79,7 +79,7 @@ export function classicHistoryCases(cluster: () => string): void {
         await io.run('groups', 'why', GROUP, '--admin', admin);
         const text = io.output;
         expect(text).to.match(
-          /moved from [ab]-t1 to c-t1 because c-t1 joined the group; the new owner had no state; no owner for [\d.]+ m?s\n/,
+          /moved from [ab]-t1 to c-t1 because c-t1 joined the group; the new owner reported no stored data; no owner for [\d.]+ m?s\n/,
         );
         expect(text).to.match(
           /moved from c-t1 to [ab]-t1 because c-t1 left the group, stating "the consumer /,

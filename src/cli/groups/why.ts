@@ -117,6 +117,7 @@ export function formatJournal(entries: readonly JournalEntry[], task?: string): 
 function formatCause(cause: string, member: string | null): string {
   if (member === null) return cause === 'target ready' ? 'target assignment ready' : cause;
   if (cause === 'target ready') return `target assignment ready (triggered by ${member})`;
+  if (cause === 'migration') return `removal of ${member} during a migration`;
   if (cause === 'session expired') return `session timeout of ${member}`;
   if (cause === 'rebalance timed out') return `rebalance timeout of ${member}`;
   if (cause === 'join' || cause === 'leave') return `${cause} request from ${member}`;

@@ -20,7 +20,10 @@ import { readPrefix } from '../proxy/request-prefix.ts';
 export type HeartbeatGuardDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly placeholders: Placeholders;
-  readonly migrations: Pick<Migrations, 'admit' | 'isTakeoverCandidate' | 'removePredecessors'>;
+  readonly migrations: Pick<
+    Migrations,
+    'admit' | 'disconnectedMemberIds' | 'isTakeoverCandidate' | 'removePredecessors'
+  >;
   readonly topics: UpstreamTopics;
   readonly clock: Clock;
   /** The standalone StreamsGroupHeartbeat handler. */
@@ -111,8 +114,12 @@ export class HeartbeatGuard {
     // it.
     const dispatched = withTimeout(clock, UPSTREAM_TIMEOUT_MS, ready).then((outcome = WAITING) => {
       if (outcome === 'ready') {
-        const waitedMs = this.deps.placeholders.joinDurationMs(groupId);
-        return { response: this.deps.local(isJoin ? { ...request, waitedMs } : request) };
+        if (!isJoin) return { response: this.deps.local(request) };
+        const joinFields = {
+          waitedMs: this.deps.placeholders.joinDurationMs(groupId),
+          disconnectedMemberIds: this.deps.migrations.disconnectedMemberIds(groupId),
+        };
+        return { response: this.deps.local({ ...request, joinFields }) };
       }
       // Keep the member's session alive while it retries.
       if (!isJoin) this.deps.coordinator().extendSession(groupId, memberId);

@@ -1,5 +1,6 @@
 import type { GroupWatcher, Log, SettingsPort } from '../../../actors/ports.ts';
 import { hasClassicMembers } from '../../../machines/membership/migration-phase.ts';
+import { findPredecessors } from '../../../machines/membership/predecessor.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
 import { type MigrationPolicy, policyAllows } from '../../../machines/model/migration.ts';
@@ -129,20 +130,23 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     return hasStarted || isClassicApplication(group, this.observer.members(groupId));
   }
 
+  /** Returns the observed classic members whose connections have closed. */
+  disconnectedMemberIds(groupId: string): string[] {
+    return [...this.observer.members(groupId)]
+      .filter(([, observed]) => isDisconnected(observed))
+      .map(([memberId]) => memberId);
+  }
+
   /**
-   * Removes the classic members of a process that has restarted with the streams protocol. A classic
-   * client does not leave when it closes, so its tasks would stand still until its session expires.
+   * Removes the remaining classic members of a process that has restarted with the streams protocol.
+   * The join itself removes only one, and the process may now have fewer threads.
    */
-  removePredecessors(groupId: string, memberId: string): void {
+  removePredecessors(groupId: string, successorId: string): void {
     const group = this.#group(groupId);
-    const successor = group?.migration && group.members.get(memberId);
+    const successor = group?.migration && group.members.get(successorId);
     if (group === undefined || successor === undefined) return;
-    for (const { memberId, instanceId, processId, classic } of group.members.values()) {
-      const observed = this.observer.members(groupId).get(memberId);
-      if (classic === undefined || processId !== successor.processId) continue;
-      // A static member is replaced by its own successor, which keeps its tasks.
-      if (instanceId !== null && successor.instanceId !== null) continue;
-      if (observed === undefined || !isDisconnected(observed)) continue;
+    const predecessors = findPredecessors(group, successor, this.disconnectedMemberIds(groupId));
+    for (const { memberId, instanceId } of predecessors) {
       const removalReason = 'its process restarted with the streams protocol';
       void this.#deps
         .coordinator()
@@ -196,6 +200,14 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
       setback &&
       `The migration from the classic protocol is blocked. ${blockersText(setback.blockers)}`
     );
+  }
+
+  notFoundMessage(groupId: string): string | undefined {
+    if (this.#group(groupId) !== undefined) return undefined;
+    const observed = [...this.observer.members(groupId).values()];
+    const isClassic = observed.some(({ join }) => join?.isStreams ?? true);
+    const hint = `Cannot find streams group "${groupId}", but a classic group has used this id recently. Use "headgate groups migration" for its members and "headgate groups why" for its history.`;
+    return this.waitingMessage(groupId) ?? (isClassic ? hint : undefined);
   }
 
   /** Returns the groups that a streams member is waiting to join or that have classic members. */

@@ -55,4 +55,6 @@ export interface MigrationAdmin {
   waitingGroupIds(): readonly string[];
   /** Explains why a streams member is waiting to join the classic group, if one is. */
   waitingMessage(groupId: string): string | undefined;
+  /** Explains why there is no streams group with this id, if it is known as a classic group. */
+  notFoundMessage(groupId: string): string | undefined;
 }

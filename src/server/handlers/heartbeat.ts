@@ -110,8 +110,8 @@ export function handleHeartbeat(
       topics.ensureKnown(requiredTopics(request.topology)),
       searchPatterns(request.topology, incoming, dependencies),
     ]);
-    const { waitedMs } = incoming;
-    const join = waitedMs === undefined ? request : { ...request, waitedMs };
+    const { joinFields } = incoming;
+    const join = joinFields === undefined ? request : { ...request, ...joinFields };
     // Wrap the promise, so that the connection is held only until the heartbeat is submitted.
     const submitted = lookups.then(([, patternSearch]) => ({
       pending: coordinator.heartbeat(

@@ -80,6 +80,12 @@ describe('commands that use the admin API', () => {
     );
   });
 
+  it('why names the member that a migration removed', async () => {
+    journal = [{ ...entry(0, 'A', []), cause: 'migration' }];
+    expect(await run('groups', 'why', 'orders')).to.equal(0);
+    expect(io.output).to.include('UTC  removal of A during a migration: state');
+  });
+
   it('why prints each entry with its explanation', async () => {
     expect(await run('groups', 'why', 'orders', '--limit', '3')).to.equal(0);
     expect(io.output).to.equal(

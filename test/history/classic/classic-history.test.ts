@@ -46,7 +46,9 @@ describe('the history of a classic group (OM-29)', () => {
           triggers: [{ kind: 'joined', memberId: 'c', text: 'c joined the group' }],
           triggerCount: 1,
           movedTasks: 1,
-          moves: ['Task 0_1 moved from b to c; the new owner had no state; no owner for 3 s'],
+          moves: [
+            'Task 0_1 moved from b to c; the new owner reported no stored data; no owner for 3 s',
+          ],
           moveCount: 1,
           longestUnowned: { ms: 3_000, isInferred: false },
         },
@@ -54,7 +56,7 @@ describe('the history of a classic group (OM-29)', () => {
       expect(taskHistory(group.entries, '0_1').map(({ text }) => text)).to.deep.equal([
         'b was assigned task 0_1',
         'b released task 0_1',
-        'Task 0_1 moved from b to c because c joined the group; the new owner had no state; no owner for 3 s',
+        'Task 0_1 moved from b to c because c joined the group; the new owner reported no stored data; no owner for 3 s',
       ]);
       const generationsOf = (member: string) =>
         searchJournal(group.entries, { member }, undefined).map(({ groupEpoch }) => groupEpoch);
@@ -74,7 +76,7 @@ describe('the history of a classic group (OM-29)', () => {
       expect(group.moves).to.deep.equal([
         'Task 0_1 moved from b to a; the new owner had a standby or warm-up; no owner for 500 ms',
         'Task 0_2 moved from b to a; the new owner had local state; no owner for 500 ms',
-        'Task 0_3 moved from b to a; the new owner had no state; no owner for 500 ms',
+        'Task 0_3 moved from b to a; the new owner reported no stored data; no owner for 500 ms',
       ]);
     });
 
@@ -83,7 +85,7 @@ describe('the history of a classic group (OM-29)', () => {
       await group.round({ a: { active: [0] }, b: {}, c: { active: [1] } });
       expect(group.moves).to.deep.equal([
         'Task 0_0 returned to a; no owner for 100 ms',
-        'Task 0_1 moved from b to c; the new owner had no state; no owner for 100 ms',
+        'Task 0_1 moved from b to c; the new owner reported no stored data; no owner for 100 ms',
       ]);
       expect(taskHistory(group.entries, '0_0').at(-1)?.text).to.equal(group.moves?.[0]);
     });
@@ -201,7 +203,7 @@ describe('the history of a classic group (OM-29)', () => {
         'left: b left or timed out, unseen by the gateway (inferred)',
       ]);
       expect(group.moves).to.deep.equal([
-        'Task 0_1 moved from b to a; the new owner had no state; the time without an owner is unknown',
+        'Task 0_1 moved from b to a; the new owner reported no stored data; the time without an owner is unknown',
       ]);
     });
 
@@ -226,8 +228,8 @@ describe('the history of a classic group (OM-29)', () => {
       await group.heartbeat('b');
       expect(group.lines).to.include('No assignment was observed for the previous generation');
       expect(group.moves).to.deep.equal([
-        'Task 0_1 moved from b to c; the new owner had no state; no owner for 1 s (inferred)',
-        'Task 0_2 moved from a to c; the new owner had no state; no owner for 1 s (inferred)',
+        'Task 0_1 moved from b to c; the new owner reported no stored data; no owner for 1 s (inferred)',
+        'Task 0_2 moved from a to c; the new owner reported no stored data; no owner for 1 s (inferred)',
       ]);
     });
 

@@ -97,6 +97,15 @@ describe('explainMoves()', () => {
     ]);
   });
 
+  it('tells a promoted standby from a removed one', () => {
+    const promoted = { ...none, active: standby(0).standby };
+    expect(linesFor(change('A', standby(0, 1), promoted))).to.deep.equal([
+      '1_0 is planned for A',
+      'standby of 1_0 is planned for promotion to active on A',
+      'standby of 1_1 is planned for removal from A: the new target has fewer standbys',
+    ]);
+  });
+
   it('reports that no tasks move', () => {
     expect(linesFor(change('A', none, none))).to.deep.equal(['no tasks move']);
   });
@@ -209,6 +218,15 @@ describe('explainMoves() with an assignment analysis', () => {
       '0_2 is planned to move from B to C',
     ]);
     expect(explain(changes, run, holder).report?.moves[0]).to.include({ from: 'B', owner: 'A' });
+  });
+
+  it('does not say that a task without an owner moves from a member', () => {
+    const reason: MoveReason = { leaving: 'unowned', landing: 'belowShare' };
+    const unowned = runOf({ forActives: () => () => reason, forStandbys: () => () => undefined });
+    const changes = [change('A', active(0), none), change('B', none, active(0))];
+    expect(explain(changes, unowned).lines).to.deep.equal([
+      '0_0 is planned for B instead of A: it had no owner; B was below its quota',
+    ]);
   });
 
   it('reports the first 200 moved tasks and counts the rest', () => {

@@ -91,8 +91,8 @@ describe('findMoves()', () => {
         const lines = linesOf(groups);
         expect(lines.sort()).to.deep.equal(expectedMoves(before, after).sort());
         expect(taskCount).to.equal(lines.length);
-        // No two groups have the same role, source and destination.
-        const names = groups.map(({ role, from, to }) => `${role} ${from} ${to}`);
+        // No two groups have the same role, source, destination and reason.
+        const names = groups.map(({ role, from, to, reason }) => `${role} ${from} ${to} ${reason}`);
         expect(new Set(names).size).to.equal(names.length);
       }),
     );
