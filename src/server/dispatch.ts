@@ -74,6 +74,15 @@ export type IncomingRequest = {
     readonly disconnectedMemberIds: readonly string[];
   };
   readonly limits: RequestLimits;
+  /** Set by the first gateway layer that reads these fields from `frame`. */
+  memberFields?: MemberFields;
+};
+
+/** The leading fields of a StreamsGroupHeartbeat request. */
+export type MemberFields = {
+  readonly groupId: string;
+  readonly memberId: string;
+  readonly memberEpoch: number;
 };
 
 /** Counts the error codes in responses that Headgate produces. */

@@ -168,11 +168,6 @@ export class Reader {
     return this.text(length);
   }
 
-  /** Skips a compact string, null or not, without the cost of decoding it. */
-  skipCompactStr(): void {
-    this.advance(Math.max(0, this.uvarint() - 1));
-  }
-
   compactNullableStr(): string | null {
     const length = this.uvarint() - 1;
     return length < 0 ? null : this.text(length);

@@ -15,7 +15,7 @@ import { errorCode } from '../../wire/errors.ts';
 import type { Migrations } from '../migration/migrations.ts';
 import type { PlaceholderStatus } from '../placeholder/placeholder.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
-import { readPrefix } from '../proxy/request-prefix.ts';
+import { readMemberFields } from '../proxy/request-prefix.ts';
 
 export type HeartbeatGuardDependencies = {
   readonly coordinator: () => GroupCoordinator;
@@ -203,15 +203,6 @@ function returnUpstreamError(error: unknown): UpstreamError {
 
 function topicsOf(topology: Topology | null | undefined): readonly string[] {
   return topology ? requiredTopics(topology) : [];
-}
-
-/** Reads the leading fields without decoding the rest of the request. */
-function readMemberFields(request: IncomingRequest) {
-  return readPrefix(request, (reader) => {
-    const groupId = reader.compactStr();
-    const memberId = reader.compactStr();
-    return { groupId, memberId, memberEpoch: reader.i32() };
-  });
 }
 
 function errorResponse(

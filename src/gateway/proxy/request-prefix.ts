@@ -1,5 +1,5 @@
 import { errorMessage } from '../../../machines/lib/error-message.ts';
-import type { IncomingRequest } from '../../server/dispatch.ts';
+import type { IncomingRequest, MemberFields } from '../../server/dispatch.ts';
 import { MalformedRequest } from '../../server/dispatch.ts';
 import { apis, isFlexibleApi } from '../../wire/apis.ts';
 import { Reader } from '../../wire/reader.ts';
@@ -27,4 +27,14 @@ export function readGroupId(request: IncomingRequest): string {
     if (apiKey === apis.TxnOffsetCommit.key) readString();
     return readString();
   });
+}
+
+/** Reads the leading fields of a StreamsGroupHeartbeat, and caches them for the next layer. */
+export function readMemberFields(request: IncomingRequest): MemberFields {
+  request.memberFields ??= readPrefix(request, (reader) => ({
+    groupId: reader.compactStr(),
+    memberId: reader.compactStr(),
+    memberEpoch: reader.i32(),
+  }));
+  return request.memberFields;
 }

@@ -7,9 +7,8 @@ import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { apis, type RequestInput, type RequestOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import type { Reader } from '../../wire/reader.ts';
 import { respondLocally } from '../proxy/local-response.ts';
-import { readPrefix } from '../proxy/request-prefix.ts';
+import { readMemberFields } from '../proxy/request-prefix.ts';
 import {
   type ClusterAuthorizer,
   type FetchOutcome,
@@ -87,8 +86,8 @@ export class AuthorizationLayer {
     const { authorizer } = this.#deps;
     const guarded = this.#guard('StreamsGroupHeartbeat', handler);
     return (request) => {
-      const groupId = readPrefix(request, readGroupUnlessJoining);
-      return groupId !== undefined && authorizer.admitsMember(request, groupId)
+      const { groupId, memberEpoch } = readMemberFields(request);
+      return memberEpoch !== JOIN_EPOCH && authorizer.admitsMember(request, groupId)
         ? handler(request)
         : guarded(request);
     };
@@ -175,12 +174,6 @@ export class AuthorizationLayer {
 
 function rightKey({ operation, type, name }: Right): string {
   return `${operation} ${type} ${name}`;
-}
-
-function readGroupUnlessJoining(reader: Reader): string | undefined {
-  const groupId = reader.compactStr();
-  reader.skipCompactStr();
-  return reader.i32() === JOIN_EPOCH ? undefined : groupId;
 }
 
 function retriableError(outcome: Exclude<FetchOutcome, 'decided'>): number {
