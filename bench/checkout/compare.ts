@@ -30,7 +30,7 @@ const options = {
 const notes = `${formatLegend('Rows:', Object.fromEntries(ROWS.map(({ description }, index) => [index + 1, description])))}
 Rows 3 and 4 alternate between the servers and report medians after a warm-up. CPU includes all
 threads. Group settings are defaults, except that sessions outlast the other server's rounds.
-Kafka has a 4 GB heap, otherwise default JVM options, and four __consumer_offsets partitions.
+Kafka has no warm-up tasks, a 4 GB heap, otherwise default JVM options, and four __consumer_offsets partitions.
 
 The last line of output is JSON. To combine runs, append their output to one file for --from.
 A chart is written only with --chart, for example --chart docs/images/comparison.svg.

@@ -33,6 +33,8 @@ export function withCoordinators<T>(
   return inTemporaryFolder(async (folder) => {
     console.error('Starting Kafka');
     const settings = Object.fromEntries(LONG_SESSIONS.map((pair) => pair.split('=')));
+    // Kafka uses the least CPU without warm-ups, which these stateless groups do not need.
+    settings['group.streams.num.warmup.replicas'] = 0;
     const kafka = await startKafka(KAFKA_VERSION, settings, KAFKA_ENVIRONMENT);
     try {
       const a = `${kafka.address},${kafka.pid}`;
