@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { JournalPort, Log, RecordLog } from '../../actors/ports.ts';
 import type { Config, UpstreamConfig } from '../config/config.ts';
-import { systemClock } from '../lib/clock.ts';
+import { sleep, systemClock } from '../lib/clock.ts';
 import { ConfigOverrides } from '../store/config-overrides.ts';
 import { type Identity, loadIdentity, loadStoreId } from '../store/identity.ts';
 import { readAsLevelEntries } from '../store/kafka/export-store.ts';
@@ -13,13 +13,16 @@ import { StoreClient } from '../store/kafka/store-client.ts';
 import type { KeyValues } from '../store/key-values.ts';
 import { type JournalReader, LevelJournal } from '../store/level/level-journal.ts';
 import { LevelKeyValues } from '../store/level/level-key-values.ts';
-import { LevelLog } from '../store/level/level-log.ts';
+import { defaultLevelLogBounds, LevelLog } from '../store/level/level-log.ts';
 import { MemoryKeyValues } from '../store/memory-key-values.ts';
 import { streamBackup } from '../store/recovery/backup.ts';
 import { encodeBackup } from '../store/recovery/backup-format.ts';
 import { StoredAddresses } from '../store/stored-addresses.ts';
 import { StoredCluster } from '../store/stored-cluster.ts';
 import { StoreConnections } from '../upstream/store-connections.ts';
+
+/** The pause between the synced writes of a busy local store. */
+const LINGER_MS = 5;
 
 /** All persistent state. */
 export type Storage = {
@@ -121,7 +124,9 @@ async function openLocalStorage(config: Config, log: Log): Promise<Storage> {
       dataDir: config.store.dataDir,
       ...config.identity,
     });
-    const recordLog = new LevelLog(keyValues, systemClock);
+    const recordLog = new LevelLog(keyValues, systemClock, defaultLevelLogBounds, () =>
+      sleep(systemClock, LINGER_MS),
+    );
     const bounds = config.journal;
     const journal = await LevelJournal.open({ keyValues, clock: systemClock, log, bounds });
     return {

@@ -102,17 +102,24 @@ export class LevelLog implements RecordLog {
   readonly #keyValues: Pick<KeyValues, 'scan' | 'write'>;
   readonly #clock: Pick<Clock, 'soon'>;
   readonly #bounds: LevelLogBounds;
+  readonly #linger: (() => Promise<void>) | undefined;
   #queue: Append[] = [];
   #queuedBytes = 0;
   #draining = false;
   #closed = false;
   #idle: Promise<void> = Promise.resolve();
 
+  /**
+   * @param linger Delays a write that directly follows another one, so that more appends share its
+   *   cost. An append to an idle log and a full write are not delayed.
+   */
   constructor(
     keyValues: Pick<KeyValues, 'scan' | 'write'>,
     clock: Pick<Clock, 'soon'>,
     bounds: LevelLogBounds = defaultLevelLogBounds,
+    linger?: () => Promise<void>,
   ) {
+    this.#linger = linger;
     this.#keyValues = keyValues;
     this.#clock = clock;
     this.#bounds = bounds;
@@ -216,8 +223,13 @@ export class LevelLog implements RecordLog {
       if (appends.length > 0) await this.#write(appends);
       const rejection = this.#queue[0]?.rejection;
       if (rejection !== undefined) this.#fail(this.#queue.splice(0, 1), rejection);
+      else if (this.#linger !== undefined && this.#hasPartialWrite()) await this.#linger();
     }
     this.#draining = false;
+  }
+
+  #hasPartialWrite(): boolean {
+    return this.#queue.length > 0 && this.#queuedBytes < this.#bounds.writeBytesMax;
   }
 
   /** Dequeues appends up to the write size limit, stopping before the first rejected one. */

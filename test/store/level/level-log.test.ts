@@ -71,6 +71,27 @@ describe('LevelLog.append()', () => {
     expect(keyValues.writes.map(({ changes }) => changes.length)).to.deep.equal([1, 99]);
   });
 
+  it('lingers between consecutive writes, but not before the write of an idle log', async () => {
+    const keyValues = new ScriptedKeyValues();
+    const lingering: (() => void)[] = [];
+    const linger = () => new Promise<void>((resolve) => lingering.push(resolve));
+    const log = new LevelLog(keyValues, immediateClock, defaultLevelLogBounds, linger);
+    const append = (shard: number) => log.append([batchOf(shard, epochRecord('g', 1))]);
+    keyValues.hold();
+    const first = append(1);
+    await nextIteration();
+    const second = append(2);
+    keyValues.release();
+    await first;
+    await nextIteration();
+    const third = append(3);
+    lingering.pop()?.();
+    await Promise.all([second, third]);
+    await nextIteration();
+    await append(4);
+    expect(keyValues.writes.map(({ changes }) => changes.length)).to.deep.equal([1, 2, 1]);
+  });
+
   it('splits appends that exceed the write size limit, preserving their order', async () => {
     const probe = setUp();
     await probe.append(1, 1);
