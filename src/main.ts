@@ -5,11 +5,13 @@ import { startCoordinator } from './app/coordinator.ts';
 import { runCommand } from './cli/run-command.ts';
 import { promptPassword } from './cli/users/prompt-password.ts';
 import { systemClock } from './lib/clock.ts';
+import { limitHeapGrowth } from './lib/limit-heap-growth.ts';
 import { createLogger } from './observe/logger.ts';
 
 // Many objects allocated during joins are long-lived, so V8 would start allocating them directly in
 // the old generation. Every later heartbeat would then leave garbage that needs a full collection.
 setFlagsFromString('--no-allocation-site-pretenuring');
+limitHeapGrowth();
 
 const EXIT_GRACE_MS = 2_000;
 
