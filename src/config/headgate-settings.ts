@@ -109,7 +109,7 @@ export const headgateSettings = {
   'group.streams.migration.policy': choice(
     MIGRATION_POLICIES,
     { kip: 'bidirectional', kafka: 'disabled' },
-    {},
+    { listedOnlyWhenSet: true },
     'The directions in which a gateway migrates a running application: upgrade is from the classic to the streams protocol, and downgrade is the reverse.',
   ),
   'source.topic.regex': flag(

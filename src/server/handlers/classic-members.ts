@@ -67,7 +67,8 @@ function handleJoin(dependencies: Dependencies): ApiHandler<'JoinGroup'> {
     const fail = ({ error, text }: ApiError) => {
       if (FATAL_JOIN_ERRORS.has(error))
         log.warn({ groupId, clientId, clientHost, reason: text }, 'Rejected a classic member');
-      return reject(error);
+      // Kafka omits the member id when it refuses a classic member for a streams group.
+      return reject(error, error === 'INCONSISTENT_GROUP_PROTOCOL' ? '' : request.memberId);
     };
     if (!mayRead(dependencies, incoming, groupId)) return reject('GROUP_AUTHORIZATION_FAILED');
     const subscription = readSubscription(request);
