@@ -131,6 +131,7 @@ export class OffsetCommits {
     if (!(await this.deps.topics.ensureCached(body.topics.map((topic) => topic.name)))) {
       return forAllPartitions(body.topics, LOADING);
     }
+    await this.deps.placeholders.finishLeaving(body.groupId);
     const command = toCommitRequest(name, request.apiVersion, body);
     const keys = body.topics.flatMap((topic) =>
       topic.partitions.map(({ partitionIndex }) => partitionKey(topic.name, partitionIndex)),

@@ -159,6 +159,15 @@ export class Placeholders implements GroupWatcher {
     });
   }
 
+  /**
+   * Waits for a leave that is in progress, whose requests have deadlines. Until the placeholder has
+   * left, the broker rejects the commits of an empty group, which carry no member identity.
+   */
+  async finishLeaving(groupId: string): Promise<void> {
+    if (this.byGroup.get(groupId)?.placeholder.state !== 'leaving') return;
+    await this.withLock(groupId, () => Promise.resolve());
+  }
+
   /** Runs `work` while joins are locked out, but only if the placeholder has already left. */
   ifIdle(groupId: string, work: () => Promise<void>): Promise<void> {
     return this.withLock(groupId, async ({ state }) => {

@@ -160,6 +160,23 @@ describe('Gateway offset commits', () => {
     });
   });
 
+  it('holds a commit to a group that has just become empty until the placeholder has left', async () => {
+    const leaves = delayResponses('LeaveGroup', () => {
+      cluster.group('g').members.splice(0);
+      return { members: [{ memberId: IDENTITY.memberId }] };
+    });
+    fixture.setGroupState('Empty');
+    await until(() => leaves.length === 1);
+    const simple = commitRequest([0], { memberId: '', generationIdOrMemberEpoch: -1 });
+    const response = client.call('OffsetCommit', 8, simple);
+    // These round trips give a commit that is not held the time to reach the broker.
+    const other = await running.client(1);
+    for (let trip = 0; trip < 5; trip++) await other.call('Metadata', 12, { topics: [] });
+    expect(cluster.broker(1).requests('OffsetCommit')).to.deep.equal([]);
+    leaves[0]?.();
+    expect(partitionErrors(await response)).to.deep.equal([ERROR_CODES.NONE]);
+  });
+
   it("adds the placeholder's identity to a transactional commit without a member (OFF-C2)", async () => {
     const noMember = { memberId: '', generationIdOrMemberEpoch: -1 };
     const response = await client.call('TxnOffsetCommit', 3, commitRequest([0], noMember));
