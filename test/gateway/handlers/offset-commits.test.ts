@@ -161,6 +161,8 @@ describe('Gateway offset commits', () => {
   });
 
   it('holds a commit to a group that has just become empty until the placeholder has left', async () => {
+    // The first commit opens the upstream connection and fetches the topic's metadata.
+    await client.call('OffsetCommit', 9, commitRequest([0]));
     const leaves = delayResponses('LeaveGroup', () => {
       cluster.group('g').members.splice(0);
       return { members: [{ memberId: IDENTITY.memberId }] };
@@ -172,7 +174,7 @@ describe('Gateway offset commits', () => {
     // These round trips give a commit that is not held the time to reach the broker.
     const other = await running.client(1);
     for (let trip = 0; trip < 5; trip++) await other.call('Metadata', 12, { topics: [] });
-    expect(cluster.broker(1).requests('OffsetCommit')).to.deep.equal([]);
+    expect(cluster.broker(1).requests('OffsetCommit')).to.have.length(1);
     leaves[0]?.();
     expect(partitionErrors(await response)).to.deep.equal([ERROR_CODES.NONE]);
   });
