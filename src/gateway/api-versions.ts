@@ -76,7 +76,17 @@ export class GatewayApiVersions {
     const respond = apiVersionsHandler((listener) => this.forListener(listener));
     return async (request) => {
       const { nodeId } = request.connection.listener;
-      await this.refresh(nodeId);
+      const isReachable = await this.refresh(nodeId);
+      // A response would make the broker look healthy. A client with outdated metadata would then
+      // keep sending its Metadata requests there, and never learn of the new partition leaders.
+      if (
+        !isReachable &&
+        nodeId !== 'bootstrap' &&
+        !this.deps.clusterMap.aliveIds.includes(nodeId)
+      ) {
+        request.connection.closeSoon('The upstream broker is offline');
+        return 'close';
+      }
       // There is nothing to advertise for a broker that has never been reached.
       const isKnown = nodeId === 'bootstrap' ? this.hasBrokerVersions() : this.versionsOf(nodeId);
       if (isKnown) return respond(request);
@@ -93,13 +103,21 @@ export class GatewayApiVersions {
     }
   }
 
-  /** Reconnects if necessary. An unreachable broker keeps its last known versions. */
-  private async refresh(nodeId: number | 'bootstrap'): Promise<void> {
+  /**
+   * Reconnects if necessary, and returns whether that succeeded. An unreachable broker keeps its
+   * last known versions.
+   */
+  private async refresh(nodeId: number | 'bootstrap'): Promise<boolean> {
     const { pool, clock } = this.deps;
     const refreshing =
       nodeId === 'bootstrap' ? pool.refresh().then(() => pool.connectAll()) : pool.node(nodeId);
-    await withTimeout<unknown>(clock, REFRESH_TIMEOUT_MS, refreshing).catch(() => undefined);
+    const connected = refreshing.then(
+      () => true,
+      () => false,
+    );
+    const isReachable = await withTimeout(clock, REFRESH_TIMEOUT_MS, connected);
     this.invalidateIfStale();
+    return isReachable ?? false;
   }
 
   private versionsOf(nodeId: number): BrokerVersions | undefined {

@@ -34,6 +34,25 @@ describe('the gateway in front of a faulty cluster', () => {
     await cluster.stop();
   });
 
+  it('refuses clients for an unreachable broker while the cluster does not list it', async () => {
+    await start();
+    const handshake = async () =>
+      (await running.client(3)).call('ApiVersions', 0, {}).then(
+        () => 'answered',
+        () => 'closed',
+      );
+    await cluster.broker(3).stop();
+    expect(await handshake()).to.equal('answered');
+    const brokers = cluster.nodes().filter(({ nodeId }) => nodeId !== 3);
+    cluster.broker(1).on('Metadata', () => ({ brokers }));
+    await (await running.client(1)).call('Metadata', 12, { topics: [] });
+    expect(await handshake()).to.equal('closed');
+    cluster.broker(1).on('Metadata', () => ({ brokers: cluster.nodes() }));
+    await cluster.broker(3).restart();
+    await (await running.client(1)).call('Metadata', 12, { topics: [] });
+    expect(await handshake()).to.equal('answered');
+  });
+
   for (const [symptom, name, response, protocol] of [
     ['a TLS alert', 'ApiVersions', TLS_ALERT, 'TLS'],
     ['a disconnect at ApiVersions', 'ApiVersions', 'close', 'TLS'],
