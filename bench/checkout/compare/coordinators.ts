@@ -22,13 +22,13 @@ export type Workload = {
   readonly flags: Flags;
 };
 
-/** Returns each server's median for one of the load driver's metrics. */
-type Medians = (metric: string) => Pick<Figure, 'headgate' | 'baseline'>;
+/** Returns a quantile of each server's rounds for one metric. The default is the median. */
+type Quantiles = (metric: string, fraction?: number) => Pick<Figure, 'headgate' | 'baseline'>;
 type Rounds = readonly Readonly<Record<string, number | null>>[];
 
 /** Calls `work` with a function that runs a workload on the two servers in alternating rounds. */
 export function withCoordinators<T>(
-  work: (run: (workload: Workload) => Promise<Medians>) => Promise<T>,
+  work: (run: (workload: Workload) => Promise<Quantiles>) => Promise<T>,
 ): Promise<T> {
   return inTemporaryFolder(async (folder) => {
     console.error('Starting Kafka');
@@ -52,7 +52,7 @@ async function runWorkload(
   { mode, warmupRounds, rounds, flags }: Workload,
   targets: Flags,
   json: string,
-): Promise<Medians> {
+): Promise<Quantiles> {
   console.error(`Running ${mode} on Kafka (a) and Headgate (b)`);
   const summary = await runScript(['test/oracle/load.mjs', 'compare', mode], {
     ...flags,
@@ -62,10 +62,13 @@ async function runWorkload(
   });
   console.error(`These figures include the warm-up rounds:\n${summary}`);
   const { a, b }: Record<'a' | 'b', Rounds> = JSON.parse(await readFile(json, 'utf8')).rounds;
-  const median = (side: Rounds, metric: string) => {
+  const summarize = (side: Rounds, metric: string, fraction: number) => {
     const values = side.slice(warmupRounds).map((round) => round[metric]);
-    if (values.every((value) => typeof value === 'number')) return quantile(values, 0.5);
+    if (values.every((value) => typeof value === 'number')) return quantile(values, fraction);
     throw new Error(`The load driver did not measure "${metric}"`);
   };
-  return (metric) => ({ baseline: median(a, metric), headgate: median(b, metric) });
+  return (metric, fraction = 0.5) => ({
+    baseline: summarize(a, metric, fraction),
+    headgate: summarize(b, metric, fraction),
+  });
 }

@@ -80,7 +80,7 @@ function measureRequests(quick: boolean): Figures {
     const steady = await run(heartbeats(quick));
     const join = await run({
       mode: 'join',
-      ...(quick ? QUICK_ROUNDS : { warmupRounds: 6, rounds: 5 }),
+      ...(quick ? QUICK_ROUNDS : { warmupRounds: 6, rounds: 9 }),
       flags: group,
     });
     const churn = await run({
@@ -110,12 +110,18 @@ function measureFleet(quick: boolean): Figures {
     await run({ ...heartbeats(quick), rounds: 1 });
     const steady = await run({
       mode: 'steady',
-      ...(quick ? QUICK_ROUNDS : { warmupRounds: 1, rounds: 3 }),
+      ...(quick ? QUICK_ROUNDS : { warmupRounds: 1, rounds: 7 }),
       flags: { ...fleet, 'group-size': 100, warmup: 1, stay: true },
     });
     const size = `${formatNumber(fleet.members)} members, ${formatNumber(fleet.rate)} heartbeats/s`;
     return [
       { label: `p99 latency at ${size}`, unit: 'ms', ...steady('p99, ms'), ...AGAINST_KAFKA },
+      {
+        label: 'p99 latency in the worst round',
+        unit: 'ms',
+        ...steady('p99, ms', 1),
+        ...AGAINST_KAFKA,
+      },
       {
         label: 'Resident memory added per member',
         unit: 'KiB',
@@ -132,7 +138,7 @@ function measureFleet(quick: boolean): Figures {
 function heartbeats(quick: boolean): Workload {
   return {
     mode: 'steady',
-    ...(quick ? QUICK_ROUNDS : { warmupRounds: 10, rounds: 5 }),
+    ...(quick ? QUICK_ROUNDS : { warmupRounds: 10, rounds: 15 }),
     flags: { members: quick ? 200 : 2_000, 'group-size': 100, warmup: 0, seconds: quick ? 0.5 : 2 },
   };
 }
