@@ -8,7 +8,7 @@ export interface BufferHolder {
 }
 
 /** The bytes that one connection buffers, and the time at which it last made progress. */
-type Account = { bytes: number; sinceMs: number };
+export type BufferAccount = { bytes: number; sinceMs: number; isOpen: boolean };
 
 /**
  * Bounds the request and response bytes that all connections buffer together.
@@ -21,7 +21,7 @@ export class BufferBudget {
   readonly #bytesMax: number;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #log: Pick<Log, 'warn'>;
-  readonly #accounts = new Map<BufferHolder, Account>();
+  readonly #accounts = new Map<BufferAccount, BufferHolder>();
   #bytes = 0;
 
   constructor(bytesMax: number, clock: Pick<Clock, 'monotonicMs'>, log: Pick<Log, 'warn'>) {
@@ -42,19 +42,21 @@ export class BufferBudget {
     return this.#bytes > this.#bytesMax / 2;
   }
 
-  add(holder: BufferHolder): void {
-    this.#accounts.set(holder, { bytes: 0, sinceMs: 0 });
+  open(holder: BufferHolder): BufferAccount {
+    const account = { bytes: 0, sinceMs: 0, isOpen: true };
+    this.#accounts.set(account, holder);
+    return account;
   }
 
-  remove(holder: BufferHolder): void {
-    this.#bytes -= this.#accounts.get(holder)?.bytes ?? 0;
-    this.#accounts.delete(holder);
+  /** Releases the account's bytes. Later updates are ignored. */
+  close(account: BufferAccount): void {
+    if (this.#accounts.delete(account)) this.#bytes -= account.bytes;
+    account.isOpen = false;
   }
 
   /** Sets a holder's buffered bytes. A decrease counts as progress. May evict any holder. */
-  update(holder: BufferHolder, bytes: number): void {
-    const account = this.#accounts.get(holder);
-    if (account === undefined || account.bytes === bytes) return;
+  update(account: BufferAccount, bytes: number): void {
+    if (!account.isOpen || account.bytes === bytes) return;
     const isProgress = account.bytes === 0 || bytes < account.bytes;
     if (isProgress && bytes > 0) account.sinceMs = this.#clock.monotonicMs();
     this.#bytes += bytes - account.bytes;
@@ -64,13 +66,14 @@ export class BufferBudget {
 
   #evictOne(): void {
     const nowMs = this.#clock.monotonicMs();
-    const cost = ({ bytes, sinceMs }: Account) => bytes * (nowMs - sinceMs + 1);
-    const [holder, { bytes }] = [...this.#accounts].reduce((a, b) =>
-      cost(b[1]) > cost(a[1]) ? b : a,
+    const cost = ({ bytes, sinceMs }: BufferAccount) => bytes * (nowMs - sinceMs + 1);
+    const [account, holder] = [...this.#accounts].reduce((a, b) =>
+      cost(b[0]) > cost(a[0]) ? b : a,
     );
+    const { bytes } = account;
     const reason = `Connections buffer ${this.#bytes} bytes, but the limit is ${this.#bytesMax} (connections.buffer.max.bytes)`;
     this.#log.warn({ client: holder.clientHost, bytes, reason }, 'Connection closed: buffer limit');
-    this.remove(holder);
+    this.close(account);
     holder.evict();
   }
 }

@@ -1,6 +1,7 @@
 import type { Clock, Log } from '../../actors/ports.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { BufferBudget } from './buffer-budget.ts';
+import { HeartbeatPacer } from './heartbeat-pacer.ts';
 
 const DEFAULT_BUFFER_BYTES_MAX = 512 * 1024 * 1024;
 
@@ -16,6 +17,7 @@ const HEAP_BYTES_MAX = 96 * 1024 * 1024;
 /** Tracks what all listeners share: the connection count, buffer space, request slots and heap. */
 export class Capacity {
   readonly buffers: BufferBudget;
+  readonly heartbeats = new HeartbeatPacer();
   openConnections = 0;
   /** The number of connections that have received requests that they cannot dispatch yet. */
   backloggedConnections = 0;

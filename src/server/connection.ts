@@ -8,7 +8,7 @@ import { looksLikeTls } from '../wire/frame.ts';
 import { BatchWriter } from '../wire/socket/batch-writer.ts';
 import { type Delivery, FrameReader } from '../wire/socket/frame-reader.ts';
 import { readInPlace } from '../wire/socket/read-in-place.ts';
-import type { BufferHolder } from './buffer-budget.ts';
+import type { BufferAccount, BufferHolder } from './buffer-budget.ts';
 import type { Capacity } from './capacity.ts';
 import { clientHost } from './client-host.ts';
 import type { ClientConnection, Dispatch, HandlerResult, ListenerInfo } from './dispatch.ts';
@@ -112,6 +112,7 @@ export class Connection implements ClientConnection, BufferHolder {
   private readonly reader: FrameReader;
   private readonly writer: BatchWriter;
   private readonly capacity: Capacity;
+  private readonly bufferAccount: BufferAccount;
   private readonly requiresSasl: boolean;
   private readonly recorder: SecurityRecorder | undefined;
 
@@ -152,7 +153,7 @@ export class Connection implements ClientConnection, BufferHolder {
     this.log = dependencies.log;
     this.metrics = dependencies.metrics;
     this.capacity = dependencies.capacity;
-    this.capacity.buffers.add(this);
+    this.bufferAccount = this.capacity.buffers.open(this);
     this.requests = new RequestQueue(this.capacity, clock, () => this.proceed());
     this.reader = new FrameReader(limits.requestBytesMax, {
       begin: requestDelivery,
@@ -377,8 +378,8 @@ export class Connection implements ClientConnection, BufferHolder {
   private updateBufferBudget(): void {
     const { buffers } = this.capacity;
     const received = this.reader.bufferedBytes + this.requests.bufferedBytes + this.inFlightBytes;
-    if (this.isClosed && received === 0) buffers.remove(this);
-    else buffers.update(this, received + this.unsentBytes);
+    if (this.isClosed && received === 0) buffers.close(this.bufferAccount);
+    else buffers.update(this.bufferAccount, received + this.unsentBytes);
   }
 
   private dispatchFrame(frame: Buffer): void {
@@ -477,12 +478,12 @@ export class Connection implements ClientConnection, BufferHolder {
     this.isReading = requests.isEmpty && !this.isBackpressured();
     if (!this.isReading) {
       // A paused socket does not notice a disconnect, so it is paused only once input is waiting.
-      if (!requests.isEmpty || this.reader.hasPartialFrame) socket.pause();
+      if (requests.isFull || this.reader.hasPartialFrame) socket.pause();
       else if (socket.isPaused()) socket.resume();
     } else if (!wasReading) {
       // Time spent paused must not count against the client's frame completion timeout.
       if (this.frameStartedMs !== undefined) this.frameStartedMs = this.clock.monotonicMs();
-      socket.resume();
+      if (socket.isPaused()) socket.resume();
     }
   }
 

@@ -16,7 +16,7 @@ const NO_FRAMES: readonly Buffer[] = [];
 /**
  * The request frames of one connection that await dispatch. They are released no faster than the
  * connection's share of the {@link Capacity} allows. The queue needs no limit of its own, because
- * the connection does not read from its socket while frames are queued.
+ * the connection does not read from its socket while the queue is full.
  */
 export class RequestQueue {
   readonly #capacity: Capacity;
@@ -28,6 +28,11 @@ export class RequestQueue {
   #takenInTurn = 0;
   #turnStartedMs = 0;
   #isYielding = false;
+  #awaitsPacer = false;
+  readonly #retryHeartbeat = (): void => {
+    this.#awaitsPacer = false;
+    this.#resume();
+  };
 
   /** @param resume Called when a frame that had to wait for other connections may be available. */
   constructor(capacity: Capacity, clock: Clock, resume: () => void) {
@@ -38,6 +43,11 @@ export class RequestQueue {
 
   get isEmpty(): boolean {
     return this.#frames === NO_FRAMES;
+  }
+
+  /** A single paced heartbeat does not fill the queue, because pausing a socket has a cost. */
+  get isFull(): boolean {
+    return this.#frames.length - this.#nextIndex > (this.#awaitsPacer ? 1 : 0);
   }
 
   get bufferedBytes(): number {
@@ -57,11 +67,15 @@ export class RequestQueue {
   take(requestsInFlight: number): Buffer | undefined {
     const frame = this.#frames[this.#nextIndex];
     const { requestShare, isHeapFull } = this.#capacity;
-    if (frame === undefined || this.#isYielding || requestsInFlight >= requestShare)
-      return undefined;
+    if (frame === undefined || this.#isYielding || this.#awaitsPacer) return undefined;
+    if (requestsInFlight >= requestShare) return undefined;
     if (isHeapFull && needsHeap(frame, requestsInFlight)) {
       this.#capacity.waitForHeap(this.#resume);
       return undefined;
+    }
+    if (requestsInFlight === 0 && apiKeyOf(frame) === apis.StreamsGroupHeartbeat.key) {
+      this.#awaitsPacer = !this.#capacity.heartbeats.admit(this.#retryHeartbeat);
+      if (this.#awaitsPacer) return undefined;
     }
     this.#nextIndex += 1;
     this.#takenInTurn += 1;
@@ -95,7 +109,11 @@ export class RequestQueue {
 
 /** Produce and Fetch requests are forwarded without decoding, so they never wait for heap. */
 function needsHeap(frame: Buffer, requestsInFlight: number): boolean {
-  const apiKey = frame.length < 2 ? undefined : frame.readInt16BE(0);
+  const apiKey = apiKeyOf(frame);
   if (apiKey === apis.Produce.key || apiKey === apis.Fetch.key) return false;
   return requestsInFlight > 0 || frame.length > SMALL_FRAME_BYTES;
+}
+
+function apiKeyOf(frame: Buffer): number | undefined {
+  return frame.length < 2 ? undefined : frame.readInt16BE(0);
 }

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { Capacity } from '../../src/server/capacity.ts';
 import type { Dispatch, HandlerResult } from '../../src/server/dispatch.ts';
+import { HEARTBEATS_PER_TURN } from '../../src/server/heartbeat-pacer.ts';
 import { type Listener, type ListenerLimits, openListener } from '../../src/server/listener.ts';
 import { RequestQueue } from '../../src/server/request-queue.ts';
 import { type ApiName, apis } from '../../src/wire/apis.ts';
@@ -154,6 +155,58 @@ describe('Capacity', () => {
     expect(taken).to.equal(5);
     await new Promise(setImmediate);
     expect(taken).to.equal(10);
+  });
+
+  it('spreads a burst of heartbeats over event loop iterations, in order of arrival', async () => {
+    const dispatched: (number | string)[] = [];
+    const receive = (id: number | string, api: ApiName) => {
+      const drain = () => {
+        if (queue.take(0) !== undefined) dispatched.push(id);
+      };
+      const queue = new RequestQueue(capacity, clock, drain);
+      queue.push([requestFrame(api, 100).subarray(4)], clock.monotonicMs());
+      drain();
+    };
+    const ids = Array.from({ length: 2 * HEARTBEATS_PER_TURN + 1 }, (_, id) => id);
+    for (const id of ids) receive(id, 'StreamsGroupHeartbeat');
+    receive('fetch', 'Fetch');
+    expect(dispatched.splice(0)).to.deep.equal([...ids.splice(0, HEARTBEATS_PER_TURN), 'fetch']);
+    await new Promise(setImmediate);
+    receive('late', 'StreamsGroupHeartbeat');
+    expect(dispatched.splice(0)).to.deep.equal(ids.splice(0, HEARTBEATS_PER_TURN));
+    await new Promise(setImmediate);
+    expect(dispatched).to.deep.equal([...ids, 'late']);
+  });
+
+  it('stops reading behind a waiting heartbeat, and then serves the requests in order', async () => {
+    let isOverloaded = true;
+    const retries: (() => void)[] = [];
+    capacity.heartbeats.admit = (retry) => {
+      if (isOverloaded) retries.push(retry);
+      return !isOverloaded;
+    };
+    const sizes: number[] = [];
+    const [client, witness] = [
+      await connect((frame) => {
+        sizes.push(frame.length);
+        return frameOf(1);
+      }),
+      await connect(),
+    ];
+    for (const bytes of [100, 200, 5_000]) {
+      client.write(requestFrame(bytes === 100 ? 'StreamsGroupHeartbeat' : 'Metadata', bytes));
+      // The round trips give the server time to read the request.
+      for (let round = 0; round < 3; round++) {
+        witness.write(frameOf(1));
+        await witness.take(1);
+      }
+    }
+    expect([sizes, retries.length]).to.deep.equal([[], 1]);
+    expect(capacity.buffers.bytes).to.be.within(300, 1_000);
+    isOverloaded = false;
+    retries[0]?.();
+    await client.take(3);
+    expect(sizes).to.deep.equal([100, 200, 5_000]);
   });
 
   it('frees a connection 25 s after its client closed, although a request is unanswered', async () => {
