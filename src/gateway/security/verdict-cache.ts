@@ -27,13 +27,20 @@ export class VerdictCache {
   /** Nested, so that a lookup does not have to build a key. */
   #verdicts: Record<ResourceType, ByOperation> = { GROUP: {}, TOPIC: {}, CLUSTER: {} };
   #bytes = 0;
+  /** A member repeats one lookup for every heartbeat. Any change to the cache resets this. */
+  #lastLookup: (Right & { readonly verdict: Verdict | undefined }) | undefined;
 
   get isOversized(): boolean {
     return this.#bytes > BYTES_MAX;
   }
 
   get(operation: Operation, type: ResourceType, name: string): Verdict | undefined {
-    return this.#verdicts[type][operation]?.get(name);
+    const last = this.#lastLookup;
+    if (last?.operation === operation && last.type === type && last.name === name)
+      return last.verdict;
+    const verdict = this.#verdicts[type][operation]?.get(name);
+    this.#lastLookup = { operation, type, name, verdict };
+    return verdict;
   }
 
   set({ operation, type, name }: Right, verdict: Verdict): void {
@@ -41,10 +48,12 @@ export class VerdictCache {
     this.#verdicts[type][operation] = byName;
     if (!byName.has(name)) this.#bytes += ENTRY_BYTES + name.length;
     byName.set(name, verdict);
+    this.#lastLookup = undefined;
   }
 
   clear(): void {
     this.#verdicts = { GROUP: {}, TOPIC: {}, CLUSTER: {} };
     this.#bytes = 0;
+    this.#lastLookup = undefined;
   }
 }
