@@ -3,11 +3,11 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import {
-  type BenchOption,
   countListOption,
   flagOption,
   formatLegend,
   JSON_OPTION,
+  pathOption,
   runBench,
 } from '../lib/command-line.ts';
 import { clearProgress, describeMachine } from '../lib/output.ts';
@@ -37,21 +37,13 @@ A chart is written only with --chart, for example --chart docs/images/comparison
 The comparison needs an idle Linux machine, JDK 17 and Maven. Row 1 also needs haproxy.
 `;
 
-function pathOption(description: string): BenchOption<string | undefined> {
-  return {
-    description,
-    expected: 'a file path',
-    defaultValue: undefined,
-    parse: (text) => text || undefined,
-  };
-}
-
 /** Stops at the first row that fails, and keeps the figures of the earlier ones. */
 async function measureRows(rows: readonly number[], quick: boolean): Promise<Report> {
   const figures: Figure[] = [];
-  for (const [index, { measure }] of ROWS.entries()) {
+  for (const [index, { description, measure }] of ROWS.entries()) {
     const row = index + 1;
     if (!rows.includes(row)) continue;
+    console.error(`Row ${row}: ${description}`);
     try {
       for (const figure of await measure(quick)) figures.push({ row, ...figure });
     } catch (error) {

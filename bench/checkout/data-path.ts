@@ -158,7 +158,9 @@ async function measureRoutes(routes: Routes, workload: Workload, rounds: number)
     );
     const rates = [result.produceMiBPerSecond, result.consumeMiBPerSecond].map(Math.round);
     const costs = [result.produceCpuMsPerGiB, result.consumeCpuMsPerGiB].map(Math.round);
-    showProgress(`${label}, ${relay}: ${rates.join(' and ')} MiB/s, ${costs.join(' and ')} ms/GiB`);
+    showProgress(
+      `${label}, ${relay}, produce and consume: ${rates.join(' and ')} MiB/s, CPU ${costs.join(' and ')} ms/GiB`,
+    );
     return result;
   };
   await run('headgate', 'Warm-up');

@@ -1,5 +1,7 @@
 // Option parsing, help and error reporting for the benchmark programs.
 
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 
@@ -64,6 +66,17 @@ export function countListOption(
     description,
     expected: `comma-separated integers from 1 to ${max}`,
     defaultValue,
+    parse,
+  };
+}
+
+export function pathOption(description: string): BenchOption<string | undefined> {
+  const parse = (text: string) =>
+    /^[^-]/.test(text) && existsSync(dirname(text)) ? text : undefined;
+  return {
+    description,
+    expected: 'a file in an existing directory',
+    defaultValue: undefined,
     parse,
   };
 }

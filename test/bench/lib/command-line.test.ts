@@ -6,6 +6,7 @@ import {
   formatLegend,
   JSON_OPTION,
   parseCommandLine,
+  pathOption,
   secondsOption,
   UsageError,
 } from '../../../bench/lib/command-line.ts';
@@ -85,4 +86,11 @@ describe('parseCommandLine()', () => {
         .with.property('message', message);
     });
   }
+});
+
+describe('pathOption()', () => {
+  it('rejects a missing value, a flag and a missing directory before the benchmark runs', () => {
+    const paths = ['chart.svg', '', '--quick', 'no-such-directory/chart.svg'];
+    expect(paths.filter(pathOption('').parse)).to.deep.equal(['chart.svg']);
+  });
 });
