@@ -19,11 +19,9 @@ function setUp() {
 }
 
 function eventsOf(stream: Readable): string {
-  return (
-    String(stream.read())
-      .match(/(?<=^event: )\w+/gm)
-      ?.join(' ') ?? ''
-  );
+  let text = '';
+  while (stream.readableLength > 0) text += stream.read();
+  return text.match(/(?<=^event: )\w+/gm)?.join(' ') ?? '';
 }
 
 describe('LiveUpdates', () => {

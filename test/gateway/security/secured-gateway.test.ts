@@ -10,6 +10,7 @@ import { type ApiName, apis, type RequestInput } from '../../../src/wire/apis.ts
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../../support/gateway/fake-security.ts';
+import { skipWithoutRe2 } from '../../support/re2.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 import { plainLogin } from '../../support/security/plain-login.ts';
 import {
@@ -383,7 +384,8 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
 
     const pattern = { sourceTopicRegex: ['p-.*'] };
 
-    it('matches patterns only against topics that the member may describe (R-4)', async () => {
+    it('matches patterns only against topics that the member may describe (R-4)', async function () {
+      await skipWithoutRe2(this);
       security.denied = /alice DESCRIBE TOPIC p-hidden/;
       const alice = await connect('alice');
       await call(alice, HEARTBEAT, joinRequest('narrow', 'a', pattern));
@@ -391,7 +393,8 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       expect(groups[0]?.topology?.subtopologies?.[0]?.sourceTopics).to.deep.equal(['p-open']);
     });
 
-    it("does not name a topic that was matched with another member's rights", async () => {
+    it("does not name a topic that was matched with another member's rights", async function () {
+      await skipWithoutRe2(this);
       security.denied = /alice DESCRIBE TOPIC p-hidden/;
       const joined = { ...pattern, copartitionGroups: [{ sourceTopicRegex: [0] }] };
       const statusOf = async (user: string) =>

@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { getPriority } from 'node:os';
+import { constants, getPriority } from 'node:os';
 import { expect } from 'chai';
 import { toGroupProblem } from '../../../machines/model/assignment.ts';
 import { AssignorPool } from '../../../workers/pool.ts';
@@ -21,7 +21,8 @@ function nicenessOfThreads(): ReadonlyMap<string, number> {
 
 describe('lowerThreadPriority()', () => {
   it('lowers the priority of the worker thread only', async function () {
-    if (process.platform !== 'linux') this.skip();
+    const canLower = getPriority() + THREAD_NICENESS <= constants.priority.PRIORITY_LOW;
+    if (process.platform !== 'linux' || !canLower) this.skip();
     const before = nicenessOfThreads();
     const pool = new AssignorPool({ threads: 1, queueMax: 1, log: { warn: () => {} } });
     try {
