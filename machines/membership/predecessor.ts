@@ -25,7 +25,7 @@ export function findPredecessors(
 
 /**
  * Removes a predecessor in the decision that has just added its successor. A rejected join therefore
- * removes nobody, and the group is never empty.
+ * removes no member, and the group is never empty.
  *
  * Only one is removed. Otherwise the first thread of a process would start an assignment that gives
  * the tasks of its other threads, which are about to join, to other processes.

@@ -78,7 +78,7 @@ function* saslProblems(values: SettingValues): Iterable<Problem> {
     yield ['sasl.enabled.mechanisms', `${unsupported} is not supported. Use ${orList(supported)}.`];
 }
 
-/** Whoever can connect to the peer port can act as any client and read the admin API. */
+/** A process that reaches the peer port can act as any client and read the admin API. */
 function* peerProblems(values: SettingValues): Iterable<Problem> {
   if (values.store !== 'kafka' || values['ha.peer.secret'] !== undefined) return;
   const isSecured = usesTls(values) || usesSasl(values) || values['admin.token'] !== undefined;

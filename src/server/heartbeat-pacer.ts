@@ -1,6 +1,6 @@
 import { Fifo } from '../../actors/runtime/fifo.ts';
 
-/** The shards can process this many idle heartbeats within the time budget of one tick. */
+/** This many idle heartbeats should fit in `TICK_BUDGET_MS.short`, or the mailboxes fill up. */
 export const HEARTBEATS_PER_TURN = 128;
 
 /**
