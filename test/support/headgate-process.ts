@@ -25,8 +25,8 @@ export class HeadgateProcess {
   readonly #child: ChildProcess;
   readonly #watchers = new Set<() => void>();
 
-  constructor(args: readonly string[], nodeFlags: readonly string[] = []) {
-    const child = spawn(process.execPath, [...nodeFlags, mainFile, ...args], {
+  constructor(args: readonly string[], nodeFlags: readonly string[] = [], main = mainFile) {
+    const child = spawn(process.execPath, [...nodeFlags, main, ...args], {
       env: ambientEnvironment,
       stdio: ['ignore', 'pipe', 'pipe'],
     });

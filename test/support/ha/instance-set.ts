@@ -5,8 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { shardOf } from '../../../machines/model/ids.ts';
 import type { InstancesResponse } from '../../../src/admin/api/types.ts';
 import { type BrokerAddress, formatAddress } from '../../../src/client/connection.ts';
-import { HeadgateProcess } from '../headgate-process.ts';
+import { HeadgateProcess, mainFile } from '../headgate-process.ts';
 import { freePorts } from '../oracle.ts';
+import { releasedMainFile } from '../released-build.ts';
 import { waitFor } from '../wait-for.ts';
 import { type Haproxy, startHaproxy } from './haproxy.ts';
 
@@ -71,7 +72,13 @@ export class InstanceSet {
 
   /** Starts instances with new, empty data directories, and waits until they are ready. */
   async start(...hosts: readonly string[]): Promise<void> {
-    await Promise.all(hosts.map((host) => this.#start(host)));
+    await Promise.all(hosts.map((host) => this.#start(host, mainFile)));
+  }
+
+  /** Like {@link start}, but the instances run the latest release instead of this checkout. */
+  async startReleased(...hosts: readonly string[]): Promise<void> {
+    const main = await releasedMainFile();
+    await Promise.all(hosts.map((host) => this.#start(host, main)));
   }
 
   /** Resolves to the exit code or the terminating signal. */
@@ -139,7 +146,7 @@ export class InstanceSet {
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
-  async #start(host: string): Promise<void> {
+  async #start(host: string, main: string): Promise<void> {
     const settings = {
       store: 'kafka',
       'data.dir': mkdtempSync(join(this.#directory, 'data-')),
@@ -153,7 +160,7 @@ export class InstanceSet {
       'admin.port': this.#port + PORT_OFFSETS.admin,
     };
     const flags = Object.entries(settings).flatMap((entry) => ['--set', entry.join('=')]);
-    const child = new HeadgateProcess(['serve', ...flags, ...this.#options.flags]);
+    const child = new HeadgateProcess(['serve', ...flags, ...this.#options.flags], [], main);
     this.#started.push({ host, child });
     // The first instances create a hundred partitions, which can take a busy cluster a long time.
     const hasOutput = waitFor(`${host} to start`, async () => child.out[0], SETTLE_TIMEOUT_MS);

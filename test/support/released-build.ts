@@ -1,0 +1,48 @@
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+
+/** The latest release. Its instances must be able to run beside those of this checkout. */
+export const RELEASED_COMMIT = 'ee3d0091f9bf8da92a3f4c5fa3ac6d7c0ab00dfe';
+const PROJECT_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+/** The cache is inside the checkout, so that the release finds the installed packages. */
+const CACHE = join(PROJECT_ROOT, '.build');
+const SOURCES = ['package.json', 'tsconfig.json', 'actors', 'machines', 'src', 'workers'];
+
+const run = promisify(execFile);
+
+/** Builds the latest release from the Git history on first use, and returns its directory. */
+export async function releasedBuild(): Promise<string> {
+  const root = join(CACHE, RELEASED_COMMIT);
+  if (existsSync(root)) return root;
+  await mkdir(CACHE, { recursive: true });
+  const cwd = await mkdtemp(join(CACHE, 'unfinished-'));
+  try {
+    const archive = ['archive', `--output=${join(cwd, 'source.tar')}`, RELEASED_COMMIT, ...SOURCES];
+    await run('git', archive, { cwd: PROJECT_ROOT }).catch((cause: unknown) => {
+      throw new Error(
+        `Cannot read the released commit ${RELEASED_COMMIT} from the Git history. ` +
+          'Run the tests in a full clone, or run "git fetch --unshallow".',
+        { cause },
+      );
+    });
+    await run('tar', ['-xf', 'source.tar'], { cwd });
+    await run(join(PROJECT_ROOT, 'node_modules/.bin/tsc'), ['--noCheck'], { cwd });
+    await run(process.execPath, ['src/build/bundle-console.mjs'], { cwd });
+    // Another test process may have finished the same build first.
+    await rename(cwd, root).catch((error: unknown) => {
+      if (!existsSync(root)) throw error;
+    });
+    return root;
+  } finally {
+    await rm(cwd, { recursive: true, force: true });
+  }
+}
+
+/** Returns the entry point of the latest release, for `HeadgateProcess`. */
+export async function releasedMainFile(): Promise<string> {
+  return join(await releasedBuild(), 'dist/src/main.js');
+}
