@@ -7,6 +7,8 @@ import { defaultLevelLogBounds, LevelLog } from '../level/level-log.ts';
 import { StoreError, singleLineMessage } from '../store-error.ts';
 import { toStoredRecord } from './format.ts';
 import { recordBytesMax } from './produce.ts';
+import { ReadAhead } from './read-ahead.ts';
+import { ShardSnapshot } from './shard-snapshot.ts';
 import { ShardWriter } from './shard-writer.ts';
 import type { ShardedKeyValues } from './sharded-key-values.ts';
 import type { SharedLog } from './shared-log.ts';
@@ -34,6 +36,7 @@ export class KafkaLog implements SharedLog {
   readonly #keyValues: ShardedKeyValues;
   readonly #shards = new Map<number, Shard>();
   readonly #listeners: ((shard: number, cause: Error) => void)[] = [];
+  readonly #readAhead: ReadAhead;
   #validating: Promise<number> | undefined;
 
   /** @param keyValues receives the configs and descriptions of each acquired shard. */
@@ -41,6 +44,11 @@ export class KafkaLog implements SharedLog {
     this.#client = client;
     this.#storeId = storeId;
     this.#keyValues = keyValues;
+    this.#readAhead = new ReadAhead(client);
+  }
+
+  readAhead(shard: number, signal: AbortSignal): Promise<void> {
+    return this.#readAhead.read(shard, signal);
   }
 
   admit(batch: RecordBatch): RecordBatch {
@@ -77,7 +85,8 @@ export class KafkaLog implements SharedLog {
         messageBytesMax,
         claim,
       });
-      const entries = await unlessAborted(writer.acquire(), claim.signal);
+      const snapshot = this.#readAhead.take(shard) ?? new ShardSnapshot(this.#client, shard);
+      const entries = await unlessAborted(writer.acquire(snapshot), claim.signal);
       const records = this.#createRecordLog(writer, entries.filter(isGroupRecord), messageBytesMax);
       await records.load(shard, onRecord, onUnknown);
       claim.signal.throwIfAborted();
@@ -111,6 +120,7 @@ export class KafkaLog implements SharedLog {
 
   /** Releases all shards. The shard actors wait for their writes before the log is closed. */
   async close(): Promise<void> {
+    this.#readAhead.clear();
     for (const shard of [...this.#shards.keys()]) this.release(shard);
   }
 

@@ -23,6 +23,10 @@ export class ShardSnapshot {
     this.#reader = new PartitionReader(client, source, (record) => this.#apply(record));
   }
 
+  get bytes(): number {
+    return [...this.#values].reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+  }
+
   /**
    * Reads the new records. Returns the partition's claim record, which identifies the store and its
    * format, or undefined if the partition is empty.

@@ -4,7 +4,7 @@ import { StoreError } from '../store-error.ts';
 import { encodeClaim, type StoredRecord } from './format.ts';
 import type { ReadGoal } from './partition-reader.ts';
 import { recordBytes, recordBytesMax } from './produce.ts';
-import { ShardSnapshot } from './shard-snapshot.ts';
+import type { ShardSnapshot } from './shard-snapshot.ts';
 import type { StoreClient } from './store-client.ts';
 import { shardProducer, type TransactionalProducer } from './transactional-producer.ts';
 
@@ -44,9 +44,8 @@ export class ShardWriter {
   }
 
   /** Takes the partition over and returns its entries. */
-  async acquire(): Promise<readonly Entry[]> {
-    const { client, shard, storeId, claim } = this.#options;
-    const snapshot = new ShardSnapshot(client, shard);
+  async acquire(snapshot: ShardSnapshot): Promise<readonly Entry[]> {
+    const { client, storeId, claim } = this.#options;
     const readAndValidate = async (goal: ReadGoal): Promise<void> => {
       const found = (await snapshot.update(goal, claim.signal))?.storeId ?? storeId;
       if (found === storeId) return;

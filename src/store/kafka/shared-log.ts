@@ -10,6 +10,11 @@ import type { RecordLog } from '../../../actors/ports.ts';
  */
 export interface SharedLog extends RecordLog {
   /**
+   * Reads a shard without affecting its owner, so that a `load` within the next minute reads only
+   * the later records. Another call continues the read. A failure does not affect the `load`.
+   */
+  readAhead(shard: number, signal: AbortSignal): Promise<void>;
+  /**
    * Commits the claim again. Success proves that no other instance had acquired the shard at the
    * time of the call. Concurrent calls share a transaction.
    */

@@ -58,6 +58,18 @@ describe('KafkaLog', () => {
     expect(String(await rejectionOf(confirmed))).to.include('PRODUCER_FENCED');
   });
 
+  it('reads ahead without fencing the owner, and then loads only the later records', async () => {
+    const owner = await open(1);
+    for (let value = 1; value <= 20; value++) await owner.recordLog.append(epoch(value));
+    kafka.fetchBytesMax = 1;
+    const { recordLog, instance } = await open();
+    await recordLog.readAhead(1, new AbortController().signal);
+    await owner.recordLog.append(epoch(21));
+    instance.sent.length = 0;
+    expect(await loadRecords(recordLog, 1)).to.deep.equal([epochRecord('g', 21)]);
+    expect(instance.sent.filter((name) => name === 'Fetch').length).to.be.below(10);
+  });
+
   it('writes concurrent appends in one transaction', async () => {
     const { recordLog, instance } = await open(1);
     instance.sent.length = 0;
