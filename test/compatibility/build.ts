@@ -14,6 +14,7 @@ type LogRecord = { level?: number | string; admin?: string; nodeId?: number; por
 
 export type Server = {
   readonly client: WireClient;
+  readonly port: number;
   readonly admin: string;
   readonly log: readonly LogRecord[];
   request(path: string): Promise<Response>;
@@ -70,7 +71,7 @@ export class Build {
       const request = (path: string) => fetch(`http://${admin}${path}`);
       const get = async <R>(path: string) => (await (await request(path)).json()) as R;
       client = await WireClient.connect(Number(port));
-      return await work({ client, admin, log, request, get });
+      return await work({ client, port: Number(port), admin, log, request, get });
     } finally {
       client?.destroy();
       child.kill('SIGTERM');

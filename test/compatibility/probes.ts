@@ -1,5 +1,6 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import type { Build } from './build.ts';
 import { withDeployment } from './scenario.ts';
 import { probeGroupCommands, probeServer, probeStore } from './server-probes.ts';
@@ -11,6 +12,9 @@ const COMMANDS = [
     (c) => `groups ${c}`,
   ),
   ...['assign', 'churn', 'heartbeats', 'refine'].map((name) => `bench ${name}`),
+  ...['topology', 'migration', 'reset-offsets'].map((name) => `groups ${name}`),
+  ...['backup', 'verify', 'restore', 'salvage', 'import', 'export'].map((name) => `store ${name}`),
+  ...['instances', 'topics list', 'topics create', 'users add', 'users remove', 'users list'],
 ];
 const BENCHMARKS = [
   'churn --groups 1 --members 2 --tasks 10 --bystanders 10 --rate 50 --seconds 1 --rounds 1',
@@ -23,6 +27,12 @@ const RARE_ENUMS = [
   ...['offset commit', 'offset delete', 'topics changed', 'topics deleted', 'topics searched'],
   ...['load', 'threw', 'timeout', 'ended', 'memory', 'broken', 'busy', 'resting', 'missing'],
   ...['ownerGone', 'INCORRECTLY_PARTITIONED_TOPICS', 'MISSING_INTERNAL_TOPICS'],
+];
+
+/** The probes for which the second release has recorded what it added. */
+export const EXTENDED_PROBES = [
+  ...['standalone-server', 'gateway-server', 'group-commands'],
+  ...['settings', 'manifest', 'flags', 'charts'],
 ];
 
 export const PROBES: Record<string, Probe> = {
@@ -63,7 +73,12 @@ export const PROBES: Record<string, Probe> = {
     const { name, bin, exports } = JSON.parse(
       await readFile(join(build.root, 'package.json'), 'utf8'),
     );
-    return { name, bin, exports };
+    const modules = Object.keys(exports).filter((path) => exports[path].default);
+    const exportedNames = await collect(modules, async (path) => {
+      const url = pathToFileURL(join(build.root, exports[path].default));
+      return new Set(Object.keys(await import(url.href)));
+    });
+    return { name, bin, exports, exportedNames };
   },
 
   'gateway-server': (build) => probeServer(build, 'gateway'),
@@ -78,14 +93,17 @@ export const PROBES: Record<string, Probe> = {
     }),
 
   charts: (build) =>
-    collect(['group', 'member', 'shard', 'description'], async (name) => {
-      const chart = await build.json<{ states: { name: string }[] }>([
-        'visualize',
-        name,
-        '--format=json',
-      ]);
-      return { shape: shapeOf(chart), states: new Set(chart.states.map((state) => state.name)) };
-    }),
+    collect(
+      ['group', 'member', 'shard', 'description', 'placeholder', 'migration'],
+      async (name) => {
+        const chart = await build.json<{ states: { name: string }[] }>([
+          'visualize',
+          name,
+          '--format=json',
+        ]);
+        return { shape: shapeOf(chart), states: new Set(chart.states.map((state) => state.name)) };
+      },
+    ),
 
   'chart-formats': (build) =>
     collect(

@@ -1,37 +1,59 @@
-// Records the fixtures from a built checkout. See README.md for usage.
-import { cp, rm, writeFile } from 'node:fs/promises';
-import { basename, resolve } from 'node:path';
+// Records the fixtures of a release from its built checkout. See README.md for usage.
+import { writeFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { Build } from './build.ts';
-import { PROBES } from './probes.ts';
+import { EXTENDED_PROBES, PROBES } from './probes.ts';
 import { runScenario, withDeployment } from './scenario.ts';
-import { fixture, serialize } from './snapshot.ts';
+import {
+  additions,
+  FIRST_RELEASE,
+  fixture,
+  readSnapshot,
+  SECOND_RELEASE,
+  serialize,
+} from './snapshot.ts';
+import { copyStore, recordStoredData, STORED_DATA_PROBES } from './stored-data.ts';
 
-/** LevelDB's diagnostic log is excluded because it can contain local paths. */
-const EXCLUDED = ['LOG', 'LOG.old', 'LOCK'];
-
-const [root, ...names] = process.argv.slice(2);
-if (root === undefined) throw new Error('Usage: record.js <built checkout> [snapshot...]');
+const [release, root, ...names] = process.argv.slice(2);
+if (root === undefined || (release !== FIRST_RELEASE && release !== SECOND_RELEASE))
+  throw new Error(`Usage: record.js ${FIRST_RELEASE}|${SECOND_RELEASE} <checkout> [snapshot...]`);
 const build = new Build(resolve(root));
 const isSelected = (name: string) => names.length === 0 || names.includes(name);
 
-for (const mode of ['standalone', 'gateway'] as const) {
-  if (!isSelected(`${mode}-data`)) continue;
-  await withDeployment(mode, async (settings, dataDir) => {
-    await build.serve(settings, async (server) => {
-      // An assignor failure would write a local path to the journal.
-      await runScenario(server, mode, { failAssignor: false });
-      if (mode === 'standalone' && isSelected('problem-file')) {
-        const file = fixture('saved-problem.jsonl');
-        await build.run(['assign', '--group=orders', '--admin', server.admin, '--write', file]);
-      }
-    });
-    await rm(fixture(mode), { recursive: true, force: true });
-    const filter = (path: string) => !EXCLUDED.includes(basename(path));
-    await cp(dataDir, fixture(mode), { recursive: true, filter });
-  });
-}
-for (const [name, probe] of Object.entries(PROBES)) {
-  if (!isSelected(name)) continue;
-  await writeFile(fixture(`${name}.json`), serialize(await probe(build)));
+async function save(name: string, observed: unknown): Promise<void> {
+  await writeFile(fixture(`${name}.json`), serialize(observed));
   console.log(`Recorded ${name}.json`);
 }
+
+async function recordFirstRelease(): Promise<void> {
+  for (const mode of ['standalone', 'gateway'] as const) {
+    if (!isSelected(`${mode}-data`)) continue;
+    await withDeployment(mode, async (settings, dataDir) => {
+      await build.serve(settings, async (server) => {
+        // An assignor failure would write a local path to the journal.
+        await runScenario(server, mode, { failAssignor: false });
+        if (mode === 'standalone' && isSelected('problem-file')) {
+          const file = fixture('saved-problem.jsonl');
+          await build.run(['assign', '--group=orders', '--admin', server.admin, '--write', file]);
+        }
+      });
+      await copyStore(dataDir, fixture(mode));
+    });
+  }
+  for (const [name, probe] of Object.entries(PROBES))
+    if (isSelected(name)) await save(name, await probe(build));
+}
+
+async function recordSecondRelease(): Promise<void> {
+  if (isSelected('stored-data')) await recordStoredData(build);
+  for (const [name, probe] of Object.entries(STORED_DATA_PROBES)) {
+    if (isSelected('stored-data') || isSelected(name))
+      await save(`${SECOND_RELEASE}/${name}`, await probe(build));
+  }
+  for (const name of EXTENDED_PROBES.filter(isSelected)) {
+    const observed = await PROBES[name]?.(build);
+    await save(`${SECOND_RELEASE}/${name}`, additions(readSnapshot(name), observed));
+  }
+}
+
+await (release === FIRST_RELEASE ? recordFirstRelease() : recordSecondRelease());

@@ -15,6 +15,13 @@ const ROUTES = [
   '/groups?limit=0',
   '/groups/not-ready/problem',
   '/charts/group.json?group=orders',
+  ...['/instances', '/api/instances', '/api/groups', '/api/classic-groups'],
+  '/groups/orders/topology?format=json',
+  ...['group', 'members', 'tasks', 'rebalances', 'machines', 'topology'].map(
+    (view) => `/api/${view}?group=orders`,
+  ),
+  '/api/task-history?group=orders&task=0_3',
+  '/api/assignment?group=orders&epoch=3',
 ];
 const QUERIES = [
   '/groups?match=ord',
@@ -74,7 +81,7 @@ export function probeServer(build: Build, mode: Mode) {
       const { states, problems } = await runScenario(server, mode);
       // The unknown group adds a series to the error metric.
       await client.call('DeleteGroups', 2, { groupsNames: ['expired', 'unknown'] });
-      const metrics = parseMetrics(await (await request('/metrics')).text());
+      const metrics = await readMetrics(server);
       if (mode === 'gateway') return { metrics };
       return {
         metrics,
@@ -82,10 +89,8 @@ export function probeServer(build: Build, mode: Mode) {
         problem: shapeOf(...problems),
         journal: shapeOf(...(await Promise.all(GROUPS.map((id) => get(`/groups/${id}/journal`))))),
         queries: await collect(QUERIES, get),
-        routes: await collect(ROUTES, async (path) => {
-          const response = await request(path);
-          return { status: response.status, body: shapeOf(await response.json()) };
-        }),
+        routes: await readRoutes(server, ROUTES),
+        parameters: await readParameters(server),
         contentTypes: await collect(
           ['/status', '/metrics', '/charts/group.svg'],
           async (path) => (await (await request(path)).blob()).type.split(';')[0],
@@ -103,7 +108,7 @@ export function probeGroupCommands(build: Build) {
     build.serve(settings, async (server) => {
       await runScenario(server, 'standalone');
       const admin = `--admin=${server.admin}`;
-      const bootstrap = `--bootstrap=127.0.0.1:${server.client.socket.remotePort}`;
+      const bootstrap = `--bootstrap=127.0.0.1:${server.port}`;
       const run = (target: string, commands: string[], exitCode = 0) =>
         collect(commands, async (command) =>
           shapeOf(await build.json([...command.split(' '), target, '--json'], { exitCode })),
@@ -114,16 +119,40 @@ export function probeGroupCommands(build: Build) {
           'groups members orders',
           'groups why orders',
           'assign --group orders',
+          'groups topology orders',
         ]),
         bootstrap: await run(bootstrap, [
           'groups list --all',
           'groups members orders',
           'groups offsets orders',
           'groups config orders',
+          'groups reset-offsets offsets-only --all-topics --to-earliest',
+          'topics list',
         ]),
         partialFailure: await run(bootstrap, ['groups delete expired orders'], 1),
       };
     }),
+  );
+}
+
+export function readRoutes({ request }: Server, paths: readonly string[]) {
+  return collect(paths, async (path) => {
+    const response = await request(path);
+    return { status: response.status, body: shapeOf(await response.json()) };
+  });
+}
+
+/** Lists every operation of the OpenAPI description, and each of its parameters. */
+async function readParameters({ get }: Server): Promise<Set<string>> {
+  type Paths = Record<string, Record<string, { parameters: { name: string }[] }>>;
+  const { paths = {} } = await get<{ paths?: Paths }>('/openapi.json');
+  return new Set(
+    Object.entries(paths).flatMap(([path, operations]) =>
+      Object.entries(operations).flatMap(([method, { parameters }]) => [
+        `${method} ${path}`,
+        ...parameters.map(({ name }) => `${method} ${path} ${name}`),
+      ]),
+    ),
   );
 }
 
@@ -168,7 +197,8 @@ async function readStoredShapes(dataDir: string) {
 }
 
 /** Lists metric types, series and labels, except the runtime metrics that vary by platform. */
-function parseMetrics(text: string): Set<string> {
+export async function readMetrics({ request }: Server): Promise<Set<string>> {
+  const text = await (await request('/metrics')).text();
   const found = text.split('\n').flatMap((line) => {
     if (line.startsWith('# TYPE ')) return [line.slice('# TYPE '.length)];
     const [, name, labels = ''] = /^(\w+)(?:\{(.*)\})? /.exec(line) ?? [];

@@ -4,6 +4,9 @@ import { fileURLToPath } from 'node:url';
 import { Build } from './build.ts';
 
 export const PROJECT_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+export const FIRST_RELEASE = '0501eca';
+/** The fixtures of this release are in a folder of this name. */
+export const SECOND_RELEASE = 'ee3d0091';
 
 /** Observes one part of a build's interface. A `Set` in the result may gain elements later. */
 export type Probe = (build: Build) => Promise<unknown>;
@@ -62,14 +65,28 @@ export function breakingChanges(recorded: unknown, actual: unknown, path = ''): 
   return expected === found ? [] : [`${path}: expected ${expected}, found ${found}`];
 }
 
-/** Declares one test per probe, which compares this checkout with the recorded release. */
-export function testProbes(probes: Record<string, Probe>): void {
-  for (const [name, probe] of Object.entries(probes)) {
-    it(`preserves everything recorded in ${name}.json`, async () => {
-      const changes = breakingChanges(readSnapshot(name), await probe(new Build(PROJECT_ROOT)));
-      if (changes.length > 0) throw new Error(`Breaking changes:\n${changes.join('\n')}`);
-    }).timeout(300_000);
+/** Omits what an earlier release has recorded already. Returns undefined if nothing is new. */
+export function additions(earlier: unknown, observed: unknown): unknown {
+  if (Array.isArray(earlier) && observed instanceof Set) {
+    const lines: string[] = JSON.parse(serialize(observed));
+    const added = lines.filter((line) => !earlier.includes(line));
+    return added.length > 0 ? added : undefined;
   }
+  if (!isObject(earlier) || !isObject(observed))
+    return earlier === undefined ? observed : undefined;
+  const added = Object.entries(observed)
+    .map(([key, value]) => [key, additions(earlier[key], value)])
+    .filter(([, value]) => value !== undefined);
+  return added.length > 0 ? Object.fromEntries(added) : undefined;
+}
+
+/** Declares a test that compares what the probe observes in this checkout with the snapshots. */
+export function testProbe(probe: Probe, snapshots: readonly string[]): void {
+  it(`preserves everything recorded in ${snapshots.join(' and ')}`, async () => {
+    const observed = await probe(new Build(PROJECT_ROOT));
+    const changes = snapshots.flatMap((name) => breakingChanges(readSnapshot(name), observed));
+    if (changes.length > 0) throw new Error(`Breaking changes:\n${changes.join('\n')}`);
+  }).timeout(300_000);
 }
 
 /** Reads all keys concurrently and returns the results by key. */

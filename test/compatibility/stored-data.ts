@@ -1,0 +1,225 @@
+/** Records and probes the data that the second release stores. */
+
+import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { expect } from 'chai';
+import { toWire } from '../../src/description/wire-format.ts';
+import { decodeRecordBatches, encodeRecordBatches } from '../../src/wire/record-batch.ts';
+import { ClassicCoordinator } from '../support/gateway/classic-coordinator.ts';
+import { ManualClock } from '../support/manual-clock.ts';
+import { ScriptedGroup } from '../support/migration/scripted-group.ts';
+import { PARTITIONS, TOPIC } from '../support/migration/scripted-members.ts';
+import { plainLogin } from '../support/security/plain-login.ts';
+import { WireClient } from '../support/server/wire-client.ts';
+import { FakeKafka, mountFakeKafka } from '../support/store/fake-kafka.ts';
+import { counting } from '../topology-view/samples.ts';
+import type { Build, Server, Settings } from './build.ts';
+import { type Mode, runScenario, withDeployment } from './scenario.ts';
+import { readMetrics, readRoutes, readStoredData } from './server-probes.ts';
+import { collect, fixture, type Probe, readSnapshot, SECOND_RELEASE, shapeOf } from './snapshot.ts';
+
+/** LevelDB's diagnostic log is excluded because it can contain local paths. */
+const EXCLUDED_FILES = ['LOG', 'LOG.old', 'LOCK'];
+const KAFKA_STORE = { store: 'kafka', 'offsets.topic.num.partitions': 2 };
+const MIGRATING = 'migrating';
+const USERS = ['orders', 'other'];
+
+type RecordedTopics = Record<string, { partitionCount: number; configs: Record<string, string> }>;
+
+const recorded = (...path: string[]) => fixture(SECOND_RELEASE, ...path);
+
+export const STORED_DATA_PROBES: Record<string, Probe> = {
+  'standalone-level': (build) =>
+    withDeployment('standalone', async (settings, dataDir) => {
+      await cp(recorded('standalone'), dataDir, { recursive: true });
+      return build.serve(settings, (server) => readAllData(server, 'standalone'));
+    }),
+
+  'gateway-level': (build) =>
+    withGateway(async (settings, dataDir) => {
+      await cp(recorded('gateway'), dataDir, { recursive: true });
+      return build.serve(settings, (server) => readAllData(server, 'gateway'));
+    }),
+
+  'kafka-store': (build) =>
+    withGateway(async (settings, _, kafka) => {
+      await loadTopics(kafka);
+      return build.serve({ ...settings, ...KAFKA_STORE }, async (server) => ({
+        // The Kafka store holds no ports.
+        data: { ...(await readAllData(server, 'gateway')), ports: undefined },
+        routes: await readRoutes(server, [
+          '/instances',
+          '/health/ready',
+          `/groups/${MIGRATING}/migration`,
+          `/api/machines?group=${MIGRATING}`,
+          `/api/classic-rebalances?group=${MIGRATING}`,
+        ]),
+        commands: await collect(['instances', `groups migration ${MIGRATING}`], async (command) =>
+          shapeOf(await build.json([...command.split(' '), `--admin=${server.admin}`, '--json'])),
+        ),
+        metrics: await readMetrics(server),
+      }));
+    }),
+
+  'security-files': (build) =>
+    withDeployment('standalone', (settings) => {
+      const security = {
+        'security.protocol': 'SASL_PLAINTEXT',
+        'sasl.users.file': recorded('users.txt'),
+        'acl.file': recorded('acls.txt'),
+      };
+      return build.serve({ ...settings, ...security }, async (server) => ({
+        errorCodes: await collect(USERS, (user) => readVerdicts(server, user)),
+        list: await build.json(['users', 'list', '--json', `--file=${recorded('users.txt')}`]),
+        metrics: new Set([...(await readMetrics(server))].filter((line) => /auth/.test(line))),
+      }));
+    }),
+};
+
+/** The backup has the contents of the recorded standalone store. */
+export function probeBackup(build: Build) {
+  return withDeployment('standalone', async (settings, dataDir) => {
+    await build.run(['store', 'restore', recorded('standalone.backup'), dataDir]);
+    return build.serve(settings, (server) => readAllData(server, 'standalone'));
+  });
+}
+
+/** Lets a build write the stores, the backup and the users file that the probes read. */
+export async function recordStoredData(build: Build): Promise<void> {
+  for (const name of ['standalone.backup', 'users.txt']) await rm(recorded(name), { force: true });
+  await withDeployment('standalone', async (settings, dataDir) => {
+    await build.serve(settings, async (server) => {
+      await storeAllData(server, 'standalone');
+      const admin = `--admin=${server.admin}`;
+      await build.run(['store', 'backup', recorded('standalone.backup'), admin]);
+    });
+    await copyStore(dataDir, recorded('standalone'));
+  });
+  await withGateway(async (settings, dataDir) => {
+    await build.serve(settings, (server) => storeAllData(server, 'gateway'));
+    await copyStore(dataDir, recorded('gateway'));
+  });
+  await withGateway(async (settings, _, kafka) => {
+    await build.serve({ ...settings, ...KAFKA_STORE }, (server) => storeAllData(server, 'gateway'));
+    await saveTopics(kafka.log);
+  });
+  for (const user of USERS) {
+    const args = ['users', 'add', user, `--file=${recorded('users.txt')}`];
+    await build.run(args, { input: `${user}-secret` });
+  }
+}
+
+export async function copyStore(dataDir: string, destination: string): Promise<void> {
+  await rm(destination, { recursive: true, force: true });
+  const filter = (path: string) => !EXCLUDED_FILES.includes(basename(path));
+  await cp(dataDir, destination, { recursive: true, filter });
+}
+
+/** `publish` makes the topics that were added to `log` appear in the cluster's metadata. */
+type Kafka = { readonly log: FakeKafka; readonly publish: () => void };
+
+/** Provides a fake cluster that also has partitions, transactions and classic groups. */
+function withGateway<T>(work: (settings: Settings, dataDir: string, kafka: Kafka) => Promise<T>) {
+  return withDeployment('gateway', (settings, dataDir, cluster = expect.fail('no cluster')) => {
+    const log = new FakeKafka();
+    log.createTopic('changelog', 4, { 'cleanup.policy': 'compact' });
+    for (const index of PARTITIONS) log.partition('changelog', index).endOffset = 90_000n;
+    cluster.setTopic(TOPIC, PARTITIONS.length);
+    new ClassicCoordinator(new ManualClock()).mount(cluster);
+    const publish = () => void mountFakeKafka(cluster, log);
+    publish();
+    return work(settings, dataDir, { log, publish });
+  });
+}
+
+/** Adds topology descriptions and a group in migration to the scenario. */
+async function storeAllData(server: Server, mode: Mode): Promise<void> {
+  // An assignor failure would write a local path to the journal.
+  await runScenario(server, mode, { failAssignor: false });
+  for (const [groupId, memberId, topologyEpoch] of [
+    ['orders', 'a', 1],
+    ['fallback', 'e', 2],
+  ] as const) {
+    const topologyDescription = toWire(counting(groupId));
+    const request = { groupId, memberId, topologyEpoch, topologyDescription };
+    const response = await server.client.call('StreamsGroupTopologyDescriptionUpdate', 0, request);
+    expect(response.errorCode, response.errorMessage ?? groupId).to.equal(0);
+  }
+  if (mode === 'standalone') return;
+  const group = new ScriptedGroup(
+    { port: server.port, adminPort: Number(server.admin.split(':')[1]) },
+    MIGRATING,
+  );
+  try {
+    await group.sharing(...(await group.startClassic()), group.streams('s'));
+    await group.until('a stable group', async () => {
+      const { state } = await server.get<{ state: string }>(`/groups/${MIGRATING}/state`);
+      return state.toLowerCase() === 'stable';
+    });
+  } finally {
+    group.kill();
+  }
+}
+
+async function readAllData(server: Server, mode: Mode) {
+  const data = {
+    ...(await readStoredData(server, mode)),
+    topologies: await collect(['orders', 'fallback'], (group) =>
+      server.get(`/groups/${group}/topology?format=json`),
+    ),
+  };
+  if (mode === 'standalone') return data;
+  const [state, journal, { phase, members }] = await Promise.all([
+    server.get(`/groups/${MIGRATING}/state`),
+    server.get(`/groups/${MIGRATING}/journal`),
+    server.get<{ phase: string; members: unknown }>(`/groups/${MIGRATING}/migration`),
+  ]);
+  return { ...data, migration: { state, journal, phase, members } };
+}
+
+/** Writes each partition of the store's topics in the format of a log segment. */
+async function saveTopics(kafka: FakeKafka): Promise<void> {
+  await mkdir(recorded('kafka'), { recursive: true });
+  const topics: Record<string, unknown> = {};
+  for (const [name, { configs, partitions }] of kafka.topics) {
+    if (!name.startsWith('headgate-')) continue;
+    topics[name] = { partitionCount: partitions.length, configs };
+    for (const [index, { batches }] of partitions.entries())
+      await writeFile(recorded('kafka', `${name}-${index}.log`), encodeRecordBatches(batches));
+  }
+  await writeFile(recorded('kafka', 'topics.json'), JSON.stringify(topics));
+}
+
+async function loadTopics({ log, publish }: Kafka): Promise<void> {
+  const topics: RecordedTopics = readSnapshot(`${SECOND_RELEASE}/kafka/topics`);
+  for (const [name, { partitionCount, configs }] of Object.entries(topics)) {
+    log.createTopic(name, partitionCount, configs);
+    for (let index = 0; index < partitionCount; index++) {
+      const segment = await readFile(join(recorded('kafka'), `${name}-${index}.log`));
+      const partition = log.partition(name, index);
+      partition.batches = decodeRecordBatches(segment);
+      partition.endOffset = (partition.batches.at(-1)?.records.at(-1)?.offset ?? -1n) + 1n;
+    }
+  }
+  publish();
+}
+
+/** Returns the error codes of requests that depend on each rule of `acls.txt`. */
+async function readVerdicts({ port }: Server, user: string) {
+  const client = await plainLogin(await WireClient.connect(port), user);
+  try {
+    const topics = ['orders-1', 'orders-secret', 'other', 'remote'].map((name) => ({
+      name,
+      numPartitions: 1,
+      replicationFactor: 1,
+    }));
+    const created = await client.call('CreateTopics', 7, { topics, validateOnly: true });
+    const described = await client.call('StreamsGroupDescribe', 0, { groupIds: ['my app', 'b'] });
+    return Object.fromEntries([
+      ...created.topics.map(({ name, errorCode }) => [`topic ${name}`, errorCode]),
+      ...described.groups.map(({ groupId, errorCode }) => [`group ${groupId}`, errorCode]),
+    ]);
+  } finally {
+    client.destroy();
+  }
+}
