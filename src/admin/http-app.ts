@@ -1,4 +1,4 @@
-import type { Server } from 'node:http';
+import type { Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { pipeline, Readable } from 'node:stream';
 import { type FastifyError, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
@@ -43,6 +43,14 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
   app.setErrorHandler(onError);
   app.addHook('onRequest', validateRequest);
 
+  // An event stream or a download must not outlast the token with which it began.
+  const authorized = new Set<ServerResponse>();
+  options.tokens?.onChange((tokens) => {
+    for (const response of authorized) {
+      if (tokenRejection(response.req.headers.authorization, tokens)) response.destroy();
+    }
+  });
+
   let checksHost = allowedHosts.length > 0;
   server.once('listening', () => {
     checksHost ||= isLoopback((server.address() as AddressInfo).address);
@@ -57,7 +65,9 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
         ...(route.body && { bodyLimit: route.body.maxBytes, schema: { body: route.body.schema } }),
         onRequest: async (request, reply) => {
           if (checksHost && isPrivate) checkHost(request.hostname, [listen.host, ...allowedHosts]);
-          if (!route.isPublic) checkToken(request, reply, options);
+          if (route.isPublic) return;
+          checkToken(request, reply, options);
+          authorized.add(reply.raw.once('close', () => authorized.delete(reply.raw)));
         },
         handler: async (request, reply) =>
           send(reply, await handleWithTimeout(route, toRouteRequest(request, reply), options), log),
@@ -70,9 +80,9 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
 function checkToken(
   { headers, ip }: FastifyRequest,
   reply: FastifyReply,
-  { token, recorder }: AdminOptions,
+  { tokens, recorder }: AdminOptions,
 ): void {
-  const detail = token && tokenRejection(headers.authorization, token);
+  const detail = tokens && tokenRejection(headers.authorization, tokens.current);
   if (detail === undefined) return;
   const reason = headers.authorization === undefined ? 'protocol' : 'credentials';
   recorder?.authenticationFailed({ port: 'admin', reason, client: clientHost(ip), detail });

@@ -12,7 +12,6 @@ import type { DescriptionReader } from '../description/history.ts';
 import type { MigrationAdmin } from '../gateway/migration/status.ts';
 import { containsWord } from '../history/contains-word.ts';
 import { searchJournal } from '../history/search.ts';
-import type { Secret } from '../lib/secret.ts';
 import { VERSION } from '../lib/version.ts';
 import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
 import type { TopicLookup } from '../topology-view/view.ts';
@@ -31,6 +30,7 @@ import {
   type RouteRequest,
   requireGroup,
 } from './route.ts';
+import type { AdminTokens } from './token-check.ts';
 import { topologyRoutes } from './topology-routes.ts';
 import {
   chartMarks,
@@ -60,8 +60,8 @@ export type AdminSources = {
   /** Undefined if the store is in memory. */
   readonly backup?: BackupSource | undefined;
   readonly metrics: { readonly contentType: string; text(): Promise<string> };
-  /** If set, every route that is not public requires this bearer token. */
-  readonly token?: Secret | undefined;
+  /** If set, every route that is not public requires one of these bearer tokens. */
+  readonly tokens?: AdminTokens | undefined;
   /** Whether the gateway can reach its cluster. Always true in standalone mode. */
   readonly upstreamReached: () => boolean;
   /** Whether this instance has joined the others and is not stopping. Undefined with a local store. */
@@ -178,7 +178,7 @@ export function routesFor(scope: RouteScope, apiRoutes: readonly Route[] = []): 
       path: ['openapi.json'],
       description: 'OpenAPI description',
       isPublic: true,
-      handle: (_, { token }) => json(describeApi(served, token !== undefined)),
+      handle: (_, { tokens }) => json(describeApi(served, tokens !== undefined)),
     },
     {
       path: [],

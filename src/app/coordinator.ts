@@ -17,7 +17,7 @@ import type { Dispatch } from '../server/dispatch.ts';
 import { createGatewayMode, createStandaloneMode, type DeploymentMode } from './deployment-mode.ts';
 import { EffectiveGroupSettings } from './group-settings.ts';
 import { createHighAvailability } from './high-availability.ts';
-import { openListenerSecurity } from './listener-security.ts';
+import { openListenerSecurity, watchUpstreamCredentials } from './listener-security.ts';
 import { Listeners } from './listeners.ts';
 import { Relay } from './relay.ts';
 import { createRequestDispatch } from './request-dispatch.ts';
@@ -94,6 +94,8 @@ async function start(
 ): Promise<Omit<RunningCoordinator, 'stop'>> {
   const metrics = createMetrics({ processMetrics, legacyNames: config.metrics.legacyNames });
   const security = await openListenerSecurity(config.security, metrics.security, log, closers);
+  if (config.upstream !== undefined)
+    watchUpstreamCredentials(config.upstream.security, metrics.security, log, closers);
   const modules = await AssignorModules.open({
     modules: config.assignor.modules,
     timeoutMs: config.assignor.moduleTimeoutMs,

@@ -1,13 +1,16 @@
 import type { Log } from '../../actors/ports.ts';
 import type { ListenerSecurityConfig, TlsFiles } from '../config/listener-security.ts';
+import { type SecretPair, secretPairFiles } from '../config/secret-source.ts';
+import { adminTokenProblem } from '../config/security-checks.ts';
 import { systemClock } from '../lib/clock.ts';
-import type { SecurityMetrics } from '../observe/security-metrics.ts';
+import type { SecurityMetrics, WatchedFile } from '../observe/security-metrics.ts';
 import type { Authorizer } from '../security/authorize.ts';
+import type { ClientSecurity } from '../security/client/client-security.ts';
 import { AuthenticationGate } from '../security/listener/authentication-gate.ts';
 import type { SaslBackend } from '../security/listener/sasl-backend.ts';
 import { TlsAcceptor } from '../security/listener/tls-acceptor.ts';
 import { openTlsContext, type TlsContext } from '../security/listener/tls-context.ts';
-import { ReloadingFiles } from '../security/reloading-files.ts';
+import { type FileSource, ReloadingFiles } from '../security/reloading-files.ts';
 import {
   createSecurityRecorder,
   type PortKind,
@@ -23,6 +26,8 @@ export type ListenerSecurity = {
   readonly recorder: SecurityRecorder;
   readonly tlsContext: TlsContext | undefined;
   readonly adminTlsContext: TlsContext | undefined;
+  readonly adminTokens: ReloadingFiles<SecretPair> | undefined;
+  readonly peerSecrets: ReloadingFiles<SecretPair> | undefined;
   readonly tlsAcceptor: TlsAcceptor | undefined;
   readonly gate: AuthenticationGate | undefined;
   readonly usersBackend: SaslBackend | undefined;
@@ -30,33 +35,41 @@ export type ListenerSecurity = {
 };
 
 /**
- * Loads the certificates, users and ACLs, and keeps them current until `closers` run.
+ * Loads the certificates, secrets, users and ACLs, and keeps them current until `closers` run.
  *
  * @throws `SecurityFileError` if a file is unreadable or invalid.
  */
 export async function openListenerSecurity(
-  { tls, sasl, acls, admin, authenticationTimeoutMs: timeoutMs }: ListenerSecurityConfig,
+  config: ListenerSecurityConfig,
   metrics: SecurityMetrics,
   log: Log,
   closers: (() => Promise<void>)[],
 ): Promise<ListenerSecurity> {
+  const { tls, sasl, acls, admin, secrets, authenticationTimeoutMs: timeoutMs } = config;
   const clock = systemClock;
   async function openCertificate(port: PortKind, files: TlsFiles): Promise<TlsContext> {
-    const context = await openTlsContext(files, { clock, log });
+    const name = port === 'admin' ? 'admin.ssl.key.password' : 'ssl.key.password';
+    const context = await openTlsContext(files, { clock, log }, { source: secrets, name });
     closers.push(async () => context.close());
     metrics.watchCertificate(port, context);
     return context;
   }
-  async function openFile<T>(name: 'users' | 'acls', path: string, parse: (text: string) => T) {
-    const subject = name === 'users' ? 'the users file' : 'the ACL file';
-    const file = await ReloadingFiles.open(
-      { subject, paths: [path], parse: ([text = '']) => parse(text) },
-      { clock, log },
-    );
-    closers.push(async () => file.close());
-    metrics.watchFile(name, file);
-    return file;
+  async function open<T>(name: WatchedFile, source: FileSource<T>): Promise<ReloadingFiles<T>> {
+    const files = await ReloadingFiles.open(source, { clock, log }, secrets.readAtStartup);
+    closers.push(async () => files.close());
+    metrics.watchFile(name, files);
+    return files;
   }
+  function openFile<T>(name: 'users' | 'acls', path: string, parse: (text: string) => T) {
+    const subject = name === 'users' ? 'the users file' : 'the ACL file';
+    return open(name, { subject, paths: [path], parse: ([text = '']) => parse(text) });
+  }
+  const adminTokens = secretPairFiles(
+    secrets,
+    ['admin.token', 'admin.previous.token'],
+    adminTokenProblem,
+  );
+  const peerSecrets = secretPairFiles(secrets, ['ha.peer.secret', 'ha.peer.previous.secret']);
 
   const recorder = createSecurityRecorder(metrics, log, clock);
   const shared = { timeoutMs, recorder, clock };
@@ -69,12 +82,29 @@ export async function openListenerSecurity(
     recorder,
     tlsContext: context,
     adminTlsContext: admin.tls && (await openCertificate('admin', admin.tls)),
+    adminTokens: admin.token && (await open('admin_token', adminTokens)),
+    peerSecrets: config.peerSecret && (await open('peer_secret', peerSecrets)),
     tlsAcceptor:
       tls && context && new TlsAcceptor({ ...shared, context, clientAuth: tls.clientAuth }),
     gate: sasl && new AuthenticationGate({ ...shared, mechanisms: sasl.mechanisms }),
     usersBackend: sasl && users && new UsersBackend(() => users.current, sasl.sessionLifetimeMs),
     aclAuthorizer: table && recordingAuthorizer(table, recorder),
   };
+}
+
+/** Keeps the credentials of the upstream connections current until `closers` run. */
+export function watchUpstreamCredentials(
+  { files, tls }: ClientSecurity,
+  metrics: SecurityMetrics,
+  log: Log,
+  closers: (() => Promise<void>)[],
+): void {
+  if (files === undefined) return;
+  files.poll({ clock: systemClock, log });
+  closers.push(async () => files.close());
+  metrics.watchFile('upstream_credentials', files);
+  if (tls?.hasClientCertificate)
+    metrics.watchExpiry('upstream', () => Date.parse(tls.clientCertificate()?.validTo ?? ''));
 }
 
 /** Decides by the current rules, and records each denial. */

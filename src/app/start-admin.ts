@@ -70,7 +70,7 @@ export async function startAdmin(
     listen: config.admin,
     apiRoutes: api.routes(),
     relay: relay && ((route, request) => relay.handle(route, request)),
-    token: config.security.admin.token,
+    tokens: dependencies.security.adminTokens,
     tls: dependencies.security.adminTlsContext,
     recorder: dependencies.security.recorder,
     allowedHosts: config.adminAllowedHosts,

@@ -1,6 +1,6 @@
-import { readFileSync } from 'node:fs';
 import { decodeText } from '../lib/decode-text.ts';
 import { describeReadError } from '../lib/file-errors.ts';
+import type { ReadFile } from '../security/reloading-files.ts';
 import { clientSettings, isClientSetting, UPSTREAM_PREFIX } from './client-settings.ts';
 import { type Entry, fileEntries } from './entries.ts';
 import { nearestName } from './nearest-name.ts';
@@ -24,10 +24,11 @@ const BUILT_IN_CLASS =
 export function readClientFile(
   file: string,
   option: string,
+  read: ReadFile,
   issues: ConfigIssue[],
 ): readonly Entry[] {
   try {
-    return fileEntries(file, decodeText(readFileSync(file))).map((entry) => ({
+    return fileEntries(file, decodeText(read(file))).map((entry) => ({
       ...entry,
       name: UPSTREAM_PREFIX + entry.key,
       source: 'upstream.config',

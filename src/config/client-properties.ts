@@ -1,12 +1,13 @@
 /** The security settings of the CLI and of the library client. */
 
 import type { ClientSecurity } from '../security/client/client-security.ts';
+import { readOnce } from '../security/reloading-files.ts';
 import { readClientFile } from './client-file.ts';
 import { UPSTREAM_PREFIX } from './client-settings.ts';
 import { expandReferences } from './config-providers.ts';
 import type { Entry, Environment } from './entries.ts';
 import { ConfigError, type ConfigIssue } from './resolve.ts';
-import { resolveClientSecurity } from './resolve-client-security.ts';
+import { type ReadClientInput, resolveClientSecurity } from './resolve-client-security.ts';
 
 type Properties = Readonly<Record<string, string | undefined>>;
 
@@ -30,19 +31,20 @@ export function loadClientProperties({
   readonly warnings: readonly string[];
 } {
   const issues: ConfigIssue[] = [];
-  const entries = [
-    ...(file === undefined ? [] : readClientFile(file, fileOption, issues)),
-    ...Object.entries(properties).flatMap(([key, text]): Entry[] =>
-      text === undefined
-        ? []
-        : [{ name: UPSTREAM_PREFIX + key, key, text, source: 'flag', location: 'security option' }],
-    ),
-  ];
-  const expand = (text: string) =>
-    expandReferences(text, environment, (name) => entries.find(({ key }) => key === name)?.text);
+  const overrides = Object.entries(properties).flatMap(([key, text]): Entry[] =>
+    text === undefined
+      ? []
+      : [{ name: UPSTREAM_PREFIX + key, key, text, source: 'flag', location: 'security option' }],
+  );
   const nameOf = (property: string) =>
     file === undefined || property in properties ? property : `${property} in ${file}`;
-  const { security, warnings } = resolveClientSecurity({ entries, expand, nameOf }, issues);
+  const readInput: ReadClientInput = (read, found) => {
+    const fromFile = file === undefined ? [] : readClientFile(file, fileOption, read, found);
+    const entries = [...fromFile, ...overrides];
+    const textOf = (name: string) => entries.find(({ key }) => key === name)?.text;
+    return { entries, nameOf, expand: (text) => expandReferences(text, environment, textOf, read) };
+  };
+  const { security, warnings } = resolveClientSecurity(readInput, readOnce(), issues);
   if (issues.length > 0) throw new ConfigError(issues);
   return { security, warnings };
 }

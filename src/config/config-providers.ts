@@ -1,9 +1,9 @@
 /** Expands references to Kafka's built-in config providers (KIP-297, KIP-632 and KIP-887). */
 
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeText } from '../lib/decode-text.ts';
 import { describeReadError } from '../lib/file-errors.ts';
+import type { ReadFile } from '../security/reloading-files.ts';
 import type { Environment } from './entries.ts';
 import { parseProperties } from './properties.ts';
 
@@ -12,19 +12,21 @@ export class ConfigProviderError extends Error {
   override readonly name = 'ConfigProviderError';
 }
 
-type Provider = (path: string, key: string, environment: Environment) => string;
+type Provider = (path: string, key: string, read: ReadFile, environment: Environment) => string;
 
-const fromEnvironment: Provider = (_path, key, environment) =>
+const fromEnvironment: Provider = (_path, key, _read, environment) =>
   environment[key] ?? fail(`the environment variable ${key} is not set`);
 
-const fromProperties: Provider = (path, key) => {
+const fromProperties: Provider = (path, key, read) => {
   if (path === '') fail(`a reference to a file has the form \${file:PATH:KEY}`);
-  return readFile(path, parseProperties).get(key)?.value ?? fail(`${path} has no key "${key}"`);
+  return (
+    readFile(path, read, parseProperties).get(key)?.value ?? fail(`${path} has no key "${key}"`)
+  );
 };
 
 /** Unlike Kafka's provider, this one drops the final line break that editors and `echo` add. */
-const fromDirectory: Provider = (path, key) =>
-  readFile(join(path, key), (text) => text.replace(/\r?\n$/, ''));
+const fromDirectory: Provider = (path, key, read) =>
+  readFile(join(path, key), read, (text) => text.replace(/\r?\n$/, ''));
 
 const PROVIDERS_BY_NAME = new Map([
   ['env', fromEnvironment],
@@ -50,6 +52,7 @@ export function expandReferences(
   text: string,
   environment: Environment,
   textOf: (name: string) => string | undefined,
+  read: ReadFile,
 ): string {
   return text.replace(/\$\{([\w-]+):(?:([^}]*):)?([^}:]*)\}/g, (reference, name, path, key) => {
     const className = textOf(`config.providers.${name}.class`)?.trim().split('.').at(-1);
@@ -58,13 +61,13 @@ export function expandReferences(
         ? PROVIDERS_BY_NAME.get(name)
         : (PROVIDERS_BY_CLASS.get(className) ??
           fail(`the config provider "${name}" is not supported; use env, file or directory`));
-    return provider?.(path ?? '', key, environment) ?? reference;
+    return provider?.(path ?? '', key, read, environment) ?? reference;
   });
 }
 
-function readFile<T>(path: string, parse: (text: string) => T): T {
+function readFile<T>(path: string, read: ReadFile, parse: (text: string) => T): T {
   try {
-    return parse(decodeText(readFileSync(path)));
+    return parse(decodeText(read(path)));
   } catch (error) {
     return fail(`cannot read ${path}: ${describeReadError(error)}`);
   }

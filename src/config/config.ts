@@ -156,6 +156,7 @@ export function buildConfig(
     readonly sourceOf: (name: SettingName) => ConfigSource;
     readonly file: string | undefined;
     readonly upstreamSecurity: ClientSecurity;
+    readonly secrets: ListenerSecurityConfig['secrets'];
   },
 ): Config {
   const { sourceOf, file = '' } = origin;
@@ -184,7 +185,7 @@ export function buildConfig(
     store: { kind: values.store, dataDir: resolve(values['data.dir']), name: values['ha.name'] },
     identity: { clusterId: values['cluster.id'], nodeId: values['node.id'] },
     upstream: buildUpstreamConfig(values, origin.upstreamSecurity),
-    security: buildListenerSecurity(values, directoryOf),
+    security: buildListenerSecurity(values, directoryOf, origin.secrets),
     server: {
       connectionsMax: values['connections.max'],
       connectionIdleMs: values['connection.idle.ms'],

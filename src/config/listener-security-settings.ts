@@ -79,6 +79,9 @@ export const listenerSecuritySettings = {
     'The bearer token that the admin API and the console require. Health checks do not need it.',
     { lengthMin: 16 },
   ),
+  'admin.previous.token': secret('A second token that is accepted while admin.token is rotated.', {
+    lengthMin: 16,
+  }),
   'admin.ssl.certificate.location': optional(
     file,
     'The PEM certificate chain with which the admin port serves HTTPS. It is reloaded when it changes.',

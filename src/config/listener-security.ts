@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import type { Secret } from '../lib/secret.ts';
 import type { SettingName, SettingValues } from './definitions.ts';
+import type { SecretSource } from './secret-source.ts';
 
 export type ClientAuth = SettingValues['ssl.client.auth'];
 
@@ -24,6 +25,9 @@ export type ListenerSecurityConfig = {
   readonly sasl: SaslConfig | undefined;
   readonly acls: (AclPolicy & { readonly file: string }) | undefined;
   readonly admin: { readonly tls: TlsFiles | undefined; readonly token: Secret | undefined };
+  /** Undefined unless the instance has a peer port that requires it. */
+  readonly peerSecret: Secret | undefined;
+  readonly secrets: SecretSource;
 };
 
 type SaslConfig = {
@@ -54,6 +58,7 @@ export function supportedMechanisms(values: SettingValues): readonly string[] {
 export function buildListenerSecurity(
   values: SettingValues,
   directoryOf: (name: SettingName) => string,
+  secrets: SecretSource,
 ): ListenerSecurityConfig {
   function pathOf(name: FileSetting): string | undefined {
     const path = values[name];
@@ -88,5 +93,7 @@ export function buildListenerSecurity(
     sasl: usesSasl(values) ? sasl : undefined,
     acls: aclFile === undefined ? undefined : { ...policy, file: aclFile },
     admin: { tls: tlsFiles('admin.ssl'), token: values['admin.token'] },
+    peerSecret: values.store === 'kafka' ? values['ha.peer.secret'] : undefined,
+    secrets,
   };
 }

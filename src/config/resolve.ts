@@ -1,6 +1,9 @@
+import { readFileSync } from 'node:fs';
 import type { Profile } from '../../machines/model/profile.ts';
+import { type ReadFile, readOnce } from '../security/reloading-files.ts';
 import { isClientSetting } from './client-settings.ts';
 import { buildConfig, type Config } from './config.ts';
+import { ConfigError, type ConfigIssue } from './config-error.ts';
 import { expandReferences } from './config-providers.ts';
 import { findConflicts } from './constraints.ts';
 import {
@@ -22,6 +25,7 @@ import { identityProblem } from './gateway-security-checks.ts';
 import { isIgnoredSetting } from './ignored-settings.ts';
 import { isSecret, type ParsedEntry, parseEntry, parseWithReferences } from './parse-entry.ts';
 import { PropertiesError } from './properties.ts';
+import { createSecretSource, readServerFile } from './secret-source.ts';
 import {
   exposureWarnings,
   ineffectiveSettingWarnings,
@@ -30,6 +34,8 @@ import {
 import { syntaxHints } from './syntax-hints.ts';
 import { describeUnknownSetting, ignoredSettingWarnings } from './unused-settings.ts';
 import { resolveUpstreamSecurity } from './upstream-security.ts';
+
+export { ConfigError, type ConfigIssue, formatIssue } from './config-error.ts';
 
 export type ConfigInput = {
   /** Command-line values by setting name. If a name is repeated, the last value wins. */
@@ -43,46 +49,6 @@ export type ConfigInput = {
   /** False for a command that opens no ports, so that their security settings are not required. */
   readonly opensPorts?: boolean;
 };
-
-/** One error in the configuration. */
-export type ConfigIssue = {
-  /** The setting's name as the user wrote it. */
-  readonly key: string;
-  /** `command line`, `environment`, `default` or the properties file and line. */
-  readonly location: string;
-  /** Null if the error does not concern a value, or if the value may be a secret. */
-  readonly actual: string | null;
-} & (
-  | {
-      /** Completes the phrase "expected ...". */
-      readonly expected: string;
-      /** Identifies the invalid part of the value. */
-      readonly detail?: string | undefined;
-    }
-  | {
-      /** Describes an error that a different value would not fix. */
-      readonly reason: string;
-    }
-);
-
-/** An invalid configuration. The message has one line per issue. */
-export class ConfigError extends Error {
-  override readonly name = 'ConfigError';
-  readonly issues: readonly ConfigIssue[];
-  constructor(issues: readonly ConfigIssue[]) {
-    super(issues.map(formatIssue).join('\n'));
-    this.issues = issues;
-  }
-}
-
-export function formatIssue(issue: ConfigIssue): string {
-  const { key, location, actual } = issue;
-  const value = actual === null ? '' : ` = ${JSON.stringify(actual)}`;
-  const prefix = `${key}${value} (${location})`;
-  if ('reason' in issue) return `${prefix}: ${issue.reason}`;
-  const detail = issue.detail === undefined ? '' : `${issue.detail}; `;
-  return `${prefix}: ${detail}expected ${issue.expected}`;
-}
 
 /**
  * Resolves and validates the configuration. The order of precedence is command line, environment,
@@ -98,28 +64,38 @@ export function resolveConfig(input: ConfigInput): {
   const issues: ConfigIssue[] = [];
   const ignored = new Map<string, Entry>();
   const entries = new Map<SettingName, ParsedEntry>();
-  const overrides: Entry[] = [];
   const { environment = {}, secretVariables = environment, opensPorts = true } = input;
+  const { properties } = input;
+  const file = properties?.file;
+  const fromFile = parseFile(properties, issues);
+  const overrides = [...environmentEntries(environment), ...flagEntries(input.flags ?? {})];
+  const startupFiles = new Map(properties && [[properties.file, Buffer.from(properties.text)]]);
+  const readFile = readOnce(startupFiles);
   // Later sources override earlier ones. Overridden values are validated too, so that removing an
   // override cannot reveal an error.
-  for (const entry of [
-    ...parseFile(input.properties, issues),
-    ...environmentEntries(environment),
-    ...flagEntries(input.flags ?? {}),
-  ]) {
-    if (isClientSetting(entry.name)) overrides.push(entry);
-    else if (isSettingName(entry.name))
-      entries.set(entry.name, parseEntry(entry, entry.name, issues));
+  for (const entry of [...fromFile, ...overrides]) {
+    if (isClientSetting(entry.name)) continue;
+    if (isSettingName(entry.name)) entries.set(entry.name, parseEntry(entry, entry.name, issues));
     else if (isIgnoredSetting(entry.name)) ignored.set(entry.name, entry);
     else issues.push({ ...describeUnknownSetting(entry), location: entry.location, actual: null });
   }
-  const expand = (text: string) =>
-    expandReferences(text, secretVariables, (name) => ignored.get(name)?.text);
+  const expandWith = (read: ReadFile) => (text: string) =>
+    expandReferences(text, secretVariables, (name) => ignored.get(name)?.text, read);
   for (const [name, entry] of entries) {
-    if (isSecret(name)) entries.set(name, parseWithReferences(entry, name, expand, issues));
+    if (isSecret(name))
+      entries.set(name, parseWithReferences(entry, name, expandWith(readFile), issues));
   }
+  const isClientEntry = ({ name }: Entry) => isClientSetting(name);
+  const clientFile = fromFile.some(isClientEntry) ? file : undefined;
   const upstream = resolveUpstreamSecurity(
-    { overrides, entries, ignored, environment: secretVariables },
+    {
+      readOverrides: (read) =>
+        [...readServerFile(clientFile, read), ...overrides].filter(isClientEntry),
+      entries,
+      ignored,
+      environment: secretVariables,
+      readFile,
+    },
     issues,
   );
   for (const [name, entry] of upstream.parsed) entries.set(name, entry);
@@ -129,8 +105,14 @@ export function resolveConfig(input: ConfigInput): {
   if (issues.length > 0) throw new ConfigError(issues);
   const config = buildConfig(values, {
     sourceOf: (name) => entries.get(name)?.source ?? 'default',
-    file: input.properties?.file,
+    file,
     upstreamSecurity: upstream.security,
+    secrets: createSecretSource({
+      file,
+      overrides,
+      expandWith,
+      readAtStartup: (path) => startupFiles.get(path) ?? readFileSync(path),
+    }),
   });
   const reason = opensPorts ? identityProblem(config) : undefined;
   if (reason !== undefined) {

@@ -1,6 +1,7 @@
 /** Detects configurations that leave a server less protected than its operator expects. */
 
 import { BlockList, isIPv6 } from 'node:net';
+import type { Secret } from '../lib/secret.ts';
 import type { Config } from './config.ts';
 import { type SettingName, type SettingValues, settingsByName } from './definitions.ts';
 import type { Entry } from './entries.ts';
@@ -90,12 +91,19 @@ function* peerProblems(values: SettingValues): Iterable<Problem> {
   ];
 }
 
+export function adminTokenProblem(token: Secret | undefined): string | undefined {
+  return /[^!-~]/.test(token?.reveal() ?? '')
+    ? 'a token must consist of ASCII characters without spaces, because it is sent in an HTTP header.'
+    : undefined;
+}
+
 function* accessProblems(values: SettingValues): Iterable<Problem> {
-  if (/[^!-~]/.test(values['admin.token']?.reveal() ?? ''))
-    yield [
-      'admin.token',
-      'a token must consist of ASCII characters without spaces, because it is sent in an HTTP header.',
-    ];
+  for (const name of ['admin.token', 'admin.previous.token'] as const) {
+    const problem = adminTokenProblem(values[name]);
+    if (problem !== undefined) yield [name, problem];
+  }
+  if (values['admin.previous.token'] && !values['admin.token'])
+    yield ['admin.previous.token', 'the admin port requires no token unless admin.token is set.'];
   if (values['acl.file'] === undefined) return;
   if (isGateway(values))
     yield ['acl.file', "in gateway mode, the cluster's ACLs apply. Remove this setting."];

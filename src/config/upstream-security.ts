@@ -1,3 +1,4 @@
+import type { ReadFile } from '../security/reloading-files.ts';
 import { readClientFile } from './client-file.ts';
 import { UPSTREAM_PREFIX } from './client-settings.ts';
 import { expandReferences } from './config-providers.ts';
@@ -5,46 +6,51 @@ import type { SettingName } from './definitions.ts';
 import type { Entry, Environment } from './entries.ts';
 import { type ParsedEntry, parseWithReferences } from './parse-entry.ts';
 import type { ConfigIssue } from './resolve.ts';
-import { resolveClientSecurity } from './resolve-client-security.ts';
+import { type ReadClientInput, resolveClientSecurity } from './resolve-client-security.ts';
 
 const SERVERS = 'upstream.bootstrap.servers';
 
 export type UpstreamSecurityInput = {
-  /** The `upstream.*` security settings, in rising order of precedence. */
-  readonly overrides: readonly Entry[];
+  /** Returns the `upstream.*` security settings, in rising order of precedence. */
+  readonly readOverrides: (read: ReadFile) => readonly Entry[];
   /** All other settings. */
   readonly entries: ReadonlyMap<SettingName, ParsedEntry>;
   /** The ignored Kafka settings, which may declare config providers. */
   readonly ignored: ReadonlyMap<string, Entry>;
   readonly environment: Environment;
+  readonly readFile: ReadFile;
 };
 
 /** Combines the file in `upstream.config` with the settings that override it. */
 export function resolveUpstreamSecurity(
-  { overrides, entries, ignored, environment }: UpstreamSecurityInput,
+  { readOverrides, entries, ignored, environment, readFile }: UpstreamSecurityInput,
   issues: ConfigIssue[],
 ) {
   const file = entries.get('upstream.config')?.parsed?.value?.toString();
-  const fromFile = file === undefined ? [] : readUpstreamFile(file, issues);
-  const findInFile = (property: string) => fromFile.find(({ key }) => key === property);
-  const expand = (text: string) =>
-    expandReferences(text, environment, (name) => (findInFile(name) ?? ignored.get(name))?.text);
-  const nameOf = (property: string) => {
-    const setting = UPSTREAM_PREFIX + property;
-    const override = overrides.findLast(({ name }) => name === setting);
-    return override?.key ?? (file === undefined ? setting : `${property} in ${file}`);
+  const readInput: ReadClientInput = (read, found) => {
+    const overrides = readOverrides(read);
+    const fromFile = file === undefined ? [] : readUpstreamFile(file, read, found);
+    const textOf = (name: string) =>
+      (fromFile.find(({ key }) => key === name) ?? ignored.get(name))?.text;
+    return {
+      entries: [...fromFile, ...overrides],
+      expand: (text) => expandReferences(text, environment, textOf, read),
+      nameOf(property) {
+        const setting = UPSTREAM_PREFIX + property;
+        const override = overrides.findLast(({ name }) => name === setting);
+        return override?.key ?? (file === undefined ? setting : `${property} in ${file}`);
+      },
+    };
   };
-  const resolved = resolveClientSecurity(
-    { entries: [...fromFile, ...overrides], expand, nameOf },
-    issues,
-  );
+  const { input, ...resolved } = resolveClientSecurity(readInput, readFile, issues);
   const parsed = new Map<SettingName, ParsedEntry>(resolved.parsed);
   if (entries.has(SERVERS)) return { ...resolved, parsed };
 
-  const servers = findInFile('bootstrap.servers');
+  const fromFile = input.entries.filter(({ source }) => source === 'upstream.config');
+  const servers = fromFile.find(({ key }) => key === 'bootstrap.servers');
   if (servers?.text.trim()) {
     // The Java client ignores a listener name in front of an address.
-    const expandAddresses = (text: string) => expand(text).replace(/\w+:\/\//g, '');
+    const expandAddresses = (text: string) => input.expand(text).replace(/\w+:\/\//g, '');
     parsed.set(SERVERS, parseWithReferences(servers, SERVERS, expandAddresses, issues));
   } else if (fromFile.length > 0 || resolved.security.protocol !== 'PLAINTEXT') {
     const expected = "the cluster's addresses, because the connections to it are configured";
@@ -54,10 +60,10 @@ export function resolveUpstreamSecurity(
 }
 
 /** An empty file is rejected, because it usually means that a template or a mount has failed. */
-function readUpstreamFile(file: string, issues: ConfigIssue[]): readonly Entry[] {
+function readUpstreamFile(file: string, read: ReadFile, issues: ConfigIssue[]): readonly Entry[] {
   const location = 'upstream.config';
   const earlierIssues = issues.length;
-  const entries = readClientFile(file, location, issues);
+  const entries = readClientFile(file, location, read, issues);
   if (entries.length === 0 && issues.length === earlierIssues) {
     issues.push({
       key: file,

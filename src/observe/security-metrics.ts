@@ -9,9 +9,12 @@ import {
 type Reloading = { readonly isStale: boolean };
 type Certificate = Reloading & { readonly current: { readonly expiresAtMs: number } };
 
+export type WatchedFile = 'users' | 'acls' | 'admin_token' | 'peer_secret' | 'upstream_credentials';
+
 export type SecurityMetrics = SecurityRecorder & {
   watchCertificate(port: PortKind, certificate: Certificate): void;
-  watchFile(name: 'users' | 'acls', file: Reloading): void;
+  watchExpiry(port: 'upstream', expiresAtMs: () => number): void;
+  watchFile(name: WatchedFile, file: Reloading): void;
 };
 
 export function securityMetrics(registry: Registry): SecurityMetrics {
@@ -34,21 +37,20 @@ export function securityMetrics(registry: Registry): SecurityMetrics {
   }
   for (const resource of ['group', 'topic', 'cluster']) denials.inc({ resource }, 0);
 
-  const certificates = new Map<PortKind, Certificate>();
+  const expiries = new Map<string, () => number>();
   new Gauge({
     name: 'headgate_certificate_expiry_timestamp_seconds',
     help: 'When the TLS certificate in use expires, by port',
     labelNames: ['port'],
     registers,
     collect() {
-      for (const [port, { current }] of certificates)
-        this.set({ port }, current.expiresAtMs / 1000);
+      for (const [port, expiresAtMs] of expiries) this.set({ port }, expiresAtMs() / 1000);
     },
   });
   const files = new Map<string, Reloading>();
   new Gauge({
     name: 'headgate_security_file_stale',
-    help: '1 if a certificate, users or ACL file cannot be reloaded and an older version is in use',
+    help: '1 if a certificate, credential, users or ACL file cannot be reloaded and an older version is in use',
     labelNames: ['file'],
     registers,
     collect() {
@@ -59,9 +61,10 @@ export function securityMetrics(registry: Registry): SecurityMetrics {
     authenticationFailed: ({ port, reason }) => failures.inc({ port, reason }),
     denied: ({ resourceType }) => denials.inc({ resource: resourceType.toLowerCase() }),
     watchCertificate(port, certificate) {
-      certificates.set(port, certificate);
+      expiries.set(port, () => certificate.current.expiresAtMs);
       files.set(`${port}_certificate`, certificate);
     },
+    watchExpiry: (port, expiresAtMs) => void expiries.set(port, expiresAtMs),
     watchFile: (name, file) => void files.set(name, file),
   };
 }

@@ -1,4 +1,5 @@
-import { readFile } from 'node:fs/promises';
+import { readFileSync, type Stats, statSync } from 'node:fs';
+import { readFile, stat } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
@@ -10,62 +11,76 @@ export class SecurityFileError extends Error {
   override readonly name = 'SecurityFileError';
 }
 
+/** Returns a file's contents, or throws the error of the file system. */
+export type ReadFile = (path: string) => Buffer;
+
 export type FileSource<T> = {
   /** Names the contents in messages, for example "the ACL file". */
   readonly subject: string;
-  readonly paths: readonly string[];
-  /** Receives the text of each path. Its error messages must not quote secrets. */
-  readonly parse: (texts: readonly string[]) => T;
+  /** Text files that are always read. Messages name the first. */
+  readonly paths?: readonly string[];
+  /**
+   * Receives the text of each path. Further files must be opened with `read`, so that they are
+   * watched too. Error messages must not quote secrets. Returning `previous` reports no change.
+   */
+  readonly parse: (texts: readonly string[], read: ReadFile, previous: T | undefined) => T;
 };
 
 export type ReloadDependencies = { readonly clock: Clock; readonly log: Log };
 
+/** The contents of files by path, or the reason why a file cannot be read. */
+type Contents = ReadonlyMap<string, Buffer | string>;
+
 const POLL_MS = 1_000;
 /** A change must last this long, so that a file is not loaded while it is being written. */
 const SETTLE_MS = 200;
+/** Unchanged files are tried again, because a certificate can become valid with time. */
+const RETRY_MS = 5_000;
 const WARNING_INTERVAL_MS = 300_000;
 
 /**
  * A value that is parsed from files and follows their changes. An invalid change keeps the old value.
+ * A change to any file parses all of them again, so files that belong together can arrive in any
+ * order.
  *
  * The contents are polled, because file watchers miss the symbolic link swap with which Kubernetes
  * updates a mounted Secret, as well as changes on network file systems.
  */
 export class ReloadingFiles<T> {
   readonly #source: FileSource<T>;
-  readonly #clock: Clock;
-  readonly #log: Log;
-  readonly #listeners: ((value: T) => void)[] = [];
-  #loaded: { readonly texts: readonly string[]; readonly value: T };
-  #lastRead: readonly string[];
-  #failure: { readonly reason: string; readonly warnedMs: number } | undefined;
-  /** Undefined once closed. */
+  readonly #listeners = new Set<(value: T) => void>();
+  #value: T;
+  /** The files that the latest attempt read, whether or not it succeeded. */
+  #attempted: Contents = new Map();
+  #failure: string | undefined;
   #cancelPoll: (() => void) | undefined;
 
-  /** @throws {SecurityFileError} If the files are unreadable or invalid. */
+  /**
+   * Loads the files and starts to poll them.
+   *
+   * @throws {SecurityFileError} If the files are unreadable or invalid.
+   */
   static async open<T>(
     source: FileSource<T>,
     dependencies: ReloadDependencies,
+    read?: ReadFile,
   ): Promise<ReloadingFiles<T>> {
     try {
-      return new ReloadingFiles(source, await readAll(source.paths), dependencies);
+      return new ReloadingFiles(source, read).poll(dependencies);
     } catch (cause) {
-      const text = `Cannot load ${source.subject} ${source.paths[0]}: ${errorMessage(cause)}`;
-      throw new SecurityFileError(text, { cause });
+      const name = [source.subject, ...(source.paths?.slice(0, 1) ?? [])].join(' ');
+      throw new SecurityFileError(`Cannot load ${name}: ${errorMessage(cause)}`, { cause });
     }
   }
 
-  private constructor(source: FileSource<T>, texts: string[], { clock, log }: ReloadDependencies) {
+  /** @param read Supplies the files of the first load. */
+  constructor(source: FileSource<T>, read: ReadFile = readFileSync) {
     this.#source = source;
-    this.#clock = clock;
-    this.#log = log;
-    this.#loaded = { texts, value: source.parse(texts) };
-    this.#lastRead = texts;
-    this.#schedule(POLL_MS);
+    this.#value = this.#parse(read, undefined);
   }
 
   get current(): T {
-    return this.#loaded.value;
+    return this.#value;
   }
 
   /** True while the files are unreadable or invalid, so that an older value is in use. */
@@ -74,7 +89,55 @@ export class ReloadingFiles<T> {
   }
 
   onChange(listener: (value: T) => void): void {
-    this.#listeners.push(listener);
+    this.#listeners.add(listener);
+  }
+
+  /** Follows the files in the background until {@link close} is called. */
+  poll({ clock, log }: ReloadDependencies): this {
+    const { paths, subject } = this.#source;
+    let lastRead = this.#attempted;
+    let retryAtMs = 0;
+    let warned: { readonly reason: string; readonly untilMs: number } | undefined;
+    const reload = (contents: Contents): void => {
+      const nowMs = clock.monotonicMs();
+      if (!this.#differs(contents) && !(this.isStale && nowMs >= retryAtMs)) return;
+      retryAtMs = nowMs + RETRY_MS;
+      if (this.#load(contents)) log.info({ file: paths?.[0] }, `Reloaded ${subject}`);
+      const reason = this.#failure;
+      if (reason === undefined) warned = undefined;
+      else if (reason !== warned?.reason || nowMs >= warned.untilMs) {
+        warned = { reason, untilMs: nowMs + WARNING_INTERVAL_MS };
+        const text = `Cannot reload ${subject}; the previous version stays in use`;
+        log.warn({ file: paths?.[0], reason }, text);
+      }
+    };
+    const schedule = (delayMs: number): void => {
+      const check = async (): Promise<void> => {
+        const contents = new Map(await Promise.all([...this.#attempted].map(readAgain)));
+        if (this.#cancelPoll !== cancel) return;
+        const isSettled = isDeepStrictEqual(contents, lastRead);
+        lastRead = contents;
+        schedule(isSettled ? POLL_MS : SETTLE_MS);
+        if (isSettled) reload(contents);
+      };
+      const cancel = clock.after(delayMs, () => void check());
+      this.#cancelPoll = cancel;
+    };
+    this.close();
+    schedule(POLL_MS);
+    return this;
+  }
+
+  /** Reads the files now, unless they are being polled. This serves clients, which keep no timers. */
+  refresh(warn?: (message: string) => void): void {
+    if (this.#cancelPoll !== undefined) return;
+    const contents = new Map([...this.#attempted].map(readAgainSync));
+    if (!this.#differs(contents)) return;
+    this.#load(contents);
+    if (this.#failure === undefined) return;
+    warn?.(
+      `Cannot reload ${this.#source.subject}; the previous version stays in use: ${this.#failure}`,
+    );
   }
 
   close(): void {
@@ -82,51 +145,80 @@ export class ReloadingFiles<T> {
     this.#cancelPoll = undefined;
   }
 
-  #schedule(delayMs: number): void {
-    this.#cancelPoll = this.#clock.after(delayMs, () => void this.#poll());
+  #differs(contents: Contents): boolean {
+    return !isDeepStrictEqual(contents, this.#attempted);
   }
 
-  async #poll(): Promise<void> {
-    let delayMs = POLL_MS;
+  /** Returns whether the value has changed. */
+  #load(contents: Contents): boolean {
+    const previous = this.#value;
     try {
-      const texts = await readAll(this.#source.paths);
-      if (isDeepStrictEqual(texts, this.#lastRead)) this.#load(texts);
-      else delayMs = SETTLE_MS;
-      this.#lastRead = texts;
+      this.#value = this.#parse((path) => {
+        const content = contents.get(path) ?? readFileSync(path);
+        if (typeof content === 'string') throw new Error(content);
+        return content;
+      }, previous);
+      this.#failure = undefined;
+      if (this.#value !== previous) for (const listener of this.#listeners) listener(this.#value);
     } catch (error) {
-      this.#warn(errorMessage(error));
+      this.#failure = errorMessage(error);
     }
-    if (this.#cancelPoll !== undefined) this.#schedule(delayMs);
+    return this.#value !== previous;
   }
 
-  #load(texts: readonly string[]): void {
-    const { parse, paths, subject } = this.#source;
-    if (!isDeepStrictEqual(texts, this.#loaded.texts)) {
-      this.#loaded = { texts, value: parse(texts) };
-      for (const listener of this.#listeners) listener(this.current);
-      this.#log.info({ file: paths[0] }, `Reloaded ${subject}`);
-    }
-    this.#failure = undefined;
-  }
-
-  #warn(reason: string): void {
-    const nowMs = this.#clock.monotonicMs();
-    const last = this.#failure;
-    if (last?.reason === reason && nowMs - last.warnedMs < WARNING_INTERVAL_MS) return;
-    this.#failure = { reason, warnedMs: nowMs };
-    const { paths, subject } = this.#source;
-    const text = `Cannot reload ${subject}; the previous version stays in use`;
-    this.#log.warn({ file: paths[0], reason }, text);
+  #parse(readBytes: ReadFile, previous: T | undefined): T {
+    const attempted = new Map<string, Buffer | string>();
+    this.#attempted = attempted;
+    const read: ReadFile = (path) => {
+      try {
+        const bytes = readBytes(path);
+        attempted.set(path, bytes);
+        return bytes;
+      } catch (error) {
+        attempted.set(path, describeReadError(error));
+        throw error;
+      }
+    };
+    const texts = (this.#source.paths ?? []).map((path, index) => {
+      try {
+        return decodeText(read(path));
+      } catch (cause) {
+        // Every message already names the first path.
+        throw new Error(`${index === 0 ? '' : `${path}: `}${describeReadError(cause)}`, { cause });
+      }
+    });
+    return this.#source.parse(texts, read, previous);
   }
 }
 
-function readAll(paths: readonly string[]): Promise<string[]> {
-  const read = (path: string, index: number) =>
-    readFile(path)
-      .then(decodeText)
-      .catch((cause: unknown) => {
-        // Every message already names the first path.
-        throw new Error(`${index === 0 ? '' : `${path}: `}${describeReadError(cause)}`, { cause });
-      });
-  return Promise.all(paths.map(read));
+/** Returns a reader that opens each file only once, so that all its callers see the same contents. */
+export function readOnce(contents = new Map<string, Buffer>()): ReadFile {
+  return (path) => {
+    const bytes = contents.get(path) ?? readFileSync(path);
+    contents.set(path, bytes);
+    return bytes;
+  };
+}
+
+type FileContent = readonly [path: string, content: Buffer | string];
+
+/** A pipe, such as a shell's process substitution, can be read only once. */
+function isStream(stats: Stats): boolean {
+  return !stats.isFile() && !stats.isDirectory();
+}
+
+async function readAgain([path, known]: FileContent): Promise<FileContent> {
+  try {
+    return [path, isStream(await stat(path)) ? known : await readFile(path)];
+  } catch (error) {
+    return [path, describeReadError(error)];
+  }
+}
+
+function readAgainSync([path, known]: FileContent): FileContent {
+  try {
+    return [path, isStream(statSync(path)) ? known : readFileSync(path)];
+  } catch (error) {
+    return [path, describeReadError(error)];
+  }
 }

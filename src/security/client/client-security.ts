@@ -1,5 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import type { SecureContext } from 'node:tls';
+import type { ReadFile, ReloadingFiles } from '../reloading-files.ts';
 import { SCRAM_MECHANISMS } from '../scram.ts';
 
 export const SECURITY_PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'] as const;
@@ -12,6 +13,8 @@ export type SaslMechanism = (typeof SASL_MECHANISMS)[number];
 export type ClientProperties = {
   readonly get: (property: string) => string | undefined;
   readonly nameOf: ClientSecurity['nameOf'];
+  /** Opens the stores. The default reads them from the disk. */
+  readonly readFile?: ReadFile | undefined;
 };
 
 /** How connections to brokers are secured. Secrets stay in closures, so it is safe to log. */
@@ -22,6 +25,8 @@ export type ClientSecurity = {
   readonly sasl: SaslLogin | undefined;
   /** Tells the user where to set a Java client property, for the remedy in an error message. */
   readonly nameOf: (property: string) => string;
+  /** The files of the credentials. Unless they are polled, each new connection reads them. */
+  readonly files?: ReloadingFiles<ClientSecurity>;
 };
 
 export type ClientTls = {
@@ -29,6 +34,7 @@ export type ClientTls = {
   readonly context: (warn?: (message: string) => void) => SecureContext;
   readonly clientCertificate: () => X509Certificate | undefined;
   readonly hasClientCertificate: boolean;
+  readonly hasTrustStore: boolean;
   readonly verifiesHostName: boolean;
 };
 
@@ -43,6 +49,8 @@ export type SaslLogin = {
   readonly source: string;
   /** Obtains the credentials, which may take time, and returns a function that logs in once. */
   readonly prepare: () => Promise<SaslExchange>;
+  /** Returns the credentials that a broker accepted last, if newer ones have been loaded since. */
+  readonly fallback?: () => SaslLogin | undefined;
 };
 
 export const PLAINTEXT: ClientSecurity = {

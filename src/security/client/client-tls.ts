@@ -1,4 +1,4 @@
-import { readFileSync, statSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createSecureContext, getCiphers, type SecureContextOptions } from 'node:tls';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { describeReadError } from '../../lib/file-errors.ts';
@@ -22,47 +22,11 @@ const TRUST_STORE = {
 const TLS_VERSIONS = ['TLSv1.2', 'TLSv1.3'] as const;
 
 /**
- * Loads the stores that the `ssl.*` properties name. A store file that changes is loaded again for
- * the next connection.
+ * Loads the stores that the `ssl.*` properties name.
  *
  * @throws {PropertyError}
  */
 export function createClientTls(properties: ClientProperties): ClientTls {
-  const { get } = properties;
-  const stampFiles = () =>
-    [KEY_STORE, TRUST_STORE]
-      .flatMap(({ location }) => get(location) ?? [])
-      .map(stampOf)
-      .join();
-  let stamp = stampFiles();
-  let loaded = load(properties);
-  return {
-    context(warn) {
-      const previous = stamp;
-      stamp = stampFiles();
-      try {
-        if (stamp !== previous) loaded = load(properties);
-      } catch (error) {
-        warn?.(`The previous TLS stores stay in use: ${errorMessage(error)}`);
-      }
-      return loaded.context;
-    },
-    clientCertificate: () => loaded.certificate,
-    hasClientCertificate: loaded.certificate !== undefined,
-    verifiesHostName: get('ssl.endpoint.identification.algorithm') !== '',
-  };
-}
-
-function stampOf(file: string): string {
-  try {
-    const { ino, size, ctimeMs } = statSync(file);
-    return `${ino}/${size}/${ctimeMs}`;
-  } catch {
-    return 'unreadable';
-  }
-}
-
-function load(properties: ClientProperties) {
   const trusted = loadStore(properties, TRUST_STORE, readTrustStore);
   const identity = loadStore(properties, KEY_STORE, (bytes, password) =>
     readKeyStore(bytes, password, properties.get('ssl.key.password')),
@@ -76,7 +40,15 @@ function load(properties: ClientProperties) {
     cert: identity?.chain.join(''),
   };
   try {
-    return { context: createSecureContext(options), certificate: identity?.chain[0] };
+    const context = createSecureContext(options);
+    const certificate = identity?.chain[0];
+    return {
+      context: () => context,
+      clientCertificate: () => certificate,
+      hasClientCertificate: certificate !== undefined,
+      hasTrustStore: trusted !== undefined,
+      verifiesHostName: properties.get('ssl.endpoint.identification.algorithm') !== '',
+    };
   } catch (error) {
     throw new PropertyError(
       'security.protocol',
@@ -86,7 +58,7 @@ function load(properties: ClientProperties) {
 }
 
 function loadStore<T>(
-  { get, nameOf }: ClientProperties,
+  { get, nameOf, readFile = readFileSync }: ClientProperties,
   store: typeof KEY_STORE | typeof TRUST_STORE,
   read: (bytes: Buffer, password: string | undefined) => T,
 ): T | undefined {
@@ -98,7 +70,7 @@ function loadStore<T>(
   }
   try {
     const bytes =
-      file === undefined ? Buffer.from(store.inline.map(get).join('\n')) : readFileSync(file);
+      file === undefined ? Buffer.from(store.inline.map(get).join('\n')) : readFile(file);
     return read(bytes, get(store.password));
   } catch (error) {
     const propertyByFault = {

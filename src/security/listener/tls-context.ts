@@ -1,6 +1,8 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
+import type { SettingName } from '../../config/definitions.ts';
 import type { TlsFiles } from '../../config/listener-security.ts';
+import type { SecretSource } from '../../config/secret-source.ts';
 import { type ReloadDependencies, ReloadingFiles } from '../reloading-files.ts';
 
 export type TlsMaterial = {
@@ -13,20 +15,34 @@ export type TlsMaterial = {
 export type TlsContext = ReloadingFiles<TlsMaterial>;
 
 const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]*(?:-----END CERTIFICATE-----)?/g;
+/** What `openssl x509 -addtrust clientAuth -addtrust serverAuth` appends to a certificate. */
+const TRUSTED_FOR_TLS = Buffer.from('3016301406082b0601050507030206082b06010505070301', 'hex');
 
-/** @throws `SecurityFileError` if the certificate is unreadable, expired or does not match the key. */
+/**
+ * @param password Supplies the current password of the key, in place of `files.keyPassword`.
+ * @throws `SecurityFileError` if the certificate is unreadable, expired or does not match the key.
+ */
 export function openTlsContext(
   files: TlsFiles,
   dependencies: ReloadDependencies,
+  password?: { readonly source: SecretSource; readonly name: SettingName },
 ): Promise<TlsContext> {
   const { certificateFile, keyFile, caFile } = files;
   return ReloadingFiles.open(
     {
       subject: 'the TLS certificate',
       paths: [certificateFile, keyFile, ...(caFile === undefined ? [] : [caFile])],
-      parse: (texts) => parseMaterial(files, texts, dependencies.clock.nowMs()),
+      parse(texts, read) {
+        // A key without a password does not depend on the files that could supply one.
+        const keyPassword =
+          password !== undefined && texts[1]?.includes('ENCRYPTED')
+            ? password.source.resolve(password.name, read)
+            : files.keyPassword;
+        return parseMaterial({ ...files, keyPassword }, texts, dependencies.clock.nowMs());
+      },
     },
     dependencies,
+    password?.source.readAtStartup,
   );
 }
 
@@ -49,10 +65,24 @@ function parseMaterial(
   if (Date.parse(leaf.validFrom) > nowMs)
     throw new Error(`it is not valid until ${leaf.validFrom}. Check the system clock.`);
   const key = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
-  const options = { cert, key, ...(ca !== undefined && { ca }) };
+  const options = {
+    cert,
+    key,
+    ...(ca !== undefined && { ca: ca.replace(PEM_CERTIFICATE, asTrustAnchor) }),
+  };
   // OpenSSL makes further checks, such as the minimum key size.
   createSecureContext(options);
   return { options, expiresAtMs };
+}
+
+/**
+ * Java trusts every certificate in a trust store, whereas OpenSSL needs a self-signed root unless a
+ * certificate is marked as trusted. TLS servers in Node.js 20 ignore `allowPartialTrustChain`.
+ */
+function asTrustAnchor(pem: string): string {
+  const base64 = Buffer.concat([new X509Certificate(pem).raw, TRUSTED_FOR_TLS]).toString('base64');
+  const lines = base64.replace(/.{1,64}/g, '$&\n');
+  return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----`;
 }
 
 /** Validates every certificate in a file and returns the first. */

@@ -210,7 +210,7 @@ describe('secured connections to a broker', () => {
       writeFileSync(file, '');
       await endpoint.openDedicated();
       expect(clients).to.deep.equal(['replacement', 'replacement']);
-      expect(log.texts('warn').join()).to.include('The previous TLS stores stay in use');
+      expect(log.texts('warn').join()).to.include('the previous version stays in use');
     }));
 
   it('reports a wrong password to a library caller without retrying', async () => {

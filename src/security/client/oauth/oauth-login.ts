@@ -66,7 +66,7 @@ function createTokenSource(
     );
   }
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url?.protocol === 'file:' && url.host === '') return { get: () => readTokenFile(url, clock) };
+  if (url?.protocol === 'file:' && url.host === '') return tokenFile(url, clock);
   if (url?.protocol !== 'https:' && url?.protocol !== 'http:') {
     throw new PropertyError(
       TOKEN_URL,
@@ -76,7 +76,29 @@ function createTokenSource(
   return new TokenCache(clientCredentialsGrant(url, properties, jaas, clock), clock);
 }
 
-/** The file is read for every login, because another process renews it. */
+/**
+ * The file is read for every login, because another process renews it. While it is missing or
+ * incomplete, the previous token is used until it expires.
+ */
+function tokenFile(url: URL, clock: Clock): TokenSource {
+  let previous = '';
+  const hasPrevious = () => (expiryOf(previous) ?? 0) > clock.nowMs();
+  return {
+    async get() {
+      try {
+        const token = await readTokenFile(url, clock);
+        if (expiryOf(token) !== undefined || !hasPrevious()) previous = token;
+      } catch (error) {
+        if (!hasPrevious()) throw error;
+      }
+      return previous;
+    },
+    markRejected() {
+      previous = '';
+    },
+  };
+}
+
 async function readTokenFile(url: URL, clock: Clock): Promise<string> {
   const path = fileURLToPath(url);
   const text = await readFile(path)

@@ -42,7 +42,7 @@ export function clientCredentialsGrant(
     grant_type: 'client_credentials',
     ...(scope ? { scope } : {}),
   });
-  const tls = url.protocol === 'https:' ? endpointTls(jaas) : undefined;
+  const tls = url.protocol === 'https:' ? endpointTls(jaas, properties) : undefined;
   const endpoint = `the token endpoint ${url.origin}${url.pathname}`;
   const urlName = properties.nameOf(TOKEN_URL);
   return async () => {
@@ -86,9 +86,9 @@ function basicAuthorization({ get, nameOf }: ClientProperties, jaas: JaasOptions
 }
 
 /** As in Java, the endpoint's `ssl.*` settings are JAAS options, separate from the brokers'. */
-function endpointTls(jaas: JaasOptions): ClientTls {
+function endpointTls(jaas: JaasOptions, { readFile }: ClientProperties): ClientTls {
   try {
-    return createClientTls({ get: (name) => jaas.get(name), nameOf: (name) => name });
+    return createClientTls({ get: (name) => jaas.get(name), nameOf: (name) => name, readFile });
   } catch (error) {
     if (!(error instanceof PropertyError)) throw error;
     throw new PropertyError('sasl.jaas.config', `option ${error.property}: ${error.message}`);
