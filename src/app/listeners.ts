@@ -13,6 +13,8 @@ const UNSENT_BYTES_MAX = 8 * 1024 * 1024;
 /** How long a client may take to send the rest of a request that it has started. */
 const FRAME_COMPLETION_MS = 30_000;
 const PORT_MAX = 65_535;
+const WILDCARD_HOSTS: readonly string[] = ['0.0.0.0', '::'];
+const USE_ANOTHER_ADDRESS = 'Give the broker a free address in gateway.addresses.';
 
 type Dependencies = {
   readonly config: Config;
@@ -41,20 +43,11 @@ export class Listeners {
     const { config, dispatch, security, metrics, log } = this.#dependencies;
     const { server } = config;
     const brokerId = config.upstream === undefined || nodeId === 'bootstrap' ? undefined : nodeId;
-    if (brokerId !== undefined && listen.port !== 0) {
-      checkNodeId(config, brokerId);
-      checkPort(
-        listen.port,
-        'listen on',
-        'gateway.first.node.id, gateway.port.base or gateway.addresses',
-      );
-      const { port } = advertisedAddress(config, listen, brokerId);
-      checkPort(port, 'advertise', 'advertised.port or gateway.advertised.addresses');
-    }
+    if (brokerId !== undefined) checkBrokerAddress(config, listen, brokerId);
     const listener = await openListener({
       host: listen.host,
       port: listen.port,
-      setBy: brokerId === undefined ? '--port' : 'gateway.addresses',
+      ...(brokerId === undefined && { setBy: '--port' }),
       info: (bound) => ({ nodeId, ...advertisedAddress(config, bound, brokerId) }),
       dispatch: { handle: (frame, connection) => dispatch().handle(frame, connection) },
       limits: {
@@ -72,6 +65,11 @@ export class Listeners {
       clock: systemClock,
       log,
       metrics: metrics.server,
+    }).catch((error: unknown) => {
+      if (brokerId === undefined || !(error instanceof ListenError)) throw error;
+      throw new ListenError(error.code, `${error.message}. ${USE_ANOTHER_ADDRESS}`, {
+        cause: error,
+      });
     });
     if (this.#isStopped) await listener.stop(0);
     this.#throwIfStopped(listen);
@@ -127,6 +125,42 @@ function advertisedAddress(
   const isInRange = listen.port !== 0 && !upstream?.gatewayAddresses.has(brokerId);
   const shift = isInRange && advertised.port !== undefined ? advertised.port - listen.port : 0;
   return { host, port: bound.port + shift };
+}
+
+function checkBrokerAddress(config: Config, listen: HostPort, brokerId: number): void {
+  if (config.upstream?.portBase !== undefined) checkNodeId(config, brokerId);
+  if (listen.port === 0) return;
+  checkPort(
+    listen.port,
+    'listen on',
+    'gateway.first.node.id, gateway.port.base or gateway.addresses',
+  );
+  const { port } = advertisedAddress(config, listen, brokerId);
+  checkPort(port, 'advertise', 'advertised.port or gateway.advertised.addresses');
+  checkNotReserved(config, listen);
+}
+
+/**
+ * During startup, a broker can be discovered before Headgate has bound its other ports. If the
+ * broker took one of them, the instance could not start.
+ */
+function checkNotReserved({ admin, metrics, values }: Config, listen: HostPort): void {
+  const peer = { host: values['ha.peer.host'] ?? values.host, port: values['ha.peer.port'] };
+  const reserved = {
+    'admin.port': admin,
+    'metrics.port': metrics.listen,
+    'ha.peer.port': values.store === 'kafka' ? peer : undefined,
+  };
+  for (const [setting, address] of Object.entries(reserved)) {
+    if (address?.port !== listen.port || !overlap(address.host, listen.host)) continue;
+    const text = `Cannot listen on ${formatHostPort(listen)}: ${setting} has the same port. ${USE_ANOTHER_ADDRESS}`;
+    throw new ListenError('EADDRINUSE', text, { cause: undefined });
+  }
+}
+
+function overlap(...hosts: readonly [string, string]): boolean {
+  const [a, b] = hosts.map((host) => (host === 'localhost' ? '127.0.0.1' : host));
+  return a === b || hosts.some((host) => WILDCARD_HOSTS.includes(host));
 }
 
 /** A broker below `gateway.first.node.id` would get the bootstrap port or one before it. */

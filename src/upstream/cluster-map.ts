@@ -53,7 +53,8 @@ const NODES_MAX = 1_000;
 
 /**
  * Tracks the upstream brokers and the gateway's listener for each. A listener is opened before its
- * address is advertised, and stays open even if the broker disappears.
+ * address is advertised, and stays open even if the broker disappears. A broker whose listener
+ * cannot be opened has no gateway address, which affects no other broker.
  *
  * A listener uses the first of these ports that applies:
  * 1. The port configured for the broker in `gateway.addresses`.
@@ -68,8 +69,11 @@ export class ClusterMap {
   private alive: readonly number[] = [];
   private readonly racks = new Map<number, string | null>();
   private readonly gatewayAddresses = new Map<number, Address>();
-  private readonly opening = new Map<number, Promise<Address>>();
+  private readonly opening = new Map<number, Promise<void>>();
+  private readonly listenErrors = new Map<number, UpstreamError>();
   private readonly stored = new Map<number, StoredAddress>();
+  /** Indexes of new brokers, which are stored only once their listener is open. */
+  private readonly reservedIndexes = new Map<number, number>();
   private loading: Promise<void> | undefined;
   private chooseAddress: ChooseAddress | undefined;
   private controller = -1;
@@ -82,6 +86,10 @@ export class ClusterMap {
   /** The broker ids in the latest Metadata response, in ascending order. */
   get aliveIds(): readonly number[] {
     return this.alive;
+  }
+  /** The lowest id of the live brokers that clients are told about. */
+  get firstAdvertisedId(): number | undefined {
+    return this.alive.find((nodeId) => this.gatewayAddress(nodeId) !== undefined);
   }
   /** -1 if unknown. */
   get controllerId(): number {
@@ -101,10 +109,20 @@ export class ClusterMap {
     return this.racks.get(nodeId) ?? undefined;
   }
 
-  /** Returns the address advertised for a node, or undefined until its listener is open. */
+  /** Returns the address advertised for a node, or undefined if no instance listens for it. */
   gatewayAddress(nodeId: number): Address | undefined {
-    const own = this.gatewayAddresses.get(nodeId);
-    return own && (this.chooseAddress?.(nodeId, this.alive) ?? own);
+    return this.chooseAddress?.(nodeId, this.alive) ?? this.gatewayAddresses.get(nodeId);
+  }
+
+  /** Returns why this instance has no listener for a broker, if the latest attempt failed. */
+  listenError(nodeId: number): UpstreamError | undefined {
+    return this.listenErrors.get(nodeId);
+  }
+
+  /** Tries again to open the listeners of live brokers. Requests never cause or await a retry. */
+  async retryListeners(): Promise<void> {
+    const failed = this.alive.filter((nodeId) => this.listenErrors.has(nodeId));
+    await Promise.all(failed.map((nodeId) => this.open(nodeId)));
   }
 
   /** Lets brokers be advertised at the addresses of other instances. */
@@ -115,8 +133,7 @@ export class ClusterMap {
   /**
    * Applies the full broker list of a Metadata response and opens any missing listeners.
    *
-   * @throws UpstreamError if a listener cannot be opened or the cluster id has changed. The
-   *   response must not reach the client.
+   * @throws UpstreamError if the cluster id has changed. The response must not reach the client.
    */
   async update(metadata: {
     readonly nodes: readonly UpstreamNode[];
@@ -173,50 +190,53 @@ export class ClusterMap {
   }
 
   private async openAll(nodeIds: readonly number[]): Promise<void> {
-    // Sort the ids so that port numbers do not depend on the order of brokers in a response.
-    for (const nodeId of [...nodeIds].sort((a, b) => a - b)) {
-      if (!this.gatewayAddresses.has(nodeId)) await this.open(nodeId);
-    }
-  }
-
-  private async open(nodeId: number): Promise<Address> {
-    const pending = this.opening.get(nodeId);
-    if (pending !== undefined) return pending;
-    if (this.gatewayAddresses.size + this.opening.size >= NODES_MAX) {
-      throw new UpstreamError(
-        'rejected',
-        `Cannot open another broker listener: the limit is ${NODES_MAX}`,
-      );
-    }
-    const opening = this.openAndRegister(nodeId).finally(() => this.opening.delete(nodeId));
-    this.opening.set(nodeId, opening);
-    return opening;
-  }
-
-  private async openAndRegister(nodeId: number): Promise<Address> {
+    const missing = nodeIds.filter(
+      (nodeId) => !this.gatewayAddresses.has(nodeId) && !this.listenErrors.has(nodeId),
+    );
+    if (missing.length === 0) return;
     await this.load();
-    const { host, port } = await this.listen(nodeId).catch((error: unknown) => {
-      const message = `Cannot open a listener for upstream broker ${nodeId}: ${errorMessage(error)}`;
-      this.deps.log.error({ nodeId }, message);
-      throw new UpstreamError('rejected', message, { cause: error });
-    });
-    const address = { host, port };
-    this.gatewayAddresses.set(nodeId, address);
-    this.deps.log.info({ nodeId, ...address }, 'Opened a listener for an upstream broker');
-    return address;
+    // Port numbers must not depend on the order of brokers in a response. Configured addresses come
+    // first, so that an unlisted broker cannot take one of them after a restart.
+    const rank = (nodeId: number) => Number(!this.deps.addresses.has(nodeId));
+    for (const nodeId of missing.sort((a, b) => rank(a) - rank(b) || a - b)) {
+      await this.open(nodeId);
+    }
+  }
+
+  /** Never rejects: a failure is kept for {@link listenError}. */
+  private async open(nodeId: number): Promise<void> {
+    if (this.gatewayAddresses.has(nodeId)) return;
+    const opening =
+      this.opening.get(nodeId) ??
+      this.openAndRegister(nodeId).finally(() => this.opening.delete(nodeId));
+    this.opening.set(nodeId, opening);
+    await opening;
+  }
+
+  private async openAndRegister(nodeId: number): Promise<void> {
+    try {
+      const { host, port } = await this.listen(nodeId);
+      this.gatewayAddresses.set(nodeId, { host, port });
+      this.listenErrors.delete(nodeId);
+      this.deps.log.info({ nodeId, host, port }, 'Opened a listener for an upstream broker');
+    } catch (cause) {
+      const message = `Cannot open a listener for upstream broker ${nodeId}: ${errorMessage(cause)}`;
+      this.listenErrors.set(nodeId, new UpstreamError('rejected', message, { cause }));
+    }
   }
 
   private async listen(nodeId: number): Promise<Address> {
-    const { addresses, bootstrapPort, portBase, openListener, log } = this.deps;
+    const { addresses, addressBook, bootstrapPort, portBase, openListener, log } = this.deps;
+    if (this.gatewayAddresses.size + this.opening.size >= NODES_MAX) {
+      throw new Error(`The limit is ${NODES_MAX} listeners, including those of removed brokers.`);
+    }
     const configured = addresses.get(nodeId);
     if (configured !== undefined) return openListener({ nodeId, ...configured });
     const stored = this.stored.get(nodeId);
-    const index = stored?.index ?? this.nextIndex();
+    const index = stored?.index ?? this.reserveIndex(nodeId);
     const isEphemeral = bootstrapPort === 0 && portBase === undefined;
     const fixedPort = portBase === undefined ? bootstrapPort + 1 + index : portBase + nodeId;
     const port = isEphemeral ? (stored?.port ?? 0) : fixedPort;
-    // Reserve the index before awaiting, so that two new nodes cannot get the same one.
-    this.stored.set(nodeId, { nodeId, index, port });
     const address = await openListener({ nodeId, host: undefined, port }).catch(
       async (error: unknown) => {
         if (!isEphemeral || port === 0) throw error;
@@ -231,13 +251,23 @@ export class ClusterMap {
     if (stored?.port !== boundPort) {
       const entry = { nodeId, index, port: boundPort };
       this.stored.set(nodeId, entry);
-      await this.deps.addressBook.save(entry);
+      await addressBook.save(entry).catch((error: unknown) => {
+        log.warn(
+          { nodeId, port: boundPort, reason: errorMessage(error) },
+          "Cannot store a broker's port, which may change at the next restart",
+        );
+      });
     }
     return address;
   }
 
-  private nextIndex(): number {
-    return Math.max(-1, ...[...this.stored.values()].map((stored) => stored.index)) + 1;
+  private reserveIndex(nodeId: number): number {
+    const { stored, reservedIndexes } = this;
+    const used = [...stored.values()].map(({ index }) => index);
+    const index =
+      reservedIndexes.get(nodeId) ?? Math.max(-1, ...used, ...reservedIndexes.values()) + 1;
+    reservedIndexes.set(nodeId, index);
+    return index;
   }
 
   private async load(): Promise<void> {

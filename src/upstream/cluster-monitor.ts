@@ -53,7 +53,7 @@ export class ClusterMonitor {
   /**
    * Waits until the cluster responds. Returns false if the monitor was closed first.
    *
-   * @throws If the store belongs to another cluster, if the settings give a broker no valid port,
+   * @throws If the store belongs to another cluster, if the settings give no broker a valid port,
    *   or on any failure if `failFast` is set.
    */
   async connect(failFast: boolean): Promise<boolean> {
@@ -63,6 +63,7 @@ export class ClusterMonitor {
     for (let attempt = 0; !this.#isClosed; attempt++) {
       try {
         await pool.refresh();
+        await this.#requireListener();
         await pool.connectAll();
         await this.#saveBrokers();
         this.#markReachable();
@@ -94,8 +95,17 @@ export class ClusterMonitor {
     this.#interruptSleep();
   }
 
+  /** An instance without a listener for any broker could serve no client, so it must not start. */
+  async #requireListener(): Promise<void> {
+    const { clusterMap } = this.#deps;
+    await clusterMap.retryListeners();
+    const errors = clusterMap.aliveIds.map((nodeId) => clusterMap.listenError(nodeId));
+    if (errors.length === 0 || !errors.every((error) => error !== undefined)) return;
+    throw errors.find((error) => !isPortOutOfRange(error)) ?? errors[0];
+  }
+
   async #poll(): Promise<void> {
-    const { pool } = this.#deps;
+    const { pool, clusterMap } = this.#deps;
     try {
       await pool.refresh();
     } catch (error) {
@@ -104,6 +114,7 @@ export class ClusterMonitor {
       return;
     }
     this.#markReachable();
+    void clusterMap.retryListeners();
     await pool.probeAll();
     await this.#saveBrokers().catch((error: unknown) => {
       this.#warn(error, 'Cannot store the upstream broker addresses');

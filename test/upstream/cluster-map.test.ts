@@ -1,9 +1,7 @@
 import { expect } from 'chai';
 import type { StoredAddress } from '../../src/upstream/cluster-map.ts';
 import { ClusterMap } from '../../src/upstream/cluster-map.ts';
-import { UpstreamError } from '../../src/upstream/upstream-error.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
-import { rejectionOf } from '../support/rejection-of.ts';
 
 /** Creates a map with fake listeners. Ports in `busyPorts` fail to bind. */
 function setUp(options: {
@@ -11,6 +9,7 @@ function setUp(options: {
   stored?: readonly StoredAddress[];
   addresses?: ReadonlyMap<number, { host: string; port: number }>;
   busyPorts?: readonly number[];
+  cannotSave?: boolean;
 }) {
   const saved: StoredAddress[] = [];
   const opened: string[] = [];
@@ -21,6 +20,7 @@ function setUp(options: {
     addressBook: {
       load: async () => options.stored ?? [],
       save: async (address) => {
+        if (options.cannotSave) throw new Error('The disk is full');
         saved.push(address);
       },
     },
@@ -93,10 +93,40 @@ describe('ClusterMap', () => {
     expect(map.gatewayAddress(2)).to.deep.equal({ host: 'edge', port: 7002 });
   });
 
-  it('rejects if a listener cannot be opened', async () => {
-    const { map } = setUp({ busyPorts: [9093] });
-    expect(await rejectionOf(map.update(list(node(1))))).to.be.instanceOf(UpstreamError);
-    expect(map.gatewayAddress(1)).to.equal(undefined);
+  it('skips a broker whose port is in use, and opens and stores that port at a retry', async () => {
+    const busyPorts = [9093];
+    const { map, saved } = setUp({ busyPorts });
+    const ports = () => [1, 2].map((id) => map.gatewayAddress(id)?.port);
+    await map.update(list(node(1), node(2)));
+    expect(map.listenError(1)?.message).to.equal(
+      'Cannot open a listener for upstream broker 1: port 9093 is taken',
+    );
+    busyPorts.pop();
+    await map.update(list(node(1), node(2)));
+    expect(ports()).to.deep.equal([undefined, 9094]);
+    await map.retryListeners();
+    expect([...ports(), map.listenError(1)]).to.deep.equal([9093, 9094, undefined]);
+    expect(saved.map(({ port }) => port)).to.deep.equal([9094, 9093]);
+  });
+
+  it('reopens the other stored listeners if one port is in use', async () => {
+    const stored = [1, 2].map((nodeId) => ({ nodeId, index: nodeId - 1, port: 9092 + nodeId }));
+    const { map, opened } = setUp({ stored, busyPorts: [9093] });
+    await map.openStoredListeners();
+    expect(opened).to.deep.equal(['2 -:9094']);
+  });
+
+  it('advertises a listener whose port cannot be stored', async () => {
+    const { map } = setUp({ cannotSave: true });
+    await map.update(list(node(1)));
+    expect(map.gatewayAddress(1)?.port).to.equal(9093);
+  });
+
+  it('keeps its listeners when a cluster exceeds their limit', async () => {
+    const { map, opened } = setUp({});
+    await map.update(list(...Array.from({ length: 1_001 }, (_, nodeId) => node(nodeId))));
+    expect(opened).to.have.length(1_000);
+    expect(map.listenError(1_000)?.message).to.include('The limit is 1000 listeners');
   });
 
   it('opens one listener for a broker that is discovered concurrently', async () => {

@@ -154,8 +154,8 @@ export class GroupAdminHandlers {
 
   /**
    * Merges the local and upstream group lists. Clients query every broker, so to avoid duplicates,
-   * streams groups are listed only on the bootstrap listener and on the live broker with the lowest
-   * id. The upstream classic groups that hold their offsets are always hidden.
+   * streams groups are listed only on the bootstrap listener and on the advertised broker with the
+   * lowest id. The upstream classic groups that hold their offsets are always hidden.
    */
   private async listGroups(
     request: IncomingRequest,
@@ -164,7 +164,7 @@ export class GroupAdminHandlers {
     const { coordinator, clusterMap } = this.deps;
     const { nodeId } = request.connection.listener;
     const listsStreamsGroups =
-      nodeId === 'bootstrap' || nodeId === (clusterMap.aliveIds[0] ?? nodeId);
+      nodeId === 'bootstrap' || nodeId === (clusterMap.firstAdvertisedId ?? nodeId);
     const [localResponse, upstreamResponse] = await Promise.all([
       respondLocally(this.localHandler('ListGroups'), 'ListGroups', request, body),
       this.listUpstreamGroups(request, body),

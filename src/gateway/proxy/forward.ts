@@ -14,7 +14,7 @@ import { errorCode } from '../../wire/errors.ts';
 import { lengthPrefix } from '../../wire/frame.ts';
 import { type ClientLink, type ClientLinkDependencies, DirectLink } from './client-link.ts';
 import { readPrefix } from './request-prefix.ts';
-import type { RewrittenApi } from './rewrite.ts';
+import type { NodeEndpoint, RewrittenApi } from './rewrite.ts';
 import { rewriteResponse } from './rewrite.ts';
 
 export type ForwarderDependencies = ClientLinkDependencies & { readonly clusterMap: ClusterMap };
@@ -199,35 +199,27 @@ export class Forwarder {
   }
 
   /**
-   * Handles FindCoordinator. Every listener can serve streams heartbeats, so if the cluster is slow
-   * or unreachable, streams groups are directed to the client's current node.
+   * Handles FindCoordinator. Every listener can serve streams heartbeats, so streams groups are
+   * directed to the client's current node if the cluster is slow or unreachable, or if their
+   * coordinator has no gateway address.
    */
   findCoordinatorHandler(
     isStreamsGroup: (groupId: string, client: ClientConnection) => boolean,
   ): Handler {
     return (request) => {
-      const fallback = this.localCoordinatorResponse(request, isStreamsGroup);
-      const forwarded = this.forwardAndRewrite('FindCoordinator', request);
-      return this.closeOnFailure(
-        request,
-        fallback === undefined ? forwarded : this.withFallback(forwarded, fallback),
-      );
+      const { connection } = request;
+      const body = decodeBody('FindCoordinator', request);
+      const isBatched = request.apiVersion >= COORDINATOR_KEYS_SINCE;
+      const keys = isBatched ? body.coordinatorKeys : [body.key];
+      const hasOnlyStreamsGroups =
+        body.keyType === GROUP_KEY_TYPE && keys.every((key) => isStreamsGroup(key, connection));
+      const node = hasOnlyStreamsGroups ? this.listenerNode(connection) : undefined;
+      const forwarded = this.forwardAndRewrite('FindCoordinator', request, node);
+      if (node === undefined) return this.closeOnFailure(request, forwarded);
+      const response = isBatched ? { coordinators: keys.map((key) => ({ key, ...node })) } : node;
+      const fallback = reply('FindCoordinator', request, response);
+      return this.closeOnFailure(request, this.withFallback(forwarded, fallback));
     };
-  }
-
-  /** Builds the fallback response, or returns undefined unless all keys are streams groups. */
-  private localCoordinatorResponse(
-    request: IncomingRequest,
-    isStreamsGroup: (groupId: string, client: ClientConnection) => boolean,
-  ): HandlerResult | undefined {
-    const body = decodeBody('FindCoordinator', request);
-    const isBatched = request.apiVersion >= COORDINATOR_KEYS_SINCE;
-    const keys = isBatched ? body.coordinatorKeys : [body.key];
-    const node = this.listenerNode(request.connection);
-    if (node === undefined || body.keyType !== GROUP_KEY_TYPE) return undefined;
-    if (!keys.every((key) => isStreamsGroup(key, request.connection))) return undefined;
-    const response = isBatched ? { coordinators: keys.map((key) => ({ key, ...node })) } : node;
-    return reply('FindCoordinator', request, response);
   }
 
   /** Returns the upstream response, or `fallback` if the cluster is slow or unreachable. */
@@ -243,9 +235,9 @@ export class Forwarder {
     return response ?? fallback;
   }
 
-  private listenerNode({ listener }: ClientConnection) {
+  private listenerNode({ listener }: ClientConnection): NodeEndpoint | undefined {
     const { clusterMap } = this.deps;
-    const nodeId = listener.nodeId === 'bootstrap' ? clusterMap.aliveIds[0] : listener.nodeId;
+    const nodeId = listener.nodeId === 'bootstrap' ? clusterMap.firstAdvertisedId : listener.nodeId;
     if (nodeId === undefined) return undefined;
     const address = clusterMap.gatewayAddress(nodeId);
     return address === undefined ? undefined : { nodeId, ...address };
@@ -259,12 +251,18 @@ export class Forwarder {
   private async forwardAndRewrite(
     name: RewrittenApi,
     request: IncomingRequest,
+    fallbackCoordinator?: NodeEndpoint,
   ): Promise<HandlerResult> {
     const response = await this.link(request.connection).forward(request);
     const { clusterMap } = this.deps;
     return (
-      (await rewriteResponse(name, request.apiVersion, response, clusterMap)) ??
-      withLengthPrefix(response)
+      (await rewriteResponse(
+        name,
+        request.apiVersion,
+        response,
+        clusterMap,
+        fallbackCoordinator,
+      )) ?? withLengthPrefix(response)
     );
   }
 }

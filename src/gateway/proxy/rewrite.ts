@@ -1,11 +1,12 @@
 import type { ClusterMap } from '../../upstream/cluster-map.ts';
 import type { Address } from '../../upstream/connection.ts';
 import { decodeResponseFrame } from '../../upstream/decode-response.ts';
-import { UpstreamError } from '../../upstream/upstream-error.ts';
 import type { ApiName, ResponseOf } from '../../wire/apis.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
 
-type NodeEndpoint = Address & { readonly nodeId: number };
+export type NodeEndpoint = Address & { readonly nodeId: number };
+type MetadataPartition = ResponseOf<'Metadata'>['topics'][number]['partitions'][number];
 
 /** The APIs whose responses contain broker addresses. */
 export type RewrittenApi =
@@ -21,6 +22,7 @@ type Rewriters = {
     body: ResponseOf<N>,
     clusterMap: ClusterMap,
     version: number,
+    fallbackCoordinator: NodeEndpoint | undefined,
   ) => Promise<ResponseOf<N>>;
 };
 
@@ -28,31 +30,34 @@ type Rewriters = {
 const PRODUCE_ENDPOINTS_SINCE = 10;
 /** Metadata version 0 has no racks or controller id, so it must not overwrite the known ones. */
 const METADATA_RACKS_SINCE = 1;
+const NO_NODE: NodeEndpoint = { nodeId: -1, host: '', port: -1 };
 
 /**
  * Replaces the broker addresses in a response with gateway addresses. Node ids are unchanged.
  *
- * A listener is opened first for any new broker. If that fails, the response is dropped, so that
- * clients never bypass the gateway.
+ * A listener is opened first for any new broker. A broker without a gateway address is presented
+ * as offline, so that clients retry what depends on it and never bypass the gateway.
  *
  * Fetch responses need no rewriting, because the gateway advertises Fetch only up to version 15,
  * which has no broker addresses. Produce cannot be limited in the same way, because transactions V2
  * (KIP-890) requires recent Produce versions. Produce responses are cheap to decode.
  *
  * @param response The frame without its length prefix.
+ * @param fallbackCoordinator Replaces a coordinator that has no gateway address.
  * @returns The new frame with its length prefix, or undefined if nothing needs rewriting.
- * @throws UpstreamError if a listener cannot be opened or the response is malformed.
+ * @throws UpstreamError if the response is malformed or comes from another cluster.
  */
 export async function rewriteResponse<N extends RewrittenApi>(
   name: N,
   version: number,
   response: Buffer,
   clusterMap: ClusterMap,
+  fallbackCoordinator?: NodeEndpoint,
 ): Promise<Buffer | undefined> {
   if (name === 'Produce' && version < PRODUCE_ENDPOINTS_SINCE) return undefined;
   const { correlationId, body } = decodeResponseFrame(name, version, response);
   const rewriter: Rewriters[N] = rewriters[name];
-  const rewritten = await rewriter(body, clusterMap, version);
+  const rewritten = await rewriter(body, clusterMap, version, fallbackCoordinator);
   if (rewritten === body) return undefined;
   return encodeResponseFrame<ApiName>(name, version, correlationId, rewritten);
 }
@@ -62,22 +67,31 @@ const rewriters: Rewriters = {
     const { brokers: nodes, controllerId, clusterId } = body;
     if (version < METADATA_RACKS_SINCE) await registerNodes(nodes, clusterMap);
     else await clusterMap.update({ nodes, controllerId, clusterId });
-    return { ...body, brokers: body.brokers.map((node) => withGatewayAddress(node, clusterMap)) };
+    const { omittedIds, ...advertised } = advertiseBrokers(nodes, controllerId, clusterMap);
+    if (omittedIds.length === 0) return { ...body, ...advertised };
+    const topics = body.topics.map((topic) => ({
+      ...topic,
+      partitions: topic.partitions.map((partition) => withOfflineBrokers(partition, omittedIds)),
+    }));
+    return { ...body, ...advertised, topics };
   },
 
-  async FindCoordinator(body, clusterMap) {
+  async FindCoordinator(body, clusterMap, _version, fallbackCoordinator) {
     const { coordinators } = body;
     await registerNodes([body, ...coordinators], clusterMap);
-    return {
-      ...withGatewayAddress(body, clusterMap),
-      coordinators: coordinators.map((node) => withGatewayAddress(node, clusterMap)),
-    };
+    const rewrite = <T extends NodeEndpoint>(node: T): T =>
+      withGatewayAddress(node, clusterMap) ?? {
+        ...node,
+        ...(fallbackCoordinator ?? coordinatorNotAvailable(node.nodeId)),
+      };
+    return { ...rewrite(body), coordinators: coordinators.map(rewrite) };
   },
 
   async DescribeCluster(body, clusterMap) {
     const nodes = body.brokers.map((broker) => ({ ...broker, nodeId: broker.brokerId }));
     await registerNodes(nodes, clusterMap);
-    return { ...body, brokers: nodes.map((node) => withGatewayAddress(node, clusterMap)) };
+    const { brokers, controllerId } = advertiseBrokers(nodes, body.controllerId, clusterMap);
+    return { ...body, brokers, controllerId };
   },
 
   Produce: rewriteNodeEndpoints,
@@ -92,9 +106,43 @@ async function rewriteNodeEndpoints<T extends { readonly nodeEndpoints: readonly
   const { nodeEndpoints } = body;
   if (nodeEndpoints.length === 0) return body;
   await registerNodes(nodeEndpoints, clusterMap);
+  // A client ignores a new leader whose endpoint is missing, and refreshes its metadata.
+  return { ...body, nodeEndpoints: withGatewayAddresses(nodeEndpoints, clusterMap) };
+}
+
+/**
+ * Another broker stands in for an omitted controller. With KRaft, every broker forwards requests to
+ * the controller. With ZooKeeper, it returns the retriable NOT_CONTROLLER.
+ */
+function advertiseBrokers<T extends NodeEndpoint>(
+  nodes: readonly T[],
+  controllerId: number,
+  clusterMap: ClusterMap,
+): { brokers: readonly T[]; controllerId: number; omittedIds: readonly number[] } {
+  const brokers = withGatewayAddresses(nodes, clusterMap);
+  const advertisedIds = new Set(brokers.map(({ nodeId }) => nodeId));
+  const omittedIds = nodes.map(({ nodeId }) => nodeId).filter((id) => !advertisedIds.has(id));
+  if (!omittedIds.includes(controllerId)) return { brokers, controllerId, omittedIds };
+  return { brokers, controllerId: clusterMap.firstAdvertisedId ?? NO_NODE.nodeId, omittedIds };
+}
+
+function withOfflineBrokers(
+  partition: MetadataPartition,
+  nodeIds: readonly number[],
+): MetadataPartition {
+  const offlineReplicas = partition.replicaNodes.filter(
+    (nodeId) => nodeIds.includes(nodeId) || partition.offlineReplicas.includes(nodeId),
+  );
+  if (!nodeIds.includes(partition.leaderId)) return { ...partition, offlineReplicas };
+  const errorCode = ERROR_CODES.LEADER_NOT_AVAILABLE;
+  return { ...partition, offlineReplicas, errorCode, leaderId: NO_NODE.nodeId };
+}
+
+function coordinatorNotAvailable(nodeId: number) {
   return {
-    ...body,
-    nodeEndpoints: nodeEndpoints.map((node) => withGatewayAddress(node, clusterMap)),
+    ...NO_NODE,
+    errorCode: ERROR_CODES.COORDINATOR_NOT_AVAILABLE,
+    errorMessage: `The gateway has no port for the coordinator, broker ${nodeId}`,
   };
 }
 
@@ -110,11 +158,18 @@ function isRealNode(node: NodeEndpoint): boolean {
   return node.nodeId >= 0 && node.host !== '';
 }
 
-function withGatewayAddress<T extends NodeEndpoint>(node: T, clusterMap: ClusterMap): T {
+function withGatewayAddresses<T extends NodeEndpoint>(
+  nodes: readonly T[],
+  clusterMap: ClusterMap,
+): readonly T[] {
+  return nodes.flatMap((node) => withGatewayAddress(node, clusterMap) ?? []);
+}
+
+function withGatewayAddress<T extends NodeEndpoint>(
+  node: T,
+  clusterMap: ClusterMap,
+): T | undefined {
   if (!isRealNode(node)) return node;
   const address = clusterMap.gatewayAddress(node.nodeId);
-  if (address === undefined) {
-    throw new UpstreamError('rejected', `Upstream broker ${node.nodeId} has no gateway address`);
-  }
-  return { ...node, host: address.host, port: address.port };
+  return address && { ...node, host: address.host, port: address.port };
 }
