@@ -6,7 +6,7 @@ import { type BrokerVersions, intersect, type VersionRange } from '../upstream/b
 import type { ClusterMap } from '../upstream/cluster-map.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
 import { apis } from '../wire/apis.ts';
-import { checkBrokerSupport, usableVersions } from './broker-support.ts';
+import { usableVersions } from './broker-support.ts';
 import { routes } from './routing.ts';
 
 export type GatewayApiVersionsDependencies = {
@@ -93,14 +93,6 @@ export class GatewayApiVersions {
       request.connection.closeSoon('The gateway has not reached the upstream broker yet');
       return 'close';
     };
-  }
-
-  /** @throws UpstreamError (`unsupported`) if a broker that has been reached is too old. */
-  checkBrokers(): void {
-    for (const nodeId of this.deps.clusterMap.aliveIds) {
-      const versions = this.versionsOf(nodeId);
-      if (versions !== undefined) checkBrokerSupport(nodeId, versions);
-    }
   }
 
   /**

@@ -29,16 +29,19 @@ const REQUIRED_VERSIONS: readonly (readonly [ApiName, number])[] = [
   ['OffsetFetch', 7],
 ];
 
-/** @throws UpstreamError (`unsupported`) if the broker lacks a version that the gateway needs. */
-export function checkBrokerSupport(nodeId: number, { ranges }: BrokerVersions): void {
+/** Returns an error if the broker lacks a version that the gateway needs. */
+export function unsupportedBrokerError(
+  nodeId: number,
+  { ranges }: BrokerVersions,
+): UpstreamError | undefined {
   const missing = REQUIRED_VERSIONS.flatMap(([name, required]) => {
     const max = ranges.get(apis[name].key)?.max;
     // A cluster without transactions can still run at-least-once applications.
     const isSufficient = max === undefined ? name === 'TxnOffsetCommit' : max >= required;
     return isSufficient ? [] : [`${name} version ${required} (found ${max ?? 'none'})`];
   });
-  if (missing.length === 0) return;
-  throw new UpstreamError(
+  if (missing.length === 0) return undefined;
+  return new UpstreamError(
     'unsupported',
     `Upstream broker ${nodeId} is not supported: Headgate needs ${missing.join(', ')}. Use Apache Kafka ${OLDEST_SUPPORTED_RELEASE} or later.`,
   );

@@ -29,6 +29,7 @@ import { UpstreamPool } from '../upstream/pool.ts';
 import { apis } from '../wire/apis.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
 import { GatewayApiVersions } from './api-versions.ts';
+import { type BrokerProblem, BrokerProblems } from './broker-problems.ts';
 import { ConfigHandlers } from './handlers/configs.ts';
 import { GroupAdminHandlers } from './handlers/group-admin.ts';
 import { GroupGuards } from './handlers/group-guards.ts';
@@ -123,7 +124,7 @@ export interface Gateway {
    * Reopens the stored broker listeners, waits until the cluster is reachable, then starts topic
    * polling and placeholder maintenance.
    *
-   * @throws UpstreamError if a broker is too old, or on the first failure if `failFast` is set.
+   * @throws UpstreamError if every broker is too old, or on the first failure if `failFast` is set.
    */
   ready(options: { readonly failFast: boolean }): Promise<void>;
   /** The upstream cluster id, or null if it is not known yet. */
@@ -133,6 +134,7 @@ export interface Gateway {
   /** How long the cluster has been reachable without interruption. */
   reachableForMs(): number;
   readonly brokerHealth: UpstreamPool['brokerHealth'];
+  brokerProblems(): readonly BrokerProblem[];
   /** Counts the placeholders by status. */
   placeholders(): ReadonlyMap<PlaceholderStatus, number>;
   /** Closes the gateway's own connections. Placeholders stay joined for the next process. */
@@ -215,6 +217,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
   const migrations = new Migrations({ ...deps, upstream, placeholders });
   const groupExpiry = new GroupExpiry({ ...deps, upstream, placeholders });
   const monitor = new ClusterMonitor({ pool, clusterMap, store: deps.clusterStore, clock, log });
+  const brokerProblems = new BrokerProblems({ pool, clusterMap, log });
   const shardWatchers: ShardWatcher[] = [migrations, placeholders];
 
   function handlers(local: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
@@ -329,10 +332,12 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     async ready({ failFast }) {
       await clusterMap.openStoredListeners();
       if (!(await monitor.connect(failFast))) return;
-      apiVersions.checkBrokers();
+      brokerProblems.requireSupportedBroker();
+      brokerProblems.report();
       topics.start();
       groupExpiry.start();
       void monitor.run(deps.metadataPollMs, () => {
+        if (monitor.isReachable) brokerProblems.report();
         placeholders.sweep(coordinator().groupIds());
         migrations.sweep();
       });
@@ -341,6 +346,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     isReachable: () => monitor.isReachable,
     reachableForMs: () => monitor.reachableForMs,
     brokerHealth: () => pool.brokerHealth(),
+    brokerProblems: () => brokerProblems.list(),
     placeholders: () => placeholders.counts(),
     close() {
       monitor.close();

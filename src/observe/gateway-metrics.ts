@@ -1,4 +1,4 @@
-import type { Registry } from 'prom-client';
+import { Gauge, type Registry } from 'prom-client';
 import { addGauge, addLabelledGauge } from './gauges.ts';
 
 const PLACEHOLDER_STATES = ['joined', 'conflict', 'forbidden', 'unavailable', 'fenced'] as const;
@@ -8,6 +8,7 @@ export type PlaceholderCounts = ReadonlyMap<(typeof PLACEHOLDER_STATES)[number],
 export type UpstreamHealth = {
   isReachable(): boolean;
   brokerHealth(): { readonly healthy: number; readonly suspect: number };
+  brokerProblems(): readonly { readonly nodeId: number; readonly reason: string }[];
 };
 
 /**
@@ -46,4 +47,16 @@ export function addUpstreamMetrics(registry: Registry, upstream: UpstreamHealth)
     },
     () => upstream.brokerHealth(),
   );
+  new Gauge({
+    name: 'headgate_upstream_broker_problem',
+    help: '1 for each live broker that has no gateway port, is too old or is unreachable',
+    labelNames: ['node_id', 'reason'],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const { nodeId, reason } of upstream.brokerProblems()) {
+        this.set({ node_id: nodeId, reason }, 1);
+      }
+    },
+  });
 }

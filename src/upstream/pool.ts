@@ -134,6 +134,11 @@ export class UpstreamPool {
     });
   }
 
+  /** Whether the latest request to a known broker failed or was slow. */
+  isSuspect(nodeId: number): boolean {
+    return this.#endpointOf(nodeId).isSuspect;
+  }
+
   /** Counts the brokers in the latest metadata by the outcome of their latest request. */
   brokerHealth(): { readonly healthy: number; readonly suspect: number } {
     const endpoints = this.#liveEndpoints();

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { type ApiName, apis } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
+import { advanceUntil } from '../support/advance-until.ts';
 import { versionsWithoutStreams } from '../support/gateway/fake-broker.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
@@ -22,11 +23,12 @@ function versionsUpTo(limits: Partial<Record<ApiName, number | null>>) {
 }
 
 describe('A gateway in front of old brokers', () => {
+  let clock: ManualClock;
   let cluster: FakeCluster;
   let running: RunningGateway;
 
   beforeEach(async () => {
-    const clock = new ManualClock();
+    clock = new ManualClock();
     const versions = versionsUpTo({ OffsetCommit: 8, OffsetFetch: 7, DescribeConfigs: 4 });
     cluster = await FakeCluster.open(clock, 2, { versions });
     running = await openGateway(cluster, clock, { notReady: true });
@@ -70,12 +72,27 @@ describe('A gateway in front of old brokers', () => {
     expect(receivedVersions('OffsetCommit')).to.deep.equal([8, 8]);
   });
 
-  it('refuses to start if any broker lacks a required version, even without fail-fast', async () => {
-    cluster.broker(2).versions = versionsUpTo({ JoinGroup: null, TxnOffsetCommit: 2 });
+  it('refuses to start if every broker lacks a required version, even without fail-fast', async () => {
+    for (const broker of cluster.brokers) {
+      broker.versions = versionsUpTo({ JoinGroup: null, TxnOffsetCommit: 2 });
+    }
     expect(await rejectionOf(running.gateway.ready({ failFast: false }))).to.have.property(
       'message',
-      'Upstream broker 2 is not supported: Headgate needs JoinGroup version 5 (found none), TxnOffsetCommit version 3 (found 2). Use Apache Kafka 2.8 or later.',
+      'Upstream broker 1 is not supported: Headgate needs JoinGroup version 5 (found none), TxnOffsetCommit version 3 (found 2). Use Apache Kafka 2.8 or later.',
     );
+  });
+
+  it('starts if only one broker is too old, and names it until it is upgraded', async () => {
+    const { versions } = cluster.broker(2);
+    cluster.broker(2).versions = versionsUpTo({ JoinGroup: 4 });
+    const response = await (await join()).call('OffsetCommit', 9, commitRequest([0]));
+    expect(partitionErrors(response)).to.deep.equal([ERROR_CODES.NONE]);
+    expect(running.gateway.brokerProblems()).to.deep.equal([{ nodeId: 2, reason: 'unsupported' }]);
+    expect(running.log.texts('warn')).to.deep.equal([
+      'Upstream broker 2 is not supported: Headgate needs JoinGroup version 5 (found 4). Use Apache Kafka 2.8 or later.',
+    ]);
+    cluster.broker(2).versions = versions;
+    await advanceUntil(clock, () => running.gateway.brokerProblems().length === 0, 500);
   });
 
   it('serves a cluster without transactions', async () => {
