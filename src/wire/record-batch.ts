@@ -1,12 +1,10 @@
 /** Encodes and decodes Kafka record batches (message format v2). */
 
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { type Compression, compress, decompress } from './compression.ts';
 import { crc32c } from './crc32c.ts';
 import { Reader } from './reader.ts';
-import { WireError, withPathPrefix } from './wire-error.ts';
+import { withPathPrefix } from './wire-error.ts';
 import { Writer } from './writer.ts';
-
-export type Compression = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd';
 
 export type LogRecord = {
   readonly offset: bigint;
@@ -59,8 +57,6 @@ const FIXED_BYTES = 49;
 /** The position in a batch of the attributes field, where the checksummed bytes begin. */
 const CRC_START_OFFSET = 21;
 const NO_ID = -1;
-/** The limit per batch, which guards against decompression bombs. */
-const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * Decodes the consecutive batches of a `records` field. Keys and values are not copied.
@@ -68,7 +64,7 @@ const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
  * @param tail How to treat a truncated final batch. Use `ignore` for Fetch responses, which may
  *   legitimately end with one.
  * @throws WireError if a batch is malformed, fails its checksum, decompresses to more than 64 MiB,
- *   or uses another magic value or an unsupported compression type (snappy, lz4, zstd).
+ *   or uses another magic value.
  */
 export function decodeRecordBatches(
   bytes: Buffer,
@@ -137,20 +133,6 @@ function compressionOf(attributes: number, reader: Reader): Compression {
     throw reader.error(`A batch has unknown compression type ${attributes & COMPRESSION_BITS}`);
   }
   return compression;
-}
-
-function decompress(compression: Compression, block: Buffer): Buffer {
-  if (compression === 'none') return block;
-  if (compression !== 'gzip') throw unsupported(compression);
-  try {
-    return gunzipSync(block, { maxOutputLength: DECOMPRESSED_BYTES_MAX });
-  } catch (cause) {
-    throw new WireError(`Cannot decompress a record batch: ${String(cause)}`, 0);
-  }
-}
-
-function unsupported(compression: Compression): WireError {
-  return new WireError(`Compression ${compression} is not supported, expected none or gzip`, 0);
 }
 
 function decodeRecords(
@@ -286,12 +268,6 @@ function attributesOf(batch: RecordBatch): number {
     (batch.control ? CONTROL_FLAG : 0) |
     (batch.deleteHorizon ? DELETE_HORIZON_FLAG : 0)
   );
-}
-
-function compress(compression: Compression, block: Buffer): Buffer {
-  if (compression === 'none') return block;
-  if (compression !== 'gzip') throw unsupported(compression);
-  return gzipSync(block);
 }
 
 function encodeRecords(batch: RecordBatch): Buffer {
