@@ -3,6 +3,7 @@ import type { Behaviour } from '../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../machines/model/settings.ts';
 import type { CreatableTopic } from '../machines/model/topology.ts';
 import type { DecisionContext } from '../machines/state/decision.ts';
+import type { MemoryBudget } from './memory-budget.ts';
 import type {
   AssignorPort,
   ChangelogsPort,
@@ -46,7 +47,9 @@ export type ShardOptions = {
   readonly behaviour: Behaviour;
   readonly coordinator: CoordinatorSettings;
   /** If absent, the size and number of groups are unlimited. */
-  readonly groupLimits?: GroupLimits;
+  readonly groupLimits?: GroupLimits & { readonly memory: MemoryBudget };
+  /** Returns why the process cannot load more state, if its heap is nearly full. */
+  readonly findHeapShortage?: (() => string | undefined) | undefined;
   /** `offsets.topic.num.partitions` */
   readonly shardCount: number;
   /** `mailbox.max` */

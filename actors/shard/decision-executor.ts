@@ -63,7 +63,7 @@ export class DecisionExecutor {
       let entry = nextEntry ?? records.reduce(apply, before ?? emptyGroupEntry(groupId));
       if (entry.transient !== transient) entry = copyEntry(entry, { transient });
       this.#log.put(entry);
-      this.countShortIntervalMembers(before, entry);
+      this.updateTotals(before, entry);
       if (batch !== undefined) this.#log.addBatch(groupId, before, batch);
       if (isRebalance(cause, before, entry)) this.#env.metrics.rebalanced();
     }
@@ -97,10 +97,11 @@ export class DecisionExecutor {
   }
 
   /**
-   * Updates the process-wide count of members that use the short heartbeat interval
-   * (`handover.heartbeat.interval.ms`) when a group entry is replaced.
+   * Updates the process-wide totals when a group entry is replaced: the memory in use, and the
+   * members on the short heartbeat interval (`handover.heartbeat.interval.ms`).
    */
-  countShortIntervalMembers(before: GroupEntry | undefined, after: GroupEntry | undefined): void {
+  updateTotals(before: GroupEntry | undefined, after: GroupEntry | undefined): void {
+    this.#env.groupLimits?.memory.groupChanged(before, after);
     this.#env.shortIntervalMembers.count +=
       (after?.transient.shortIntervalMembers ?? 0) - (before?.transient.shortIntervalMembers ?? 0);
   }

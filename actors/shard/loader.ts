@@ -4,21 +4,26 @@ import { apply } from '../../machines/state/apply.ts';
 import type { ShardEnvironment } from '../environment.ts';
 import type { GroupEntries } from './messages.ts';
 
+const HEAP_CHECK_RECORDS = 32;
+
 /**
  * Replays a shard's log into a new map of groups. It starts no timers and does not touch the shard,
  * so a load that fails partway leaves nothing behind.
  *
- * @throws if the log cannot be read or its records violate an invariant.
+ * @throws if the log cannot be read, its records violate an invariant, or the heap is nearly full.
  */
 export async function loadShard(
   shard: number,
-  env: Pick<ShardEnvironment, 'recordLog' | 'nextIncarnation' | 'log'>,
+  env: Pick<ShardEnvironment, 'recordLog' | 'nextIncarnation' | 'log' | 'findHeapShortage'>,
 ): Promise<GroupEntries> {
   let entries: GroupEntries = PersistentMap.empty();
+  let recordCount = 0;
   const unknownTypeCounts = new Map<number, number>();
   await env.recordLog.load(
     shard,
     (record) => {
+      const shortage = recordCount++ % HEAP_CHECK_RECORDS === 0 && env.findHeapShortage?.();
+      if (shortage) throw new Error(shortage);
       const entry = apply(entries.get(record.groupId) ?? emptyGroupEntry(record.groupId), record);
       entries =
         entry.group === undefined && entry.offsets.size === 0

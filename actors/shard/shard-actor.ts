@@ -6,10 +6,12 @@ import {
   type ShardState,
   stepShard,
 } from '../../machines/charts/shard-machine.ts';
+import { decideExtendSession } from '../../machines/heartbeat/extend-session.ts';
 import { copyEntry } from '../../machines/model/copy.ts';
 import { ApiError, unreachable } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
+import { MemberOverBudgetError } from '../../machines/state/validate-growth.ts';
 import { decideSearch, decideSearchFinished } from '../../machines/topology/patterns.ts';
 import { topicsChanged } from '../../machines/topology/topics-changed.ts';
 import { createDecisionContext, type ShardEnvironment } from '../environment.ts';
@@ -135,6 +137,7 @@ export class ShardActor implements Schedulable {
       this.#scheduleSweep();
       // Publish the groups last, so that a failed attempt leaves none behind.
       this.#log.initialize(entries);
+      for (const entry of entries.values()) this.#executor.updateTotals(undefined, entry);
     } catch (cause) {
       if (!isAbandoned()) this.#transition('LOAD_FAILED', cause);
       return;
@@ -273,7 +276,7 @@ export class ShardActor implements Schedulable {
     const groupIds = [...new Set([...entries.keys(), ...committed.keys()])];
     this.#log.clear();
     for (const groupId of groupIds) {
-      this.#executor.countShortIntervalMembers(entries.get(groupId), undefined);
+      this.#executor.updateTotals(entries.get(groupId), undefined);
       this.#env.assignor.forget(groupId);
     }
     this.#notifyWatchers('shardUnloaded', groupIds);
@@ -379,6 +382,12 @@ export class ShardActor implements Schedulable {
   }
 
   #rejectCommand(command: AnyCommand, cause: unknown): void {
+    const { groupId, memberId } = command;
+    if (cause instanceof MemberOverBudgetError && memberId !== null) {
+      this.#decideInternally(groupId, 'heard', memberId, (entry, context) =>
+        decideExtendSession(entry, memberId, context),
+      );
+    }
     if (cause instanceof ApiError) {
       this.#executor.respond(
         command.groupId,
@@ -487,7 +496,7 @@ export class ShardActor implements Schedulable {
   #onRollback(discarded: ReadonlyMap<string, GroupEntry | undefined>, cause: unknown): void {
     for (const [groupId, discardedEntry] of discarded) {
       const entry = this.#log.get(groupId);
-      this.#executor.countShortIntervalMembers(discardedEntry, entry);
+      this.#executor.updateTotals(discardedEntry, entry);
       restoreTimers(
         groupId,
         entry,

@@ -10,6 +10,7 @@ import type { Member } from '../model/member.ts';
 import type { CoordinatorSettings } from '../model/settings.ts';
 import { type TopicsView, UNKNOWN_TOPIC_ID } from '../model/topics.ts';
 import type { Topology } from '../model/topology.ts';
+import { apply } from '../state/apply.ts';
 import type {
   CommitRequest,
   CommitResponse,
@@ -20,6 +21,7 @@ import type {
 } from '../state/commands.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import type { OffsetCommitRecord } from '../state/records.ts';
+import { validateGrowth } from '../state/validate-growth.ts';
 import { effectiveTopology, isUnresolved } from '../topology/resolve-topology.ts';
 import { endGroup } from './end-group.ts';
 
@@ -98,9 +100,13 @@ export function decideCommit(
     ),
   );
   if (entry === undefined && records.length > 0) validateGroupCount(context.limits);
+  const nextEntry = records.reduce(apply, entry ?? emptyGroupEntry(request.groupId));
+  const isMember = entry?.group?.members.has(request.memberId) === true;
+  validateGrowth(entry, nextEntry, isMember ? 'member' : 'newcomer', context.limits);
   return {
     records,
-    transient: (entry ?? emptyGroupEntry(request.groupId)).transient,
+    nextEntry,
+    transient: nextEntry.transient,
     reply: { kind: 'response', value: response },
     effects: [],
     because: [],

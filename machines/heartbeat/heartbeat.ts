@@ -16,6 +16,7 @@ import { newGroup, newMember, newTransientState } from '../model/empty.ts';
 import { ApiError, unreachable } from '../model/errors.ts';
 import type { GroupEntry } from '../model/group.ts';
 import { validateGroupCount, validateMemberSize } from '../model/group-limits.ts';
+import { reportedBytes } from '../model/group-size.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { GroupSettings } from '../model/settings.ts';
@@ -190,6 +191,7 @@ export function processHeartbeat(
   recordTaskOffsets(builder, memberId, request, client);
   // A heartbeat bumps the group epoch at most once.
   if (!bumpIfNeeded(builder, reasons, metadataHash)) maybeAdvanceWarmups(builder, memberId);
+  builder.validateGrowth(isNew ? 'newcomer' : 'member');
   if (joined && wasEmpty) startInitialDelay(builder, request);
 
   // Update transient state now, even if the response is deferred, so that a failed write rolls it
@@ -299,13 +301,18 @@ function recordTaskOffsets(
   const hasNoOffsets = taskOffsets === null && taskEndOffsets === null;
   if (hasNoOffsets && previous.heartbeatVersion === client.apiVersion) return;
   const { configured } = builder.transient;
-  recordReport(builder, memberId, {
+  const report = {
     taskOffsets: taskOffsets === null ? previous.taskOffsets : trimReport(taskOffsets, configured),
     taskEndOffsets:
       taskEndOffsets === null ? previous.taskEndOffsets : trimReport(taskEndOffsets, configured),
     reportedAtMs: hasNoOffsets ? previous.reportedAtMs : builder.context.nowMs,
     heartbeatVersion: client.apiVersion,
-  });
+  };
+  // Reports only improve placement, so one that exceeds the memory budget is ignored.
+  const bytes = reportedBytes(report) - reportedBytes(previous);
+  const refusal = builder.context.limits?.memory.findRefusal(request.groupId, bytes, 'member');
+  if (refusal === undefined) recordReport(builder, memberId, report);
+  else builder.updateMemberTransient(memberId, { heartbeatVersion: client.apiVersion });
 }
 
 /** Tells the operator if newly configured tags are misspelled or not yet set on every member. */

@@ -66,6 +66,7 @@ export function decideTakeover(
   for (const member of members.toSorted((a, b) => byCodeUnits(a.memberId, b.memberId))) {
     importMember(builder, member);
   }
+  builder.validateGrowth('newcomer');
   // A joining member has endpoint epoch 0, and is sent the endpoints only if the group's differs.
   if (builder.group.endpointCount > 0) builder.updateTransient({ endpointEpoch: 1 });
   if (builder.group.holders.standby.size > 0 && context.settings.numStandbyReplicas === 0) {

@@ -16,10 +16,20 @@ export type GroupLimits = {
   readonly memberBytesMax: number;
 };
 
-/** The limits and the current number of groups, which a decision cannot count by itself. */
+/** A `member` already belongs to its group. Any other sender is a `newcomer`. */
+export type Requester = 'member' | 'newcomer';
+
+/** The memory budget that all groups share. */
+export type MemoryView = {
+  /** Returns why a group cannot grow by this much, or undefined if it can. */
+  findRefusal(groupId: string, bytes: number, requester: Requester): string | undefined;
+};
+
+/** The limits and the totals of all groups, which a decision cannot count by itself. */
 export type LimitsView = GroupLimits & {
   /** Counts the groups of all shards, including those that only hold offsets. */
   readonly groupCount: () => number;
+  readonly memory: MemoryView;
 };
 
 /** The estimated memory that a client tag occupies in addition to its key and value. */
@@ -53,7 +63,7 @@ export function validateMemberSize(
 }
 
 /** Estimates the size of a member's metadata, counting one byte per UTF-16 code unit. */
-function metadataBytes(member: Member): number {
+export function metadataBytes(member: Member): number {
   const { memberId, instanceId, rackId, clientId, processId, userEndpoint, clientTags } = member;
   let bytes = 0;
   for (const text of [memberId, instanceId, rackId, clientId, processId, userEndpoint?.host]) {

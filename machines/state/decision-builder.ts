@@ -3,12 +3,14 @@ import { copyEntry, copyMemberTransient, copyTransient } from '../model/copy.ts'
 import { emptyGroupEntry, INITIAL_MEMBER_TRANSIENT } from '../model/empty.ts';
 import { invariant } from '../model/errors.ts';
 import type { Group, GroupEntry } from '../model/group.ts';
+import type { Requester } from '../model/group-limits.ts';
 import type { Member } from '../model/member.ts';
 import type { GroupTransientState, MemberTransientState } from '../model/transient-state.ts';
 import { apply, applyTargets } from './apply.ts';
 import type { DecisionContext, Effect, GroupDecision, Reply } from './decision.ts';
 import type { TargetState } from './off-target.ts';
 import type { GroupRecord, TargetValueRecord } from './records.ts';
+import { validateGrowth } from './validate-growth.ts';
 
 const NO_RECORDS: readonly GroupRecord[] = [];
 const NO_EFFECTS: readonly Effect[] = [];
@@ -21,6 +23,8 @@ const NO_JOURNAL_LINES: readonly string[] = [];
  */
 export class DecisionBuilder {
   readonly context: DecisionContext;
+  /** The entry before the decision. Undefined if nothing was stored under the group id. */
+  #original: GroupEntry | undefined;
   #entry: GroupEntry;
   #transient: GroupTransientState;
   #records: GroupRecord[] | undefined;
@@ -31,6 +35,7 @@ export class DecisionBuilder {
 
   constructor(entry: GroupEntry, context: DecisionContext) {
     this.context = context;
+    this.#original = entry;
     this.#entry = entry;
     this.#transient = entry.transient;
   }
@@ -42,10 +47,12 @@ export class DecisionBuilder {
     transient: GroupTransientState,
     context: DecisionContext,
   ): DecisionBuilder {
-    return new DecisionBuilder(
+    const builder = new DecisionBuilder(
       copyEntry(entry ?? emptyGroupEntry(group.groupId), { group, transient }),
       context,
     );
+    builder.#original = entry;
+    return builder;
   }
 
   /** The group with all records written so far applied. */
@@ -87,6 +94,13 @@ export class DecisionBuilder {
   writeTargets(records: readonly TargetValueRecord[], targetState: TargetState): void {
     this.#records = [...(this.#records ?? NO_RECORDS), ...records];
     this.#entry = applyTargets(this.#entry, targetState);
+  }
+
+  /** @throws ApiError if the memory budget has no room for the records written so far. */
+  validateGrowth(requester: Requester): void {
+    if (this.#records === undefined) return;
+    const entry = copyEntry(this.#entry, { transient: this.#transient });
+    validateGrowth(this.#original, entry, requester, this.context.limits);
   }
 
   addEffect(effect: Effect): void {

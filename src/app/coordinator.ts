@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
+import { MemoryBudget } from '../../actors/memory-budget.ts';
 import type { Log } from '../../actors/ports.ts';
 import type { Router } from '../../actors/router.ts';
 import type { ShardRegistry } from '../../actors/shard-registry.ts';
@@ -113,6 +114,9 @@ async function start(
     nodeId: storage.identity.nodeId,
     log,
   });
+  const memory = new MemoryBudget(config.limits.groupStateBytesMax, systemClock, log);
+  storage.overrides.followGroups((groupId, overrides) => memory.configsChanged(groupId, overrides));
+  metrics.watchMemory(memory);
 
   // The gateway needs the router, which needs the gateway's topics. Late binding breaks the cycle.
   const lateBound: { router?: Router; dispatch?: Dispatch } = {};
@@ -168,6 +172,7 @@ async function start(
       modules,
       assignorThread,
       patterns: visiblePatterns ?? patterns,
+      memory,
       metrics,
     },
     closers,
@@ -191,6 +196,7 @@ async function start(
     config,
     storage,
     settings,
+    memory,
     mode,
     router,
     descriptions,

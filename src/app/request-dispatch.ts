@@ -1,3 +1,4 @@
+import type { MemoryBudget } from '../../actors/memory-budget.ts';
 import type { Log } from '../../actors/ports.ts';
 import type { Router } from '../../actors/router.ts';
 import { invariant } from '../../machines/model/errors.ts';
@@ -25,6 +26,7 @@ export function createRequestDispatch(dependencies: {
   readonly config: Config;
   readonly storage: Storage;
   readonly settings: EffectiveGroupSettings;
+  readonly memory: MemoryBudget;
   readonly mode: DeploymentMode;
   readonly router: Router;
   readonly descriptions: TopologyDescriptions | undefined;
@@ -40,7 +42,7 @@ export function createRequestDispatch(dependencies: {
   const { config, storage, settings, mode, router, descriptions } = dependencies;
   const { patterns, catalogue, relay, security, metrics, log } = dependencies;
   const { authorizer, visiblePatterns } = dependencies;
-  const configs = createConfigResources(config, storage, settings);
+  const configs = createConfigResources(config, storage, settings, dependencies.memory);
   const standalone = createStandalone({
     coordinator: router,
     descriptions,
@@ -88,6 +90,7 @@ function createConfigResources(
   config: Config,
   storage: Storage,
   settings: EffectiveGroupSettings,
+  memory: MemoryBudget,
 ): { broker: ConfigResources; group: ConfigResources } {
   const { overrides, identity } = storage;
   const { nodeId } = identity;
@@ -102,6 +105,7 @@ function createConfigResources(
     broker: () => settings.broker(),
     brokerSynonyms: (name) => broker.synonyms(name),
     behaviour: config.behaviour,
+    memory,
   });
   return { broker, group };
 }

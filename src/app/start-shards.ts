@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import type { MemoryBudget } from '../../actors/memory-budget.ts';
 import type { AssignorPort, Log, PatternsPort } from '../../actors/ports.ts';
 import { Router } from '../../actors/router.ts';
 import { ShardRegistry } from '../../actors/shard-registry.ts';
@@ -11,6 +12,7 @@ import type { TopologyDescriptions } from '../description/topology-descriptions.
 import { logEvents } from '../history/log-events.ts';
 import { HistoryRecorder } from '../history/recorder.ts';
 import { systemClock } from '../lib/clock.ts';
+import { findHeapShortage } from '../lib/heap-limit.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import type { Metrics } from '../observe/metrics.ts';
@@ -37,6 +39,7 @@ export async function startShards(
     modules: AssignorModules;
     assignorThread: URL | undefined;
     patterns: PatternsPort;
+    memory: MemoryBudget;
     metrics: Metrics;
   },
   closers: (() => Promise<void>)[],
@@ -82,7 +85,9 @@ export async function startShards(
     },
     log,
     shardCount: config.shards.count,
-    groupLimits: config.limits.group,
+    groupLimits: { ...config.limits.group, memory: dependencies.memory },
+    // A shard that exhausted the heap would move to the next instance and end that one too.
+    findHeapShortage: dependencies.ha && findHeapShortage,
     mailboxMax: config.shards.mailboxMax,
     commitTimeoutMs: config.shards.commitTimeoutMs,
     assignorRunTimeoutMs: config.assignor.runTimeoutMs,

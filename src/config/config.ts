@@ -4,6 +4,7 @@ import type { BrokerGroupSettings } from '../../machines/config/group-config.ts'
 import type { GroupLimits } from '../../machines/model/group-limits.ts';
 import { type Behaviour, resolveBehaviour } from '../../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../../machines/model/settings.ts';
+import { defaultGroupStateBytesMax } from '../lib/heap-limit.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
 import { type AssignorModule, resolveModulePaths } from './assignor-modules.ts';
 import { brokerGroupSettings } from './broker-group-settings.ts';
@@ -121,6 +122,7 @@ export type LimitsConfig = {
   readonly bufferBytesMax: number;
   readonly request: { readonly entriesMax: number; readonly resourcesMax: number };
   readonly group: GroupLimits;
+  readonly groupStateBytesMax: number;
 };
 
 /** How topology descriptions are stored. See docs/topology-descriptions.md. */
@@ -298,6 +300,7 @@ function buildLimitsConfig(values: SettingValues): LimitsConfig {
       entriesMax: values['request.entries.max'],
       resourcesMax: values['request.resources.max'],
     },
+    groupStateBytesMax: values['group.state.max.bytes'] ?? defaultGroupStateBytesMax(),
     group: {
       groupsMax: values['groups.max'],
       tasksMax: values['group.tasks.max'],

@@ -33,7 +33,7 @@ export function integerRange(min: number, max: number) {
     type: 'int',
     allowed: `an integer from ${min} to ${max}`,
     parse: (text: string) => {
-      const value = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN;
+      const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
       return value >= min && value <= max ? value : undefined;
     },
   } as const;
@@ -316,6 +316,10 @@ export const headgateSettings = {
     100_000,
     { min: 1 },
     'The maximum number of stored groups, including empty ones.',
+  ),
+  'group.state.max.bytes': optional(
+    { ...integerRange(1, Number.MAX_SAFE_INTEGER), type: 'long' },
+    'The memory budget for the state of all groups on an instance (see docs/limits.md). Defaults to 40% of the heap limit.',
   ),
   'group.tasks.max': int(100_000, { min: 1 }, 'The maximum number of active tasks in a group.'),
   'member.metadata.max.bytes': int(

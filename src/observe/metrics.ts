@@ -1,5 +1,6 @@
 import { Counter, collectDefaultMetrics, Gauge, type Metric, Registry } from 'prom-client';
 import type { ShardStatus } from '../../actors/group-coordinator.ts';
+import type { MemoryBudget } from '../../actors/memory-budget.ts';
 import type { GroupWatcher, RuntimeMetrics } from '../../actors/ports.ts';
 import type { JournalEvent } from '../../machines/explain/events.ts';
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
@@ -18,6 +19,7 @@ import {
 import { addGauge } from './gauges.ts';
 import { type GroupLookup, GroupMetrics } from './group-metrics.ts';
 import { LEGACY_PROCESS_METRICS, withLegacyNames } from './legacy-names.ts';
+import { addMemoryMetrics } from './memory-metrics.ts';
 import { addMigrationMetrics, type MigrationSource } from './migration-metrics.ts';
 import { addOwnershipMetrics, type OwnershipSource } from './ownership-metrics.ts';
 import { addRelayMetrics, type RelayStatistics } from './relay-metrics.ts';
@@ -56,6 +58,7 @@ export type Metrics = {
   watchUpstream(upstream: UpstreamHealth): void;
   watchRelay(statistics: RelayStatistics): void;
   watchOwnership(source: OwnershipSource): void;
+  watchMemory(budget: MemoryBudget): void;
   watchStore(store: StoreSource): void;
   /** Sets the function that a scrape uses to look up a group by id. */
   watchGroups(lookUp: GroupLookup): void;
@@ -100,6 +103,7 @@ export function createMetrics({
     watchUpstream: (upstream) => addUpstreamMetrics(registry, upstream),
     watchRelay: addRelayMetrics(registry),
     watchOwnership: (source) => addOwnershipMetrics(registry, source),
+    watchMemory: (budget) => addMemoryMetrics(registry, budget),
     watchStore: (store) => addStoreMetrics(registry, store),
     watchGroups: (lookUp) => {
       lookUpGroup = lookUp;

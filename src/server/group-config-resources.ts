@@ -1,3 +1,4 @@
+import type { MemoryBudget } from '../../actors/memory-budget.ts';
 import type { BrokerGroupSettings } from '../../machines/config/group-config.ts';
 import {
   describeGroupConfigs,
@@ -16,6 +17,8 @@ export type GroupConfigDependencies = {
   /** Returns a broker setting's value from each source, highest precedence first. */
   readonly brokerSynonyms: (name: string) => readonly BrokerSynonym[];
   readonly behaviour: Behaviour;
+  /** If absent, the number of configured groups is unlimited. */
+  readonly memory?: Pick<MemoryBudget, 'findConfigRefusal'>;
 };
 
 /** The value that one source gives a broker setting. */
@@ -30,7 +33,7 @@ export type BrokerSynonym = ConfigSynonym & {
 
 /** Exposes group configs as GROUP resources. A group can be configured before it exists. */
 export function groupConfigResources(dependencies: GroupConfigDependencies): ConfigResources {
-  const { overrides, broker, brokerSynonyms, behaviour } = dependencies;
+  const { overrides, broker, brokerSynonyms, behaviour, memory } = dependencies;
 
   function validate(
     proposed: ReadonlyMap<string, string>,
@@ -44,6 +47,14 @@ export function groupConfigResources(dependencies: GroupConfigDependencies): Con
         : unknownConfigMessage(key),
     );
     return { error: 'INVALID_CONFIG', message: `Cannot alter configs: ${messages.join('; ')}` };
+  }
+
+  function validateSize(
+    groupId: string,
+    proposed: ReadonlyMap<string, string>,
+  ): Outcome | undefined {
+    const refusal = memory?.findConfigRefusal(groupId, proposed);
+    return refusal === undefined ? undefined : { error: 'POLICY_VIOLATION', message: refusal };
   }
 
   return {
@@ -62,7 +73,7 @@ export function groupConfigResources(dependencies: GroupConfigDependencies): Con
         name,
         changes,
         validateOnly,
-        validate: (proposed) => validate(proposed, changes),
+        validate: (proposed) => validate(proposed, changes) ?? validateSize(name, proposed),
       }),
     overridden: () => overrides.names('group'),
   };

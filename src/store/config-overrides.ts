@@ -111,6 +111,14 @@ export class ConfigOverrides {
     this.#listeners.push(listener);
   }
 
+  /** Calls the listener with the overrides of every group, now and whenever they change. */
+  followGroups(listener: (groupId: string, overrides: Overrides) => void): void {
+    for (const [groupId, overrides] of this.#values.group) listener(groupId, overrides);
+    this.onChange((kind, name) => {
+      if (kind === 'group') listener(name, this.of(kind, name));
+    });
+  }
+
   async #persist(kind: OverrideKind, name: string, updated: Overrides): Promise<void> {
     const key = keyOf(
       prefixes.overrides,

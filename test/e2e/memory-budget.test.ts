@@ -1,0 +1,216 @@
+import { randomUUID } from 'node:crypto';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { expect } from 'chai';
+import { ClientConnection } from '../../src/client/connection.ts';
+import { ScriptedMember } from '../../src/client/member.ts';
+import type { RequestInput } from '../../src/wire/apis.ts';
+import { errorName } from '../../src/wire/errors.ts';
+import { HeadgateProcess } from '../support/headgate-process.ts';
+import { parseSamples } from '../support/server/metric-samples.ts';
+import {
+  closeCoordinators,
+  createTopics,
+  openCoordinator,
+} from '../support/server/open-coordinator.ts';
+import { inTemporaryFolder } from '../support/temporary-folder.ts';
+
+type Heartbeat = RequestInput<'StreamsGroupHeartbeat'>;
+type Result = { readonly errorCode: number; readonly errorMessage?: string | null };
+
+const times = <T>(length: number, create: (index: number) => T) =>
+  Array.from({ length }, (_, index) => create(index));
+const largeTags = (character: string) =>
+  times(4, (index) => ({
+    key: `k${index}`,
+    value: character.repeat(32_000 / Buffer.byteLength(character)),
+  }));
+
+function join(connection: ClientConnection, groupId: string, fields: Partial<Heartbeat> = {}) {
+  return connection.request('StreamsGroupHeartbeat', {
+    groupId,
+    memberId: randomUUID(),
+    processId: randomUUID(),
+    rebalanceTimeoutMs: 300_000,
+    topology: { subtopologies: [{ subtopologyId: '0', sourceTopics: ['in'] }] },
+    activeTasks: [],
+    standbyTasks: [],
+    warmupTasks: [],
+    ...fields,
+  });
+}
+
+/** Repeats a request, several at a time, until one is refused. */
+async function fill(send: (index: number) => Promise<Result>, concurrency = 16) {
+  let accepted = 0;
+  for (let sent = 0; sent < 100_000; sent += concurrency) {
+    const results = await Promise.all(times(concurrency, (index) => send(sent + index)));
+    accepted += results.filter(({ errorCode }) => errorCode === 0).length;
+    const refused = results.find(({ errorCode }) => errorCode !== 0);
+    if (refused !== undefined) return { accepted, refused };
+  }
+  throw new Error('No request was refused');
+}
+
+describe('the memory budget', function () {
+  this.timeout(120_000);
+  afterEach(() => Promise.all([HeadgateProcess.killAll(), closeCoordinators()]));
+
+  it('keeps a 512 MB heap from being exhausted, and everything loads again', () =>
+    inTemporaryFolder(async (folder) => {
+      const serve = async () => {
+        const server = new HeadgateProcess(
+          ['serve', '--data-dir', folder, '--port', '0', '--admin-port', '0'],
+          ['--max-old-space-size=512'],
+        );
+        const connection = await ClientConnection.open(await server.ready(), { clientId: 'app' });
+        const { admin } = JSON.parse(await server.waitForLine(server.err, /"admin":/));
+        const scrape = async () =>
+          parseSamples(await (await fetch(`http://${admin}/metrics`)).text());
+        return { server, connection, scrape };
+      };
+      const first = await serve();
+      await createTopics(first.connection, { in: 2 });
+      const bystander = new ScriptedMember(first.connection, { groupId: 'app', topics: ['in'] });
+      await bystander.join();
+      const { accepted, refused } = await fill(async (index) => {
+        if (index % 16 === 0) expect((await bystander.heartbeat()).errorCode).to.equal(0);
+        return join(first.connection, `g${Math.floor(index / 50)}`, { clientTags: largeTags('x') });
+      });
+      const samples = await first.scrape();
+      const limitBytes = samples['headgate_group_state_limit_bytes'] ?? 0;
+      expect(errorName(refused.errorCode)).to.equal('GROUP_MAX_SIZE_REACHED');
+      expect(refused.errorMessage).to.match(
+        RegExp(`about \\d+ bytes, but the limit is ${limitBytes} `),
+      );
+      expect(limitBytes).to.be.within(200 << 20, 300 << 20);
+      expect(samples['headgate_group_state_bytes']).to.be.within(0.99 * limitBytes, limitBytes);
+      expect(samples['headgate_group_state_refusals_total']).to.be.above(0);
+      expect((await bystander.heartbeat()).errorCode).to.equal(0);
+      await first.server.kill('SIGKILL');
+
+      const second = await serve();
+      const { groups } = await second.connection.request('ListGroups', {});
+      const groupIds = groups.map(({ groupId }) => groupId);
+      let members = 0;
+      for (const groupId of groupIds) {
+        const described = await second.connection.request('StreamsGroupDescribe', {
+          groupIds: [groupId],
+        });
+        members += described.groups[0]?.members.length ?? 0;
+      }
+      expect(members).to.equal(accepted + 1);
+      const late = await join(second.connection, 'late', { clientTags: largeTags('x') });
+      expect(errorName(late.errorCode)).to.equal('GROUP_MAX_SIZE_REACHED');
+    }));
+
+  describe('covers the heap that is really used by', () => {
+    const LIMIT_BYTES = 16 << 20;
+    const reading = (topic: string, subtopologyId = '0') => ({
+      topology: { subtopologies: [{ subtopologyId, sourceTopics: [topic] }] },
+    });
+    const shapes: Record<string, (connection: ClientConnection, index: number) => Promise<Result>> =
+      {
+        'small groups': (connection, index) => join(connection, `g${index}`),
+        'small members': (connection, index) => join(connection, `g${Math.floor(index / 50)}`),
+        'many client tags': (connection, index) =>
+          join(connection, `g${index}`, {
+            clientTags: times(1_000, (tag) => ({ key: `key${tag}`, value: `${index}.${tag}` })),
+          }),
+        'text outside Latin-1': (connection, index) =>
+          join(connection, `g${index}`, {
+            clientTags: times(4, (tag) => ({ key: `k${tag}`, value: `€${'x'.repeat(30_000)}` })),
+          }),
+        'many tasks': (connection, index) => join(connection, `g${index}`, reading('wide')),
+        'long subtopology ids': (connection, index) =>
+          join(connection, `g${index}`, reading('wide', `€${'x'.repeat(500)}`)),
+        'tasks with standbys': async (connection, index) => {
+          const groupId = `g${Math.floor(index / 3)}`;
+          const subtopologies = times(100, (id) => ({
+            subtopologyId: `${id}`,
+            sourceTopics: ['in'],
+            stateChangelogTopics: [{ name: `changelog${id}` }],
+          }));
+          const member = new ScriptedMember(connection, { groupId, topology: { subtopologies } });
+          const response = await member.join();
+          members.push(member);
+          return response;
+        },
+        'large topologies': (connection, index) =>
+          join(connection, `g${index}`, {
+            topology: {
+              subtopologies: times(200, (id) => ({
+                subtopologyId: `${id}`,
+                sourceTopics: [`missing${id}`],
+              })),
+            },
+          }),
+        'offset reports': (connection, index) =>
+          join(connection, `g${index}`, {
+            taskOffsets: times(2_000, (partition) => ({
+              subtopologyId: '10',
+              partition,
+              offset: 1n << 40n,
+            })),
+          }),
+        'committed offsets': async (connection, index) => {
+          const partitions = times(500, (partitionIndex) => ({
+            partitionIndex,
+            committedOffset: 1n << 40n,
+            committedMetadata: 'ab',
+          }));
+          const { topics } = await connection.request(
+            'OffsetCommit',
+            {
+              groupId: `g${index}`,
+              generationIdOrMemberEpoch: -1,
+              topics: [{ name: 'wide', partitions }],
+            },
+            { version: 9 },
+          );
+          return topics[0]?.partitions[0] ?? { errorCode: -1 };
+        },
+        'configs of groups that do not exist': async (connection, index) => {
+          const configs = [
+            { name: 'streams.num.standby.replicas', configOperation: 0, value: '1' },
+          ];
+          const resourceName = `€${index}`.padEnd(4_000, 'x');
+          const { responses } = await connection.request('IncrementalAlterConfigs', {
+            resources: [{ resourceType: 32, resourceName, configs }],
+          });
+          return responses[0] ?? { errorCode: -1 };
+        },
+      };
+    const members: ScriptedMember[] = [];
+
+    function liveHeapBytes(): number {
+      setFlagsFromString('--expose-gc');
+      runInNewContext('gc')();
+      return process.memoryUsage().heapUsed;
+    }
+
+    for (const [name, send] of Object.entries(shapes)) {
+      it(name, () =>
+        inTemporaryFolder(async (folder) => {
+          const { connection, close } = await openCoordinator(folder, {
+            'group.state.max.bytes': `${LIMIT_BYTES}`,
+            'group.streams.num.standby.replicas': '2',
+          });
+          await createTopics(connection, { in: 2, wide: 500 });
+          const beforeBytes = liveHeapBytes();
+          const { refused } = await fill((index) => send(connection, index));
+          for (let round = 0; round < 4; round++) {
+            await Promise.all(members.map((member) => member.acknowledge()));
+          }
+          members.length = 0;
+          expect(errorName(refused.errorCode)).to.be.oneOf([
+            'GROUP_MAX_SIZE_REACHED',
+            'POLICY_VIOLATION',
+          ]);
+          expect(liveHeapBytes() - beforeBytes).to.be.below(1.25 * LIMIT_BYTES);
+          await close();
+        }),
+      );
+    }
+  });
+});
