@@ -128,9 +128,11 @@ export function createGatewayMode(dependencies: {
     coordinator: dependencies.coordinator,
     storeId: dependencies.storeId,
     ownership: dependencies.ownership,
-    security: config.security.sasl && {
+    // Without SASL, an instance still authorizes the clients of other instances that use it.
+    security: (config.security.sasl ?? dependencies.ownership) && {
       ...upstream.authorization,
       recorder: dependencies.recorder,
+      trustsOwnClients: config.security.sasl === undefined,
     },
     addressBook: dependencies.addresses,
     clusterStore: dependencies.clusterStore,
@@ -154,7 +156,7 @@ export function createGatewayMode(dependencies: {
     readLag: gateway.readLag,
     saslBackend: gateway.security?.saslBackend,
     authorizer: gateway.security?.authorizer,
-    msSinceLockout: gateway.security && gateway.reachableForMs,
+    msSinceLockout: config.security.sasl && gateway.reachableForMs,
     watcher: gateway.groupWatcher,
     nodeId: 'bootstrap',
     handlers: ({ handlers }) => gateway.handlers(handlers),

@@ -17,6 +17,7 @@ import { AdvertisedBrokers } from '../ha/relay/advertised-brokers.ts';
 import { GROUP_APIS } from '../ha/relay/group-apis.ts';
 import { RelayedClients } from '../ha/relay/relayed-clients.ts';
 import { RemoteClients } from '../ha/relay/remote-clients.ts';
+import { type UpstreamIdentity, upstreamIdentityOf } from '../ha/relay/remote-connection.ts';
 import { RequestRelay } from '../ha/relay/request-relay.ts';
 import { ShardOwners } from '../ha/relay/shard-owners.ts';
 import { SPLIT_APIS } from '../ha/relay/split-apis.ts';
@@ -53,7 +54,8 @@ const RECOMMENDED_SECRET_LENGTH = 16;
 /** Connects the components that let any instance serve any client. */
 export class Relay {
   readonly #deps: RelayDependencies;
-  readonly #clients = new RelayedClients();
+  readonly #identity: UpstreamIdentity;
+  readonly #clients: RelayedClients;
   readonly #requestCounts = { relayed: 0, lost: 0, unavailable: 0 };
   /** The methods that other instances can call. All are registered before the peer port opens. */
   readonly #served: PeerHandlers;
@@ -68,6 +70,8 @@ export class Relay {
     const brokers = new AdvertisedBrokers(() => listeners.nodeAddresses(), clock);
     gateway.clusterMap.advertiseWith((nodeId, aliveIds) => brokers.choose(nodeId, aliveIds));
     this.#deps = deps;
+    this.#identity = upstreamIdentityOf(config.upstream?.security);
+    this.#clients = new RelayedClients(this.#identity);
     this.#served = brokers.handlers();
     const common = {
       secrets: readSecrets(config, log),
@@ -121,7 +125,9 @@ export class Relay {
       log,
     });
     const common = { owners: this.#owners, forwarder: gateway.forwarder };
-    Object.assign(this.#served, new RemoteClients({ ...common, dispatch }).handlers());
+    const remote = new RemoteClients({ ...common, dispatch, identity: this.#identity, log });
+    Object.assign(this.#served, remote.handlers());
+    metrics.security.watchDifferingPeers(() => remote.differingPeerCount);
     return new RequestRelay({
       ...common,
       clients: this.#clients,

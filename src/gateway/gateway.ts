@@ -16,6 +16,7 @@ import type { TopicConfigReader } from '../cluster/internal-topic-check.ts';
 import { TopicCreator } from '../cluster/topic-creator.ts';
 import { UpstreamChangelogs } from '../cluster/upstream-changelogs.ts';
 import { UpstreamTopics } from '../cluster/upstream-topics.ts';
+import { allowAll } from '../security/authorize.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import { UpstreamClient } from '../upstream/client.ts';
@@ -85,7 +86,7 @@ export type GatewayDependencies = Pick<MigrationsDependencies, 'migrationPolicy'
   readonly isValidJoin: HeartbeatGuardDependencies['isValidJoin'];
   /** A getter, because the coordinator is constructed after the gateway. */
   readonly coordinator: () => GroupCoordinator;
-  /** Undefined unless clients authenticate with SASL. */
+  /** Undefined unless clients of this or another instance can authenticate with SASL. */
   readonly security?: GatewaySecurityOptions | undefined;
   readonly addressBook: AddressBook;
   readonly clusterStore: ClusterStore;
@@ -170,7 +171,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     pool,
     clusterMap,
     clock,
-    localVersions: localVersions(deps.security !== undefined),
+    localVersions: localVersions(deps.security !== undefined && !deps.security.trustsOwnClients),
     streamsEnabled: deps.streamsEnabled,
   });
   const forwarder = new Forwarder({ pool, clusterMap, clock, log });
@@ -283,7 +284,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       ...new GroupAdminHandlers({
         ...shared,
         local,
-        deletesAsClient: security !== undefined,
+        authorizer: security?.authorizer ?? allowAll,
       }).handlers(),
       ...new ConfigHandlers({ forwarder, local }).handlers(),
     ];

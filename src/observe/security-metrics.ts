@@ -5,6 +5,7 @@ import {
   type PortKind,
   type SecurityRecorder,
 } from '../security/security-recorder.ts';
+import { addGauge } from './gauges.ts';
 
 type Reloading = { readonly isStale: boolean };
 type Certificate = Reloading & { readonly current: { readonly expiresAtMs: number } };
@@ -15,6 +16,7 @@ export type SecurityMetrics = SecurityRecorder & {
   watchCertificate(port: PortKind, certificate: Certificate): void;
   watchExpiry(port: 'upstream', expiresAtMs: () => number): void;
   watchFile(name: WatchedFile, file: Reloading): void;
+  watchDifferingPeers(count: () => number): void;
 };
 
 export function securityMetrics(registry: Registry): SecurityMetrics {
@@ -57,7 +59,19 @@ export function securityMetrics(registry: Registry): SecurityMetrics {
       for (const [file, { isStale }] of files) this.set({ file }, Number(isStale));
     },
   });
+  let countDifferingPeers = () => 0;
+  addGauge(
+    registry,
+    {
+      name: 'headgate_peers_with_other_security',
+      help: 'Connected instances whose relayed clients the cluster identifies differently from those of this instance',
+    },
+    () => countDifferingPeers(),
+  );
   return {
+    watchDifferingPeers(count) {
+      countDifferingPeers = count;
+    },
     authenticationFailed: ({ port, reason }) => failures.inc({ port, reason }),
     denied: ({ resourceType }) => denials.inc({ resource: resourceType.toLowerCase() }),
     watchCertificate(port, certificate) {

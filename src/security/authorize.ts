@@ -27,7 +27,7 @@ export const CLUSTER_RESOURCE = 'kafka-cluster';
 export const ANONYMOUS = 'User:ANONYMOUS';
 
 /** The connection on which a request arrived. An authorizer may cache verdicts by its identity. */
-export type Requester = Pick<ClientConnection, 'principal' | 'clientHost'>;
+export type Requester = Pick<ClientConnection, 'principal' | 'clientHost' | 'hasOtherIdentity'>;
 
 /** Decides whether a client may perform an operation on a resource. */
 export interface Authorizer {
@@ -51,10 +51,19 @@ export interface Authorizer {
   readonly prepare?:
     | ((request: IncomingRequest, rights: readonly Right[]) => Promise<boolean>)
     | undefined;
+  /** False for a client that is allowed everything. If this is omitted, every client is checked. */
+  checks?(requester: Requester): boolean;
+  /** True until a client is checked for the first time, if only some clients are. */
+  readonly isDormant?: boolean;
 }
 
 /** The default when no authorizer is configured. */
-export const allowAll: Authorizer = { allows: () => true };
+export const allowAll: Authorizer = { allows: () => true, checks: () => false };
+
+/** Whether the authorizer can deny this client anything. */
+export function isChecked(authorizer: Authorizer, requester: Requester): boolean {
+  return authorizer.checks?.(requester) ?? true;
+}
 
 /** Kafka's operation codes. Each is a bit position in the AuthorizedOperations field. */
 export const OPERATION_CODES = {

@@ -1,7 +1,7 @@
 import type { Clock, PatternsPort } from '../../actors/ports.ts';
 import type { PatternSearch } from '../../machines/model/patterns.ts';
 import type { IncomingRequest } from '../server/dispatch.ts';
-import { type Authorizer, describableTopics } from './authorize.ts';
+import { type Authorizer, describableTopics, isChecked } from './authorize.ts';
 
 const HEARTBEAT_WAIT_MS = 60_000;
 
@@ -28,7 +28,7 @@ export class VisiblePatterns implements PatternsPort {
    * way, and then keeps only the topics to which the group's members subscribe.
    */
   async search(patterns: readonly string[], groupId?: string): Promise<PatternSearch> {
-    if (groupId === undefined) return this.#searchAllTopics(patterns);
+    if (groupId === undefined || this.#authorizer.isDormant) return this.#searchAllTopics(patterns);
     const heartbeat = await this.#nextHeartbeat(groupId);
     if (heartbeat === undefined)
       return { kind: 'failed', reason: 'No member has sent a heartbeat' };
@@ -37,7 +37,8 @@ export class VisiblePatterns implements PatternsPort {
 
   async searchAs(heartbeat: IncomingRequest, patterns: readonly string[]): Promise<PatternSearch> {
     const search = await this.#searchAllTopics(patterns);
-    if (search.kind !== 'found') return search;
+    if (search.kind !== 'found' || !isChecked(this.#authorizer, heartbeat.connection))
+      return search;
     const visible = await describableTopics(
       this.#authorizer,
       heartbeat,
@@ -65,7 +66,7 @@ export class VisiblePatterns implements PatternsPort {
   async #searchAllTopics(patterns: readonly string[]): Promise<PatternSearch> {
     const search = await this.#patterns.search(patterns);
     // The original reason contains a count that includes hidden topics.
-    return search.kind === 'unusable'
+    return search.kind === 'unusable' && !this.#authorizer.isDormant
       ? { ...search, reason: 'a pattern matches too many topics' }
       : search;
   }

@@ -25,6 +25,8 @@ export interface ClientConnection {
   readonly principal: string;
   /** The authentication gate replaces it after every SASL exchange. */
   session: Session;
+  /** True for a relayed client that the cluster identifies differently from this instance's own. */
+  readonly hasOtherIdentity?: boolean;
   readonly listener: ListenerInfo;
   /** The client software reported in ApiVersions. Both strings are empty until then. */
   software: { readonly name: string; readonly version: string };

@@ -1,4 +1,5 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
+import { type Authorizer, isChecked } from '../../security/authorize.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
@@ -25,8 +26,7 @@ export type GroupAdminDependencies = {
   readonly upstream: UpstreamClient;
   readonly clusterMap: ClusterMap;
   readonly placeholders: Placeholders;
-  /** Whether clients have their own upstream identity, so that Headgate needs no DELETE right. */
-  readonly deletesAsClient: boolean;
+  readonly authorizer: Authorizer;
   /** The standalone handlers, by API key. */
   readonly local: ReadonlyMap<number, Handler>;
 };
@@ -244,7 +244,9 @@ export class GroupAdminHandlers {
     request: IncomingRequest,
     groupId: string,
   ): Promise<ResponseOf<'DeleteGroups'>['results']> {
-    const { coordinator, placeholders, upstream, forwarder, deletesAsClient } = this.deps;
+    const { coordinator, placeholders, upstream, forwarder, authorizer } = this.deps;
+    // For a client with its own upstream identity, Headgate needs no DELETE right.
+    const deletesAsClient = isChecked(authorizer, request.connection);
     const deleteLocally = async () =>
       respondLocally(this.localHandler('DeleteGroups'), 'DeleteGroups', request, {
         groupsNames: [groupId],

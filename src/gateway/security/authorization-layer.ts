@@ -63,11 +63,12 @@ export class AuthorizationLayer {
       const { key } = apis[api];
       const handler = handlers.get(key);
       invariant(handler !== undefined, 'the gateway handles every guarded API');
-      table.set(
-        key,
+      const guarded =
         api === 'StreamsGroupHeartbeat'
           ? this.#guardHeartbeats(handler)
-          : this.#guard(api, handler),
+          : this.#guard(api, handler);
+      table.set(key, (request) =>
+        this.#deps.authorizer.checks(request.connection) ? guarded(request) : handler(request),
       );
     }
     return table;

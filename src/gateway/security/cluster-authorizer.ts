@@ -21,6 +21,11 @@ export type ClusterAuthorizerDependencies = {
   readonly cacheMs: number;
   /** `gateway.upstream.is.apache.kafka`. */
   readonly isApacheKafka: boolean;
+  /**
+   * True on an instance without SASL, whose own clients have Headgate's identity. It checks only
+   * relayed clients that have another identity.
+   */
+  readonly trustsOwnClients?: boolean;
   readonly recorder: Pick<SecurityRecorder, 'denied'>;
   readonly clock: Clock;
   readonly log: Log;
@@ -53,10 +58,20 @@ export class ClusterAuthorizer implements Authorizer {
   readonly #caches = new WeakMap<Requester, VerdictCache>();
   /** The state of each verdict's background refresh. A successful refresh replaces the verdict. */
   readonly #refreshes = new WeakMap<Verdict, 'pending' | 'finished'>();
+  #isDormant: boolean;
 
   constructor(deps: ClusterAuthorizerDependencies) {
     this.#deps = deps;
     this.#warnings = rateLimitedWarnings(deps.log, deps.clock);
+    this.#isDormant = deps.trustsOwnClients === true;
+  }
+
+  get isDormant(): boolean {
+    return this.#isDormant;
+  }
+
+  checks(requester: Requester): boolean {
+    return !this.#deps.trustsOwnClients || requester.hasOtherIdentity === true;
   }
 
   /**
@@ -70,6 +85,7 @@ export class ClusterAuthorizer implements Authorizer {
     name: string,
     purpose?: 'filter',
   ): boolean {
+    if (!this.checks(requester)) return true;
     const verdict = this.#caches.get(requester)?.get(operation, type, name);
     const isAllowed = verdict?.isAllowed ?? (operation === 'CREATE' && type === 'TOPIC');
     if (!isAllowed && purpose !== 'filter') {
@@ -89,6 +105,7 @@ export class ClusterAuthorizer implements Authorizer {
     request: IncomingRequest,
     rights: readonly Right[],
   ): Promise<boolean> => {
+    if (!this.checks(request.connection)) return true;
     if ((await this.fetch(request, rights)) !== 'decided') return false;
     // Other requests on this connection may have run during the fetch and cleared the cache.
     const cache = this.cacheOf(request.connection);
@@ -99,6 +116,8 @@ export class ClusterAuthorizer implements Authorizer {
 
   /** Probes the rights that were not allowed recently. A denial is never reused. */
   async fetch(request: IncomingRequest, rights: readonly Right[]): Promise<FetchOutcome> {
+    if (!this.checks(request.connection)) return 'decided';
+    this.#isDormant = false;
     const missing = rights.filter((right) => !this.#isReusable(request.connection, right));
     if (missing.length === 0) return 'decided';
     const probing = this.#probe(request, missing);
@@ -134,6 +153,7 @@ export class ClusterAuthorizer implements Authorizer {
 
   /** Whether the client was allowed to read or describe the group in its current session. */
   knowsGroup(connection: ClientConnection, groupId: string): boolean {
+    if (!this.checks(connection)) return true;
     const verdict =
       this.#grant(connection, 'READ', 'GROUP', groupId) ??
       this.#grant(connection, 'DESCRIBE', 'GROUP', groupId);

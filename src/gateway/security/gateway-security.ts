@@ -8,7 +8,10 @@ import { saslPassThrough } from './sasl-pass-through.ts';
 type Dependencies = ClusterAuthorizerDependencies &
   Omit<MemberTopicCreatorDependencies, 'authorizer'> & { readonly forwarder: Forwarder };
 
-export type GatewaySecurityOptions = Pick<Dependencies, 'cacheMs' | 'isApacheKafka' | 'recorder'>;
+export type GatewaySecurityOptions = Pick<
+  Dependencies,
+  'cacheMs' | 'isApacheKafka' | 'trustsOwnClients' | 'recorder'
+>;
 
 /** The components with which a gateway leaves authentication and authorization to the cluster. */
 export type GatewaySecurity = {

@@ -44,8 +44,13 @@ export class MemberTopicCreator implements TopicCreatorPort {
     this.#deps = deps;
   }
 
-  /** Ignores a shard's request, which has no client connection. See {@link createMissing}. */
-  create(): void {}
+  /**
+   * A shard's request does not say which client caused it. It is therefore ignored in favor of
+   * {@link createMissing}, unless all clients so far have had Headgate's own identity.
+   */
+  create(topics: readonly CreatableTopic[], failureTtlMs: number): void {
+    if (this.#deps.authorizer.isDormant) this.#deps.shared.create(topics, failureTtlMs);
+  }
 
   failures(topics: readonly CreatableTopic[]): string | undefined {
     return this.#deps.shared.failures(topics) ?? this.#denials.get(topics);
@@ -53,7 +58,8 @@ export class MemberTopicCreator implements TopicCreatorPort {
 
   /** Starts creating the group's missing internal topics, after a heartbeat has reported them. */
   createMissing(request: IncomingRequest, groupId: string): void {
-    const { coordinator, clock } = this.#deps;
+    const { coordinator, authorizer, clock } = this.#deps;
+    if (authorizer.isDormant) return;
     const topics = coordinator().view(groupId)?.transient.configured?.missingInternalTopics;
     if (topics === undefined || topics.length === 0) return;
     const { connection } = request;

@@ -52,6 +52,8 @@ const METHODS = {
         software: struct({ name: str, version: str }),
         listener: struct({ nodeId: i32, host: str, port: i32 }),
         session: struct({ principal: str, generation: i32, expiresAtMs: f64 }),
+        /** The receiver's `UpstreamIdentity`. Earlier releases leave it empty. */
+        upstreamIdentity: str.tagged(0),
       }).nullable(),
       shards: array(i32),
       frame: bytes,

@@ -4,7 +4,8 @@ import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts
 import type { PeerChannel, PeerHandlers } from '../peer/peer-channel.ts';
 import type { Result } from '../peer/protocol.ts';
 import { callTimeoutMs } from './group-apis.ts';
-import { describeClient } from './remote-connection.ts';
+import { OwnerCheck, TRIAL_CONNECTION_ID } from './owner-check.ts';
+import { describeClient, type UpstreamIdentity } from './remote-connection.ts';
 import { remoteLinkHandlers } from './remote-link.ts';
 
 type RelayedClient = {
@@ -19,6 +20,12 @@ type RelayedClient = {
 /** The clients of this instance that have sent requests to other instances. */
 export class RelayedClients {
   readonly #clients = new Map<number, RelayedClient>();
+  readonly #ownerCheck = new OwnerCheck();
+  readonly #identity: UpstreamIdentity;
+
+  constructor(identity: UpstreamIdentity = 'anonymous') {
+    this.#identity = identity;
+  }
 
   /**
    * Returns the methods that shard owners call. An owner can access only the clients relayed to it.
@@ -30,6 +37,7 @@ export class RelayedClients {
     };
     return {
       ...remoteLinkHandlers((connectionId, channel) => {
+        if (connectionId === TRIAL_CONNECTION_ID) return this.#ownerCheck.linkFor(channel);
         const connection = find(connectionId, channel);
         return connection && forwarder.link(connection);
       }),
@@ -46,9 +54,11 @@ export class RelayedClients {
     { connection, frame, apiKey }: IncomingRequest,
     shards: readonly number[],
   ): Promise<Result<'relay'>> {
+    if (this.#identity === 'sasl') await this.#ownerCheck.require(channel);
     const { id: connectionId, session } = connection;
     const relayed = this.#clients.get(connectionId) ?? this.#add(connection);
-    const client = relayed.sessions.get(channel) === session ? null : describeClient(connection);
+    const client =
+      relayed.sessions.get(channel) === session ? null : describeClient(connection, this.#identity);
     relayed.sessions.set(channel, session);
     relayed.requestsInFlight += 1;
     try {

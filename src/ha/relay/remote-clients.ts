@@ -1,8 +1,11 @@
+import type { Log } from '../../../actors/ports.ts';
+import { formatHostPort } from '../../config/host-port.ts';
 import type { Forwarder } from '../../gateway/proxy/forward.ts';
 import type { Dispatch } from '../../server/dispatch.ts';
 import type { PeerChannel, PeerHandlers } from '../peer/peer-channel.ts';
 import type { Params, Result } from '../peer/protocol.ts';
-import { RemoteConnection, sessionOf } from './remote-connection.ts';
+import { TRIAL_CONNECTION_ID } from './owner-check.ts';
+import { RemoteConnection, sessionOf, type UpstreamIdentity } from './remote-connection.ts';
 import { RemoteLink } from './remote-link.ts';
 import type { ShardOwners } from './shard-owners.ts';
 import { isListing } from './split-apis.ts';
@@ -12,6 +15,9 @@ export type RemoteClientsDependencies = {
   readonly dispatch: Dispatch;
   readonly owners: Pick<ShardOwners, 'servesAll'>;
   readonly forwarder: Pick<Forwarder, 'setRemoteLink'>;
+  /** The default is `anonymous`. */
+  readonly identity?: UpstreamIdentity;
+  readonly log?: Pick<Log, 'warn'>;
 };
 
 const NOT_SERVED = { isServed: false, response: null };
@@ -21,9 +27,15 @@ const CLIENTS_PER_CHANNEL_MAX = 1_000_000;
 export class RemoteClients {
   readonly #deps: RemoteClientsDependencies;
   readonly #connections = new Map<PeerChannel, Map<number, RemoteConnection>>();
+  readonly #differing = new Set<PeerChannel>();
 
   constructor(deps: RemoteClientsDependencies) {
     this.#deps = deps;
+  }
+
+  /** Counts the connected instances that have relayed a client with another kind of identity. */
+  get differingPeerCount(): number {
+    return this.#differing.size;
   }
 
   handlers(): PeerHandlers {
@@ -60,9 +72,18 @@ export class RemoteClients {
     if (client === null) throw new Error('The owner does not know the client');
     if (connections.size >= CLIENTS_PER_CHANNEL_MAX)
       throw new Error('The owner has too many clients');
-    const connection = new RemoteConnection(client, (reason) =>
+    const { identity = 'anonymous', log } = this.#deps;
+    const connection = new RemoteConnection(client, identity, (reason) =>
       channel.notify('closeClient', { connectionId, reason }),
     );
+    const differs = connection.hasOtherIdentity && connectionId !== TRIAL_CONNECTION_ID;
+    if (differs && !this.#differing.has(channel)) {
+      this.#differing.add(channel);
+      log?.warn(
+        { listener: formatHostPort(client.listener), client: client.clientHost },
+        'Another instance identifies its clients to the cluster differently. Give all instances the same security.protocol and upstream security settings.',
+      );
+    }
     this.#deps.forwarder.setRemoteLink(connection, new RemoteLink(channel, connectionId));
     connections.set(connectionId, connection);
     return connection;
@@ -75,6 +96,7 @@ export class RemoteClients {
     this.#connections.set(channel, connections);
     void channel.closed.then(() => {
       this.#connections.delete(channel);
+      this.#differing.delete(channel);
       for (const connection of connections.values()) connection.markClosed();
     });
     return connections;

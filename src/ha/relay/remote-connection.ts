@@ -1,27 +1,44 @@
 import { Fifo } from '../../../actors/runtime/fifo.ts';
+import type { ClientSecurity } from '../../security/client/client-security.ts';
 import type { Session } from '../../security/session.ts';
 import type { ClientConnection, ListenerInfo } from '../../server/dispatch.ts';
 import type { Params } from '../peer/protocol.ts';
 
 export type ClientDescription = NonNullable<Params<'relay'>['client']>;
 
+/** Who an instance's clients are to the cluster: themselves, Headgate's certificate or nobody. */
+export type UpstreamIdentity = 'sasl' | 'certificate' | 'anonymous';
+
 const BOOTSTRAP_NODE_ID = -1;
 const NO_EXPIRY = -1;
 /** Remote connections count downwards, so that their ids differ from those of local ones. */
 let lastId = 0;
 
-export function describeClient({
-  clientHost,
-  software,
-  listener,
-  session,
-}: ClientConnection): ClientDescription {
+export function upstreamIdentityOf(upstream: ClientSecurity | undefined): UpstreamIdentity {
+  if (upstream?.sasl !== undefined) return 'sasl';
+  return upstream?.tls?.hasClientCertificate ? 'certificate' : 'anonymous';
+}
+
+/** An earlier release reports no identity, so only the session tells whether it uses SASL. */
+function differsFrom(
+  own: UpstreamIdentity,
+  { session, upstreamIdentity }: ClientDescription,
+): boolean {
+  if (session.generation > 0) return own !== 'sasl';
+  return own === 'sasl' || (upstreamIdentity !== '' && upstreamIdentity !== own);
+}
+
+export function describeClient(
+  { clientHost, software, listener, session }: ClientConnection,
+  upstreamIdentity: UpstreamIdentity,
+): ClientDescription {
   const nodeId = listener.nodeId === 'bootstrap' ? BOOTSTRAP_NODE_ID : listener.nodeId;
   return {
     clientHost,
     software,
     listener: { ...listener, nodeId },
     session: { ...session, expiresAtMs: session.expiresAtMs ?? NO_EXPIRY },
+    upstreamIdentity,
   };
 }
 
@@ -38,6 +55,7 @@ export class RemoteConnection implements ClientConnection {
   readonly id = --lastId;
   readonly clientHost: string;
   readonly listener: ListenerInfo;
+  readonly hasOtherIdentity: boolean;
   readonly isCongested = false;
   readonly closeSoon: ClientConnection['closeSoon'];
   software: ClientConnection['software'];
@@ -48,7 +66,11 @@ export class RemoteConnection implements ClientConnection {
   readonly #closeListeners: (() => void)[] = [];
   #holdCount = 0;
 
-  constructor(client: ClientDescription, closeSoon: ClientConnection['closeSoon']) {
+  constructor(
+    client: ClientDescription,
+    ownIdentity: UpstreamIdentity,
+    closeSoon: ClientConnection['closeSoon'],
+  ) {
     const { nodeId } = client.listener;
     this.clientHost = client.clientHost;
     this.listener = {
@@ -57,6 +79,7 @@ export class RemoteConnection implements ClientConnection {
     };
     this.software = client.software;
     this.session = sessionOf(client);
+    this.hasOtherIdentity = differsFrom(ownIdentity, client);
     this.closeSoon = closeSoon;
   }
 

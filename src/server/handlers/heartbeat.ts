@@ -11,8 +11,8 @@ import {
 } from '../../../machines/topology/topology.ts';
 import {
   type Authorizer,
-  allowAll,
   CLUSTER_RESOURCE,
+  isChecked,
   type Requester,
 } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
@@ -73,22 +73,21 @@ export function handleHeartbeat(
     if (!authorizer.allows(connection, 'READ', 'GROUP', request.groupId)) {
       return rejectHeartbeat('GROUP_AUTHORIZATION_FAILED', null);
     }
+    const hasOwnRights = isChecked(authorizer, connection);
     const client: Client = {
       clientId,
       clientHost: connection.clientHost,
       apiVersion,
-      mayNotCreate:
-        authorizer === allowAll ? undefined : topicCreationCheck(authorizer, connection),
+      mayNotCreate: hasOwnRights ? topicCreationCheck(authorizer, connection) : undefined,
     };
 
     dependencies.visiblePatterns?.heartbeatReceived(request.groupId, incoming);
     const encode = (result: HeartbeatResponse) => toWireResponse(result, apiVersion, behaviour);
     const respond = (result: HeartbeatResponse) => {
-      if (authorizer === allowAll) return encode(result);
       if (result.statuses.some(({ status }) => status === 'MISSING_INTERNAL_TOPICS')) {
         dependencies.memberTopicCreator?.createMissing(incoming, request.groupId);
       }
-      return mayNameTopics(result)
+      return hasOwnRights && mayNameTopics(result)
         ? hideTopics(result, request, incoming, dependencies).then(encode)
         : encode(result);
     };

@@ -40,8 +40,11 @@ export class FakeSecurity {
   /** The requests that arrived before or during a SASL exchange. */
   readonly violations: string[] = [];
   readonly #logins = new WeakMap<ClientConnection, { mechanism: string; user?: string }>();
+  readonly #userWithoutLogin: string | undefined;
 
-  constructor(cluster: FakeCluster) {
+  /** @param userWithoutLogin The user of a second listener, which needs no SASL exchange. */
+  constructor(cluster: FakeCluster, userWithoutLogin?: string) {
+    this.#userWithoutLogin = userWithoutLogin;
     for (const broker of cluster.brokers)
       broker.intercept = (request, next) => this.#authenticate(request, next);
   }
@@ -71,12 +74,13 @@ export class FakeSecurity {
         sessionLifetimeMs: BigInt(user === 'headgate' ? 0 : this.sessionLifetimeMs),
       });
     }
-    if (login?.user === undefined) {
+    const user = login === undefined ? this.#userWithoutLogin : login.user;
+    if (user === undefined) {
       this.violations.push(String(api));
       return 'close';
     }
-    this.requests.push(`${login.user} ${api}`);
-    return this.#authorize(login.user, request, next);
+    this.requests.push(`${user} ${api}`);
+    return this.#authorize(user, request, next);
   }
 
   async #authorize(user: string, request: IncomingRequest, next: Handler) {
