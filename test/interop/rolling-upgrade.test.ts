@@ -1,0 +1,70 @@
+import { expect } from 'chai';
+import { FailoverRig } from '../support/ha/failover-rig.ts';
+import { haproxySkipReason } from '../support/ha/haproxy.ts';
+import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
+import { type KafkaCluster, startKafkaCluster } from '../support/kafka/cluster.ts';
+import { KAFKA_VERSION } from '../support/kafka/java-program.ts';
+import { oracleSkipReason } from '../support/oracle.ts';
+import { waitFor } from '../support/wait-for.ts';
+
+const IS_EXTENDED = process.env['TEST_EXTENDED'] === '1';
+const GROUP_ID = 'counts';
+const [FIRST, SECOND] = INSTANCE_HOSTS;
+/** The instance that has run the longest leads the instance group, so both releases get a turn. */
+const STEPS = [
+  [SECOND, 'start'],
+  [FIRST, 'start'],
+  [FIRST, 'startReleased'],
+  [SECOND, 'startReleased'],
+] as const;
+
+describe('a rolling upgrade from the latest release and a rollback, with default settings', () => {
+  if (!IS_EXTENDED) return;
+  let cluster: KafkaCluster | undefined;
+  let rig: FailoverRig | undefined;
+  let instances: InstanceSet | undefined;
+
+  before(function () {
+    const skipReason = oracleSkipReason() ?? haproxySkipReason();
+    if (skipReason === undefined) return;
+    console.log(`      skipped: ${skipReason}`);
+    this.skip();
+  });
+  afterEach(function () {
+    if (this.currentTest?.isFailed()) console.log(instances?.log.join('\n'), rig?.log);
+  });
+  after(async () => {
+    await rig?.stop();
+    await instances?.destroy();
+    await cluster?.stop();
+  });
+
+  it('leave the members and the output of an exactly-once application intact', async () => {
+    cluster = await startKafkaCluster(KAFKA_VERSION, {}, { brokerCount: 1 });
+    rig = new FailoverRig(cluster);
+    const flags = ['--upstream', cluster.bootstrap];
+    instances = await InstanceSet.create({ flags, hasBalancer: true });
+    for (const host of [FIRST, SECOND]) await instances.startReleased(host);
+    await instances.settled();
+    const workload = await rig.startWorkload(GROUP_ID, instances.bootstrap, {});
+    const stableGroup = () =>
+      waitFor('a stable group', async () => {
+        const request = { groupIds: [GROUP_ID] };
+        const response = await rig?.request('StreamsGroupDescribe', request, instances?.bootstrap);
+        const [group] = response?.groups ?? [];
+        if (group?.groupState !== 'Stable') return undefined;
+        return group.members.map(({ memberId, memberEpoch }) => ({ memberId, memberEpoch }));
+      });
+    const members = await stableGroup();
+
+    for (const [host, start] of STEPS) {
+      expect(await instances.stop(host, 'SIGTERM')).to.equal(0);
+      await instances[start](host);
+      await instances.settled();
+      await workload.catchUp();
+      expect(await stableGroup(), `after ${start} on ${host}`).to.deep.equal(members);
+    }
+    const { actual, expected } = await workload.finish();
+    expect(actual).to.deep.equal(expected);
+  });
+});
