@@ -120,10 +120,8 @@ tests:
     input_series:
       - series: headgate_upstream_reachable
         values: 1x15
-      - series: headgate_upstream_brokers{state="healthy"}
-        values: 3 2x15
-      - series: headgate_upstream_brokers{state="suspect"}
-        values: 0 1x15
+      - series: headgate_upstream_broker_problem{node_id="2",reason="unreachable"}
+        values: _ 1x15
     promql_expr_test:
       - expr: *firing
         eval_time: 10m
@@ -329,3 +327,78 @@ tests:
       - expr: *firing
         eval_time: 6m
         exp_samples: [{ labels: '{alertname="HeadgateSecurityFileStale"}', value: 1 }]
+
+  - name: group state approaches its budget
+    interval: 1m
+    input_series:
+      - series: headgate_group_state_bytes
+        values: 80x2 81x6
+      - series: headgate_group_state_limit_bytes
+        values: 100x9
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 8m
+        exp_samples: [{ labels: '{alertname="HeadgateMemoryBudgetLow"}', value: 1 }]
+
+  - name: the memory budget refuses a join
+    interval: 1m
+    input_series:
+      - series: headgate_group_state_refusals_total
+        values: 0 0 0 1 1
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="HeadgateMemoryBudgetExceeded"}', value: 1 }]
+
+  - name: two instances each use over half of their budget
+    interval: 1m
+    input_series:
+      - series: headgate_group_state_bytes{instance="a"}
+        values: 50x2 60x20
+      - series: headgate_group_state_bytes{instance="b"}
+        values: 50x23
+      - series: headgate_group_state_limit_bytes{instance="a"}
+        values: 100x23
+      - series: headgate_group_state_limit_bytes{instance="b"}
+        values: 100x23
+      - series: headgate_instances{instance="a"}
+        values: 2x23
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 17m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 18m
+        exp_samples: [{ labels: '{alertname="HeadgateNoMemoryForFailover"}', value: 1 }]
+
+  - name: a new broker has no port
+    interval: 1m
+    input_series:
+      - series: headgate_upstream_broker_problem{node_id="1000",reason="no_port"}
+        values: _ _ 1x3
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="HeadgateBrokerUnusable"}', value: 1 }]
+
+  - name: a rolling restart to SASL is left unfinished
+    interval: 1m
+    input_series:
+      - series: headgate_peers_with_other_security
+        values: 0 1x35
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 30m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 31m
+        exp_samples: [{ labels: '{alertname="HeadgateSecurityDiffers"}', value: 1 }]

@@ -67,16 +67,25 @@ groups:
           summary: No upstream broker responds
           description: Check the cluster and the network path to it.
 
+      - alert: HeadgateBrokerUnusable
+        expr: headgate_upstream_broker_problem{reason!="unreachable"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Broker {{ $labels.node_id }} cannot be used through the gateway ({{ $labels.reason }})
+          description: For no_port, free the port or list the broker in gateway.addresses. For unsupported, upgrade the broker.
+
       - alert: HeadgateUpstreamBrokerSuspect
         expr: |
-          headgate_upstream_brokers{state="suspect"} > 0
-          and ignoring (state) headgate_upstream_reachable == 1
+          headgate_upstream_broker_problem{reason="unreachable"} == 1
+          and ignoring (node_id, reason) headgate_upstream_reachable == 1
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: An upstream broker is slow or unreachable
-          description: Check that the gateway can reach every broker's advertised address.
+          summary: Broker {{ $labels.node_id }} is slow or unreachable
+          description: Check the broker, its advertised address and its certificate.
 
       - alert: HeadgatePlaceholderNotJoined
         expr: sum without (state) (headgate_placeholders{state!="joined"}) > 0
@@ -145,6 +154,35 @@ groups:
           summary: A built-in assignor replaced a custom assignor
           description: Read the custom assignor's error in the log.
 
+      - alert: HeadgateMemoryBudgetLow
+        expr: headgate_group_state_bytes > 0.8 * headgate_group_state_limit_bytes
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Group state uses over 80% of its memory budget
+          description: Delete unused groups, or raise the heap limit with --max-old-space-size.
+
+      - alert: HeadgateMemoryBudgetExceeded
+        expr: increase(headgate_group_state_refusals_total[10m]) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: The memory budget refused a request
+          description: Find the largest groups in the log. Delete them, or raise the heap limit.
+
+      - alert: HeadgateNoMemoryForFailover
+        expr: |
+          sum by (job) (headgate_group_state_bytes)
+            > sum by (job) (headgate_group_state_limit_bytes) - max by (job) (headgate_group_state_limit_bytes)
+          and max by (job) (headgate_instances) > 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The loss of one instance would exceed the memory budget of the others
+          description: Add an instance, or raise the heap limit.
+
       - alert: HeadgateSlowCommits
         expr: histogram_quantile(0.99, rate(headgate_commit_duration_seconds_bucket[5m])) > 0.5
         for: 10m
@@ -188,6 +226,15 @@ groups:
         annotations:
           summary: Requests keep being denied
           description: Find the principal and the missing right under "Authorization denied" in the log.
+
+      - alert: HeadgateSecurityDiffers
+        expr: headgate_peers_with_other_security > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Instances identify their clients to the cluster in different ways
+          description: Finish the rolling restart, so that all instances have the same security settings.
 
       - alert: HeadgateCertificateExpiring
         expr: headgate_certificate_expiry_timestamp_seconds - time() < 7 * 86400

@@ -21,7 +21,7 @@ async function start({
   const memory = new MemoryBudget(limitBytes, clock, warnings);
   const groupLimits = { groupsMax: 1_000, tasksMax: 100_000, memberBytesMax: 1_000_000, memory };
   const { harness, log } = await harnessOnFaultyLog({
-    settings: { sessionTimeoutMs: 10 * RESERVATION_MS },
+    settings: { sessionTimeoutMs: 1_000 * RESERVATION_MS },
     ...options,
     clock,
     overrides: { groupLimits, ...options.overrides },
