@@ -131,7 +131,7 @@ function decompressZstd(bytes: Buffer): Buffer {
 /** `bound` is the most that the blocks can decompress to. `window` is the window descriptor. */
 type ZstdFrame = { readonly blocks: Buffer; readonly bound: number; readonly window: number };
 
-/** Reads what follows the magic number of a frame (RFC 8878, section 3.1.1). */
+/** Reads what follows the magic number of a frame, as defined in RFC 8878. */
 function readZstdFrame(reader: Reader): ZstdFrame {
   const flags = reader.u8();
   if (flags & ZSTD_FLAGS.dictionaryId) throw new Error('It needs a dictionary');
