@@ -51,6 +51,8 @@ export interface Authorizer {
   readonly prepare?:
     | ((request: IncomingRequest, rights: readonly Right[]) => Promise<boolean>)
     | undefined;
+  /** Whether a running member may proceed on earlier permissions, without calling `prepare`. */
+  admits?(request: IncomingRequest, rights: readonly Right[]): boolean;
   /** False for a client that is allowed everything. If this is omitted, every client is checked. */
   checks?(requester: Requester): boolean;
   /** True until a client is checked for the first time, if only some clients are. */

@@ -7,8 +7,8 @@ const HEARTBEAT_WAIT_MS = 60_000;
 
 /**
  * Restricts the matches of source topic patterns to the topics that a member may describe. A search
- * that a shard starts is not tied to any client, so it waits for the group's next heartbeat and
- * uses the rights of that heartbeat's sender.
+ * that a shard starts is not tied to any client, so it waits for the next heartbeat of one of the
+ * group's members and uses that member's rights.
  */
 export class VisiblePatterns implements PatternsPort {
   readonly #patterns: PatternsPort;
@@ -53,9 +53,13 @@ export class VisiblePatterns implements PatternsPort {
     return { ...search, matches };
   }
 
-  /** Must be called only after the heartbeat has been authorized for the group. */
+  isWaiting(groupId: string): boolean {
+    return this.#waiting.size > 0 && this.#waiting.has(groupId);
+  }
+
+  /** Must be called only for an authorized heartbeat of a member. */
   heartbeatReceived(groupId: string, heartbeat: IncomingRequest): void {
-    if (this.#waiting.size > 0) this.#waiting.get(groupId)?.(heartbeat);
+    this.#waiting.get(groupId)?.(heartbeat);
   }
 
   /** Fails the waiting searches. */

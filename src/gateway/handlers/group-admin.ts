@@ -1,5 +1,5 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import { type Authorizer, isChecked } from '../../security/authorize.ts';
+import { type Authorizer, CLUSTER_RESOURCE, isChecked } from '../../security/authorize.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
@@ -12,7 +12,7 @@ import type {
   ResponseOf,
 } from '../../wire/apis.ts';
 import { apis } from '../../wire/apis.ts';
-import { ERROR_CODES } from '../../wire/errors.ts';
+import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
 import { groupErrorCode } from '../placeholder/failure.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
@@ -38,6 +38,7 @@ type Split<N extends ApiName, Q extends keyof RequestOf<N>, A extends keyof Resp
   readonly isLocal: (item: ItemOf<RequestOf<N>[Q]>) => boolean | Promise<boolean>;
 };
 type ItemOf<L> = L extends readonly (infer I)[] ? I : never;
+type Listing = Pick<ResponseOf<'ListGroups'>, 'errorCode' | 'groups'>;
 
 const STREAMS_TYPE = 'streams';
 const CLASSIC_TYPE = 'classic';
@@ -153,31 +154,68 @@ export class GroupAdminHandlers {
   }
 
   /**
-   * Merges the local and upstream group lists. Clients query every broker, so to avoid duplicates,
-   * streams groups are listed only on the bootstrap listener and on the advertised broker with the
-   * lowest id. The upstream classic groups that hold their offsets are always hidden.
+   * Merges the local and upstream group lists. The upstream classic groups that hold the offsets of
+   * streams groups are always hidden.
    */
   private async listGroups(
     request: IncomingRequest,
     body: RequestOf<'ListGroups'>,
   ): Promise<ResponseInput<'ListGroups'>> {
-    const { coordinator, clusterMap } = this.deps;
-    const { nodeId } = request.connection.listener;
-    const listsStreamsGroups =
-      nodeId === 'bootstrap' || nodeId === (clusterMap.firstAdvertisedId ?? nodeId);
+    const pendingUpstream = this.listUpstreamGroups(request, body);
     const [localResponse, upstreamResponse] = await Promise.all([
-      respondLocally(this.localHandler('ListGroups'), 'ListGroups', request, body),
-      this.listUpstreamGroups(request, body),
+      this.listStreamsGroups(request, body, pendingUpstream),
+      pendingUpstream,
     ]);
-    const streams = new Set(coordinator().groupIds());
+    const streams = new Set(this.deps.coordinator().groupIds());
     const otherGroups = upstreamResponse.groups.filter(({ groupId }) => !streams.has(groupId));
     return {
       errorCode:
         localResponse.errorCode === ERROR_CODES.NONE
           ? upstreamResponse.errorCode
           : localResponse.errorCode,
-      groups: listsStreamsGroups ? [...otherGroups, ...localResponse.groups] : otherGroups,
+      groups: [...otherGroups, ...localResponse.groups],
     };
+  }
+
+  /**
+   * Clients query every broker, so each streams group must appear on only one.
+   *
+   * If the client's rights are checked, that is the broker whose own listing shows the client the
+   * group's offsets. The broker filters that listing silently, whereas it would log a denial for each
+   * probe. Otherwise, it is the live broker with the lowest id. The bootstrap listener has the whole
+   * list for a client that may see all groups.
+   */
+  private async listStreamsGroups(
+    request: IncomingRequest,
+    body: RequestOf<'ListGroups'>,
+    pendingUpstream: Promise<Listing>,
+  ): Promise<Listing> {
+    const { coordinator, clusterMap, authorizer } = this.deps;
+    const { connection } = request;
+    const { nodeId } = connection.listener;
+    const { statesFilter: states, typesFilter: types } = body;
+    const seesAll =
+      nodeId === 'bootstrap'
+        ? authorizer.allows(connection, 'DESCRIBE', 'CLUSTER', CLUSTER_RESOURCE, 'filter')
+        : !isChecked(authorizer, connection);
+    if (seesAll) {
+      const all = await respondLocally(
+        this.localHandler('ListGroups'),
+        'ListGroups',
+        request,
+        body,
+      );
+      const isListedHere = nodeId === 'bootstrap' || nodeId === (clusterMap.aliveIds[0] ?? nodeId);
+      return isListedHere ? all : { ...all, groups: [] };
+    }
+    const { error, groups } = await coordinator().list({ states, types });
+    if (error !== 'NONE' || groups.length === 0) return { errorCode: errorCode(error), groups: [] };
+    // The filters describe the streams group, whose upstream group has another type and state.
+    const upstream = await (states.length + types.length === 0
+      ? pendingUpstream
+      : this.listUpstreamGroups(request, { statesFilter: [], typesFilter: [] }));
+    const visible = new Set(upstream.groups.map(({ groupId }) => groupId));
+    return { ...upstream, groups: groups.filter(({ groupId }) => visible.has(groupId)) };
   }
 
   /**
@@ -187,7 +225,7 @@ export class GroupAdminHandlers {
   private async listUpstreamGroups(
     request: IncomingRequest,
     { statesFilter, typesFilter }: RequestOf<'ListGroups'>,
-  ): Promise<Pick<ResponseOf<'ListGroups'>, 'errorCode' | 'groups'>> {
+  ): Promise<Listing> {
     const { forwarder } = this.deps;
     const { ranges } = await forwarder.link(request.connection).versions();
     const version = Math.min(ranges.get(apis.ListGroups.key)?.max ?? 0, apis.ListGroups.maxVersion);
@@ -253,7 +291,7 @@ export class GroupAdminHandlers {
       });
     const { state } = await coordinator().streamsGroup(groupId);
     if (state !== 'Empty') return (await deleteLocally()).results;
-    const fail = (errorCode: number) => [{ groupId, errorCode, errorMessage: null }];
+    const fail = (code: number) => [{ groupId, errorCode: code, errorMessage: null }];
     const deletion = placeholders.withoutPlaceholder(groupId, async () => {
       const group = await describeUpstreamGroup(upstream, groupId);
       if (!deletesAsClient && group?.mayDelete === false)

@@ -44,6 +44,7 @@ const RECHECKED_APIS: readonly GuardedApi[] = [
   'ConsumerGroupDescribe',
   'DeleteGroups',
 ];
+const NO_GROUPS: ReadonlySet<string> = new Set();
 
 /**
  * Applies the upstream cluster's ACLs to the requests that the gateway answers itself. For each
@@ -117,29 +118,53 @@ export class AuthorizationLayer {
     };
   }
 
+  /**
+   * Probes the groups first. A broker logs every denied probe, so the rights that Kafka would not
+   * check after it has denied a group are left out.
+   */
   async #fetchVerdicts<N extends GuardedApi>(api: N, body: RequestOf<N>, request: IncomingRequest) {
     const { authorizer } = this.#deps;
-    const rights = await this.#neededRights(api, body, request);
-    const isAdmitted =
-      api === 'Heartbeat' && rights.every(({ name }) => authorizer.admitsMember(request, name));
-    const outcome: FetchOutcome = isAdmitted ? 'decided' : await authorizer.fetch(request, rights);
-    if (outcome !== 'decided' || !RECHECKED_APIS.includes(api)) return { rights, outcome };
-    const probed = new Set(rights.map(rightKey));
-    const current = await this.#neededRights(api, body, request);
-    const added = current.filter((right) => !probed.has(rightKey(right)));
-    return { rights: current, outcome: await authorizer.fetch(request, added) };
+    const first = await this.#neededRights(api, body, request, NO_GROUPS);
+    if (api === 'Heartbeat' && authorizer.admits(request, first))
+      return { rights: first, outcome: 'decided' as FetchOutcome };
+    const onGroups = first.filter(({ type }) => type === 'GROUP');
+    let outcome = await authorizer.fetch(request, onGroups);
+    if (outcome !== 'decided') return { rights: first, outcome };
+    const denied = this.#denied(request, onGroups, 'filter').map(({ name }) => name);
+    const rights =
+      denied.length > 0 || RECHECKED_APIS.includes(api)
+        ? await this.#neededRights(api, body, request, new Set(denied))
+        : first;
+    const probed = new Set(onGroups.map(({ name }) => name));
+    const others = rights.filter(({ type, name }) => type !== 'GROUP' || !probed.has(name));
+    outcome = await authorizer.fetch(request, others);
+    if (outcome === 'decided' && wantsOperations(api, body))
+      outcome = await authorizer.fetchOperations(request, this.#describedGroups(request, rights));
+    return { rights, outcome };
   }
 
-  #neededRights<N extends GuardedApi>(api: N, body: RequestOf<N>, request: IncomingRequest) {
-    const { authorizer, coordinator } = this.#deps;
+  #neededRights<N extends GuardedApi>(
+    api: N,
+    body: RequestOf<N>,
+    { apiVersion, connection }: IncomingRequest,
+    deniedGroups: ReadonlySet<string>,
+  ) {
     return NEEDED_RIGHTS[api](body, {
       api,
-      apiVersion: request.apiVersion,
-      coordinator: coordinator(),
-      holds: async (wanted) =>
-        (await authorizer.prepare(request, wanted)) &&
-        this.#denied(request, wanted, 'filter').length === 0,
+      apiVersion,
+      coordinator: this.#deps.coordinator(),
+      isBootstrap: connection.listener.nodeId === 'bootstrap',
+      deniedGroups,
     });
+  }
+
+  /** Returns the streams groups that the client is allowed to describe. */
+  #describedGroups(request: IncomingRequest, rights: readonly Right[]): string[] {
+    const denied = new Set(this.#denied(request, rights, 'filter'));
+    return rights
+      .filter((right) => right.type === 'GROUP' && !denied.has(right))
+      .map(({ name }) => name)
+      .filter((groupId) => this.#deps.coordinator().view(groupId) !== undefined);
   }
 
   async #enforce<N extends GuardedApi>(
@@ -173,8 +198,11 @@ export class AuthorizationLayer {
   }
 }
 
-function rightKey({ operation, type, name }: Right): string {
-  return `${operation} ${type} ${name}`;
+function wantsOperations<N extends GuardedApi>(api: N, body: RequestOf<N>): boolean {
+  return (
+    (api === 'StreamsGroupDescribe' || api === 'DescribeGroups') &&
+    (body as RequestOf<'DescribeGroups'>).includeAuthorizedOperations
+  );
 }
 
 function retriableError(outcome: Exclude<FetchOutcome, 'decided'>): number {

@@ -1,12 +1,13 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
-import type {
-  Authorizer,
-  Operation,
-  Requester,
-  ResourceType,
-  Right,
+import {
+  type Authorizer,
+  OPERATIONS_BY_RESOURCE_TYPE,
+  type Operation,
+  type Requester,
+  type ResourceType,
+  type Right,
 } from '../../security/authorize.ts';
 import type { SecurityRecorder } from '../../security/security-recorder.ts';
 import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts';
@@ -136,19 +137,62 @@ export class ClusterAuthorizer implements Authorizer {
    * refreshed in the background, and stays valid while the broker does not respond. If no refresh
    * has started within twice the cache time, the member must wait for a new verdict.
    */
-  admitsMember(request: IncomingRequest, groupId: string): boolean {
-    const { clock, cacheMs, log } = this.#deps;
-    const verdict = this.#grant(request.connection, 'READ', 'GROUP', groupId);
-    if (verdict === undefined) return false;
-    const ageMs = clock.monotonicMs() - verdict.atMs;
-    if (ageMs < cacheMs) return true;
-    const refresh = this.#refreshes.get(verdict);
-    if (refresh !== undefined || ageMs >= 2 * cacheMs) return refresh === 'pending';
-    this.#refreshes.set(verdict, 'pending');
-    void this.#probe(request, [{ operation: 'READ', type: 'GROUP', name: groupId }])
-      .catch((error: unknown) => log.error({ err: error, groupId }, 'Authorization probe failed'))
-      .then(() => this.#refreshes.set(verdict, 'finished'));
+  admits(request: IncomingRequest, rights: readonly Right[]): boolean {
+    const { clock, cacheMs } = this.#deps;
+    let expired: Map<Verdict, Right> | undefined;
+    for (const right of rights) {
+      const verdict = this.#grant(request.connection, right.operation, right.type, right.name);
+      if (verdict === undefined) return false;
+      const ageMs = clock.monotonicMs() - verdict.atMs;
+      if (ageMs < cacheMs || this.#refreshes.get(verdict) === 'pending') continue;
+      if (this.#refreshes.has(verdict) || ageMs >= 2 * cacheMs) return false;
+      expired = (expired ?? new Map()).set(verdict, right);
+    }
+    if (expired !== undefined) void this.#refresh(request, expired);
     return true;
+  }
+
+  admitsMember(request: IncomingRequest, groupId: string): boolean {
+    return this.admits(request, [{ operation: 'READ', type: 'GROUP', name: groupId }]);
+  }
+
+  async #refresh(request: IncomingRequest, expired: ReadonlyMap<Verdict, Right>): Promise<void> {
+    for (const verdict of expired.keys()) this.#refreshes.set(verdict, 'pending');
+    await this.#probe(request, [...expired.values()]).catch((error: unknown) =>
+      this.#deps.log.error({ err: error }, 'Authorization probe failed'),
+    );
+    for (const verdict of expired.keys()) this.#refreshes.set(verdict, 'finished');
+  }
+
+  /**
+   * Fetches the verdicts for the groups' AuthorizedOperations fields. A group's coordinator reports
+   * them without logging a denial, so single probes are only the fallback.
+   */
+  async fetchOperations(
+    request: IncomingRequest,
+    groupIds: readonly string[],
+  ): Promise<FetchOutcome> {
+    if (groupIds.length === 0) return 'decided';
+    const { forwarder, clock, isApacheKafka } = this.#deps;
+    const { connection, clientId } = request;
+    const sent = { atMs: clock.monotonicMs(), generation: connection.session.generation };
+    const probes = new Probes(forwarder.link(connection), clientId, isApacheKafka);
+    const reporting = probes.groupOperations(groupIds).catch((error: unknown) => {
+      if (!(error instanceof UpstreamError)) throw error;
+    });
+    const reported = await withTimeout(clock, PROBE_TIMEOUT_MS, reporting);
+    if (!reported) return 'unanswered';
+    const missing: Right[] = [];
+    for (const operation of OPERATIONS_BY_RESOURCE_TYPE.GROUP) {
+      if (operation === 'DESCRIBE') continue;
+      for (const name of groupIds) {
+        const right: Right = { operation, type: 'GROUP', name };
+        const isAllowed = reported(name, operation);
+        if (isAllowed === undefined) missing.push(right);
+        else this.cacheOf(connection).set(right, { isAllowed, ...sent });
+      }
+    }
+    return this.fetch(request, missing);
   }
 
   /** Whether the client was allowed to read or describe the group in its current session. */

@@ -5,11 +5,7 @@ import { ApiError } from '../../../machines/model/errors.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import { effectiveTopology } from '../../../machines/topology/resolve-topology.ts';
 import { mentionedTopics, validateTopicNames } from '../../../machines/topology/topology.ts';
-import {
-  CLUSTER_RESOURCE,
-  OPERATIONS_BY_RESOURCE_TYPE,
-  type Right,
-} from '../../security/authorize.ts';
+import { CLUSTER_RESOURCE, type Right } from '../../security/authorize.ts';
 import { type ProtectedApi, requiredRights } from '../../security/required-rights.ts';
 import { RESOURCE_TYPES } from '../../server/handlers/config-resources.ts';
 import type { RequestOf } from '../../wire/apis.ts';
@@ -34,17 +30,22 @@ type Context = {
   readonly api: GuardedApi;
   readonly apiVersion: number;
   readonly coordinator: GroupCoordinator;
-  /** Probes rights that can make others unnecessary, and resolves to whether all are allowed. */
-  readonly holds: (rights: readonly Right[]) => Promise<boolean>;
+  readonly isBootstrap: boolean;
+  /** The groups that the cluster has denied. As in Kafka, their topics are not checked. */
+  readonly deniedGroups: ReadonlySet<string>;
 };
 
 /** For each API, lists the rights to probe. The list is empty if the request is only forwarded. */
 export const NEEDED_RIGHTS: {
   readonly [N in GuardedApi]: (body: RequestOf<N>, context: Context) => Right[] | Promise<Right[]>;
 } = {
-  StreamsGroupHeartbeat: ({ groupId, topology }, { api }) => [
+  StreamsGroupHeartbeat: ({ groupId, topology }, { api, deniedGroups }) => [
     ...requiredRights(api, 'GROUP', [groupId]),
-    ...requiredRights(api, 'TOPIC', topology === null ? [] : validTopicNames(topology)),
+    ...requiredRights(
+      api,
+      'TOPIC',
+      topology === null || deniedGroups.has(groupId) ? [] : validTopicNames(topology),
+    ),
   ],
   StreamsGroupTopologyDescriptionUpdate: ({ groupId }, { api }) =>
     requiredRights(api, 'GROUP', [groupId]),
@@ -55,32 +56,21 @@ export const NEEDED_RIGHTS: {
   ConsumerGroupHeartbeat: onLocalGroup,
   ShareGroupHeartbeat: onLocalGroup,
 
-  StreamsGroupDescribe({ groupIds, includeAuthorizedOperations }, { api, coordinator }) {
-    const views = [...new Set(groupIds)].flatMap((groupId) => coordinator.view(groupId) ?? []);
-    const topologies = views.flatMap(
-      ({ group, transient }) => effectiveTopology(group, transient) ?? [],
-    );
+  StreamsGroupDescribe({ groupIds }, { api, coordinator, deniedGroups }) {
+    const topologies = [...new Set(groupIds)].flatMap((groupId) => {
+      const view = deniedGroups.has(groupId) ? undefined : coordinator.view(groupId);
+      return (view && effectiveTopology(view.group, view.transient)) ?? [];
+    });
     return [
       ...requiredRights(api, 'GROUP', groupIds),
       ...requiredRights(api, 'TOPIC', topologies.flatMap(mentionedTopics)),
-      ...(includeAuthorizedOperations
-        ? otherOperations(views.map(({ group }) => group.groupId))
-        : []),
     ];
   },
-  async DescribeGroups({ groups, includeAuthorizedOperations }, context) {
-    const rights = await onLocalGroups(groups, context);
-    return includeAuthorizedOperations
-      ? [...rights, ...otherOperations(rights.map(({ name }) => name))]
-      : rights;
-  },
+  DescribeGroups: ({ groups }, context) => onLocalGroups(groups, context),
   ConsumerGroupDescribe: ({ groupIds }, context) => onLocalGroups(groupIds, context),
-  async ListGroups(_, { api, coordinator, holds }) {
-    const onCluster = requiredRights(api, 'CLUSTER', [CLUSTER_RESOURCE]);
-    return (await holds(onCluster))
-      ? onCluster
-      : [...onCluster, ...requiredRights(api, 'GROUP', coordinator.groupIds())];
-  },
+  // The client's own upstream listing decides which groups it sees. See `GroupAdminHandlers`.
+  ListGroups: (_, { api, isBootstrap }) =>
+    requiredRights(api, 'CLUSTER', isBootstrap ? [CLUSTER_RESOURCE] : []),
   DeleteGroups: ({ groupsNames }, context) => onLocalGroups(groupsNames, context),
 
   OffsetCommit: onOffsets,
@@ -142,7 +132,7 @@ async function onOffsets(
   context: Context,
 ): Promise<Right[]> {
   const onGroup = await onLocalGroups([groupId], context);
-  if (onGroup.length === 0) return [];
+  if (onGroup.length === 0 || context.deniedGroups.has(groupId)) return onGroup;
   return [
     ...onGroup,
     ...requiredRights(
@@ -171,11 +161,4 @@ function onConfigs(
       ofType(RESOURCE_TYPES.broker).map(() => CLUSTER_RESOURCE),
     ),
   ];
-}
-
-/** Returns the rights besides DESCRIBE that make up a group's AuthorizedOperations field. */
-function otherOperations(groupIds: readonly string[]): Right[] {
-  return OPERATIONS_BY_RESOURCE_TYPE.GROUP.filter((operation) => operation !== 'DESCRIBE').flatMap(
-    (operation) => groupIds.map((name): Right => ({ operation, type: 'GROUP', name })),
-  );
 }

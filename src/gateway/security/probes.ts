@@ -68,6 +68,32 @@ export class Probes {
     return Promise.all(names.map((groupId) => this.#group(operation, groupId)));
   }
 
+  /**
+   * Asks for the client's authorized operations on groups. The returned function gives undefined for
+   * a group that this broker does not coordinate or does not have.
+   *
+   * @throws UpstreamError
+   */
+  async groupOperations(
+    groupIds: readonly string[],
+  ): Promise<(groupId: string, operation: Operation) => boolean | undefined> {
+    const { groups } = await this.#send('DescribeGroups', {
+      groups: groupIds,
+      includeAuthorizedOperations: true,
+    });
+    const bitFields = new Map(
+      groups
+        .filter(
+          ({ errorCode, authorizedOperations }) => errorCode === NONE && authorizedOperations > 0,
+        )
+        .map(({ groupId, authorizedOperations }) => [groupId, authorizedOperations]),
+    );
+    return (groupId, operation) => {
+      const bits = bitFields.get(groupId);
+      return bits === undefined ? undefined : fromBitField(bits, operation) === 'allowed';
+    };
+  }
+
   async #topics(operation: Operation, names: readonly string[]): Promise<ProbeResult[]> {
     const { topics } = await this.#send('Metadata', {
       topics: names.map((name) => ({ name })),

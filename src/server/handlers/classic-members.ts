@@ -18,6 +18,8 @@ import { WireError } from '../../wire/wire-error.ts';
 import { type ApiHandler, bindHandler } from '../api-handler.ts';
 import type { Handler, IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
+import { hideMatches, withTopicVerdict } from './classic-topic-rights.ts';
+import { lendRights } from './hidden-topics.ts';
 import { MIN_VERSION_WITH_BATCH_LEAVE, MIN_VERSION_WITH_NULL_PROTOCOL } from './other-groups.ts';
 
 type Dependencies = Pick<
@@ -31,12 +33,23 @@ const MEMBER_ID_PREFIX_MAX = 255;
 /** Bounds the cost of decoding. This is enough for the offsets of about 200,000 tasks. */
 const SUBSCRIPTION_BYTES_MAX = 4 * 1024 * 1024;
 const PROTOCOL = { protocolType: CLASSIC_PROTOCOL_TYPE, protocolName: CLASSIC_PROTOCOL_NAME };
+const TOPICS_DENIED =
+  "Its user needs the DESCRIBE permission on all topics of the group's topology";
+/**
+ * The errors of SyncGroup and Heartbeat. A client would repeat a heartbeat forever after a topic
+ * error, so it is sent to JoinGroup, where the error stops it. Its session is not extended.
+ */
+const VERDICT_ERRORS = {
+  denied: 'REBALANCE_IN_PROGRESS',
+  undecided: 'COORDINATOR_NOT_AVAILABLE',
+} as const;
 /** These errors stop a client. JoinGroup has no error message, so their reasons are logged. */
 const FATAL_JOIN_ERRORS: ReadonlySet<WireErrorName> = new Set([
   'INCONSISTENT_GROUP_PROTOCOL',
   'GROUP_MAX_SIZE_REACHED',
   'INVALID_SESSION_TIMEOUT',
   'INVALID_REQUEST',
+  'TOPIC_AUTHORIZATION_FAILED',
 ] as const);
 
 /** Returns the dispatch table entries for JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
@@ -73,26 +86,32 @@ function handleJoin(dependencies: Dependencies): ApiHandler<'JoinGroup'> {
     if (!mayRead(dependencies, incoming, groupId)) return reject('GROUP_AUTHORIZATION_FAILED');
     const subscription = readSubscription(request);
     if (subscription instanceof ApiError) return fail(subscription);
-    const hasGeneratedId = request.memberId === '';
-    const memberId = hasGeneratedId ? generateMemberId(instanceId ?? clientId) : request.memberId;
-    if (hasGeneratedId && instanceId === null && apiVersion >= MIN_VERSION_WITH_REQUIRED_ID) {
-      return reject('MEMBER_ID_REQUIRED', memberId);
-    }
-    const result = await dependencies.coordinator.migration.join({
-      groupId,
-      memberId,
-      hasGeneratedId,
-      instanceId,
-      clientId,
-      clientHost,
-      sessionTimeoutMs,
-      rebalanceTimeoutMs:
-        request.rebalanceTimeoutMs > 0 ? request.rebalanceTimeoutMs : sessionTimeoutMs,
-      subscription,
+    return withTopicVerdict(dependencies, incoming, { groupId }, async (verdict) => {
+      if (verdict === 'undecided') return reject('COORDINATOR_LOAD_IN_PROGRESS');
+      if (verdict === 'denied')
+        return fail(new ApiError('TOPIC_AUTHORIZATION_FAILED', TOPICS_DENIED));
+      lendRights(dependencies, request, incoming, false);
+      const hasGeneratedId = request.memberId === '';
+      const memberId = hasGeneratedId ? generateMemberId(instanceId ?? clientId) : request.memberId;
+      if (hasGeneratedId && instanceId === null && apiVersion >= MIN_VERSION_WITH_REQUIRED_ID) {
+        return reject('MEMBER_ID_REQUIRED', memberId);
+      }
+      const result = await dependencies.coordinator.migration.join({
+        groupId,
+        memberId,
+        hasGeneratedId,
+        instanceId,
+        clientId,
+        clientHost,
+        sessionTimeoutMs,
+        rebalanceTimeoutMs:
+          request.rebalanceTimeoutMs > 0 ? request.rebalanceTimeoutMs : sessionTimeoutMs,
+        subscription,
+      });
+      return result instanceof ApiError
+        ? fail(result)
+        : { ...PROTOCOL, generationId: result, memberId };
     });
-    return result instanceof ApiError
-      ? fail(result)
-      : { ...PROTOCOL, generationId: result, memberId };
   };
 }
 
@@ -132,9 +151,15 @@ function handleSync(dependencies: Dependencies): ApiHandler<'SyncGroup'> {
       (request.protocolType ?? CLASSIC_PROTOCOL_TYPE) === CLASSIC_PROTOCOL_TYPE &&
       (request.protocolName ?? CLASSIC_PROTOCOL_NAME) === CLASSIC_PROTOCOL_NAME;
     if (!isSameProtocol) return respond('INCONSISTENT_GROUP_PROTOCOL');
-    const result = await dependencies.coordinator.migration.sync(toClassicRequest(request));
-    if (result instanceof ApiError) return respond(replaceLoading(result, 'REBALANCE_IN_PROGRESS'));
-    return { ...PROTOCOL, assignment: encodeAssignment(result) };
+    return withTopicVerdict(dependencies, incoming, request, async (verdict) => {
+      if (verdict !== 'allowed') return respond(VERDICT_ERRORS[verdict]);
+      const result = await dependencies.coordinator.migration.sync(toClassicRequest(request));
+      if (result instanceof ApiError)
+        return respond(replaceLoading(result, 'REBALANCE_IN_PROGRESS'));
+      const assignment = await hideMatches(dependencies, incoming, request.groupId, result);
+      if (assignment === undefined) return respond(VERDICT_ERRORS.undecided);
+      return { ...PROTOCOL, assignment: encodeAssignment(assignment) };
+    });
   };
 }
 
@@ -142,8 +167,12 @@ function handleHeartbeat(dependencies: Dependencies): ApiHandler<'Heartbeat'> {
   return async (request, incoming) => {
     if (!mayRead(dependencies, incoming, request.groupId))
       return respond('GROUP_AUTHORIZATION_FAILED');
-    const result = await dependencies.coordinator.migration.heartbeat(toClassicRequest(request));
-    return respond(result instanceof ApiError ? replaceLoading(result, 'NONE') : result);
+    return withTopicVerdict(dependencies, incoming, request, async (verdict) => {
+      if (verdict !== 'allowed') return respond(VERDICT_ERRORS[verdict]);
+      lendRights(dependencies, request, incoming, false);
+      const result = await dependencies.coordinator.migration.heartbeat(toClassicRequest(request));
+      return respond(result instanceof ApiError ? replaceLoading(result, 'NONE') : result);
+    });
   };
 }
 
@@ -188,15 +217,12 @@ function toClassicRequest({
   return { groupId, memberId, instanceId: groupInstanceId, generationId };
 }
 
-/** An authorized request also supplies the rights for a pattern search that is waiting. */
 function mayRead(
-  { authorizer, visiblePatterns }: Dependencies,
+  { authorizer }: Dependencies,
   incoming: IncomingRequest,
   groupId: string,
 ): boolean {
-  if (!authorizer.allows(incoming.connection, 'READ', 'GROUP', groupId)) return false;
-  visiblePatterns?.heartbeatReceived(groupId, incoming);
-  return true;
+  return authorizer.allows(incoming.connection, 'READ', 'GROUP', groupId);
 }
 
 function respond(error: WireErrorName): { readonly errorCode: number } {

@@ -21,7 +21,7 @@ import type { ApiHandler } from '../api-handler.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { logOncePerClient } from '../log-once-per-client.ts';
-import { hideTopics, mayNameTopics } from './hidden-topics.ts';
+import { hideTopics, lendRights, mayNameTopics } from './hidden-topics.ts';
 
 type Response = ResponseInput<'StreamsGroupHeartbeat'>;
 
@@ -81,7 +81,6 @@ export function handleHeartbeat(
       mayNotCreate: hasOwnRights ? topicCreationCheck(authorizer, connection) : undefined,
     };
 
-    dependencies.visiblePatterns?.heartbeatReceived(request.groupId, incoming);
     const encode = (result: HeartbeatResponse) => toWireResponse(result, apiVersion, behaviour);
     const respond = (result: HeartbeatResponse) => {
       if (result.statuses.some(({ status }) => status === 'MISSING_INTERNAL_TOPICS')) {
@@ -97,6 +96,7 @@ export function handleHeartbeat(
     };
 
     if (request.topology === null) {
+      if (request.memberEpoch > JOIN_EPOCH) lendRights(dependencies, request, incoming, false);
       try {
         return coordinator.heartbeat(request, client).then(respond, fail);
       } catch (error) {
@@ -105,6 +105,7 @@ export function handleHeartbeat(
     }
     const rejection = checkTopics(request.topology, authorizer, incoming);
     if (rejection !== undefined) return rejection;
+    lendRights(dependencies, request, incoming, true);
     const lookups = Promise.all([
       topics.ensureKnown(requiredTopics(request.topology)),
       searchPatterns(request.topology, incoming, dependencies),

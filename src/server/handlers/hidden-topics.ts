@@ -1,4 +1,4 @@
-/** Keeps the names of topics that a member may not describe out of its heartbeat responses. */
+/** Keeps the topics that a member may not describe out of its pattern searches and responses. */
 
 import type {
   HeartbeatRequest,
@@ -18,12 +18,41 @@ const SOURCE_STATUSES: readonly StatusName[] = [
   'MISSING_SOURCE_TOPICS',
   'INCORRECTLY_PARTITIONED_TOPICS',
 ];
+/** A join gets these errors if its topology differs from the group's. Their messages say how. */
+const MISMATCH_ERRORS: readonly HeartbeatResponse['error'][] = [
+  'STREAMS_INVALID_TOPOLOGY_EPOCH',
+  'INVALID_REQUEST',
+];
 const HIDDEN_DETAIL = "The details require the DESCRIBE permission on all of the group's topics";
 
 const namesSources = ({ status }: Status) => SOURCE_STATUSES.includes(status);
+const isStale = ({ statuses }: HeartbeatResponse) =>
+  statuses.some(({ status }) => status === 'STALE_TOPOLOGY');
 
-export function mayNameTopics({ partitionsByUserEndpoint, statuses }: HeartbeatResponse): boolean {
-  return (partitionsByUserEndpoint?.length ?? 0) > 0 || statuses.some(namesSources);
+/**
+ * Lends the sender's rights to a waiting pattern search if it is a member. A group without members
+ * takes those of a joining client, which could otherwise never be admitted.
+ */
+export function lendRights(
+  { coordinator, visiblePatterns }: Pick<HandlerDependencies, 'coordinator' | 'visiblePatterns'>,
+  { groupId, memberId }: { readonly groupId: string; readonly memberId: string },
+  incoming: IncomingRequest,
+  isJoin: boolean,
+): void {
+  if (!visiblePatterns?.isWaiting(groupId)) return;
+  const members = coordinator.view(groupId)?.group.members;
+  if (members?.has(memberId) || (isJoin && members?.size === 0))
+    visiblePatterns.heartbeatReceived(groupId, incoming);
+}
+
+/** Whether a response can name topics that were not checked when the member joined. */
+export function mayNameTopics(result: HeartbeatResponse): boolean {
+  return (
+    (result.partitionsByUserEndpoint?.length ?? 0) > 0 ||
+    result.statuses.some(namesSources) ||
+    isStale(result) ||
+    MISMATCH_ERRORS.includes(result.error)
+  );
 }
 
 export async function hideTopics(
@@ -33,31 +62,25 @@ export async function hideTopics(
   dependencies: Dependencies,
 ): Promise<HeartbeatResponse> {
   const filtered = await filterEndpoints(result, request, incoming, dependencies);
-  if (
-    !result.statuses.some(namesSources) ||
-    (await seesAllMatches(request.groupId, incoming, dependencies))
-  )
-    return filtered;
+  const view = dependencies.coordinator.view(request.groupId);
+  const stored = view?.group.topology;
+  if (view === undefined || stored === undefined) return filtered;
+  const isMismatch = request.topology !== null && MISMATCH_ERRORS.includes(result.error);
+  // A stale member was checked against another topology, and patterns may have been resolved with
+  // the wider rights of another member.
+  const isRevealing = (entry: Status) =>
+    isStale(result)
+      ? namesSources(entry) || entry.status === 'MISSING_INTERNAL_TOPICS'
+      : namesSources(entry) && hasPatterns(stored);
+  if (!isMismatch && !result.statuses.some(isRevealing)) return filtered;
+  const names = mentionedTopics(effectiveTopology(view.group, view.transient) ?? stored);
+  const visible = await describableTopics(dependencies.authorizer, incoming, names);
+  if (visible?.size === names.length) return filtered;
+  if (isMismatch) return { ...filtered, errorMessage: `Cannot join the group. ${HIDDEN_DETAIL}` };
   const statuses = result.statuses.map((status) =>
-    namesSources(status) ? { ...status, detail: HIDDEN_DETAIL } : status,
+    isRevealing(status) ? { ...status, detail: HIDDEN_DETAIL } : status,
   );
   return { ...filtered, statuses };
-}
-
-/**
- * Whether the member may describe every topic that the group's patterns match. The patterns may
- * have been resolved with the wider rights of another member.
- */
-async function seesAllMatches(
-  groupId: string,
-  incoming: IncomingRequest,
-  { coordinator, authorizer }: Dependencies,
-): Promise<boolean> {
-  const view = coordinator.view(groupId);
-  const stored = view?.group.topology;
-  if (view === undefined || stored === undefined || !hasPatterns(stored)) return true;
-  const names = mentionedTopics(effectiveTopology(view.group, view.transient) ?? stored);
-  return (await describableTopics(authorizer, incoming, names))?.size === names.length;
 }
 
 async function filterEndpoints(

@@ -1,7 +1,11 @@
 import { expect } from 'chai';
 import type { ClientLink } from '../../../src/gateway/proxy/client-link.ts';
 import { ClusterAuthorizer } from '../../../src/gateway/security/cluster-authorizer.ts';
-import type { Operation, ResourceType } from '../../../src/security/authorize.ts';
+import {
+  OPERATION_CODES,
+  type Operation,
+  type ResourceType,
+} from '../../../src/security/authorize.ts';
 import { RESOURCE_TYPES } from '../../../src/server/handlers/config-resources.ts';
 import { NO_VERSIONS } from '../../../src/upstream/broker-versions.ts';
 import type { ApiName } from '../../../src/wire/apis.ts';
@@ -43,7 +47,15 @@ function setUp(isApacheKafka = false) {
       ? authorizer.allows(request.connection, operation, type, 'g')
       : outcome;
   }
-  return { clock, broker, log, check, admits: () => authorizer.admitsMember(request, 'g') };
+  return {
+    clock,
+    broker,
+    log,
+    authorizer,
+    request,
+    check,
+    admits: () => authorizer.admitsMember(request, 'g'),
+  };
 }
 
 describe('ClusterAuthorizer', () => {
@@ -75,6 +87,46 @@ describe('ClusterAuthorizer', () => {
     await clock.advance(5 * CACHE_MS);
     expect([admits(), await join]).to.deep.equal([true, 'unanswered']);
     expect(log.texts('warn')).to.deep.equal(['Cannot authorize a request']);
+  });
+
+  it("renews a member's topic rights in one background probe, and notices a revocation", async () => {
+    const { clock, broker, authorizer, request } = setUp();
+    const rights = ['a', 'b'].map(
+      (name) => ({ operation: 'DESCRIBE', type: 'TOPIC', name }) as const,
+    );
+    const respondWith = (errorCode: number) => () => ({
+      topics: [
+        { name: 'a', ...ALLOWED },
+        { name: 'b', errorCode },
+      ],
+    });
+    broker.respond = respondWith(ERROR_CODES.NONE);
+    await authorizer.fetch(request, rights);
+    broker.respond = respondWith(ERROR_CODES.TOPIC_AUTHORIZATION_FAILED);
+    await clock.advance(CACHE_MS);
+    expect(authorizer.admits(request, rights)).to.equal(true);
+    await clock.settle();
+    expect([broker.probes, authorizer.admits(request, rights)]).to.deep.equal([2, false]);
+  });
+
+  it("takes a group's operations from its coordinator, and otherwise probes each", async () => {
+    for (const [errorCode, probes, mayDelete] of [
+      [ERROR_CODES.NONE, 1, false],
+      [ERROR_CODES.NOT_COORDINATOR, 5, true],
+    ] as const) {
+      const { broker, authorizer, request } = setUp();
+      const authorizedOperations = (1 << OPERATION_CODES.READ) | (1 << OPERATION_CODES.DESCRIBE);
+      const groups = [{ groupId: 'g', errorCode, authorizedOperations }];
+      broker.respond = () => ({ ...ALLOWED, groups, results: [ALLOWED], responses: [ALLOWED] });
+      expect(await authorizer.fetchOperations(request, ['g'])).to.equal('decided');
+      const allows = (operation: Operation) =>
+        authorizer.allows(request.connection, operation, 'GROUP', 'g');
+      expect([broker.probes, allows('READ'), allows('DELETE')]).to.deep.equal([
+        probes,
+        true,
+        mayDelete,
+      ]);
+    }
   });
 
   it('probes every deletion (SEC-5)', async () => {

@@ -10,6 +10,7 @@ import { type ApiName, apis, type RequestInput } from '../../../src/wire/apis.ts
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../../support/gateway/fake-security.ts';
+import { classicJoin } from '../../support/migration/scripted-members.ts';
 import { skipWithoutRe2 } from '../../support/re2.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 import { plainLogin } from '../../support/security/plain-login.ts';
@@ -34,8 +35,8 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
   let security: FakeSecurity;
   let gateway: RunningCoordinator;
 
-  async function connect(user?: string): Promise<WireClient> {
-    const client = await WireClient.connect(gateway.address.port);
+  async function connect(user?: string, port = gateway.address.port): Promise<WireClient> {
+    const client = await WireClient.connect(port);
     clients.push(client);
     return user === undefined ? client : plainLogin(client, user);
   }
@@ -75,6 +76,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
     for (const client of clients.splice(0)) client.destroy();
     Object.assign(security, { denied: undefined, forcedError: undefined, sessionLifetimeMs: 0 });
     security.requests.length = 0;
+    security.denials.length = 0;
     expect(security.violations.splice(0)).to.deep.equal([]);
     expect(log.texts('error')).to.deep.equal([]);
     expect(JSON.stringify(log.lines)).not.to.include('-secret');
@@ -380,6 +382,82 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       });
       Object.assign(security, { denied: undefined, forcedError: undefined });
       expect(await partitions()).to.deep.equal([{ topic: 'in', partitions: [0] }]);
+    });
+
+    it('admits a classic member only with the topic rights that a streams member needs', async () => {
+      const subtopology = { ...READS_IN, stateChangelogTopics: [{ name: 'mixed-log' }] };
+      await call(await connect('owner'), HEARTBEAT, joinRequest('mixed', 'm', subtopology));
+      const client = await connect('alice');
+      const join = async () =>
+        errorsOf(
+          'JoinGroup',
+          await call(client, 'JoinGroup', { groupId: 'mixed', memberId: 'c', ...classicJoin() }),
+        );
+      security.denied = /alice DESCRIBE TOPIC mixed-log/;
+      expect(await join()).to.deep.equal(['TOPIC_AUTHORIZATION_FAILED']);
+      expect(gateway.coordinator.view('mixed')?.group.members.size).to.equal(1);
+      security.denied = undefined;
+      expect(await join()).to.deep.equal([]);
+    });
+
+    it("does not tell a client how its topology differs from a group's hidden topics", async () => {
+      security.denied = /alice DESCRIBE TOPIC in$/;
+      const request = joinRequest('g', 'm', { sourceTopics: ['other'] });
+      const messageFor = async (user: string) =>
+        (await call(await connect(user), HEARTBEAT, request)).errorMessage;
+      expect(await messageFor('bob')).to.match(/differs.*\bin\b/);
+      expect(await messageFor('alice')).to.match(/^Cannot join the group. The details require/);
+    });
+
+    it('does not name the missing topics of a newer topology to a stale member', async () => {
+      security.denied = /alice DESCRIBE TOPIC secret/;
+      const alice = await connect('alice');
+      const { memberEpoch } = await call(alice, HEARTBEAT, joinRequest('updated', 'a', READS_IN));
+      const join = joinRequest('updated', 'b', { sourceTopics: ['secret'] });
+      const update = { ...join, topology: { ...join.topology, epoch: 1 } };
+      const updated = await call(await connect('bob'), HEARTBEAT, update);
+      expect(JSON.stringify(updated.status)).to.include('secret');
+      const stale = await call(alice, HEARTBEAT, {
+        groupId: 'updated',
+        memberId: 'a',
+        memberEpoch,
+      });
+      expect(JSON.stringify(stale.status)).to.include('DESCRIBE').and.not.to.include('secret');
+    });
+
+    it('lists groups without making the broker log a denial for each', async () => {
+      await call(await connect('owner'), HEARTBEAT, joinRequest('shown', 'm', READS_IN));
+      security.denied = /alice \w+ (CLUSTER|GROUP (?!shown))/;
+      const bootstrap = await connect('alice');
+      const { brokers } = await call(bootstrap, 'Metadata', { topics: [] });
+      const broker = await connect('alice', brokers[0]?.port);
+      for (const [client, body] of [
+        [broker, {}],
+        [broker, { typesFilter: ['streams'] }],
+        [bootstrap, {}],
+      ] as const) {
+        const { groups } = await call(client, 'ListGroups', body);
+        expect(groups.map(({ groupId, groupType }) => [groupId, groupType])).to.deep.equal([
+          ['shown', 'streams'],
+        ]);
+        expect(security.denials.splice(0)).to.deep.equal(
+          client === bootstrap ? ['alice DESCRIBE CLUSTER'] : [],
+        );
+      }
+    });
+
+    it('probes no topic and no other operation once the group is denied', async () => {
+      security.denied = /alice/;
+      const client = await connect('alice');
+      await call(client, HEARTBEAT, requests.StreamsGroupHeartbeat);
+      await call(client, 'OffsetCommit', requests.OffsetCommit);
+      await call(client, 'StreamsGroupDescribe', {
+        groupIds: ['g'],
+        includeAuthorizedOperations: true,
+      });
+      expect(security.denials).to.deep.equal(
+        ['READ', 'READ', 'DESCRIBE'].map((operation) => `alice ${operation} GROUP g`),
+      );
     });
 
     const pattern = { sourceTopicRegex: ['p-.*'] };

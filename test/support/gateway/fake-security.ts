@@ -37,6 +37,8 @@ export class FakeSecurity {
   sessionLifetimeMs = 0;
   /** Every request after authentication, in the form `alice Heartbeat`. */
   readonly requests: string[] = [];
+  /** The denials that a broker would log. It filters a listing without logging any. */
+  readonly denials: string[] = [];
   /** The requests that arrived before or during a SASL exchange. */
   readonly violations: string[] = [];
   readonly #logins = new WeakMap<ClientConnection, { mechanism: string; user?: string }>();
@@ -86,7 +88,9 @@ export class FakeSecurity {
   async #authorize(user: string, request: IncomingRequest, next: Handler) {
     const check = (right: string, denial: number): number => {
       if (user !== 'headgate' && this.forcedError !== undefined) return this.forcedError;
-      return this.denied?.test(`${user} ${right}`) ? denial : NONE;
+      if (!this.denied?.test(`${user} ${right}`)) return NONE;
+      this.denials.push(`${user} ${right}`);
+      return denial;
     };
     const onGroup = (operation: string, id: string) =>
       check(`${operation} GROUP ${id}`, GROUP_AUTHORIZATION_FAILED);
@@ -134,8 +138,17 @@ export class FakeSecurity {
         }));
         return reply(api, request, { ...response, topics });
       }
+      case 'ListGroups': {
+        const response = await respondLocally(next, api, request, decodeBody(api, request));
+        const isDenied = (right: string) => this.denied?.test(`${user} DESCRIBE ${right}`);
+        const groups = response.groups.filter(
+          ({ groupId }) => !isDenied('CLUSTER') || !isDenied(`GROUP ${groupId}`),
+        );
+        return reply(api, request, { ...response, groups });
+      }
       case 'DescribeCluster':
         return reply(api, request, {
+          errorCode: user === 'headgate' ? NONE : (this.forcedError ?? NONE),
           clusterAuthorizedOperations:
             onCluster('DESCRIBE') === NONE ? 1 << OPERATION_CODES.DESCRIBE : 0,
         });
