@@ -8,7 +8,8 @@ import {
   ClientConnection,
   formatAddress,
 } from '../../../src/client/connection.ts';
-import { clientSecurityOf } from '../../../src/config/client-properties.ts';
+import { clientSecurityOf, loadClientProperties } from '../../../src/config/client-properties.ts';
+import { OPERATION_CODES } from '../../../src/security/authorize.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { Deployment, KEYS, PARTITIONS } from '../../support/kafka/deployment.ts';
@@ -26,7 +27,17 @@ import { joinRequest } from '../../support/security/sample-requests.ts';
 import { createTopics } from '../../support/server/open-coordinator.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { OWN_CREDENTIALS_SETTINGS, ownCredentialsCases } from './own-credentials.ts';
-import { ACL_SETS, collectVerdicts, standaloneVerdicts, TOPIC, type Verdicts } from './verdicts.ts';
+import { startRelayingInstances } from './relayed-verdicts.ts';
+import {
+  ACL_SETS,
+  classicJoinVerdicts,
+  collectVerdicts,
+  joinAsClassic,
+  keepOccupied,
+  standaloneVerdicts,
+  TOPIC,
+  type Verdicts,
+} from './verdicts.ts';
 
 const IS_EXTENDED = process.env['TEST_EXTENDED'] === '1';
 /** Longer than the default session timeout of a group member. */
@@ -50,6 +61,7 @@ const EXACTLY_ONCE = {
 };
 /** Kafka 3.9 has no config ACLs on groups, and no share groups. */
 const NOT_IN_KAFKA_3 = /Configs$|operations$|Share/;
+const NOT_A_JOIN = / (?!StreamsGroupHeartbeat$)/;
 
 /** The verdicts of Kafka's own streams coordinator, which older releases lack. */
 let reference: Verdicts = {};
@@ -178,7 +190,63 @@ for (const version of VERSIONS) {
       it('gives the same verdicts in standalone mode', async () => {
         expect(differences(await standaloneVerdicts(), /TxnOffsetCommit/)).to.deep.equal([]);
       });
+
+      it('gives the same verdicts on requests that are relayed to an owner with or without SASL', async () => {
+        const stops: (() => unknown)[] = [];
+        try {
+          const { address: receiver, groupIds } = await startRelayingInstances(cluster, stops);
+          const login = (user: string) => connect(user, receiver);
+          const found = await Promise.all(
+            groupIds.map(async (groupId) => [
+              ...differences(await collectVerdicts(groupId, login), undefined),
+              ...differences(await classicJoinVerdicts(groupId, login), NOT_A_JOIN),
+            ]),
+          );
+          expect(found).to.deep.equal([[], []]);
+        } finally {
+          for (const stop of stops) await stop();
+        }
+      });
     }
+
+    it('gives a classic join the verdict of a streams join', async () => {
+      const actual = await classicJoinVerdicts('acl-classic', connect);
+      expect(differences(actual, NOT_A_JOIN)).to.deep.equal([]);
+    });
+
+    it('stops a classic member whose topic right is revoked', async () => {
+      const groupId = 'acl-revoked';
+      await cluster.addAcls('revoked', ACL_SETS['readBoth'] ?? []);
+      await keepOccupied(await connect('admin'), groupId);
+      const { memberId, generationId } = await joinAsClassic(await connect('revoked'), groupId);
+      // A new connection has no cached permission.
+      const sync = async () =>
+        (await (await connect('revoked')).request('SyncGroup', { groupId, memberId, generationId }))
+          .errorCode;
+      expect(await sync()).to.equal(ERROR_CODES.NONE);
+      await cluster.addAcls('revoked', [['ALL', 'TOPIC', TOPIC, 'DENY']]);
+      expect(await sync()).to.equal(ERROR_CODES.REBALANCE_IN_PROGRESS);
+      expect(await joinAsClassic(await connect('revoked'), groupId)).to.include({
+        error: 'TOPIC_AUTHORIZATION_FAILED',
+      });
+    });
+
+    it("lists and describes groups without a denial in the broker's log", async () => {
+      await cluster.addAcls('monitor', ACL_SETS['describeBoth'] ?? []);
+      const { brokers } = await (await connect('admin')).request('Metadata', { topics: [] });
+      const monitor = await connect('monitor', brokers[0]);
+      const { groups } = await monitor.request('ListGroups', { typesFilter: ['streams'] });
+      const groupIds = groups.map(({ groupId }) => groupId);
+      expect(groupIds).to.include('acl-classic').and.not.to.include('app');
+      const described = await monitor.request('StreamsGroupDescribe', {
+        groupIds: ['acl-classic'],
+        includeAuthorizedOperations: true,
+      });
+      expect(described.groups[0]?.authorizedOperations).to.equal(1 << OPERATION_CODES.DESCRIBE);
+      expect(readFileSync(join(cluster.directory, '1/broker.log'), 'utf8'))
+        .to.include('User:nothing is Denied')
+        .and.not.to.include('User:monitor is Denied');
+    });
 
     it("applies each user's rights to Kafka's tools (SEC-8)", async () => {
       const describeGroup = [
@@ -409,6 +477,57 @@ for (const version of VERSIONS) {
       expect(
         [...markers, '-secret', tokenHeader, keyLine].filter((part) => text.includes(part)),
       ).to.deep.equal(markers);
+    });
+  });
+}
+
+if (IS_EXTENDED) {
+  describe('a secured gateway in front of several brokers', function () {
+    this.timeout(180_000);
+    const cleanups: (() => unknown)[] = [];
+    after(async () => {
+      for (const cleanup of cleanups.reverse()) await cleanup();
+    });
+
+    it('lists each group that a user may describe on exactly one broker', async function () {
+      if (oracleSkipReason() !== undefined) this.skip();
+      const cluster = await startSecureCluster(KAFKA_VERSION, {}, 2);
+      cleanups.push(() => cluster.stop());
+      await cluster.addAcls('headgate', GATEWAY_ACLS);
+      await cluster.addAcls('bob', [['DESCRIBE', 'GROUP', 'shown-*']]);
+      const folder = join(cluster.directory, 'gateway');
+      const gateway = HeadgateProcess.serveWithDefaults(folder, ...cluster.gatewayFlags);
+      cleanups.push(() => gateway.kill('SIGKILL'));
+      const address = await gateway.ready();
+      async function connect(user: string, target = address) {
+        const { security } = loadClientProperties({ file: cluster.clientConfig(user) });
+        const connection = await ClientConnection.open(target, { clientId: 'test', security });
+        cleanups.push(() => connection.close());
+        return connection;
+      }
+      const admin = await connect('admin');
+      await createTopics(admin, { [TOPIC]: 1 });
+      const { brokers } = await admin.request('Metadata', { topics: [] });
+      const shown = Array.from({ length: 8 }, (_, index) => `shown-${index}`);
+      for (const groupId of [...shown, 'hidden']) {
+        const coordinator = await waitFor('the coordinator', async () =>
+          (
+            await admin.request('FindCoordinator', { coordinatorKeys: [groupId] })
+          ).coordinators.find(({ errorCode }) => errorCode === ERROR_CODES.NONE),
+        );
+        await keepOccupied(await connect('admin', coordinator), groupId);
+      }
+      const listed: string[] = [];
+      for (const broker of brokers) {
+        const { groups } = await (await connect('bob', broker)).request('ListGroups', {});
+        listed.push(...groups.map(({ groupId, groupType }) => `${groupId} ${groupType}`));
+        const log = readFileSync(join(cluster.directory, `${broker.nodeId}/broker.log`), 'utf8');
+        expect([groups.length > 0, log.includes('User:bob is Denied')]).to.deep.equal([
+          true,
+          false,
+        ]);
+      }
+      expect(listed.sort()).to.deep.equal(shown.map((groupId) => `${groupId} streams`));
     });
   });
 }

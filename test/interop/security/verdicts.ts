@@ -5,7 +5,10 @@ import { type Authorizer, CLUSTER_RESOURCE } from '../../../src/security/authori
 import type { ProtectedApi } from '../../../src/security/required-rights.ts';
 import { parseAcls } from '../../../src/security/standalone/acl-file.ts';
 import { AclTable } from '../../../src/security/standalone/acl-table.ts';
+import { encodeSubscription } from '../../../src/wire/classic-streams/subscription.ts';
+import { errorName } from '../../../src/wire/errors.ts';
 import type { Acl } from '../../support/kafka/acls.ts';
+import { subscriptionOf } from '../../support/machines/classic-requests.ts';
 import {
   errorsOf,
   joinRequest,
@@ -77,6 +80,45 @@ export async function collectVerdicts(
   return verdicts;
 }
 
+/** Joins a streams group as a classic Streams client would, retrying where it would. */
+export function joinAsClassic(connection: ClientConnection, groupId: string) {
+  const metadata = encodeSubscription(subscriptionOf({ topics: [TOPIC] }));
+  const request = {
+    groupId,
+    memberId: '',
+    sessionTimeoutMs: 45_000,
+    protocolType: 'consumer',
+    protocols: [{ name: 'stream', metadata }],
+  };
+  return waitFor('a classic join', async () => {
+    const response = await connection.request('JoinGroup', request);
+    const error = errorName(response.errorCode);
+    if (error === 'MEMBER_ID_REQUIRED') request.memberId = response.memberId;
+    return /MEMBER_ID_REQUIRED|COORDINATOR/.test(error) ? undefined : { ...response, error };
+  });
+}
+
+/**
+ * Collects each user's verdict on a classic join. Kafka admits no classic member to a streams group,
+ * so the keys are those of a streams join, which must have the same verdict.
+ */
+export async function classicJoinVerdicts(
+  groupId: string,
+  connect: (user: string) => Promise<ClientConnection>,
+): Promise<Verdicts> {
+  const verdicts: Verdicts = {};
+  for (const user of Object.keys(ACL_SETS)) {
+    await keepOccupied(await connect('admin'), groupId);
+    const connection = await connect(user);
+    const { error, memberId } = await joinAsClassic(connection, groupId);
+    verdicts[`${user} StreamsGroupHeartbeat`] = error === 'NONE' ? 'allowed' : error;
+    if (error === 'NONE')
+      await connection.request('LeaveGroup', { groupId, members: [{ memberId }] });
+    connection.close();
+  }
+  return verdicts;
+}
+
 /** Collects the verdicts of a standalone coordinator that has the same ACLs in its own format. */
 export async function standaloneVerdicts(): Promise<Verdicts> {
   const lines = Object.entries(ACL_SETS).flatMap(([user, acls]) =>
@@ -111,7 +153,7 @@ export async function standaloneVerdicts(): Promise<Verdicts> {
   }
 }
 
-async function keepOccupied(admin: ClientConnection, groupId: string): Promise<void> {
+export async function keepOccupied(admin: ClientConnection, groupId: string): Promise<void> {
   const join = joinRequest(groupId, 'resident', { sourceTopics: [TOPIC] });
   await waitFor(`a member to join ${groupId}`, async () => {
     await admin.request('FindCoordinator', { coordinatorKeys: [groupId] });
