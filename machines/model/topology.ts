@@ -86,4 +86,8 @@ export type ConfiguredTopology = {
   readonly subtopologies: readonly ConfiguredSubtopology[];
   /** The topics to create. Empty unless the status is MISSING_INTERNAL_TOPICS. */
   readonly missingInternalTopics: readonly CreatableTopic[];
+  /** The repartition topics for which Kafka's classic assignor may derive another count, if any. */
+  readonly ambiguousTopics?: readonly string[];
+  /** A violation of copartitioning in the existing topics with which Kafka also runs, if any. */
+  readonly toleratedMismatch?: string;
 };

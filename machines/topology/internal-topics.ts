@@ -16,7 +16,8 @@ import type {
   Topology,
   TopologyProblem,
 } from '../model/topology.ts';
-import { copartitionedTopics, readersOf, requiredTopics } from './topology.ts';
+import { RepartitionPlan } from './repartition-plan.ts';
+import { requiredTopics } from './topology.ts';
 
 /**
  * Hashes the metadata of the required topics that exist, or returns 0 if none do. The topology must
@@ -63,17 +64,19 @@ export function configureTopology(
     return notReady(incorrectlyPartitioned(detail));
   }
 
-  const plan = new PartitionPlan(ordered, topics, behaviour);
-  plan.inferRepartitionCounts();
-  const mismatch = plan.alignCopartitioned();
-  if (mismatch !== undefined) return notReady(mismatch);
+  const repartitions = new RepartitionPlan(ordered, topics, behaviour);
+  const mismatch = repartitions.decide();
+  if (mismatch !== undefined) return notReady(incorrectlyPartitioned(mismatch));
 
-  const widths = ordered.map((subtopology) => plan.widthOf(subtopology));
+  const widths = ordered.map((subtopology) => taskCountOf(subtopology, repartitions));
+  const plan = new PartitionPlan(ordered, topics, repartitions);
   plan.inferChangelogCounts(widths);
   const wrongCount = plan.findWrongPartitionCount();
   if (wrongCount !== undefined) return notReady(wrongCount);
 
   const missing = plan.missingTopics();
+  const { toleratedMismatch } = repartitions;
+  const ambiguousTopics = repartitions.ambiguousTopics();
   return {
     ...base,
     problem: missing.length === 0 ? undefined : missingInternalTopics(missing),
@@ -81,7 +84,18 @@ export function configureTopology(
       plan.configureSubtopology(subtopology, widths[index] ?? 0),
     ),
     missingInternalTopics: missing,
+    ...(ambiguousTopics.length > 0 && { ambiguousTopics }),
+    ...(toleratedMismatch !== undefined && { toleratedMismatch }),
   };
+}
+
+function taskCountOf(subtopology: Subtopology, repartitions: RepartitionPlan): number {
+  const width = repartitions.widthOf(subtopology);
+  if (width > 0) return width;
+  throw new ApiError(
+    'STREAMS_INVALID_TOPOLOGY',
+    `Cannot count tasks of subtopology "${subtopology.subtopologyId}": it has no input topics`,
+  );
 }
 
 /** Reports missing source topics and unmatched patterns, with any pattern resolution error. */
@@ -113,89 +127,31 @@ function incorrectlyPartitioned(detail: string): TopologyProblem {
   return { status: 'INCORRECTLY_PARTITIONED_TOPICS', detail };
 }
 
-/**
- * The working state of one {@link configureTopology} call. The width of a subtopology is the
- * largest partition count among its input topics.
- */
+/** The partition counts that the internal topics must have, and how the cluster differs from them. */
 class PartitionPlan {
   /** Sorted by id. */
   readonly #subtopologies: readonly Subtopology[];
   readonly #topics: TopicsView;
-  readonly #behaviour: Behaviour;
-  /** Repartition topic counts set by the topology. Validation ensures that all readers agree. */
-  readonly #fixedCounts = new Map<string, number>();
-  #globalFixedCountCache: { readonly count: number | TopologyProblem | undefined } | undefined;
   /** The partition counts computed so far: repartition topics first, then changelogs. */
-  readonly #counts: Map<string, number>;
+  readonly #counts = new Map<string, number>();
   readonly #repartitionTopics = new Map<string, TopicInfo>();
   readonly #changelogTopics = new Map<string, TopicInfo>();
 
-  constructor(subtopologies: readonly Subtopology[], topics: TopicsView, behaviour: Behaviour) {
+  constructor(
+    subtopologies: readonly Subtopology[],
+    topics: TopicsView,
+    repartitions: RepartitionPlan,
+  ) {
     this.#subtopologies = subtopologies;
     this.#topics = topics;
-    this.#behaviour = behaviour;
     for (const subtopology of subtopologies) {
       for (const topic of subtopology.repartitionSourceTopics) {
         this.#repartitionTopics.set(topic.name, topic);
-        if (topic.partitions > 0) this.#fixedCounts.set(topic.name, topic.partitions);
+        this.#counts.set(topic.name, repartitions.countOf(topic.name) ?? 0);
       }
       for (const topic of subtopology.stateChangelogTopics)
         this.#changelogTopics.set(topic.name, topic);
     }
-    this.#counts = new Map(this.#fixedCounts);
-  }
-
-  /**
-   * Gives each repartition topic without a fixed count the width of its widest writer. Widths are
-   * propagated downstream in descending order, so the first count that a topic receives is final.
-   */
-  inferRepartitionCounts(): void {
-    const readers = readersOf(this.#subtopologies);
-    const widestFirst = this.#subtopologies
-      .map((subtopology) => ({ subtopology, width: this.#knownWidth(subtopology) }))
-      .filter(({ width }) => width > 0)
-      .sort((a, b) => b.width - a.width);
-    const visited = new Set<Subtopology>();
-    for (const { subtopology: source, width } of widestFirst) {
-      const stack = [source];
-      for (let subtopology = stack.pop(); subtopology !== undefined; subtopology = stack.pop()) {
-        if (visited.has(subtopology)) continue;
-        visited.add(subtopology);
-        for (const name of subtopology.repartitionSinkTopics) {
-          if (this.#counts.has(name)) continue;
-          this.#counts.set(name, width);
-          stack.push(...(readers.get(name) ?? []));
-        }
-      }
-    }
-    const unsized = [...this.#repartitionTopics.keys()].filter((name) => !this.#counts.has(name));
-    if (unsized.length === 0) return;
-    throw new ApiError(
-      'STREAMS_INVALID_TOPOLOGY',
-      'Cannot determine the partition count of these repartition topics: ' +
-        truncateList(unsized.sort(byCodeUnits)),
-    );
-  }
-
-  /** Gives the topics in each copartition group the same count, or returns the first mismatch. */
-  alignCopartitioned(): TopologyProblem | undefined {
-    for (const subtopology of this.#subtopologies) {
-      for (const group of subtopology.copartitionGroups) {
-        const problem = this.#align(copartitionedTopics(subtopology, group));
-        if (problem !== undefined) return problem;
-      }
-    }
-    return undefined;
-  }
-
-  /** Returns the subtopology's width, which is also its task count. */
-  widthOf(subtopology: Subtopology): number {
-    const width = maxCount(inputTopics(subtopology), (name) => this.#countOf(name));
-    if (width > 0) return width;
-    throw new ApiError(
-      'STREAMS_INVALID_TOPOLOGY',
-      `Cannot count tasks of subtopology "${subtopology.subtopologyId}": it has no input topics`,
-    );
   }
 
   /** Gives each changelog one partition per task. A shared changelog gets the largest count. */
@@ -263,92 +219,4 @@ class PartitionPlan {
       }))
       .sort((a, b) => byCodeUnits(a.name, b.name));
   }
-
-  /** Returns the actual partition count if the topic exists, and otherwise the computed one. */
-  #countOf(name: string): number | undefined {
-    return this.#topics.topic(name)?.partitionCount ?? this.#counts.get(name);
-  }
-
-  /** Returns the subtopology's width from the counts known so far, or 0 if none is known. */
-  #knownWidth({ sourceTopics, repartitionSourceTopics }: Subtopology): number {
-    const sourceWidth = maxCount(sourceTopics, (name) => this.#topics.topic(name)?.partitionCount);
-    const repartitionWidth = maxCount(repartitionSourceTopics, ({ name }) =>
-      this.#counts.get(name),
-    );
-    return Math.max(sourceWidth, repartitionWidth);
-  }
-
-  #align(names: readonly string[]): TopologyProblem | undefined {
-    const internal = names.filter((name) => this.#repartitionTopics.has(name));
-    const required = this.#requiredCount(names, internal);
-    if (typeof required !== 'number') return required;
-    for (const name of internal) {
-      const fixed = this.#fixedCounts.get(name);
-      if (fixed !== undefined && fixed !== required) {
-        return incorrectlyPartitioned(
-          `Repartition topic ${name} is configured with ${fixed} partitions, ` +
-            `but its copartition group requires ${required}`,
-        );
-      }
-      this.#counts.set(name, required);
-    }
-    return undefined;
-  }
-
-  /**
-   * Returns the partition count that a copartition group requires: that of its external topics if
-   * it has any, otherwise the fixed count if there is one, otherwise its largest count.
-   */
-  #requiredCount(names: readonly string[], internal: readonly string[]): number | TopologyProblem {
-    const external = names.filter((name) => !this.#repartitionTopics.has(name));
-    if (external.length > 0) return this.#commonCount(external, (name) => this.#countOf(name));
-    const fixed = this.#behaviour.fixedCountsPerCopartitionGroup
-      ? this.#fixedCount(internal)
-      : this.#globalFixedCount();
-    if (fixed !== undefined) return fixed;
-    return maxCount(internal, (name) => this.#countOf(name));
-  }
-
-  /** Returns the common fixed count of the topics, or undefined if none has a fixed count. */
-  #fixedCount(names: Iterable<string>): number | TopologyProblem | undefined {
-    const fixed = [...names].filter((name) => this.#fixedCounts.has(name)).sort(byCodeUnits);
-    if (fixed.length === 0) return undefined;
-    return this.#commonCount(fixed, (name) => this.#fixedCounts.get(name));
-  }
-
-  /** Applies {@link #fixedCount} to the whole topology and caches the result. */
-  #globalFixedCount(): number | TopologyProblem | undefined {
-    this.#globalFixedCountCache ??= { count: this.#fixedCount(this.#fixedCounts.keys()) };
-    return this.#globalFixedCountCache.count;
-  }
-
-  #commonCount(
-    names: readonly string[],
-    countOf: (name: string) => number | undefined,
-  ): number | TopologyProblem {
-    const counts = names.map((name) => countOf(name) ?? 0);
-    const first = counts[0] ?? 0;
-    if (counts.every((count) => count === first)) return first;
-    const pairs = names.map((name, index) => `${name}=${counts[index]}`);
-    return incorrectlyPartitioned(
-      `Copartitioned topics have different partition counts: ${pairs.join(', ')}`,
-    );
-  }
-}
-
-/**
- * Returns the largest known count, or 0. Spreading the counts into `Math.max` could exceed the
- * engine's argument limit.
- */
-function maxCount<T>(topics: readonly T[], countOf: (topic: T) => number | undefined): number {
-  let max = 0;
-  for (const topic of topics) max = Math.max(max, countOf(topic) ?? 0);
-  return max;
-}
-
-function inputTopics(subtopology: Subtopology): readonly string[] {
-  return [
-    ...subtopology.sourceTopics,
-    ...subtopology.repartitionSourceTopics.map((topic) => topic.name),
-  ];
 }

@@ -1,0 +1,149 @@
+import { expect } from 'chai';
+import { resolveBehaviour } from '../../machines/model/profile.ts';
+import type { ConfiguredTopology, Topology } from '../../machines/model/topology.ts';
+import { configureTopology } from '../../machines/topology/internal-topics.ts';
+import { copartitionedTopics, validateTopology } from '../../machines/topology/topology.ts';
+import { topicsOf } from '../support/machines/topology-samples.ts';
+import { oracleScript, oracleSkipReason, run } from '../support/oracle.ts';
+import { isReplay, seeds } from '../support/seeds.ts';
+
+const SEEDS = seeds(500);
+const KIP = resolveBehaviour('kip');
+const KAFKA = resolveBehaviour('kafka');
+
+type Counts = Readonly<Record<string, number>>;
+/** A line of `RandomTopologies.java`. */
+type Sample = {
+  readonly seed: number;
+  readonly steps: readonly string[];
+  readonly sources: Counts;
+  readonly topology: Topology;
+  readonly classic: Counts | null;
+  readonly broker: Counts | null;
+};
+
+const label = ({ seed, steps, sources }: Sample): string =>
+  `seed ${seed}: ${steps.join(' ')} ${JSON.stringify(sources)}`;
+
+const configure = (sample: Sample, existing: Counts, behaviour = KIP): ConfiguredTopology =>
+  configureTopology(sample.topology, topicsOf({ ...sample.sources, ...existing }), behaviour);
+
+const toCreate = ({ missingInternalTopics }: ConfiguredTopology): Counts =>
+  Object.fromEntries(missingInternalTopics.map(({ name, partitions }) => [name, partitions]));
+
+/** Checks explicit counts, copartitioning and changelog sizes, independently of Headgate's sizing. */
+function isValid({ topology, sources }: Sample, internal: Counts): boolean {
+  const countOf = (name: string): number => internal[name] ?? sources[name] ?? Number.NaN;
+  return topology.subtopologies.every((subtopology) => {
+    const { sourceTopics, repartitionSourceTopics, stateChangelogTopics } = subtopology;
+    const inputs = [...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)];
+    const tasks = Math.max(...inputs.map(countOf));
+    return (
+      repartitionSourceTopics.every(({ name, partitions }) =>
+        [0, countOf(name)].includes(partitions),
+      ) &&
+      stateChangelogTopics.every(({ name }) => countOf(name) === tasks) &&
+      subtopology.copartitionGroups.every(
+        (group) => new Set(copartitionedTopics(subtopology, group).map(countOf)).size <= 1,
+      )
+    );
+  });
+}
+
+/** Returns all topics, each half, each kind, and the subsets that lack or have only one repartition topic. */
+function subsetsOf(counts: Counts): readonly Counts[] {
+  const entries = Object.entries(counts);
+  const filters: ((name: string, index: number) => boolean)[] = [
+    () => true,
+    ...[0, 1].map((half) => (_: string, index: number) => index % 2 === half),
+    ...[true, false].map((kind) => (name: string) => name.endsWith('-changelog') === kind),
+    ...entries
+      .filter(([name]) => !name.endsWith('-changelog'))
+      .flatMap(([one]) => [(name: string) => name === one, (name: string) => name !== one]),
+  ];
+  return filters
+    .map((keeps) => entries.filter(([name], index) => keeps(name, index)))
+    .filter(({ length }) => length > 0)
+    .map((subset) => Object.fromEntries(subset));
+}
+
+describe("random DSL topologies that Kafka's own classes have sized", function () {
+  this.timeout(600_000);
+  let samples: readonly Sample[];
+
+  before(async function () {
+    const skipReason = oracleSkipReason();
+    if (skipReason !== undefined) {
+      console.log(`      skipped: ${skipReason}`);
+      this.skip();
+    }
+    const args = [oracleScript, 'tool', 'RandomTopologies', `${SEEDS[0]}`, `${SEEDS.length}`];
+    const { code, output } = await run('bash', args, { timeoutMs: 580_000 });
+    expect(code, output.slice(-3_000)).to.equal(0);
+    samples = output.split('\n').flatMap((line) => (line.startsWith('{') ? JSON.parse(line) : []));
+    expect(samples).to.have.length.above(0.95 * SEEDS.length);
+  });
+
+  it('pass validation', () => {
+    for (const sample of samples)
+      expect(() => validateTopology(sample.topology, KIP), label(sample)).not.to.throw();
+  });
+
+  for (const creator of ['classic', 'broker'] as const) {
+    it(`keep the topics that the ${creator} sizing created, and get those that are missing`, () => {
+      let sizedDifferently = 0;
+      for (const sample of samples) {
+        const created = sample[creator];
+        if (created === null || !isValid(sample, created)) continue;
+        const own = toCreate(configure(sample, {}));
+        if (Object.keys(created).some((name) => own[name] !== created[name])) sizedDifferently++;
+        expect(configure(sample, created, KAFKA).problem, label(sample)).to.equal(undefined);
+        const behaviour = sample.seed % 2 === 0 ? KIP : KAFKA;
+        for (const existing of subsetsOf(created)) {
+          const context = `${label(sample)} with ${JSON.stringify(existing)}`;
+          const all = { ...existing, ...toCreate(configure(sample, existing, behaviour)) };
+          expect(configure(sample, all, behaviour).problem, context).to.equal(undefined);
+          expect(isValid(sample, all), context).to.equal(true);
+        }
+      }
+      if (!isReplay) expect(sizedDifferently).to.be.greaterThan(SEEDS.length / 100);
+    });
+  }
+
+  it("are ready with any topics that Kafka's coordinator created", () => {
+    for (const sample of samples) {
+      if (sample.broker === null) continue;
+      expect(configure(sample, sample.broker).problem, label(sample)).to.equal(undefined);
+    }
+  });
+
+  it('are ready without a warning only with valid counts', () => {
+    for (const sample of samples) {
+      const created = sample.classic ?? toCreate(configure(sample, {}));
+      const changed = Object.entries(created).map(([name, n]) => ({ ...created, [name]: n + 1 }));
+      for (const existing of [created, ...changed]) {
+        const { problem, toleratedMismatch } = configure(sample, existing);
+        const isReady = problem === undefined && toleratedMismatch === undefined;
+        expect(isReady && !isValid(sample, existing), label(sample)).to.equal(false);
+      }
+    }
+  });
+
+  it('get the counts that Kafka expects, unless they are reported as ambiguous', () => {
+    let compared = 0;
+    for (const sample of samples) {
+      const { classic, broker, topology } = sample;
+      if (classic === null || !isValid(sample, classic)) continue;
+      const configured = configure(sample, {});
+      if (configured.ambiguousTopics !== undefined) continue;
+      compared++;
+      expect(toCreate(configured), label(sample)).to.deep.equal(classic);
+      // Kafka's coordinator applies explicit counts to unrelated copartition groups.
+      const hasExplicitCount = topology.subtopologies.some(({ repartitionSourceTopics }) =>
+        repartitionSourceTopics.some(({ partitions }) => partitions > 0),
+      );
+      if (!hasExplicitCount) expect(toCreate(configured), label(sample)).to.deep.equal(broker);
+    }
+    if (!isReplay) expect(compared).to.be.greaterThan(SEEDS.length / 4);
+  });
+});

@@ -1,0 +1,245 @@
+import com.fasterxml.jackson.databind.ObjectMapper;
+import java.lang.reflect.Field;
+import java.lang.reflect.Method;
+import java.lang.reflect.Proxy;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Properties;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.TreeMap;
+import org.apache.kafka.clients.consumer.internals.StreamsGroupHeartbeatRequestManager;
+import org.apache.kafka.common.Cluster;
+import org.apache.kafka.common.PartitionInfo;
+import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData;
+import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestDataJsonConverter.TopologyJsonConverter;
+import org.apache.kafka.common.serialization.Serdes;
+import org.apache.kafka.common.utils.Time;
+import org.apache.kafka.coordinator.common.runtime.CoordinatorMetadataImage;
+import org.apache.kafka.coordinator.group.streams.StreamsTopology;
+import org.apache.kafka.streams.KeyValue;
+import org.apache.kafka.streams.StreamsBuilder;
+import org.apache.kafka.streams.StreamsConfig;
+import org.apache.kafka.streams.Topology;
+import org.apache.kafka.streams.errors.TopologyException;
+import org.apache.kafka.streams.kstream.JoinWindows;
+import org.apache.kafka.streams.kstream.KStream;
+import org.apache.kafka.streams.kstream.KTable;
+import org.apache.kafka.streams.kstream.Repartitioned;
+import org.apache.kafka.streams.processor.TaskId;
+import org.apache.kafka.streams.processor.internals.ChangelogTopics;
+import org.apache.kafka.streams.processor.internals.InternalTopicConfig;
+import org.apache.kafka.streams.processor.internals.InternalTopicManager;
+import org.apache.kafka.streams.processor.internals.InternalTopologyBuilder;
+import org.apache.kafka.streams.processor.internals.PartitionGrouper;
+import org.apache.kafka.streams.processor.internals.RepartitionTopics;
+import org.apache.kafka.streams.processor.internals.StreamThread;
+import org.apache.kafka.streams.processor.internals.TopologyMetadata;
+import org.apache.kafka.streams.processor.internals.TopologyMetadata.Subtopology;
+import org.apache.kafka.streams.processor.internals.assignment.CopartitionedTopicsEnforcer;
+import org.slf4j.helpers.NOPLogger;
+
+/**
+ * Builds random DSL topologies and lets Kafka's classes size their internal topics, without a broker.
+ *
+ * <p>The arguments are the first seed and the number of seeds. Each topology that the DSL accepts
+ * prints one JSON line:
+ *
+ * <pre>
+ * steps     the DSL calls
+ * sources   the partition counts of the source topics
+ * topology  what a client sends under the streams protocol
+ * classic   the topics that the classic assignor creates, or null if it rejects the topology
+ * broker    the same for Kafka's streams group coordinator
+ * </pre>
+ */
+public final class RandomTopologies {
+    private static final int[] WIDTHS = {1, 2, 3, 4, 6};
+    private static final int STEPS_MAX = 12;
+    private static final StreamsConfig CONFIG = new StreamsConfig(Map.of(
+        StreamsConfig.APPLICATION_ID_CONFIG, "app",
+        StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, "127.0.0.1:9092",
+        StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class,
+        StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class));
+
+    private final SplittableRandom random;
+    private final StreamsBuilder builder = new StreamsBuilder();
+    private final Map<String, Integer> sources = new TreeMap<>();
+    private final List<KStream<String, String>> streams = new ArrayList<>();
+    private final List<KTable<String, String>> tables = new ArrayList<>();
+    private final List<String> steps = new ArrayList<>();
+
+    private RandomTopologies(long seed) {
+        random = new SplittableRandom(seed);
+    }
+
+    public static void main(String[] args) throws Exception {
+        ObjectMapper json = new ObjectMapper();
+        long first = Long.parseLong(args[0]);
+        for (long seed = first; seed < first + Long.parseLong(args[1]); seed++) {
+            RandomTopologies sample = new RandomTopologies(seed);
+            InternalTopologyBuilder internal;
+            try {
+                internal = sample.build();
+            } catch (TopologyException conflictingExplicitCounts) {
+                continue;
+            }
+            TopologyMetadata metadata = new TopologyMetadata(internal, CONFIG);
+            metadata.buildAndRewriteTopology();
+            // The classic assignor stores its counts in the topology, so the request is built first.
+            StreamsGroupHeartbeatRequestData.Topology request = request(internal);
+            Map<String, Object> line = new TreeMap<>(Map.of("seed", seed, "steps", sample.steps,
+                "sources", sample.sources, "topology", TopologyJsonConverter.write(request, (short) 0)));
+            line.put("broker", sample.sizeAsBroker(request));
+            line.put("classic", sample.sizeAsClassic(metadata));
+            System.out.println(json.writeValueAsString(line));
+        }
+    }
+
+    // ---- topologies ----
+
+    private InternalTopologyBuilder build() throws ReflectiveOperationException {
+        for (int left = 2 + random.nextInt(STEPS_MAX - 1); left > 0; left--) step();
+        Properties properties = new Properties();
+        if (random.nextInt(4) == 0) {
+            properties.put(StreamsConfig.TOPOLOGY_OPTIMIZATION_CONFIG, StreamsConfig.OPTIMIZE);
+            steps.add("optimize");
+        }
+        Field field = Topology.class.getDeclaredField("internalTopologyBuilder");
+        field.setAccessible(true);
+        return (InternalTopologyBuilder) field.get(builder.build(properties));
+    }
+
+    private void step() {
+        switch (random.nextInt(13)) {
+            case 0 -> add(stream().selectKey((k, v) -> v), "selectKey");
+            case 1 -> add(stream().repartition(), "repartition");
+            case 2 -> {
+                int width = width();
+                add(stream().repartition(Repartitioned.numberOfPartitions(width)), "repartition(" + width + ")");
+            }
+            case 3 -> add(stream().merge(stream()), "merge");
+            case 4 -> add(stream().merge(stream()).repartition(), "merge.repartition");
+            case 5 -> add(maybeRekeyed().join(maybeRekeyed(), String::concat,
+                JoinWindows.ofTimeDifferenceWithNoGrace(Duration.ofSeconds(1))), "windowedJoin");
+            case 6 -> add(maybeRekeyed().join(table(), (String l, String r) -> l), "streamTableJoin");
+            case 7 -> add(stream().groupBy((k, v) -> v).reduce(String::concat), "groupBy.reduce");
+            case 8 -> add(table().groupBy((k, v) -> KeyValue.pair(v, k)).reduce((a, b) -> a, (a, b) -> a), "regroup");
+            case 9 -> add(table().join(table(), String::concat), "tableJoin");
+            case 10 -> add(table().toStream(), "toStream");
+            default -> add(table().leftJoin(table(), (String v) -> v, (l, r) -> l), "foreignKeyJoin");
+        }
+    }
+
+    private KStream<String, String> maybeRekeyed() {
+        KStream<String, String> stream = stream();
+        if (random.nextInt(4) == 0) return stream;
+        steps.add("rekeyed");
+        return stream.selectKey((k, v) -> v);
+    }
+
+    private KStream<String, String> stream() {
+        if (streams.isEmpty() || random.nextInt(4) == 0) streams.add(builder.stream(newSource("s" + streams.size())));
+        return operand(streams, "s");
+    }
+
+    private KTable<String, String> table() {
+        if (tables.isEmpty() || random.nextInt(4) == 0) tables.add(builder.table(newSource("t" + tables.size())));
+        return operand(tables, "t");
+    }
+
+    /** Prefers the latest result, which makes long chains likely. */
+    private <T> T operand(List<T> candidates, String prefix) {
+        int index = random.nextBoolean() ? candidates.size() - 1 : random.nextInt(candidates.size());
+        steps.add(prefix + index);
+        return candidates.get(index);
+    }
+
+    private void add(KStream<String, String> stream, String operation) {
+        steps.add(operation + " -> s" + streams.size() + ";");
+        streams.add(stream);
+    }
+
+    private void add(KTable<String, String> table, String operation) {
+        steps.add(operation + " -> t" + tables.size() + ";");
+        tables.add(table);
+    }
+
+    private String newSource(String name) {
+        sources.put(name, width());
+        return name;
+    }
+
+    private int width() {
+        return WIDTHS[random.nextInt(WIDTHS.length)];
+    }
+
+    // ---- sizes ----
+
+    @SuppressWarnings("unchecked")
+    private static StreamsGroupHeartbeatRequestData.Topology request(InternalTopologyBuilder internal)
+            throws ReflectiveOperationException {
+        Method describe = StreamThread.class.getDeclaredMethod(
+            "initBrokerTopology", StreamsConfig.class, InternalTopologyBuilder.class);
+        Method convert = Class.forName(StreamsGroupHeartbeatRequestManager.class.getName() + "$HeartbeatState")
+            .getDeclaredMethod("fromStreamsToHeartbeatRequest", Map.class);
+        describe.setAccessible(true);
+        convert.setAccessible(true);
+        return new StreamsGroupHeartbeatRequestData.Topology().setSubtopologies(
+            (List<StreamsGroupHeartbeatRequestData.Subtopology>) convert.invoke(null, describe.invoke(null, CONFIG, internal)));
+    }
+
+    private Map<String, Integer> sizeAsBroker(StreamsGroupHeartbeatRequestData.Topology request) {
+        // The coordinator only looks topics up by name.
+        var image = (CoordinatorMetadataImage) Proxy.newProxyInstance(getClass().getClassLoader(),
+            new Class<?>[] {CoordinatorMetadataImage.class},
+            (proxy, method, args) -> Optional.ofNullable(sources.get(args[0])).map(n -> new Source((String) args[0], n)));
+        var configured = org.apache.kafka.coordinator.group.streams.topics.InternalTopicManager.configureTopics(
+            NOPLogger.NOP_LOGGER, "app", "member", 0, StreamsTopology.fromHeartbeatRequest(request), image, Time.SYSTEM);
+        if (configured.subtopologies().isEmpty()) return null;
+        Map<String, Integer> created = new TreeMap<>();
+        configured.internalTopicsToBeCreated().forEach((name, topic) -> created.put(name, topic.numPartitions()));
+        return created;
+    }
+
+    private record Source(String name, int partitionCount) implements CoordinatorMetadataImage.TopicMetadata {
+        @Override public Uuid id() { return Uuid.ZERO_UUID; }
+        @Override public List<String> partitionRacks(int partition) { return List.of(); }
+    }
+
+    private Map<String, Integer> sizeAsClassic(TopologyMetadata metadata) {
+        Map<String, Integer> created = new TreeMap<>();
+        InternalTopicManager recorder = new InternalTopicManager(Time.SYSTEM, null, CONFIG) {
+            @Override public Set<String> makeReady(Map<String, InternalTopicConfig> topics) {
+                topics.forEach((name, topic) -> created.put(name, topic.numberOfPartitions().orElseThrow()));
+                return topics.keySet();
+            }
+        };
+        List<PartitionInfo> partitions = new ArrayList<>();
+        sources.forEach((name, count) -> {
+            for (int i = 0; i < count; i++) partitions.add(new PartitionInfo(name, i, null, null, null));
+        });
+        Cluster cluster = new Cluster("cluster", List.of(), partitions, Set.of(), Set.of());
+        var repartitions = new RepartitionTopics(metadata, recorder, new CopartitionedTopicsEnforcer(""), cluster, "");
+        try {
+            repartitions.setup();
+        } catch (TopologyException notCopartitioned) {
+            return null;
+        }
+        var subtopologies = metadata.subtopologyTopicsInfoMapExcluding(new HashSet<>());
+        Map<Subtopology, Set<String>> inputs = new HashMap<>();
+        subtopologies.forEach((id, topics) -> inputs.put(id, topics.sourceTopics));
+        Map<Subtopology, Set<TaskId>> tasks = new HashMap<>();
+        for (TaskId task : new PartitionGrouper().partitionGroups(inputs, cluster.withPartitions(repartitions.topicPartitionsInfo())).keySet()) {
+            tasks.computeIfAbsent(new Subtopology(task.subtopology(), null), id -> new HashSet<>()).add(task);
+        }
+        new ChangelogTopics(recorder, subtopologies, tasks, "").setup();
+        return created;
+    }
+}
