@@ -3,13 +3,13 @@ import { expect } from 'chai';
 import { FailoverRig, LONG_TRANSACTIONS } from '../support/ha/failover-rig.ts';
 import { haproxySkipReason } from '../support/ha/haproxy.ts';
 import { INSTANCE_HOSTS, type InstanceSet } from '../support/ha/instance-set.ts';
-import type { Acl } from '../support/kafka/acls.ts';
 import { type KafkaCluster, startKafkaCluster } from '../support/kafka/cluster.ts';
 import type { CountingWorkload } from '../support/kafka/counting-workload.ts';
 import { KAFKA_VERSION } from '../support/kafka/java-program.ts';
 import {
   applicationAcls,
   GATEWAY_ACLS,
+  STORE_ACLS,
   startSecureCluster,
 } from '../support/kafka/secure-cluster.ts';
 import { oracleSkipReason } from '../support/oracle.ts';
@@ -21,15 +21,6 @@ const THREADS = 2;
 const STABLE_TIMEOUT_MS = 90_000;
 /** Longer than `group.streams.heartbeat.interval.ms`. */
 const HEARTBEAT_WAIT_MS = 5_500;
-/** The ACLs of docs/kafka-store.md. */
-const STORE_ACLS: readonly Acl[] = [
-  ...['headgate-state', 'headgate-journal'].flatMap((topic) =>
-    (['CREATE', 'READ', 'WRITE', 'DESCRIBE_CONFIGS'] as const).map(
-      (operation): Acl => [operation, 'TOPIC', topic],
-    ),
-  ),
-  ['WRITE', 'TRANSACTIONAL_ID', 'headgate-*'],
-];
 
 describe('an exactly-once application on three instances and three brokers', function () {
   this.timeout(300_000);

@@ -34,10 +34,13 @@ export class FailoverRig {
     return [...this.#instanceSets, ...this.#workloads].flatMap(({ log }) => log).join('\n');
   }
 
-  async startInstances(options: InstanceSetOptions): Promise<InstanceSet> {
+  async startInstances(
+    options: InstanceSetOptions,
+    hosts: readonly string[] = INSTANCE_HOSTS,
+  ): Promise<InstanceSet> {
     const instances = await InstanceSet.create(options);
     this.#instanceSets.push(instances);
-    await instances.start(...INSTANCE_HOSTS);
+    await instances.start(...hosts);
     return instances;
   }
 

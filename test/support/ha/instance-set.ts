@@ -14,8 +14,8 @@ import { type Haproxy, startHaproxy } from './haproxy.ts';
 /** The instances use equal ports, as on separate machines. Linux has all these loopback addresses. */
 export const INSTANCE_HOSTS = ['127.0.0.2', '127.0.0.3', '127.0.0.4'] as const;
 const BALANCER_HOST = '127.0.0.1';
-/** Distances from the bootstrap port. */
-const PORT_OFFSETS = { lastBroker: 4, peer: 5, metrics: 6, admin: 7 };
+/** Distances from the bootstrap port, as in docs/deployment.md. */
+const PORT_OFFSETS = { peer: -1, lastBroker: 10, admin: 1_001, metrics: 1_002 };
 const SETTLE_TIMEOUT_MS = 90_000;
 const SETTLE_POLL_MS = 200;
 const ADMIN_TIMEOUT_MS = 15_000;
@@ -49,12 +49,23 @@ export class InstanceSet {
 
   /** Starts the load balancer, if there is one, but no instances. */
   static async create(options: InstanceSetOptions): Promise<InstanceSet> {
-    return new InstanceSet(options, await freePorts(PORT_OFFSETS.admin + 1));
+    const peerPort = await freePorts(PORT_OFFSETS.lastBroker - PORT_OFFSETS.peer + 1);
+    return new InstanceSet(options, peerPort - PORT_OFFSETS.peer);
   }
 
   get bootstrapAddresses(): readonly BrokerAddress[] {
     const hosts = this.#balancer ? [BALANCER_HOST] : [...this.#responsive];
     return hosts.map((host) => ({ host, port: this.#port }));
+  }
+
+  /** The instances that have started, and have not been stopped or frozen since. */
+  get hosts(): readonly string[] {
+    return [...this.#responsive];
+  }
+
+  /** The highest port that the load balancer forwards. */
+  get lastBrokerPort(): number {
+    return this.#port + PORT_OFFSETS.lastBroker;
   }
 
   /** The value of `bootstrap.servers`. */
@@ -79,6 +90,13 @@ export class InstanceSet {
   async startReleased(...hosts: readonly string[]): Promise<void> {
     const main = await releasedMainFile();
     await Promise.all(hosts.map((host) => this.#start(host, main)));
+  }
+
+  /** Stops an instance gracefully, and starts it with additional flags. */
+  async restart(host: string, flags: readonly string[] = []): Promise<void> {
+    const status = await this.stop(host, 'SIGTERM');
+    if (status !== 0) throw new Error(`The instance on ${host} exited with ${status}`);
+    await this.#start(host, mainFile, flags);
   }
 
   /** Resolves to the exit code or the terminating signal. */
@@ -140,13 +158,19 @@ export class InstanceSet {
     return (await response.json()) as T;
   }
 
+  /** Reads a route of an instance's metrics port. */
+  probe(host: string, path: '/metrics' | '/health/ready'): Promise<Response> {
+    const url = `http://${host}:${this.#port + PORT_OFFSETS.metrics}${path}`;
+    return fetch(url, { signal: AbortSignal.timeout(ADMIN_TIMEOUT_MS) });
+  }
+
   async destroy(): Promise<void> {
     await Promise.all(this.#started.map(({ child }) => child.kill('SIGKILL')));
     await this.#balancer?.stop();
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
-  async #start(host: string, main: string): Promise<void> {
+  async #start(host: string, main: string, extraFlags: readonly string[] = []): Promise<void> {
     const settings = {
       store: 'kafka',
       'data.dir': mkdtempSync(join(this.#directory, 'data-')),
@@ -160,7 +184,11 @@ export class InstanceSet {
       'admin.port': this.#port + PORT_OFFSETS.admin,
     };
     const flags = Object.entries(settings).flatMap((entry) => ['--set', entry.join('=')]);
-    const child = new HeadgateProcess(['serve', ...flags, ...this.#options.flags], [], main);
+    const child = new HeadgateProcess(
+      ['serve', ...flags, ...this.#options.flags, ...extraFlags],
+      [],
+      main,
+    );
     this.#started.push({ host, child });
     // The first instances create a hundred partitions, which can take a busy cluster a long time.
     const hasOutput = waitFor(`${host} to start`, async () => child.out[0], SETTLE_TIMEOUT_MS);

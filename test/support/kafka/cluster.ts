@@ -24,6 +24,12 @@ export type KafkaCluster = {
   resume(brokerId: number): Promise<void>;
   /** Starts the broker with its existing data, after a graceful stop if it is running. */
   restart(brokerId: number): Promise<void>;
+  /** Starts a broker with an empty disk at a new address. It is not added to `addresses`. */
+  add(brokerId: number): Promise<void>;
+  /** Stops a broker gracefully, if it is running, and deletes its data. */
+  remove(brokerId: number): Promise<void>;
+  /** Replaces the files `tls/NAME.*` of a secure cluster. Only the authority `ca` is trusted. */
+  certify(name: string, days: number, authority?: string): Promise<void>;
   /** Kills all brokers, including paused ones, and deletes their data. Safe to call twice. */
   stop(): Promise<void>;
 };
@@ -82,6 +88,9 @@ export async function startKafkaCluster(
     pause: (brokerId) => runScript('pause', brokerId),
     resume: (brokerId) => runScript('resume', brokerId),
     restart: (brokerId) => runScript('restart', brokerId),
+    add: async (brokerId) => runScript('add', brokerId, await freePorts(PORTS_PER_BROKER)),
+    remove: (brokerId) => runScript('remove', brokerId),
+    certify: (name, days, authority = 'ca') => runScript('certify', name, days, authority),
     stop,
   };
 }

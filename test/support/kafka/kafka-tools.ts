@@ -11,6 +11,10 @@ export const toolClasses = {
   'kafka-groups': 'org.apache.kafka.tools.GroupsCommand',
   'kafka-consumer-groups': 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand',
   'kafka-configs': 'org.apache.kafka.tools.ConfigCommand',
+  'kafka-acls': 'org.apache.kafka.tools.AclCommand',
+  'kafka-cluster': 'org.apache.kafka.tools.ClusterTool',
+  'kafka-leader-election': 'org.apache.kafka.tools.LeaderElectionCommand',
+  'kafka-reassign-partitions': 'org.apache.kafka.tools.reassign.ReassignPartitionsCommand',
 } as const;
 
 export type ToolName = keyof typeof toolClasses;

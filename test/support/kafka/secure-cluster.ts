@@ -13,6 +13,16 @@ export const GATEWAY_ACLS: readonly Acl[] = [
   ['DESCRIBE', 'TOPIC', '*'],
 ];
 
+/** The ACLs of docs/kafka-store.md. */
+export const STORE_ACLS: readonly Acl[] = [
+  ...['headgate-state', 'headgate-journal'].flatMap((topic) =>
+    (['CREATE', 'READ', 'WRITE', 'DESCRIBE_CONFIGS'] as const).map(
+      (operation): Acl => [operation, 'TOPIC', topic],
+    ),
+  ),
+  ['WRITE', 'TRANSACTIONAL_ID', 'headgate-*'],
+];
+
 /** Returns the ACLs for an exactly-once application and for the test that feeds its `topics`. */
 export function applicationAcls(applicationId: string, topics: readonly string[]): readonly Acl[] {
   return [
