@@ -5,7 +5,7 @@ import type { Config } from '../config/config.ts';
 import type { GroupOwnership } from '../gateway/placeholder/placeholder.ts';
 import { followClaims, groupOwnership } from '../ha/ownership/shard-claims.ts';
 import type { Instance } from '../ha/ownership/shard-directory.ts';
-import { type CheckPeers, ShardOwnership } from '../ha/ownership/shard-ownership.ts';
+import { type PeerAccess, ShardOwnership } from '../ha/ownership/shard-ownership.ts';
 import { systemClock } from '../lib/clock.ts';
 import { storeNames } from '../store/kafka/format.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
@@ -18,7 +18,7 @@ export type HighAvailability = {
   readonly ownership: ShardOwnership;
   readonly groups: GroupOwnership;
   /** Joins the other instances and loads this instance's shards. */
-  start(addresses: Omit<Instance, 'id'>, checkPeers: CheckPeers): Promise<void>;
+  start(addresses: Omit<Instance, 'id'>, peers: PeerAccess): Promise<void>;
 };
 
 /**
@@ -44,6 +44,7 @@ export function createHighAvailability(dependencies: {
     heartbeatIntervalMs: config.values['ha.heartbeat.interval.ms'],
     upstream: { withCoordinator: (...args) => upstream().withCoordinator(...args) },
     shards,
+    readAhead: (shard, signal) => sharedLog.readAhead(shard, signal),
     clock: systemClock,
     log,
   });
@@ -51,12 +52,9 @@ export function createHighAvailability(dependencies: {
     groupId,
     ownership,
     groups: groupOwnership(sharedLog, shards),
-    start(addresses, checkPeers) {
+    start(addresses, peers) {
       followClaims(sharedLog, shards());
-      return ownership.start(
-        { ...addresses, settingsDigest: digestSharedSettings(config) },
-        checkPeers,
-      );
+      return ownership.start({ ...addresses, settingsDigest: digestSharedSettings(config) }, peers);
     },
   };
 }

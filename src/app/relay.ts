@@ -3,10 +3,15 @@ import type { Log } from '../../actors/ports.ts';
 import type { ShardRegistry } from '../../actors/shard-registry.ts';
 import type { Config } from '../config/config.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
+import type { SecretPair } from '../config/secret-source.ts';
 import type { Gateway } from '../gateway/gateway.ts';
 import { routes } from '../gateway/routing.ts';
 import { advertisedPeerHost } from '../ha/peer/advertised-peer-host.ts';
-import { checkInstances, checkRunningInstances } from '../ha/peer/check-running-instances.ts';
+import {
+  checkInstances,
+  checkRunningInstances,
+  identifyInstance,
+} from '../ha/peer/check-running-instances.ts';
 import { type ConnectOptions, connectToPeer } from '../ha/peer/connect-to-peer.ts';
 import type { PeerHandlers } from '../ha/peer/peer-channel.ts';
 import { PeerServer } from '../ha/peer/peer-server.ts';
@@ -50,6 +55,7 @@ const RELAYED_VERSIONS: VersionTable = new Map(
     .map(([key, { range }]) => [key, range]),
 );
 const RECOMMENDED_SECRET_LENGTH = 16;
+const HANDOVER_SHARE_OF_STOP_TIMEOUT = 0.8;
 
 /** Connects the components that let any instance serve any client. */
 export class Relay {
@@ -63,6 +69,7 @@ export class Relay {
   readonly #server: PeerServer;
   readonly #peers: Peers;
   readonly #owners: ShardOwners;
+  #handoverWaitMs = 0;
 
   constructor(deps: RelayDependencies) {
     const { config, gateway, shards, listeners, security, metrics, log } = deps;
@@ -72,9 +79,9 @@ export class Relay {
     this.#deps = deps;
     this.#identity = upstreamIdentityOf(config.upstream?.security);
     this.#clients = new RelayedClients(this.#identity);
-    this.#served = brokers.handlers();
+    this.#served = { ...brokers.handlers(), sendsProofs: () => ({}) };
     const common = {
-      secrets: readSecrets(config, log),
+      secrets: followSecrets(security, config, log),
       silenceMaxMs: config.values['ha.session.timeout.ms'],
       clock,
     };
@@ -164,21 +171,38 @@ export class Relay {
     const { config, ha, gateway, log } = this.#deps;
     const { values } = config;
     const group = { groupId: ha.groupId, shardCount: config.shards.count };
-    await checkRunningInstances(gateway.upstream, group, this.#connectOptions);
+    const options = this.#connectOptions;
+    const isIsolated = !(await checkRunningInstances(gateway.upstream, group, options));
     const host = values['ha.peer.host'] ?? config.listen.host;
     const port = await this.#server.listen({ host, port: values['ha.peer.port'] });
     const peer = { host: values['ha.peer.advertised.host'] ?? advertisedPeerHost(host), port };
     log.info({ address: formatHostPort(peer) }, 'Accepting connections from other instances');
-    await ha.start({ peer, advertised }, (instances) =>
-      checkInstances(instances, this.#connectOptions),
+    await ha.start(
+      { peer, advertised },
+      {
+        isIsolated,
+        secrets: options.secrets,
+        check: (instances) => checkInstances(instances, options),
+        identify: (instance) => identifyInstance(instance, options),
+        isConnected: (instanceId) => this.#peers.channel(instanceId) !== undefined,
+      },
     );
   }
 
   /** Hands the shards over and closes the peer port. This instance's clients are still relayed. */
   async leave(): Promise<void> {
+    const { config, ha } = this.#deps;
+    const startMs = clock.monotonicMs();
+    await ha.ownership.prepareHandover(HANDOVER_SHARE_OF_STOP_TIMEOUT * config.stopTimeoutMs);
+    this.#handoverWaitMs = clock.monotonicMs() - startMs;
     this.#owners.stopWaiting();
-    await this.#deps.ha.ownership.handOver();
+    await ha.ownership.handOver();
     void this.#server.close(DRAIN_MS);
+  }
+
+  /** The part of `stop.timeout.ms` that the handover has left for the clients' requests. */
+  get remainingStopTimeoutMs(): number {
+    return Math.max(0, this.#deps.config.stopTimeoutMs - this.#handoverWaitMs);
   }
 
   async close(): Promise<void> {
@@ -187,15 +211,28 @@ export class Relay {
   }
 }
 
-function readSecrets({ values }: Config, log: Log): readonly [string, string] {
-  const current = values['ha.peer.secret']?.reveal() ?? '';
-  if (current !== '' && current.length < RECOMMENDED_SECRET_LENGTH) {
+function followSecrets(
+  { peerSecrets }: ListenerSecurity,
+  { values }: Config,
+  log: Log,
+): ConnectOptions['secrets'] {
+  if (peerSecrets === undefined) {
+    // The last step of a rotation may remove the secret from a deployment on loopback.
+    return () => ['', values['ha.peer.previous.secret']?.reveal() ?? ''];
+  }
+  const warnIfShort = ({ current }: SecretPair) => {
+    if (current.reveal().length >= RECOMMENDED_SECRET_LENGTH) return;
     log.warn(
       {},
       'ha.peer.secret is short enough to be guessed. Generate one with "openssl rand -hex 32".',
     );
-  }
-  return [current, values['ha.peer.previous.secret']?.reveal() ?? current];
+  };
+  warnIfShort(peerSecrets.current);
+  peerSecrets.onChange(warnIfShort);
+  return () => {
+    const { current, previous = current } = peerSecrets.current;
+    return [current.reveal(), previous.reveal()];
+  };
 }
 
 function followCertificate(context: TlsContext): () => SecureContext {

@@ -6,13 +6,24 @@ import type { BrokerRequester, UpstreamClient } from '../../upstream/client.ts';
 import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 
+export type GroupMember = { readonly memberId: string; readonly metadata: Buffer };
+export type MemberAssignment = { readonly memberId: string; readonly assignment: Buffer };
+
 /** Supplies the contents of the group's messages and reacts to changes of the membership. */
 export interface MembershipListener {
-  subscription(): Buffer;
-  /** Computes the assignment that all members receive. Only the group's leader calls it. */
-  assign(subscriptions: readonly Buffer[]): Buffer;
+  subscription(memberId: string): Buffer;
+  /** Whether the leader needs a new subscription. It is asked after each heartbeat. */
+  isOutdated(): boolean;
+  /**
+   * Computes each member's assignment. Only the group's leader calls it. If it returns undefined,
+   * the instance joins as a new member, so that another one becomes the leader.
+   */
+  assign(members: readonly GroupMember[], generationId: number): MemberAssignment[] | undefined;
   /** Applies an assignment. The instance does not rejoin before this has finished. */
-  assigned(assignment: Buffer): Promise<'stable' | 'rejoin'>;
+  assigned(
+    assignment: MemberAssignment,
+    generationId: number,
+  ): Promise<'stable' | 'rejoin' | 'remove leader'>;
   /** Reports that the coordinator cannot remove this instance before the given monotonic time. */
   renewed(untilMs: number): void;
   /** Reports that the coordinator has removed this instance, which now joins as a new member. */
@@ -92,13 +103,17 @@ export class InstanceGroup {
     const { memberId } = this.#membership;
     if (memberId === '') return;
     try {
-      const { errorCode } = await upstream.withCoordinator(groupId, (coordinator) =>
-        coordinator.request('LeaveGroup', { groupId, members: [{ memberId }] }),
-      );
-      if (errorCode !== ERROR_CODES.NONE) throw this.#toError('LeaveGroup', errorCode);
+      await upstream.withCoordinator(groupId, (coordinator) => this.#remove(coordinator, memberId));
     } catch (error) {
       log.warn({ groupId, reason: errorMessage(error) }, 'Cannot leave the instance group');
     }
+  }
+
+  async #remove(coordinator: BrokerRequester, memberId: string): Promise<void> {
+    const { groupId } = this.#options;
+    const members = [{ memberId }];
+    const { errorCode } = await coordinator.request('LeaveGroup', { groupId, members });
+    if (errorCode !== ERROR_CODES.NONE) throw this.#toError('LeaveGroup', errorCode);
   }
 
   #rejoin(membership: Membership): void {
@@ -150,7 +165,9 @@ export class InstanceGroup {
         rebalanceTimeoutMs: this.#rebalanceTimeoutMs,
         memberId: membership.memberId,
         protocolType: PROTOCOL_TYPE,
-        protocols: [{ name: protocolName, metadata: this.#listener.subscription() }],
+        protocols: [
+          { name: protocolName, metadata: this.#listener.subscription(membership.memberId) },
+        ],
       },
       timeout,
     );
@@ -160,16 +177,19 @@ export class InstanceGroup {
       return;
     }
     if (!this.#accept(membership, 'JoinGroup', joined.errorCode)) return;
+    const isIdNew = membership.memberId !== memberId;
     membership.memberId = memberId;
+    // A subscription is valid only for the member id that it was written for.
+    if (isIdNew) return;
     membership.generationId = generationId;
 
-    const assignment =
-      joined.leader === memberId
-        ? this.#listener.assign(members.map(({ metadata }) => metadata))
-        : undefined;
-    const assignments = assignment
-      ? members.map((member) => ({ memberId: member.memberId, assignment }))
-      : [];
+    const isLeader = joined.leader === memberId;
+    const assignments = isLeader ? this.#listener.assign(members, generationId) : [];
+    if (assignments === undefined) {
+      await this.#remove(coordinator, memberId);
+      if (membership.state !== 'ended') this.#restart(membership);
+      return;
+    }
     const sentAtMs = clock.monotonicMs();
     const synced = await coordinator.request(
       'SyncGroup',
@@ -178,7 +198,9 @@ export class InstanceGroup {
     );
     if (!this.#accept(membership, 'SyncGroup', synced.errorCode)) return;
     membership.stableAtMs = sentAtMs;
-    const next = await this.#listener.assigned(synced.assignment);
+    const { assignment } = synced;
+    const next = await this.#listener.assigned({ memberId, assignment }, generationId);
+    if (next === 'remove leader' && !isLeader) await this.#remove(coordinator, joined.leader);
     if (next === 'stable' && membership.state === 'joining') membership.state = 'stable';
   }
 
@@ -196,7 +218,7 @@ export class InstanceGroup {
     if (membership.state === 'ended') return;
     if (stateWhenSent === 'stable') {
       if (isCurrent) membership.stableAtMs = sentAtMs;
-      else this.#rejoin(membership);
+      if (!isCurrent || this.#listener.isOutdated()) this.#rejoin(membership);
     }
     if (errorCode === ERROR_CODES.ILLEGAL_GENERATION) return;
     // A heartbeat during a rebalance extends the session, but the coordinator still removes a member
@@ -220,13 +242,17 @@ export class InstanceGroup {
       case ERROR_CODES.ILLEGAL_GENERATION:
         return false;
       case ERROR_CODES.UNKNOWN_MEMBER_ID:
-        membership.state = 'ended';
-        this.#listener.removed();
-        this.join();
+        this.#restart(membership);
         return false;
       default:
         throw this.#toError(api, code);
     }
+  }
+
+  #restart(membership: Membership): void {
+    membership.state = 'ended';
+    this.#listener.removed();
+    this.join();
   }
 
   #toError(api: string, code: number): UpstreamError {

@@ -1,18 +1,21 @@
-import type { ShardLease } from '../../../actors/ports.ts';
+import type { Log, ShardLease } from '../../../actors/ports.ts';
 import type { ShardRegistry } from '../../../actors/shard-registry.ts';
-import { byCodeUnits } from '../../../machines/model/ids.ts';
+import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
+import type { SharedLog } from '../../store/kafka/shared-log.ts';
+import { Admission, type AdmissionOptions, type Exclusion } from './admission.ts';
 import { assignShards } from './assign-shards.ts';
 import {
-  decodeShardMap,
-  decodeSubscription,
-  encode,
   type InstanceMetadata,
+  NO_SHARD_MAP,
   protocolName,
   type ShardMap,
+  type Stranger,
+  toStrangers,
 } from './group-protocol.ts';
 import { InstanceGroup, type InstanceGroupOptions } from './instance-group.ts';
 import { Lease } from './lease.ts';
+import { ReadAhead } from './read-ahead.ts';
 import type { Instance, ShardDirectory } from './shard-directory.ts';
 
 export type ShardOwnershipOptions = Omit<InstanceGroupOptions, 'protocolName'> & {
@@ -20,15 +23,33 @@ export type ShardOwnershipOptions = Omit<InstanceGroupOptions, 'protocolName'> &
   readonly shardCount: number;
   /** A getter, because the shards are constructed with this object's lease. */
   readonly shards: () => Pick<ShardRegistry, 'all' | 'drain'>;
+  /** Without it, a shard is read only when it loads. */
+  readonly readAhead?: SharedLog['readAhead'];
 };
 
-/** Rejects if these instances refuse connections from this one. */
-export type CheckPeers = (instances: readonly Instance[]) => Promise<void>;
+/** How an instance authenticates and reaches the others. */
+export type PeerAccess = Pick<
+  AdmissionOptions,
+  'secrets' | 'identify' | 'isConnected' | 'isIsolated'
+> & {
+  /** Rejects if these instances refuse connections from this one. */
+  readonly check: (instances: readonly Stranger[]) => Promise<unknown>;
+};
+
+/** For instances that need no connections to each other. */
+const NO_PEER_PORT: PeerAccess = {
+  secrets: () => [''],
+  identify: async () => undefined,
+  isConnected: () => true,
+  isIsolated: false,
+  check: async () => undefined,
+};
 
 /** How long a shard may finish its writes before a handover. Unloading it earlier is also safe. */
 const DRAIN_MS = 250;
 const LEAVE_TIMEOUT_MS = 2_000;
-const NO_SHARD_MAP: ShardMap = { instances: [], owners: [] };
+/** An owner that has been disconnected for this long has probably crashed. */
+const SUSPECT_AFTER_MS = 1_000;
 
 /**
  * Keeps a shard loaded exactly while the instance group assigns it to this instance and the lease is
@@ -39,24 +60,34 @@ export class ShardOwnership implements ShardDirectory {
   readonly #options: ShardOwnershipOptions;
   readonly #lease: Lease;
   readonly #listeners: (() => void)[] = [];
-  /** An instance is `admitted` after its peer check, and `running` from its first lease. */
-  #state: 'joining' | 'admitted' | 'running' | 'stopped' = 'joining';
+  readonly #readAhead: ReadAhead;
+  readonly #warnings: Pick<Log, 'warn'>;
+  /** An instance is `checked` after its peer check, and `running` once it is also admitted. */
+  #state: 'joining' | 'checked' | 'running' | 'leaving' | 'stopped' = 'joining';
   #group: InstanceGroup | undefined;
+  #admission: Admission | undefined;
   #map = NO_SHARD_MAP;
+  #endHandoverWait: () => void = () => undefined;
 
   constructor(options: ShardOwnershipOptions) {
     this.selfId = options.selfId;
     this.#options = options;
     this.#lease = new Lease(options.clock, () => this.#onLeaseEnd());
+    this.#warnings = rateLimitedWarnings(options.log, options.clock);
+    this.#readAhead = new ReadAhead(options.readAhead ?? (async () => undefined), options);
   }
 
   get lease(): ShardLease {
     return this.#lease;
   }
 
-  /** True from the first lease until the handover starts. */
+  /** True from the first lease until the handover starts, except while the instance is excluded. */
   get isRunning(): boolean {
-    return this.#state === 'running';
+    return this.#state === 'running' && this.#admission?.isAdmitted === true;
+  }
+
+  exclusions(): readonly Exclusion[] {
+    return this.#admission?.exclusions() ?? [];
   }
 
   instances(): readonly Instance[] {
@@ -74,43 +105,63 @@ export class ShardOwnership implements ShardDirectory {
 
   /** Lists the shards that are assigned to this instance, whether or not they are loaded. */
   assignedShards(): number[] {
-    return this.#map.owners.flatMap((owner, shard) => (owner === this.selfId ? [shard] : []));
+    return shardsOf(this.selfId, this.#map.owners);
   }
 
   /**
-   * Joins the instance group. Resolves once the instance holds the lease and has attempted to load
-   * the shards of its first assignment.
+   * Joins the instance group. Resolves once the instance is admitted, holds the lease and has
+   * attempted to load the shards of its assignment.
    *
-   * @param checkPeers must succeed before any shard loads. Its rejection is passed on.
+   * @param peers Its `check` must succeed before any shard loads. A rejection is passed on.
    * @throws UpstreamError if the cluster's ACLs or settings do not allow the instance to join.
    */
-  start(self: Omit<InstanceMetadata, 'id' | 'isAdmitted'>, checkPeers?: CheckPeers): Promise<void> {
+  start(
+    description: Omit<InstanceMetadata, 'id' | 'isAdmitted'>,
+    peers = NO_PEER_PORT,
+  ): Promise<void> {
     if (this.#state === 'stopped') return Promise.resolve();
-    const instance = { ...self, id: this.selfId };
+    const self = { ...description, id: this.selfId };
     const options = { ...this.#options, protocolName: protocolName(this.#options.shardCount) };
+    const admission = new Admission({ ...this.#options, ...peers, self });
+    this.#admission = admission;
     this.#unloadAll();
     return new Promise((resolve, reject) => {
       this.#group = new InstanceGroup(options, {
-        subscription: () =>
-          encode({
-            instance: { ...instance, isAdmitted: this.#isAdmitted },
+        subscription: (memberId) =>
+          admission.subscription(memberId, {
             shards: this.assignedShards(),
+            prepared: this.#readAhead.finished(),
+            isLeaving: this.#state === 'leaving',
           }),
-        assign: (subscriptions) => encode(this.#assign(subscriptions)),
-        assigned: async (assignment) => {
-          const next = await this.#apply(assignment, instance);
-          if (this.#state === 'joining') await this.#admit(checkPeers).catch(reject);
-          return next;
+        isOutdated: () => admission.isOutdated() || this.#hasHandoverNews(),
+        assign: (members, generationId) => admission.assign(members, generationId),
+        assigned: async (assignment, generationId) => {
+          const { action, offered } = await admission.judge(assignment, generationId);
+          if (action === 'remove leader') {
+            this.#warnings.warn(
+              { groupId: options.groupId },
+              'Removing the leader of the instance group, because it has not proved ha.peer.secret',
+            );
+            return action;
+          }
+          const next = await this.#apply(admission.map, self);
+          if (this.#state === 'joining') await this.#check(peers, offered).catch(reject);
+          if (admission.sent?.isLeaving && !this.#awaitsSuccessors()) this.#endHandoverWait();
+          // A legacy leader keeps assigning shards to this instance until it hides.
+          return action === 'stand aside' && !admission.sent?.isHidden ? 'rejoin' : next;
         },
         renewed: (untilMs) => {
-          if (!this.#isAdmitted) return;
+          if (this.#state === 'joining' || this.#state === 'stopped') return;
           this.#lease.extendTo(untilMs);
+          admission.observe();
+          this.#planReads();
           const loading = this.#loadAssigned();
-          if (this.#state === 'running' || !this.#lease.isHeld()) return;
+          if (this.#state !== 'checked' || !admission.isAdmitted || !this.#lease.isHeld()) return;
           this.#state = 'running';
           resolve(loading);
         },
         removed: () => {
+          admission.removed(this.#lease.isHeld());
           this.#lease.end();
           this.#publish(NO_SHARD_MAP);
         },
@@ -120,18 +171,36 @@ export class ShardOwnership implements ShardDirectory {
     });
   }
 
+  /**
+   * Announces that this instance is leaving, and keeps serving each shard until its successor has
+   * read it, for at most `waitMs`. Call {@link handOver} next.
+   */
+  async prepareHandover(waitMs: number): Promise<void> {
+    const { clock, log } = this.#options;
+    const { instances, successors } = this.#map;
+    if (!this.isRunning) return;
+    this.#state = 'leaving';
+    // A legacy leader names no successors.
+    if (instances.length < 2 || successors === undefined || !this.#lease.isHeld()) return;
+    const ended = new Promise<true>((resolve) => {
+      this.#endHandoverWait = () => resolve(true);
+    });
+    if (await withTimeout(clock, waitMs, ended)) return;
+    log.info(
+      { shards: this.assignedShards(), waitMs },
+      'Handing over shards that their successors have not finished reading',
+    );
+  }
+
   /** Unloads all shards and leaves the group, so that the other instances take over at once. */
   async handOver(): Promise<void> {
     const { shards, clock } = this.#options;
     this.#state = 'stopped';
+    this.#readAhead.want([]);
     if (this.#group === undefined) return;
     await shards().drain(shards().all, DRAIN_MS);
     this.#lease.end();
     await withTimeout(clock, LEAVE_TIMEOUT_MS, this.#group.leave());
-  }
-
-  get #isAdmitted(): boolean {
-    return this.#state === 'admitted' || this.#state === 'running';
   }
 
   /**
@@ -139,33 +208,49 @@ export class ShardOwnership implements ShardDirectory {
    * is admitted yet, every instance connects to the first one in the shard map, so that two
    * incompatible instances do not both exit.
    */
-  async #admit(checkPeers: CheckPeers | undefined): Promise<void> {
-    const { instances } = this.#map;
+  async #check(peers: PeerAccess, { instances }: ShardMap): Promise<void> {
     const admitted = instances.filter(({ isAdmitted }) => isAdmitted);
     const references = admitted.length > 0 ? admitted : instances.slice(0, 1);
-    await checkPeers?.(references.filter(({ id }) => id !== this.selfId));
-    if (this.#state === 'joining') this.#state = 'admitted';
+    await peers.check(toStrangers(references.filter(({ id }) => id !== this.selfId)));
+    if (this.#state === 'joining') this.#state = 'checked';
   }
 
-  #assign(encoded: readonly Buffer[]): ShardMap {
-    const { shardCount, groupId, log } = this.#options;
-    const subscriptions = encoded.flatMap((bytes) => decodeSubscription(bytes, shardCount) ?? []);
-    if (subscriptions.length < encoded.length) {
-      log.warn({ groupId }, 'Ignoring a member of the instance group that sent invalid metadata');
-    }
-    const claims = subscriptions.map(({ instance, shards }) => ({ id: instance.id, shards }));
-    return {
-      instances: subscriptions
-        .map(({ instance }) => instance)
-        .sort((a, b) => byCodeUnits(a.id, b.id)),
-      owners: assignShards(shardCount, claims),
-    };
+  /** Whether this instance has started to leave, or has read all the shards that it is to receive. */
+  #hasHandoverNews(): boolean {
+    const sent = this.#admission?.sent;
+    if (this.#state === 'leaving' && !sent?.isLeaving) return true;
+    const incoming = shardsOf(this.selfId, this.#map.successors);
+    const covers = (shards: readonly number[] = []) =>
+      incoming.every((shard) => shards.includes(shard));
+    return !covers(sent?.prepared) && covers(this.#readAhead.finished());
   }
 
-  async #apply(assignment: Buffer, self: InstanceMetadata): Promise<'stable' | 'rejoin'> {
-    const { shardCount, shards, log } = this.#options;
-    const map = decodeShardMap(assignment, shardCount);
-    if (map === undefined) throw new Error("The group's leader sent an invalid shard assignment");
+  #awaitsSuccessors(): boolean {
+    return this.assignedShards().some((shard) => this.#map.successors?.[shard]);
+  }
+
+  #planReads(): void {
+    const incoming = [
+      ...shardsOf(this.selfId, this.#map.successors),
+      ...this.#predictInheritance(),
+    ];
+    this.#readAhead.want(this.isRunning || this.#state === 'checked' ? incoming : []);
+  }
+
+  /** Lists the shards that this instance would receive if the disconnected owners had crashed. */
+  #predictInheritance(): number[] {
+    const { instances, owners, excluded = [] } = this.#map;
+    const suspects = this.#admission?.links.disconnectedFor(SUSPECT_AFTER_MS) ?? [];
+    if (!suspects.some((id) => owners.includes(id))) return [];
+    const survivors = instances
+      .filter(({ id }) => !suspects.includes(id) && !excluded.includes(id))
+      .map(({ id }) => ({ id, shards: shardsOf(id, owners) }));
+    const predicted = assignShards(owners.length, survivors).owners;
+    return shardsOf(this.selfId, predicted).filter((shard) => owners[shard] !== this.selfId);
+  }
+
+  async #apply(map: ShardMap, self: InstanceMetadata): Promise<'stable' | 'rejoin'> {
+    const { shards, log } = this.#options;
     const revoked = this.assignedShards()
       .filter((shard) => map.owners[shard] !== this.selfId)
       .flatMap((shard) => shards().all[shard] ?? []);
@@ -181,6 +266,7 @@ export class ShardOwnership implements ShardDirectory {
         'Other instances map brokers to different ports; use the same gateway.* settings on all instances',
       );
     }
+    this.#planReads();
     void this.#loadAssigned();
     await shards().drain(revoked, DRAIN_MS);
     for (const shard of revoked) shard.unload();
@@ -210,6 +296,7 @@ export class ShardOwnership implements ShardDirectory {
       );
     }
     this.#unloadAll();
+    this.#endHandoverWait();
   }
 
   #unloadAll(): void {
@@ -220,4 +307,8 @@ export class ShardOwnership implements ShardDirectory {
     this.#map = map;
     for (const listener of this.#listeners) listener();
   }
+}
+
+function shardsOf(id: string, owners: readonly (string | null)[] = []): number[] {
+  return owners.flatMap((owner, shard) => (owner === id ? [shard] : []));
 }

@@ -1,7 +1,7 @@
 import type { UpstreamClient } from '../../upstream/client.ts';
-import { decodeSubscription } from '../ownership/group-protocol.ts';
-import type { Instance } from '../ownership/shard-directory.ts';
+import { decodeSubscription, type Stranger, toStrangers } from '../ownership/group-protocol.ts';
 import { type ConnectOptions, connectToPeer } from './connect-to-peer.ts';
+import { UNSUPPORTED_METHOD } from './peer-channel.ts';
 import type { PeerError } from './peer-error.ts';
 
 /** An instance that does not respond may be frozen, and must not delay its replacement. */
@@ -16,32 +16,51 @@ export async function checkRunningInstances(
   upstream: Pick<UpstreamClient, 'requestCoordinator'>,
   { groupId, shardCount }: { readonly groupId: string; readonly shardCount: number },
   options: ConnectOptions,
-): Promise<void> {
+): Promise<boolean> {
   const response = await upstream
     .requestCoordinator(groupId, 'DescribeGroups', { groups: [groupId] })
     .catch(() => undefined);
-  const instances = (response?.groups[0]?.members ?? []).flatMap(
-    ({ memberMetadata }) => decodeSubscription(memberMetadata, shardCount)?.instance ?? [],
-  );
-  await checkInstances(instances, options);
+  const instances = (response?.groups[0]?.members ?? []).flatMap(({ memberMetadata }) => {
+    const subscription = decodeSubscription(memberMetadata, shardCount);
+    return subscription === undefined || subscription.isHidden ? [] : [subscription.instance];
+  });
+  return checkInstances(toStrangers(instances), options);
 }
 
 /**
- * Authenticates to other instances. An instance with a wrong secret would otherwise own shards that
- * the others cannot reach. Connection failures are ignored, because an instance may have crashed.
+ * Authenticates to other instances, so that one with a wrong secret exits with a clear error. A
+ * failure to connect is not an error, because an instance may have crashed.
  *
+ * @returns False if there are instances and none of them was reached.
  * @throws PeerError (`incompatible`) if an instance rejects this one and none accepts it.
  */
 export async function checkInstances(
-  instances: readonly Instance[],
+  instances: readonly Stranger[],
   options: ConnectOptions,
-): Promise<void> {
+): Promise<boolean> {
   const attempts = instances.map(async (instance) => {
     const channel = await connectToPeer(instance, options, AbortSignal.timeout(CHECK_TIMEOUT_MS));
     channel.close('The check is complete');
+    return true;
   });
-  await Promise.any(attempts).catch(({ errors }: { errors: readonly PeerError[] }) => {
+  return Promise.any(attempts).catch(({ errors }: { errors: readonly PeerError[] }) => {
     const rejection = errors.find(({ fault }) => fault === 'incompatible');
     if (rejection !== undefined) throw rejection;
+    return instances.length === 0;
   });
+}
+
+/** Authenticates an instance and finds out whether it sends proofs. Undefined means a failure. */
+export async function identifyInstance(
+  instance: Stranger,
+  options: ConnectOptions,
+): Promise<'current' | 'legacy' | undefined> {
+  const signal = AbortSignal.timeout(CHECK_TIMEOUT_MS);
+  const channel = await connectToPeer(instance, options, signal).catch(() => undefined);
+  const release = await channel?.call('sendsProofs', {}, CHECK_TIMEOUT_MS).then(
+    () => 'current' as const,
+    ({ message }: PeerError) => (message === UNSUPPORTED_METHOD ? 'legacy' : undefined),
+  );
+  channel?.close('The check is complete');
+  return release;
 }

@@ -16,8 +16,8 @@ import { PeerError } from './peer-error.ts';
 import { PEER_PROTOCOL_VERSION } from './protocol.ts';
 
 export type HandshakeOptions = {
-  /** The current and the previous secret. Two instances must have at least one in common. */
-  readonly secrets: readonly [string, string];
+  /** Returns the current and the previous secret. Two instances must have one in common. */
+  readonly secrets: () => readonly [string, string];
   /** The id of the accepting instance, which both sides must agree on. */
   readonly instanceId: string;
 };
@@ -104,7 +104,7 @@ function computeProofs(
       ? [socket.exportKeyingMaterial(HASH_BYTES, 'EXPORTER-Channel-Binding', Buffer.alloc(0))]
       : [];
   const transcript = Buffer.concat([...greetings, ...binding]);
-  return secrets.map((secret) => {
+  return secrets().map((secret) => {
     const sign = (role: string) =>
       createHmac('sha256', secret).update(role).update(transcript).digest();
     return { initiator: sign('initiator'), acceptor: sign('acceptor') };

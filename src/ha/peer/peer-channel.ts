@@ -39,6 +39,8 @@ type PendingCall = {
   readonly reject: (error: PeerError) => void;
 };
 
+/** Other releases send the same text. */
+export const UNSUPPORTED_METHOD = 'The peer does not support this request';
 /** The interval of pings and deadline checks. One timer serves all calls. */
 const TICK_MS = 500;
 const DEFAULT_CALLS_MAX = 100_000;
@@ -183,7 +185,7 @@ export class PeerChannel {
     this.#callsBeingServed += 1;
     try {
       const handler = method && this.#options.handlers[method];
-      if (handler === undefined) throw new Error('The peer does not support this request');
+      if (handler === undefined) throw new Error(UNSUPPORTED_METHOD);
       if (type === 'call' && this.#callsBeingServed > this.#callsMax)
         throw new Error('The peer is overloaded');
       const result = await handler(body as never, this);

@@ -101,6 +101,8 @@ const METHODS = {
   },
   /** Returns a text that changes with the console's view of a group, or of all groups. */
   revision: { key: 8, params: { groupId: str.nullable() }, result: { revision: str } },
+  /** Succeeds on an instance that proves the peer secret in the instance group. */
+  sendsProofs: { key: 9, params: {}, result: {} },
 } as const;
 
 type Methods = typeof METHODS;

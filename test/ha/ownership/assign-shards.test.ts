@@ -12,7 +12,9 @@ function claimsOf(ids: readonly string[], owners: readonly (string | null)[]) {
 
 describe('assignShards', () => {
   it('gives the shards of a departed instance to the others at once', () => {
-    expect(assignShards(6, claimsOf(['a', 'b'], [...'aabbcc']))).to.deep.equal([...'aabbab']);
+    expect(assignShards(6, claimsOf(['a', 'b'], [...'aabbcc'])).owners).to.deep.equal([
+      ...'aabbab',
+    ]);
   });
 
   it('withholds a shard that two instances claim', () => {
@@ -20,7 +22,7 @@ describe('assignShards', () => {
       { id: 'a', shards: [0] },
       { id: 'b', shards: [0, 1] },
     ];
-    expect(assignShards(2, claims)).to.deep.equal([null, 'b']);
+    expect(assignShards(2, claims).owners).to.deep.equal([null, 'b']);
   });
 
   it('balances in two rounds, with the fewest moves and none directly between live instances', () => {
@@ -30,8 +32,8 @@ describe('assignShards', () => {
       const ids = Array.from({ length: 1 + random.below(7) }, (_, index) => `i${index}`);
       const previousCount = 1 + random.below(9);
       const before = Array.from({ length: shardCount }, () => `i${random.below(previousCount)}`);
-      const first = assignShards(shardCount, claimsOf(ids, before));
-      const second = assignShards(shardCount, claimsOf(ids, first));
+      const first = assignShards(shardCount, claimsOf(ids, before)).owners;
+      const second = assignShards(shardCount, claimsOf(ids, first)).owners;
 
       const share = Math.floor(shardCount / ids.length);
       const sizesIn = (owners: typeof first) =>

@@ -9,6 +9,7 @@ import { seeds } from '../../support/seeds.ts';
 
 const address = { host: 'h', port: 1 };
 const instance = { id: 'a', peer: address, advertised: address, settingsDigest: 'd' };
+const context = { secrets: ['new', 'old'], groupId: 'g', memberId: 'm', generationId: 1 };
 const CASES = [
   { name: 'subscription', decode: decodeSubscription, document: { instance, shards: [1] } },
   {
@@ -26,8 +27,8 @@ for (const { name, decode, document } of CASES) {
     });
 
     it('is invalid with too many shards or any field missing', () => {
-      expect(decode(encode(document), 1)).to.equal(undefined);
-      const text = encode(document).toString();
+      expect(decode(encode(document, context), 1)).to.equal(undefined);
+      const text = JSON.stringify(document);
       for (const [key] of text.matchAll(/"\w+":/g)) {
         expect(decode(Buffer.from(text.replace(key, '"other":')), 2), key).to.equal(undefined);
       }
@@ -38,7 +39,7 @@ for (const { name, decode, document } of CASES) {
         expect(decode(Buffer.from(text), 2)).to.equal(undefined);
       for (const seed of seeds(500)) {
         const random = new SeededRandom(seed);
-        const bytes = encode(document);
+        const bytes = encode(document, context);
         bytes[random.below(bytes.length)] = random.below(256);
         expect(() => decode(bytes, 2), `seed ${seed}`).not.to.throw();
       }

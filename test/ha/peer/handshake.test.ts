@@ -20,7 +20,12 @@ const host = '127.0.0.1';
 
 describe('peer handshake', () => {
   const clock = new ManualClock();
-  const common = { clock, silenceMaxMs: 10_000, secrets: [SECRET, SECRET] as const, handlers: {} };
+  const common = {
+    clock,
+    silenceMaxMs: 10_000,
+    secrets: () => [SECRET, SECRET] as const,
+    handlers: {},
+  };
   const cleanups: (() => unknown)[] = [];
   let identity: TestIdentity;
   let failures: string[];
@@ -92,9 +97,9 @@ describe('peer handshake', () => {
       });
 
       it('reports a wrong secret on both sides', async () => {
-        expect(await call(await openServer(usesTls), { usesTls, secrets: ['x', ''] })).to.equal(
-          WRONG_SECRET,
-        );
+        expect(
+          await call(await openServer(usesTls), { usesTls, secrets: () => ['x', ''] }),
+        ).to.equal(WRONG_SECRET);
         expect(failures).to.deep.equal([WRONG_SECRET]);
       });
 
@@ -118,8 +123,8 @@ describe('peer handshake', () => {
   }
 
   it('accepts the previous secret in both directions', async () => {
-    expect(await call(await openServer(), { secrets: ['new', SECRET] })).to.equal('call 1');
-    expect(await call(await openServer(false, ['new', SECRET]))).to.equal('call 2');
+    expect(await call(await openServer(), { secrets: () => ['new', SECRET] })).to.equal('call 1');
+    expect(await call(await openServer(false, () => ['new', SECRET]))).to.equal('call 2');
   });
 
   it('does not send the secret, and rejects a recording of an earlier connection', async () => {
