@@ -1,4 +1,4 @@
-import { Counter, type Registry } from 'prom-client';
+import { Counter, Gauge, type Registry } from 'prom-client';
 import type { ShardRegistry } from '../../actors/shard-registry.ts';
 import type { ShardOwnership } from '../ha/ownership/shard-ownership.ts';
 import { addGauge } from './gauges.ts';
@@ -6,7 +6,9 @@ import { addGauge } from './gauges.ts';
 export type OwnershipSource = {
   readonly shards: Pick<ShardRegistry, 'all' | 'watch'>;
   /** Undefined with a local store. The process is then the only instance and owns every shard. */
-  readonly ownership: Pick<ShardOwnership, 'instances' | 'assignedShards' | 'lease'> | undefined;
+  readonly ownership:
+    | Pick<ShardOwnership, 'instances' | 'assignedShards' | 'lease' | 'exclusions'>
+    | undefined;
 };
 
 export function addOwnershipMetrics(
@@ -28,6 +30,28 @@ export function addOwnershipMetrics(
     { name: 'headgate_lease_held', help: '1 if this instance may serve its shards' },
     () => Number(ownership?.lease.isHeld() ?? true),
   );
+  new Gauge({
+    name: 'headgate_instance_excluded',
+    help: '1 for each member of the instance group that gets no shards, by peer address and reason',
+    labelNames: ['address', 'reason'],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const exclusion of ownership?.exclusions() ?? []) this.set(exclusion, 1);
+    },
+  });
+  new Gauge({
+    name: 'headgate_shard_unavailable',
+    help: '1 for each shard that this instance should be serving and has not loaded',
+    labelNames: ['shard'],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const shard of ownership?.assignedShards() ?? shards.all.keys()) {
+        if (shards.all[shard]?.state !== 'active') this.set({ shard }, 1);
+      }
+    },
+  });
   const unloads = new Counter({
     name: 'headgate_shard_unloads_total',
     help: 'Shards unloaded because of a handover, a lost lease or a failed write or load',
