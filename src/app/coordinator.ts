@@ -183,7 +183,7 @@ async function start(
     ha && gateway && new Relay({ config, ha, gateway, shards, listeners, security, metrics, log });
   closers.push(async () => relay?.close());
   // Closers run in reverse, so the listeners finish their requests before the shards close.
-  closers.push(() => listeners.stop(config.stopTimeoutMs));
+  closers.push(() => listeners.stop(relay?.remainingStopTimeoutMs ?? config.stopTimeoutMs));
   metrics.watchShards(() => router.shards());
   metrics.watchGroups((groupId) => router.view(groupId));
   metrics.watchStore({
