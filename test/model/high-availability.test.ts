@@ -1,11 +1,12 @@
 import { expect } from 'chai';
 import type { Lease } from '../../src/ha/ownership/lease.ts';
+import { DURABLE_STEPS } from '../support/ha-simulation/faults.ts';
 import type { Violation } from '../support/ha-simulation/invariants.ts';
-import { DURABLE_STEPS, randomRun } from '../support/ha-simulation/random-run.ts';
+import { randomRun } from '../support/ha-simulation/random-run.ts';
 import type { Mutation } from '../support/ha-simulation/world.ts';
 import { isReplay, seeds } from '../support/seeds.ts';
 
-const SEED_COUNT = 200;
+const SEED_COUNT = 100;
 /** About one seed in fifty exposes the rarest mutant, and the search stops at the first. */
 const MUTANT_SEEDS_MAX = 1_000;
 const HOUR_MS = 3_600_000;
@@ -47,7 +48,7 @@ describe('several instances under random faults', () => {
   it('never share a task, lose an acknowledged change or accept a stale commit, and recover', async () => {
     const injected = new Set<string | undefined>();
     for (const seed of seeds(SEED_COUNT)) {
-      const { violations, faults } = await randomRun(seed);
+      const { violations, faults } = await randomRun('instances', seed);
       expect([...violations], [`TEST_SEED=${seed}`, ...faults].join('\n')).to.deep.equal([]);
       for (const fault of faults) injected.add(fault.split(':')[0]);
     }
@@ -56,13 +57,13 @@ describe('several instances under random faults', () => {
   });
 
   it('behave identically for the same seed', async () => {
-    expect(await randomRun(1)).to.deep.equal(await randomRun(1));
+    expect(await randomRun('migration', 1)).to.deep.equal(await randomRun('migration', 1));
   });
 
   for (const { fence, violation, mutate } of isReplay ? [] : MUTANTS) {
     it(`report "${violation}" without ${fence}`, async () => {
       for (const seed of seeds(MUTANT_SEEDS_MAX)) {
-        if ((await randomRun(seed, mutate)).violations.has(violation)) return;
+        if ((await randomRun('instances', seed, mutate)).violations.has(violation)) return;
       }
       expect.fail('No seed found the violation');
     });

@@ -7,10 +7,9 @@ export type Violation =
   | 'two task owners'
   | 'lost change'
   | 'stale commit'
+  | 'lost commit'
+  | 'fatal error'
   | 'no recovery';
-
-/** A committed offset encodes the member epoch at which the committer received the task. */
-export const OFFSETS_PER_EPOCH = 1_000_000n;
 
 type Acknowledgement = {
   readonly groupId: string;
@@ -25,8 +24,8 @@ export class Invariants {
   readonly #time: SimulatedTime;
   readonly #acknowledged = new Map<string, Acknowledgement>();
   readonly #removedMembers = new Set<string>();
-  /** The epoch of the latest owner that has read each task's offset. */
-  readonly #readerEpochs = new Map<string, number>();
+  /** The members that were removed before a group was deleted, after which its epochs start again. */
+  readonly #formerMembers = new Set<string>();
 
   constructor(time: SimulatedTime) {
     this.#time = time;
@@ -44,12 +43,19 @@ export class Invariants {
   writing(record: GroupRecord): void {
     if (record.type === 'currentAssignment' && record.value === null)
       this.#removedMembers.add(record.memberId);
+    if (record.type === 'groupMetadata' && record.value === null) {
+      for (const [memberId, { groupId }] of this.#acknowledged) {
+        if (groupId === record.groupId && this.#removedMembers.has(memberId))
+          this.#formerMembers.add(memberId);
+      }
+    }
   }
 
   /** After a successful load or write, a group must include what was acknowledged before it began. */
   checkGroup(groupId: string, group: Group | undefined, startedAtMs: number): void {
     for (const [memberId, told] of this.#acknowledged) {
       if (told.groupId !== groupId || told.atMs >= startedAtMs) continue;
+      if (this.#formerMembers.has(memberId)) continue;
       const member = group?.members.get(memberId);
       // A delayed join can bring a removed member back, without an epoch at first.
       const wasRemoved =
@@ -58,14 +64,5 @@ export class Invariants {
       const isIncluded = storedEpoch === 0 ? wasRemoved : storedEpoch >= told.memberEpoch;
       if (!isIncluded) this.report('lost change', `epoch ${told.memberEpoch} of ${memberId}`);
     }
-  }
-
-  offsetRead(task: string, ownerEpoch: number): void {
-    this.#readerEpochs.set(task, Math.max(ownerEpoch, this.#readerEpochs.get(task) ?? 0));
-  }
-
-  offsetChanged(task: string, offset: bigint): void {
-    if (offset / OFFSETS_PER_EPOCH < (this.#readerEpochs.get(task) ?? 0))
-      this.report('stale commit', `offset ${offset} of task ${task}`);
   }
 }

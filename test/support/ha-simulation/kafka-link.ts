@@ -1,9 +1,24 @@
+import type { ClientLink } from '../../../src/gateway/proxy/client-link.ts';
 import { NO_VERSIONS } from '../../../src/upstream/broker-versions.ts';
 import type { BrokerRequester } from '../../../src/upstream/client.ts';
 import type { RequestOptions } from '../../../src/upstream/connection.ts';
 import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
-import { type ApiName, apis, type RequestInput, type ResponseOf } from '../../../src/wire/apis.ts';
-import { REQUEST_TIMEOUT_MS } from './parameters.ts';
+import {
+  type ApiName,
+  apiByKey,
+  apis,
+  decodeRequest,
+  type RequestInput,
+  type ResponseOf,
+} from '../../../src/wire/apis.ts';
+import { decodeRequestHeader, encodeResponseFrame } from '../../../src/wire/headers.ts';
+import { Reader } from '../../../src/wire/reader.ts';
+import {
+  CLIENT_LINK_TIMEOUT_MS,
+  LENGTH_PREFIX_BYTES,
+  REBALANCE_TIMEOUT_MS,
+  REQUEST_TIMEOUT_MS,
+} from './parameters.ts';
 import type { SimulatedProcess } from './simulated-time.ts';
 import type { World } from './world.ts';
 
@@ -23,6 +38,12 @@ export class KafkaLink implements BrokerRequester {
     ranges: new Map([[apis.JoinGroup.key, { min: 0, max: apis.JoinGroup.maxVersion }]]),
   };
   readonly interceptors = new Set<Interceptor>();
+  /** The upstream connections of the instance's clients. */
+  readonly clientLink: ClientLink = {
+    forward: ({ frame }) => this.#forward(frame),
+    request: (api, body) => this.request(api, body, { timeoutMs: CLIENT_LINK_TIMEOUT_MS }),
+    versions: async () => this.versions,
+  };
   readonly #world: World;
   readonly #process: SimulatedProcess;
 
@@ -38,25 +59,53 @@ export class KafkaLink implements BrokerRequester {
     return work(this);
   }
 
+  requestCoordinator<N extends ApiName>(
+    _groupId: string,
+    api: N,
+    body: RequestInput<N>,
+  ): Promise<ResponseOf<N>> {
+    return this.request(api, body);
+  }
+
   request<N extends ApiName>(
     api: N,
     body: RequestInput<N>,
     { timeoutMs = REQUEST_TIMEOUT_MS }: RequestOptions = {},
   ): Promise<ResponseOf<N>> {
-    const { time, kafka } = this.#world;
+    return this.#exchange(api, body, timeoutMs, () => this.#world.kafka.execute(api, body));
+  }
+
+  async #forward(frame: Buffer): Promise<Buffer> {
+    const header = decodeRequestHeader(frame);
+    const { apiKey, apiVersion, correlationId, bodyOffset } = header;
+    const api = apiByKey(apiKey)?.name as ApiName;
+    const clientId = header.clientId ?? '';
+    const body = decodeRequest(api, apiVersion, new Reader(frame, bodyOffset));
+    const timeoutMs = CLIENT_LINK_TIMEOUT_MS + REBALANCE_TIMEOUT_MS;
+    const response = await this.#exchange(api, body, timeoutMs, () => {
+      this.#world.thread(clientId)?.requestHandled(correlationId);
+      return this.#world.kafka.execute(api, body, clientId);
+    });
+    return encodeResponseFrame(api, apiVersion, correlationId, response).subarray(
+      LENGTH_PREFIX_BYTES,
+    );
+  }
+
+  #exchange<T>(api: ApiName, body: object, timeoutMs: number, work: () => Promise<T>): Promise<T> {
     const { groupId } = body as { groupId?: unknown };
     return new Promise((resolve, reject) => {
       const cancelTimeout = this.#process.after(timeoutMs, () =>
         reject(new UpstreamError('timeout', `${api} timed out`)),
       );
       const execute = async () => {
-        const response = await kafka.execute(api, body);
+        const response = await work();
         this.#process.deliver(this.#latencyMs({ api, groupId, direction: 'response' }), () => {
           cancelTimeout();
           resolve(response);
         });
       };
-      time.after(this.#latencyMs({ api, groupId, direction: 'request' }), () => void execute());
+      const latencyMs = this.#latencyMs({ api, groupId, direction: 'request' });
+      this.#world.time.after(latencyMs, () => void execute());
     });
   }
 

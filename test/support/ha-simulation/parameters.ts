@@ -2,7 +2,11 @@
 export const INSTANCE_SESSION_MS = 2_000;
 export const INSTANCE_HEARTBEAT_MS = 250;
 export const MEMBER_SESSION_MS = 3_000;
+export const REBALANCE_TIMEOUT_MS = 6_000;
 export const REQUEST_TIMEOUT_MS = 1_000;
+/** These two outlast a member's session, so a task can move while its commit is undecided. */
+export const CLIENT_LINK_TIMEOUT_MS = 5_000;
+export const TRANSACTION_TIMEOUT_MS = 6_000;
 
 export const SHARD_COUNT = 3;
 export const INSTANCE_GROUP = 'headgate-instances';
@@ -10,3 +14,16 @@ export const GROUP_IDS = ['a', 'b'];
 /** Each group has one task per partition of this topic. */
 export const TOPIC = 'in';
 export const TASK_COUNT = 2;
+
+/** The versions that clients and brokers use. Later versions identify topics by id. */
+export const VERSIONS = {
+  StreamsGroupHeartbeat: 0,
+  JoinGroup: 9,
+  SyncGroup: 5,
+  Heartbeat: 4,
+  OffsetCommit: 9,
+  TxnOffsetCommit: 5,
+  OffsetFetch: 9,
+} as const;
+export type ClientApi = keyof typeof VERSIONS;
+export const LENGTH_PREFIX_BYTES = 4;

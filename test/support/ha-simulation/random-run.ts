@@ -1,155 +1,205 @@
-import type { ApiName } from '../../../src/wire/apis.ts';
-import { type Interceptor, LOST } from './kafka-link.ts';
-import { GROUP_IDS, INSTANCE_GROUP, INSTANCE_SESSION_MS, SHARD_COUNT } from './parameters.ts';
-import type { SimulatedInstance } from './simulated-instance.ts';
+import crypto from 'node:crypto';
+import { syncBuiltinESMExports } from 'node:module';
+import { Application } from './application.ts';
+import {
+  DURABLE_STEPS,
+  type Faults,
+  INSTANCE_FAULTS,
+  LONG_FAULT_MS,
+  PEER_FAULTS,
+} from './faults.ts';
+import { GROUP_IDS, REQUEST_TIMEOUT_MS, SHARD_COUNT } from './parameters.ts';
 import { type Mutation, World } from './world.ts';
 
-type Fault = (world: World, instance: SimulatedInstance, durationMs: number) => void;
+/** What a run concentrates on. Every run relays requests, and half of the groups use transactions. */
+export type Scenario = 'instances' | 'relay' | 'migration';
+export type RunResult = Awaited<ReturnType<RandomRun['run']>>;
 
 const INSTANCE_COUNT = 3;
 const ROUNDS = 4;
 const ROUND_MS_MAX = 7_000;
-/** Long enough for the session of an instance and then that of a member to expire. */
-const LONG_FAULT_MS = 8_000;
-/** Covers a placeholder's JoinGroup that was lost, and the back-off after it. */
-const RECOVERY_MS_MAX = 90_000;
-
-/** The requests that change durable state in Kafka. */
-export const DURABLE_STEPS: readonly ApiName[] = [
-  'InitProducerId',
-  'AddPartitionsToTxn',
-  'Produce',
-  'EndTxn',
-  'JoinGroup',
-  'SyncGroup',
-  'LeaveGroup',
-  'OffsetCommit',
-];
-
-const FAULTS: Readonly<Record<string, Fault>> = {
-  crash: (_world, instance) => instance.kill(),
-  stop: (_world, instance) => instance.stop(),
-  pause: (_world, instance, durationMs) => instance.process.pause(durationMs),
-  partition: (world, instance, durationMs) => intercept(world, instance, durationMs, () => LOST),
-  'partition from the instance group': cutOffFromInstanceGroup,
-  /** A virtual machine is suspended with an instance and a client, and its network recovers late. */
-  suspension(world, instance, durationMs) {
-    const client = world.threads.find(
-      (thread) => thread.instance === instance && thread.tasks.size > 0,
-    );
-    instance.process.pause(durationMs, { stopsClock: true });
-    client?.process.pause(durationMs, { stopsClock: true });
-    cutOffFromInstanceGroup(world, instance, durationMs + INSTANCE_SESSION_MS);
-  },
-  'late commits'(world, instance, durationMs) {
-    intercept(world, instance, 1_000, ({ api, direction }) =>
-      api === 'OffsetCommit' && direction === 'request' ? durationMs : 0,
-    );
-  },
-  'slow or lost messages'(world, instance, durationMs) {
-    const api = world.pick([...DURABLE_STEPS, 'Heartbeat', 'Fetch']);
-    const direction = world.pick(['request', 'response']);
-    const delayMs = world.random.below(3) === 0 ? LOST : durationMs;
-    intercept(world, instance, ROUND_MS_MAX, (message) =>
-      message.api === api && message.direction === direction ? delayMs : 0,
-    );
-  },
-};
+/** Covers a placeholder's JoinGroup that was lost, the back-off after it and an aborted migration. */
+const RECOVERY_MS_MAX = 120_000;
+const COMMIT_STEPS = ['OffsetCommit', 'TxnOffsetCommit'];
+/** The only errors that an instance is expected to log. */
+const STORE_OUTAGE = /^(Failed to load shard|Timed out writing records)/;
+const ALL_FAULTS = { ...INSTANCE_FAULTS, ...PEER_FAULTS };
 
 /** Runs rounds of faults and membership changes, and then waits for the groups to recover. */
-export async function randomRun(seed: number, mutate?: Mutation) {
+export async function randomRun(
+  scenario: Scenario,
+  seed: number,
+  mutate?: Mutation,
+): Promise<RunResult> {
   const world = new World(seed, mutate);
-  const { time, random } = world;
-  const faults: string[] = [];
-  world.lossPerThousand = random.below(2) * 5;
-  for (const groupId of GROUP_IDS) world.addThread(groupId);
-  replaceInstances(world);
-  await time.advance(random.below(3_000));
-  for (let round = 0; round < ROUNDS; round++) {
-    replaceInstances(world);
-    changeMembers(world);
-    if (random.below(4) === 0) world.kafka.log.compact();
-    const disarm = armFault(world, faults);
-    await time.advance(random.below(ROUND_MS_MAX));
-    disarm();
+  // The ids that the gateway generates for classic members affect the order of assignment.
+  const { randomUUID } = crypto;
+  Object.assign(crypto, { randomUUID: () => world.nextUuid() });
+  syncBuiltinESMExports();
+  try {
+    return await new RandomRun(world, scenario).run();
+  } finally {
+    Object.assign(crypto, { randomUUID });
+    syncBuiltinESMExports();
   }
-  await time.advance(LONG_FAULT_MS / 2);
-  world.lossPerThousand = 0;
-  await recover(world);
-  return {
-    violations: world.invariants.violations,
-    faults,
-    offsets: world.kafka.offsets,
-    endMs: time.nowMs,
-  };
 }
 
-/** Strikes the first instance for which Kafka executes a chosen request, before the response. */
-function armFault(world: World, faults: string[]): () => void {
-  const [name, fault] = world.pick(Object.entries(FAULTS)) ?? [];
-  // Commits are favoured, because they select an instance that is serving a running application.
-  const step = world.random.below(2) === 0 ? 'OffsetCommit' : world.pick(DURABLE_STEPS);
-  let isArmed = true;
-  for (const instance of world.instances) {
-    intercept(world, instance, ROUND_MS_MAX, ({ api, direction }) => {
-      if (!isArmed || api !== step || direction !== 'response') return 0;
-      isArmed = false;
-      const durationMs = Math.min(world.random.below(3 * LONG_FAULT_MS), LONG_FAULT_MS);
-      faults.push(
+class RandomRun {
+  readonly #world: World;
+  readonly #scenario: Scenario;
+  readonly #applications: readonly Application[];
+  readonly #faults: string[] = [];
+
+  constructor(world: World, scenario: Scenario) {
+    this.#world = world;
+    this.#scenario = scenario;
+    // In a migration, one group starts with each protocol.
+    this.#applications = GROUP_IDS.map(
+      (groupId, index) =>
+        new Application(
+          world,
+          groupId,
+          scenario === 'migration' && index > 0 ? 'classic' : 'streams',
+        ),
+    );
+  }
+
+  async run() {
+    const world = this.#world;
+    const { time, random, invariants } = world;
+    const isMigration = this.#scenario === 'migration';
+    world.lossPerThousand = random.below(2) * 5;
+    world.transactionFaultsPerThousand = 50;
+    world.balancedPerThousand = this.#scenario === 'instances' ? 300 : 1_000;
+    world.clientTimeoutMs = REQUEST_TIMEOUT_MS * (random.below(2) === 0 ? 1 : 10);
+    this.#replaceInstances();
+    for (const application of this.#applications) {
+      for (let count = isMigration ? 2 : 1; count > 0; count--) application.addThread();
+    }
+    await time.advance(isMigration ? 3_000 : random.below(3_000));
+    for (let round = 0; round < ROUNDS && invariants.violations.size === 0; round++) {
+      this.#replaceInstances();
+      for (const application of this.#applications) this.#change(application);
+      if (random.below(4) === 0) world.kafka.log.compact();
+      this.#armFault();
+      await time.advance(random.below(ROUND_MS_MAX));
+    }
+    await time.advance(LONG_FAULT_MS / 2);
+    world.onStep = () => {};
+    world.lossPerThousand = 0;
+    world.transactionFaultsPerThousand = 0;
+    if (invariants.violations.size === 0) await this.#recover();
+    this.#inspectInstances();
+    return {
+      violations: invariants.violations,
+      faults: this.#faults,
+      steps: world.steps,
+      offsets: world.kafka.offsets.byTask,
+      endMs: time.nowMs,
+    };
+  }
+
+  #change(application: Application): void {
+    const { random } = this.#world;
+    if (this.#scenario !== 'migration' || random.below(8) === 0) application.scale();
+    // A migration is sometimes undone half way. A hand-back needs some rounds without a restart.
+    else if (random.below(8) === 0 || application.hasMigrated || this.#world.time.nowMs <= 3_000) {
+      application.protocol = application.protocol === 'streams' ? 'classic' : 'streams';
+      application.restartOutdatedThread();
+    } else application.restartOutdatedThread();
+  }
+
+  /** Strikes the first instance that reaches a chosen step. */
+  #armFault(): void {
+    const world = this.#world;
+    const { random } = world;
+    const { faults, steps, skipped } = this.#chooseTarget();
+    const [name, fault] = world.pick(Object.entries(faults)) ?? [];
+    let remaining = skipped;
+    world.onStep = (step, instance) => {
+      if (!steps.includes(step) || remaining-- !== 0) return;
+      const durationMs = Math.min(random.below(3 * LONG_FAULT_MS), LONG_FAULT_MS);
+      this.#faults.push(
         `${name} after ${step}: ${instance.id} at ${world.time.nowMs} ms for ${durationMs} ms`,
       );
+      world.steps.add(`${name} after ${step}`).add(`${name}`);
       fault?.(world, instance, durationMs);
-      return 0;
-    });
+    };
   }
-  return () => {
-    isArmed = false;
-  };
-}
 
-function changeMembers(world: World): void {
-  for (const groupId of GROUP_IDS) {
-    const threads = world.threads.filter((thread) => thread.groupId === groupId);
-    if (world.random.below(5) >= threads.length ** 2) world.addThread(groupId);
-    else world.pick(threads)?.leave();
+  #chooseTarget(): { faults: Faults; steps: readonly unknown[]; skipped: number } {
+    const world = this.#world;
+    const isFavoured = world.random.below(this.#scenario === 'instances' ? 2 : 4) > 0;
+    if (this.#scenario === 'instances' || !isFavoured) {
+      // Commits are favoured, because they select an instance that is serving a running application.
+      const steps = isFavoured ? COMMIT_STEPS : [world.pick(DURABLE_STEPS)];
+      const faults = this.#scenario === 'instances' ? INSTANCE_FAULTS : ALL_FAULTS;
+      return { faults, steps, skipped: 0 };
+    }
+    if (this.#scenario === 'relay')
+      return {
+        faults: PEER_FAULTS,
+        steps: COMMIT_STEPS.map((api) => `relayed ${api}`),
+        skipped: 0,
+      };
+    const faults = world.random.below(3) === 0 ? PEER_FAULTS : INSTANCE_FAULTS;
+    return { faults, steps: ['TakingOver', 'HandingBack'], skipped: world.random.below(24) };
   }
-}
 
-async function recover(world: World): Promise<void> {
-  const { time } = world;
-  for (const groupId of GROUP_IDS) {
-    if (!world.threads.some((thread) => thread.groupId === groupId)) world.addThread(groupId);
+  async #recover(): Promise<void> {
+    const world = this.#world;
+    const { time } = world;
+    const startMs = time.nowMs;
+    let obstacle: string | undefined;
+    do {
+      this.#replaceInstances();
+      for (const application of this.#applications) {
+        if (application.threads.length === 0) application.addThread();
+        else application.restartOutdatedThread();
+      }
+      await time.advance(1_000);
+      obstacle = this.#findObstacle(startMs);
+    } while (obstacle !== undefined && time.nowMs < startMs + RECOVERY_MS_MAX);
+    if (obstacle !== undefined) world.invariants.report('no recovery', obstacle);
   }
-  const startMs = time.nowMs;
-  while (time.nowMs < startMs + RECOVERY_MS_MAX) {
-    replaceInstances(world);
-    await time.advance(1_000);
-    const isBalanced = world.instances.every(
-      (instance) => instance.servedShards().length === SHARD_COUNT / INSTANCE_COUNT,
-    );
-    if (isBalanced && world.hasCommittedSince(startMs)) return;
+
+  #findObstacle(startMs: number): string | undefined {
+    const { instances } = this.#world;
+    if (
+      instances.some((instance) => instance.servedShards().length !== SHARD_COUNT / INSTANCE_COUNT)
+    )
+      return 'unbalanced shards';
+    if (instances.some(({ relay }) => relay.peers.counts().connected !== INSTANCE_COUNT - 1))
+      return 'disconnected peers';
+    if (this.#world.peerNetwork.hasDeadConnection) return 'a dead peer connection is in use';
+    if (!this.#applications.every(({ hasMigrated }) => hasMigrated)) return 'unfinished migration';
+    return this.#world.hasCommittedSince(startMs) ? undefined : 'no commits';
   }
-  world.invariants.report('no recovery', 'unbalanced shards or no commits');
-}
 
-function replaceInstances(world: World): void {
-  while (world.instances.length < INSTANCE_COUNT) world.addInstance();
-}
+  #replaceInstances(): void {
+    const world = this.#world;
+    while (world.instances.length < INSTANCE_COUNT) {
+      const instance = world.addInstance();
+      // A step is reached when Kafka has executed a request, before the instance has the response.
+      instance.link.interceptors.add(({ api, direction }) => {
+        if (direction === 'request') return 0;
+        world.reached(api, instance);
+        for (const phase of GROUP_IDS.flatMap((groupId) => instance.frozenPhase(groupId) ?? []))
+          world.reached(phase, instance);
+        return 0;
+      });
+    }
+  }
 
-function cutOffFromInstanceGroup(
-  world: World,
-  instance: SimulatedInstance,
-  durationMs: number,
-): void {
-  intercept(world, instance, durationMs, ({ groupId }) => (groupId === INSTANCE_GROUP ? LOST : 0));
-}
-
-function intercept(
-  world: World,
-  { link }: SimulatedInstance,
-  durationMs: number,
-  interceptor: Interceptor,
-): void {
-  link.interceptors.add(interceptor);
-  world.time.after(durationMs, () => link.interceptors.delete(interceptor));
+  #inspectInstances(): void {
+    const world = this.#world;
+    for (const { id, log, relay } of world.allInstances) {
+      for (const [outcome, count] of Object.entries(relay.counts))
+        if (count > 0) world.reached(`request ${outcome}`);
+      for (const { level, text, fields } of log.lines) {
+        if (level === 'error' && !STORE_OUTAGE.test(text))
+          world.invariants.report('fatal error', `${id}: ${text} (${Object.values(fields)})`);
+      }
+    }
+  }
 }

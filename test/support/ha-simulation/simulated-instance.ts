@@ -1,12 +1,10 @@
 import type { RecordLog } from '../../../actors/ports.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
-import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
-import { OffsetCommits } from '../../../src/gateway/handlers/offset-commits.ts';
-import { offsetFetchHandler } from '../../../src/gateway/handlers/offset-fetches.ts';
+import { Migrations } from '../../../src/gateway/migration/migrations.ts';
 import { KeyedLocks } from '../../../src/gateway/placeholder/keyed-locks.ts';
 import type { GroupOwnership } from '../../../src/gateway/placeholder/placeholder.ts';
 import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
-import type { Forwarder } from '../../../src/gateway/proxy/forward.ts';
+import { Forwarder, type ForwarderDependencies } from '../../../src/gateway/proxy/forward.ts';
 import { followClaims, groupOwnership } from '../../../src/ha/ownership/shard-claims.ts';
 import { ShardOwnership } from '../../../src/ha/ownership/shard-ownership.ts';
 import type { Handler } from '../../../src/server/dispatch.ts';
@@ -14,14 +12,11 @@ import type { Brokers } from '../../../src/store/kafka/brokers.ts';
 import { KafkaLog } from '../../../src/store/kafka/kafka-log.ts';
 import { ShardedKeyValues } from '../../../src/store/kafka/sharded-key-values.ts';
 import { StoreClient } from '../../../src/store/kafka/store-client.ts';
-import { decodeResponseFrame } from '../../../src/upstream/decode-response.ts';
-import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
-import { encodeRequest, type RequestInput, type ResponseOf } from '../../../src/wire/apis.ts';
-import { Writer } from '../../../src/wire/writer.ts';
-import { Harness, someClient } from '../actors/harness.ts';
+import type { RequestOf } from '../../../src/wire/apis.ts';
+import { Harness } from '../actors/harness.ts';
 import { assignDirectly } from '../assignors/assignment.ts';
 import { RecordingLogger } from '../recording-logger.ts';
-import { incoming } from '../server/incoming.ts';
+import { gatewayHandlers } from './gateway-handlers.ts';
 import { KafkaLink } from './kafka-link.ts';
 import {
   GROUP_IDS,
@@ -33,29 +28,29 @@ import {
   TASK_COUNT,
   TOPIC,
 } from './parameters.ts';
-import { OFFSET_API_VERSION } from './simulated-kafka.ts';
+import { SimulatedRelay } from './simulated-relay.ts';
 import { SimulatedProcess } from './simulated-time.ts';
 import type { World } from './world.ts';
 
-type OffsetApi = 'OffsetCommit' | 'OffsetFetch';
-
 const STORE_ID = 'store';
-const SWEEP_INTERVAL_MS = 2_000;
-const LENGTH_PREFIX_BYTES = 4;
+const SWEEP_INTERVAL_MS = 1_000;
 
-/** One Headgate process: the real shards, state log, ownership, placeholders and offset handlers. */
+/** One Headgate process: the real shards, state log, ownership, relay, migrations and handlers. */
 export class SimulatedInstance {
   readonly id: string;
   readonly process: SimulatedProcess;
   readonly link: KafkaLink;
   readonly log = new RecordingLogger();
+  readonly locks = new KeyedLocks();
   readonly storeClient: StoreClient;
   readonly ownership: ShardOwnership;
   readonly groups: GroupOwnership;
   readonly placeholders: Placeholders;
+  readonly migrations: Migrations;
+  readonly forwarder: Forwarder;
   readonly harness: Harness;
+  readonly relay: SimulatedRelay;
   readonly #world: World;
-  readonly #offsetHandlers: Record<OffsetApi, Handler>;
 
   constructor(world: World, id: string) {
     this.id = id;
@@ -88,17 +83,43 @@ export class SimulatedInstance {
       storeId: STORE_ID,
       ownership: this.groups,
       stateOf: (groupId) => this.harness.router.view(groupId)?.group.state,
+      topicsOf: () => [TOPIC],
     });
+    this.migrations = new Migrations({
+      ...shared,
+      coordinator: () => this.harness.router,
+      placeholders: this.placeholders,
+      ownership: this.groups,
+      migrationPolicy: 'bidirectional',
+      settings: { group: () => this.harness.settings },
+    });
+    this.migrations.onResult = (operation, outcome) => world.reached(`${operation} ${outcome}`);
     this.harness = new Harness({
       recordLog: this.#observe(stateLog),
       compute: assignDirectly,
       settings: { sessionTimeoutMs: MEMBER_SESSION_MS },
-      overrides: { ...shared, lease: this.ownership.lease, watcher: this.placeholders },
+      coordinator: { classicSessionTimeoutMs: { min: MEMBER_SESSION_MS, max: MEMBER_SESSION_MS } },
+      overrides: {
+        ...shared,
+        lease: this.ownership.lease,
+        watcher: {
+          groupChanged: (groupId, state) => {
+            this.migrations.groupChanged(groupId);
+            this.placeholders.groupChanged(groupId, state);
+          },
+        },
+      },
     });
     this.harness.topics.set(TOPIC, TASK_COUNT);
+    shards().watch(this.migrations);
+    shards().watch(this.placeholders);
     followClaims(stateLog, shards());
-    shards().watch({ shardLoaded: (shard) => world.checkShardOwners(shard) });
-    this.#offsetHandlers = this.#createOffsetHandlers();
+    shards().watch({ shardLoaded: (shard, groupIds) => this.#shardLoaded(shard, groupIds) });
+    this.forwarder = this.#createForwarder();
+    const handlers = [...gatewayHandlers(this)].map(
+      ([apiKey, handler]) => [apiKey, this.#reportToThread(handler)] as const,
+    );
+    this.relay = new SimulatedRelay(world, this, new Map(handlers));
   }
 
   start(settingsDigest = ''): Promise<void> {
@@ -112,7 +133,11 @@ export class SimulatedInstance {
   }
 
   stop(): void {
-    this.process.soon(() => void this.ownership.handOver().then(() => this.kill()));
+    const exit = () => {
+      this.kill();
+      this.#world.peerNetwork.closeSockets(this);
+    };
+    this.process.soon(() => void this.relay.leave().then(exit));
   }
 
   servedShards(): number[] {
@@ -122,61 +147,58 @@ export class SimulatedInstance {
       .map(({ shard }) => shard);
   }
 
-  /** Admits a join only after the placeholder has joined, as the gateway's heartbeat guard does. */
-  async heartbeat(request: HeartbeatRequest): Promise<HeartbeatResponse | undefined> {
-    const isJoin = request.memberEpoch === 0;
-    if (isJoin && (await this.placeholders.ensureJoined(request.groupId)) !== 'joined')
-      return undefined;
-    return this.harness.router.heartbeat(request, someClient);
+  /** Returns the group's migration phase if a takeover or a hand-back is in progress. */
+  frozenPhase(groupId: string): 'TakingOver' | 'HandingBack' | undefined {
+    const phase = this.harness.router.view(groupId)?.group.migration?.phase;
+    return phase === 'Hosted' ? undefined : phase;
   }
 
-  /** Returns undefined if the gateway would close the client's connection. */
-  async offsetRequest<N extends OffsetApi>(
-    name: N,
-    body: RequestInput<N>,
-  ): Promise<ResponseOf<N> | undefined> {
-    const writer = new Writer();
-    encodeRequest(name, OFFSET_API_VERSION, body, writer);
-    try {
-      const frame = await this.#offsetHandlers[name]({
-        ...incoming(OFFSET_API_VERSION),
-        frame: writer.finish(),
-      });
-      if (!Buffer.isBuffer(frame)) return undefined;
-      return decodeResponseFrame(name, OFFSET_API_VERSION, frame.subarray(LENGTH_PREFIX_BYTES))
-        .body;
-    } catch (error) {
-      if (error instanceof UpstreamError) return undefined;
-      throw error;
-    }
+  #shardLoaded(shard: number, groupIds: readonly string[]): void {
+    this.#world.checkShardOwners(shard);
+    for (const phase of groupIds.flatMap((groupId) => this.frozenPhase(groupId) ?? []))
+      this.#world.reached(`load in phase ${phase}`);
   }
 
-  #createOffsetHandlers(): Record<OffsetApi, Handler> {
-    const forwarder: Partial<Forwarder> = {
-      inOrder: (_request, work) => work(() => {}),
-      request: (_request, name, body) => this.link.request(name, body),
-      forward: async () => 'close',
-      throttleTimeMs: () => 0,
+  /** Every connection is given a link, so the forwarder needs no pool of upstream connections. */
+  #createForwarder(): Forwarder {
+    const dependencies: Partial<ForwarderDependencies> = { clock: this.process, log: this.log };
+    const forwarder = new Forwarder(dependencies as ForwarderDependencies);
+    const request = forwarder.request.bind(forwarder);
+    forwarder.request = (incoming, name, body, version) => {
+      if (name === 'OffsetCommit' || name === 'TxnOffsetCommit')
+        this.#commitSent(
+          name,
+          body as RequestOf<'OffsetCommit'>,
+          incoming.connection.listener.host,
+        );
+      return request(incoming, name, body, version);
     };
-    const dependencies = {
-      coordinator: () => this.harness.router,
-      forwarder: forwarder as Forwarder,
-      placeholders: this.placeholders,
-      topics: {
-        ensureCached: async () => true,
-        refineError: <T>(_topic: string, error: T) => error,
-      },
-      locks: new KeyedLocks(),
-      log: this.log,
-    };
-    return {
-      OffsetCommit: new OffsetCommits(dependencies).handler('OffsetCommit'),
-      OffsetFetch: offsetFetchHandler(dependencies),
+    return forwarder;
+  }
+
+  #commitSent(api: string, { groupId, topics }: RequestOf<'OffsetCommit'>, receiverId: string) {
+    const world = this.#world;
+    const isFrozen = this.frozenPhase(groupId) !== undefined;
+    for (const { committedOffset } of topics.flatMap(({ partitions }) => partitions))
+      world.commits.sent(committedOffset, isFrozen);
+    const receiver = world.instances.find(({ id }) => id === receiverId);
+    if (receiver !== this) world.reached(`relayed ${api}`, receiver);
+  }
+
+  #reportToThread(handler: Handler): Handler {
+    return (request) => {
+      const thread = this.#world.thread(request.clientId);
+      const report = () => thread?.requestHandled(request.correlationId, this);
+      report();
+      const result = handler(request);
+      if (result instanceof Promise) result.then(report, report);
+      return result;
     };
   }
 
   #sweepPeriodically(): void {
     this.placeholders.sweep(this.harness.router.groupIds());
+    this.migrations.sweep();
     this.process.after(SWEEP_INTERVAL_MS, () => this.#sweepPeriodically());
   }
 

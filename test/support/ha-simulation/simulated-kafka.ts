@@ -13,53 +13,48 @@ import { Reader } from '../../../src/wire/reader.ts';
 import { Writer } from '../../../src/wire/writer.ts';
 import { ClassicCoordinator } from '../gateway/classic-coordinator.ts';
 import { FakeKafka } from '../store/fake-kafka.ts';
-import type { Invariants } from './invariants.ts';
-import { SHARD_COUNT } from './parameters.ts';
-import type { SimulatedTime } from './simulated-time.ts';
+import { CommittedOffsets } from './committed-offsets.ts';
+import { type ClientApi, SHARD_COUNT, VERSIONS } from './parameters.ts';
+import type { World } from './world.ts';
 
 type Handlers = {
-  [N in ApiName]?: (body: RequestOf<N>) => ResponseInput<N> | Promise<ResponseInput<N>>;
+  [N in ApiName]?: (
+    body: RequestOf<N>,
+    header: { readonly clientId: string },
+  ) => ResponseInput<N> | Promise<ResponseInput<N>>;
 };
-
-/** Later versions of the offset APIs identify topics by id. */
-export const OFFSET_API_VERSION = 9;
+type Commit = RequestOf<'OffsetCommit'> | RequestOf<'TxnOffsetCommit'>;
 
 /** The state topic, transactions, classic groups and committed offsets of a simulation. */
 export class SimulatedKafka {
   readonly log = new FakeKafka();
   readonly coordinator: ClassicCoordinator;
-  /** The committed offsets by group id and partition. */
-  readonly offsets = new Map<string, bigint>();
+  readonly offsets: CommittedOffsets;
   readonly handlers: Handlers;
 
-  constructor(time: SimulatedTime, invariants: Invariants) {
+  constructor(world: World) {
     this.log.createTopic('headgate-state', SHARD_COUNT, { 'cleanup.policy': 'compact' });
-    this.coordinator = new ClassicCoordinator(time);
+    this.coordinator = new ClassicCoordinator(world.time);
+    this.offsets = new CommittedOffsets(world);
     this.handlers = {
       ...this.coordinator.handlers,
-      OffsetCommit: (request) => {
-        const errorCode = this.coordinator.validateCommit(request);
-        const topics = request.topics.map(({ name, partitions }) => ({
-          name,
-          partitions: partitions.map(({ partitionIndex, committedOffset }) => {
-            if (errorCode === ERROR_CODES.NONE) {
-              const task = `${request.groupId}/${partitionIndex}`;
-              this.offsets.set(task, committedOffset);
-              invariants.offsetChanged(task, committedOffset);
-            }
-            return { partitionIndex, errorCode };
-          }),
-        }));
-        return { topics };
-      },
-      OffsetFetch: ({ groups }) => ({
+      OffsetCommit: (request) =>
+        this.#commit(request, (task, offset) => {
+          this.offsets.commit(task, offset);
+          return ERROR_CODES.NONE;
+        }),
+      TxnOffsetCommit: (request) =>
+        this.#commit(request, (task, offset) =>
+          this.offsets.addToTransaction(request.producerId, task, offset),
+        ),
+      OffsetFetch: ({ groups, requireStable }) => ({
         groups: groups.map(({ groupId, topics }) => ({
           groupId,
           topics: (topics ?? []).map(({ name, partitionIndexes }) => ({
             name,
             partitions: partitionIndexes.map((partitionIndex) => ({
               partitionIndex,
-              committedOffset: this.offsets.get(`${groupId}/${partitionIndex}`) ?? -1n,
+              ...this.offsets.fetch(`${groupId}/${partitionIndex}`, requireStable),
             })),
           })),
         })),
@@ -68,19 +63,35 @@ export class SimulatedKafka {
   }
 
   /** Executes a request. Both messages pass through the codec, which fills in their defaults. */
-  async execute<N extends ApiName>(name: N, body: RequestInput<N>): Promise<ResponseOf<N>> {
+  async execute<N extends ApiName>(
+    name: N,
+    body: RequestInput<N>,
+    clientId = 'headgate',
+  ): Promise<ResponseOf<N>> {
     const handler: Handlers[N] = this.handlers[name];
     if (handler === undefined) return this.log.request('any', name, body);
-    const version = Math.min(apis[name].maxVersion, OFFSET_API_VERSION);
+    const version = VERSIONS[name as ClientApi] ?? apis[name].maxVersion;
     const request = new Writer();
     encodeRequest(name, version, body, request);
     const response = new Writer();
     encodeResponse(
       name,
       version,
-      await handler(decodeRequest(name, version, new Reader(request.finish()))),
+      await handler(decodeRequest(name, version, new Reader(request.finish())), { clientId }),
       response,
     );
     return decodeResponse(name, version, new Reader(response.finish()));
+  }
+
+  #commit(request: Commit, store: (task: string, offset: bigint) => number) {
+    const memberError = this.coordinator.validateCommit(request);
+    const topics = request.topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex, committedOffset }) => ({
+        partitionIndex,
+        errorCode: memberError || store(`${request.groupId}/${partitionIndex}`, committedOffset),
+      })),
+    }));
+    return { topics };
   }
 }

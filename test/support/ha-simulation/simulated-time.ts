@@ -10,6 +10,7 @@ export class SimulatedTime {
   readonly #events: Event[] = [];
 
   after(delayMs: number, callback: () => void): () => void {
+    if (delayMs === Number.POSITIVE_INFINITY) return () => {};
     const event: Event = { atMs: this.nowMs + Math.ceil(delayMs), callback };
     const index = this.#events.findLastIndex(({ atMs }) => atMs > event.atMs);
     this.#events.splice(index + 1, 0, event);
@@ -18,8 +19,18 @@ export class SimulatedTime {
     };
   }
 
+  /** Meanwhile, `setImmediate` schedules a simulated event too. */
   async advance(durationMs: number): Promise<void> {
-    const endMs = this.nowMs + durationMs;
+    const { setImmediate } = globalThis;
+    Object.assign(globalThis, { setImmediate: (callback: () => void) => this.after(0, callback) });
+    try {
+      await this.#runUntil(this.nowMs + durationMs);
+    } finally {
+      Object.assign(globalThis, { setImmediate });
+    }
+  }
+
+  async #runUntil(endMs: number): Promise<void> {
     // A tick that is queued from a promise callback runs after all pending promise callbacks.
     const settle = () => new Promise((resolve) => process.nextTick(resolve));
     await Promise.resolve().then(settle);
@@ -46,6 +57,10 @@ export class SimulatedProcess implements Clock {
   constructor(time: SimulatedTime, random: SeededRandom) {
     this.#time = time;
     this.#random = random;
+  }
+
+  get isRunning(): boolean {
+    return this.isAlive && this.#resumeAtMs <= this.nowMs();
   }
 
   nowMs(): number {

@@ -1,11 +1,16 @@
+import { shardOf } from '../../../machines/model/ids.ts';
 import { SeededRandom } from '../seeded-random.ts';
+import { ClassicMember } from './classic-member.ts';
+import { CommitChecker } from './commit-checker.ts';
 import { Invariants } from './invariants.ts';
 import { LOST } from './kafka-link.ts';
-import { GROUP_IDS, TASK_COUNT } from './parameters.ts';
+import { GROUP_IDS, REQUEST_TIMEOUT_MS, SHARD_COUNT, TASK_COUNT } from './parameters.ts';
+import { PeerNetwork } from './peer-network.ts';
 import { SimulatedInstance } from './simulated-instance.ts';
 import { SimulatedKafka } from './simulated-kafka.ts';
 import { SimulatedTime } from './simulated-time.ts';
-import { StreamThread } from './stream-thread.ts';
+import type { Protocol, StreamThread, ThreadOptions } from './stream-thread.ts';
+import { StreamsMember } from './streams-member.ts';
 
 /** Changes each new instance before it starts, for example to remove a fence. */
 export type Mutation = (instance: SimulatedInstance) => void;
@@ -14,12 +19,22 @@ export type Mutation = (instance: SimulatedInstance) => void;
 export class World {
   readonly time = new SimulatedTime();
   readonly invariants = new Invariants(this.time);
-  readonly kafka = new SimulatedKafka(this.time, this.invariants);
+  readonly commits = new CommitChecker(this.invariants);
+  readonly kafka = new SimulatedKafka(this);
+  readonly peerNetwork = new PeerNetwork(this);
+  /** The names of the noteworthy steps that have occurred. */
+  readonly steps = new Set<string>();
   readonly random: SeededRandom;
   /** How many of a thousand messages the network loses. */
   lossPerThousand = 0;
+  /** How many of a thousand transactions are aborted, and how many end late. */
+  transactionFaultsPerThousand = 0;
+  /** How many of a thousand client connections go to any instance instead of the shard's owner. */
+  balancedPerThousand = 0;
+  clientTimeoutMs = REQUEST_TIMEOUT_MS;
+  onStep: (step: string, instance: SimulatedInstance) => void = () => {};
   readonly #instances: SimulatedInstance[] = [];
-  readonly #threads: StreamThread[] = [];
+  readonly #threads = new Map<string, StreamThread>();
   readonly #mutate: Mutation | undefined;
   #lastId = 0;
 
@@ -32,8 +47,13 @@ export class World {
     return this.#instances.filter(({ process }) => process.isAlive);
   }
 
+  /** Includes the instances that have stopped. */
+  get allInstances(): readonly SimulatedInstance[] {
+    return this.#instances;
+  }
+
   get threads(): StreamThread[] {
-    return this.#threads.filter(({ process }) => process.isAlive);
+    return [...this.#threads.values()].filter(({ process }) => process.isAlive);
   }
 
   addInstance(): SimulatedInstance {
@@ -44,13 +64,42 @@ export class World {
     return instance;
   }
 
-  addThread(groupId: string): void {
-    const thread = new StreamThread(this, groupId);
-    this.#threads.push(thread);
+  addThread(
+    groupId: string,
+    protocol: Protocol = 'streams',
+    overrides: Partial<ThreadOptions> = {},
+  ): StreamThread {
+    const defaults = {
+      groupId,
+      processId: this.nextUuid(),
+      isTransactional: false,
+      isStatic: false,
+    };
+    const Member = protocol === 'streams' ? StreamsMember : ClassicMember;
+    const thread = new Member(this, { ...defaults, ...overrides });
+    this.#threads.set(thread.clientId, thread);
     void thread.run();
+    return thread;
   }
 
-  /** Asks any instance for a shard's owner, as a load balancer and the relay do together. */
+  thread(clientId: string): StreamThread | undefined {
+    return this.#threads.get(clientId);
+  }
+
+  /** Records a step. A fault can be waiting to strike the instance that has reached it. */
+  reached(step: string, instance?: SimulatedInstance): void {
+    this.steps.add(step);
+    if (instance !== undefined) this.onStep(step, instance);
+  }
+
+  /** Chooses the instance for a new connection of one of the group's clients. */
+  route(groupId: string): SimulatedInstance | undefined {
+    return this.random.below(1_000) < this.balancedPerThousand
+      ? this.pick(this.instances)
+      : this.findOwner(shardOf(groupId, SHARD_COUNT));
+  }
+
+  /** Asks any instance for a shard's owner. */
   findOwner(shard: number): SimulatedInstance | undefined {
     const owner = this.pick(this.instances)?.ownership.ownerOf(shard);
     return this.instances.find(({ id }) => id === owner?.id);
@@ -89,7 +138,15 @@ export class World {
     return items[this.random.below(items.length)];
   }
 
+  nextNumber(): number {
+    return ++this.#lastId;
+  }
+
   nextId(prefix: string): string {
-    return `${prefix}-${++this.#lastId}`;
+    return `${prefix}-${this.nextNumber()}`;
+  }
+
+  nextUuid(): string {
+    return `00000000-0000-4000-8000-${String(this.nextNumber()).padStart(12, '0')}`;
   }
 }

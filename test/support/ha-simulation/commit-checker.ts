@@ -1,0 +1,60 @@
+import type { Invariants } from './invariants.ts';
+
+/** A tenure lasts from a thread's read of a task's offset until it drops the task or reads again. */
+const OFFSETS_PER_TENURE = 1_000_000n;
+
+type Sent = { readonly sequence: number; readonly isFrozen: boolean };
+
+/** Checks the history of the committed offsets. Every commit has an offset of its own. */
+export class CommitChecker {
+  readonly #invariants: Invariants;
+  /** The offset that each tenure began by reading. */
+  readonly #startOffsets: bigint[] = [];
+  readonly #sent = new Map<bigint, Sent>();
+  readonly #applied = new Set<bigint>();
+
+  constructor(invariants: Invariants) {
+    this.#invariants = invariants;
+  }
+
+  /** Returns the offset from which the new tenure counts its commits. */
+  beginTenure(committedOffset: bigint): bigint {
+    return BigInt(this.#startOffsets.push(committedOffset)) * OFFSETS_PER_TENURE;
+  }
+
+  /**
+   * Notes a commit that a shard's owner has validated and sent upstream.
+   *
+   * @param isFrozen Whether a takeover or a hand-back was in progress.
+   */
+  sent(offset: bigint, isFrozen: boolean): void {
+    this.#sent.set(offset, { sequence: this.#sent.size, isFrozen });
+  }
+
+  /** A commit must follow the offset that its tenure read, or another commit of that tenure. */
+  applied(task: string, previous: bigint, offset: bigint): void {
+    this.#applied.add(offset);
+    const detail = `offset ${offset} replaced ${previous} in task ${task}`;
+    const tenure = offset / OFFSETS_PER_TENURE;
+    if (previous / OFFSETS_PER_TENURE === tenure) {
+      if (this.#wasOvertaken(offset, previous)) this.#invariants.report('lost commit', detail);
+    } else if (previous !== this.#startOffsets[Number(tenure) - 1])
+      this.#invariants.report('stale commit', detail);
+  }
+
+  acknowledged(offset: bigint): void {
+    if (!this.#applied.has(offset))
+      this.#invariants.report('lost commit', `offset ${offset} was never stored`);
+  }
+
+  /**
+   * Whether the gateway sent `offset` before `later`. A commit that was delayed before it reached
+   * the gateway can also be overtaken without one. During a takeover or a hand-back, the gateway
+   * cannot fence a commit whose outcome is unknown (see docs/high-availability.md#guarantees).
+   */
+  #wasOvertaken(offset: bigint, later: bigint): boolean {
+    const sent = this.#sent.get(offset);
+    if (sent === undefined || sent.isFrozen || offset > later) return false;
+    return sent.sequence < (this.#sent.get(later)?.sequence ?? Number.POSITIVE_INFINITY);
+  }
+}

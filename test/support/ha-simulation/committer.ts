@@ -1,0 +1,111 @@
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { TOPIC, TRANSACTION_TIMEOUT_MS } from './parameters.ts';
+import { SimulatedClient } from './simulated-client.ts';
+import type { StreamThread, Task } from './stream-thread.ts';
+import type { World } from './world.ts';
+
+const COMMIT_INTERVAL_MS = 400;
+const TRANSACTION_ATTEMPTS_MAX = 3;
+const RETRIABLE_CODES: readonly (number | undefined)[] = [
+  undefined,
+  ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
+  ERROR_CODES.COORDINATOR_NOT_AVAILABLE,
+  ERROR_CODES.NOT_COORDINATOR,
+];
+
+/**
+ * Reads and commits the offsets of a thread's tasks, on a connection of its own. The thread does
+ * not wait for a commit before it gives up a task, as it does not after that commit has timed out.
+ */
+export class Committer {
+  readonly client: SimulatedClient;
+  readonly #world: World;
+  readonly #thread: StreamThread;
+
+  constructor(world: World, thread: StreamThread) {
+    this.#world = world;
+    this.#thread = thread;
+    this.client = new SimulatedClient(
+      world,
+      thread.process,
+      `${thread.clientId}-offsets`,
+      thread.groupId,
+    );
+  }
+
+  async run(): Promise<never> {
+    const world = this.#world;
+    const { process, isTransactional } = this.#thread;
+    for (;;) {
+      await process.sleep(COMMIT_INTERVAL_MS + world.random.below(100));
+      const [partition, task] = world.pick([...this.#thread.tasks]) ?? [];
+      if (partition === undefined || task === undefined) continue;
+      task.offset ??= await this.#fetch(partition);
+      if (task.offset === undefined || !this.#runs(partition, task)) continue;
+      const offset = ++task.offset;
+      const isCommitted = isTransactional
+        ? await this.#commitTransaction(partition, task, offset)
+        : await this.#commit(partition, offset);
+      if (isCommitted) {
+        world.commits.acknowledged(offset);
+        task.committedAtMs = world.time.nowMs;
+      } else if (isTransactional) task.offset = undefined;
+    }
+  }
+
+  #runs(partition: number, task: Task): boolean {
+    return this.#thread.tasks.get(partition) === task;
+  }
+
+  async #fetch(partition: number): Promise<bigint | undefined> {
+    const { groupId, memberId, memberEpoch, protocol } = this.#thread;
+    const member = protocol === 'streams' ? { memberId, memberEpoch } : {};
+    const groups = [
+      { groupId, ...member, topics: [{ name: TOPIC, partitionIndexes: [partition] }] },
+    ];
+    const response = await this.client.call('OffsetFetch', { groups, requireStable: true });
+    const fetched = response?.groups[0]?.topics[0]?.partitions[0];
+    if (fetched?.errorCode !== ERROR_CODES.NONE) return undefined;
+    return this.#world.commits.beginTenure(fetched.committedOffset);
+  }
+
+  async #commit(partition: number, offset: bigint): Promise<boolean> {
+    const response = await this.client.call('OffsetCommit', this.#request(partition, offset));
+    return response?.topics[0]?.partitions[0]?.errorCode === ERROR_CODES.NONE;
+  }
+
+  /** The gateway only forwards the other transaction APIs, so their effects are applied directly. */
+  async #commitTransaction(partition: number, task: Task, offset: bigint): Promise<boolean> {
+    const world = this.#world;
+    const { offsets } = world.kafka;
+    const { process, clientId: transactionalId } = this.#thread;
+    const producerId = offsets.beginTransaction();
+    let code: number | undefined;
+    for (let attempt = 0; attempt < TRANSACTION_ATTEMPTS_MAX; attempt++) {
+      if (!RETRIABLE_CODES.includes(code) || !this.#runs(partition, task)) break;
+      const request = { ...this.#request(partition, offset), transactionalId, producerId };
+      const response = await this.client.call('TxnOffsetCommit', request);
+      code = response?.topics[0]?.partitions[0]?.errorCode;
+    }
+    const isFaulty = () => world.random.below(1_000) < world.transactionFaultsPerThousand;
+    const mayCommit = code === ERROR_CODES.NONE && !isFaulty();
+    await process.sleep(
+      mayCommit && isFaulty() ? world.random.below(1.5 * TRANSACTION_TIMEOUT_MS) : 1,
+    );
+    const isCommitted =
+      offsets.endTransaction(producerId, mayCommit ? 'committed' : 'aborted') && mayCommit;
+    if (isCommitted && !this.#runs(partition, task)) world.reached('transaction committed late');
+    return isCommitted;
+  }
+
+  #request(partitionIndex: number, committedOffset: bigint) {
+    const { groupId, memberId, memberEpoch, groupInstanceId } = this.#thread;
+    return {
+      groupId,
+      memberId,
+      groupInstanceId,
+      generationIdOrMemberEpoch: memberEpoch,
+      topics: [{ name: TOPIC, partitions: [{ partitionIndex, committedOffset }] }],
+    };
+  }
+}

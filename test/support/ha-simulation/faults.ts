@@ -1,0 +1,114 @@
+import type { ApiName } from '../../../src/wire/apis.ts';
+import { type Interceptor, LOST } from './kafka-link.ts';
+import { INSTANCE_GROUP, INSTANCE_SESSION_MS } from './parameters.ts';
+import type { PeerInterceptor } from './peer-network.ts';
+import type { SimulatedInstance } from './simulated-instance.ts';
+import type { World } from './world.ts';
+
+export type Fault = (world: World, instance: SimulatedInstance, durationMs: number) => void;
+export type Faults = Readonly<Record<string, Fault>>;
+
+/** Long enough for the session of an instance and then that of a member to expire. */
+export const LONG_FAULT_MS = 8_000;
+
+/** The requests that change durable state in Kafka. */
+export const DURABLE_STEPS: readonly ApiName[] = [
+  'InitProducerId',
+  'AddPartitionsToTxn',
+  'Produce',
+  'EndTxn',
+  'JoinGroup',
+  'SyncGroup',
+  'LeaveGroup',
+  'OffsetCommit',
+  'TxnOffsetCommit',
+];
+
+/** Faults of a process and of its connections to Kafka. */
+export const INSTANCE_FAULTS: Faults = {
+  crash(world, instance) {
+    instance.kill();
+    // If the whole machine has failed, its peers notice only the silence.
+    if (world.random.below(2) === 0) world.peerNetwork.closeSockets(instance);
+  },
+  stop: (_world, instance) => instance.stop(),
+  pause: (_world, instance, durationMs) => instance.process.pause(durationMs),
+  'partition from Kafka': (world, instance, durationMs) =>
+    intercept(world, instance, durationMs, () => LOST),
+  'partition from the instance group': cutOffFromInstanceGroup,
+  /** A virtual machine is suspended with an instance and a client, and its network recovers late. */
+  suspension(world, instance, durationMs) {
+    const thread = world.threads.find(({ owner, tasks }) => owner === instance && tasks.size > 0);
+    thread?.committer.client.connect(instance);
+    instance.process.pause(durationMs, { stopsClock: true });
+    thread?.process.pause(durationMs, { stopsClock: true });
+    cutOffFromInstanceGroup(world, instance, durationMs + INSTANCE_SESSION_MS);
+  },
+  'late commits'(world, instance, durationMs) {
+    intercept(world, instance, 1_000, ({ api, direction }) =>
+      api.endsWith('OffsetCommit') && direction === 'request' ? durationMs : 0,
+    );
+  },
+  'slow or lost messages'(world, instance, durationMs) {
+    const api = world.pick([...DURABLE_STEPS, 'Heartbeat', 'Fetch', 'DescribeGroups']);
+    const direction = world.pick(['request', 'response']);
+    const delayMs = world.random.below(3) === 0 ? LOST : durationMs;
+    intercept(world, instance, LONG_FAULT_MS, (message) =>
+      message.api === api && message.direction === direction ? delayMs : 0,
+    );
+  },
+  'paused member'(world, _instance, durationMs) {
+    world.pick(world.threads)?.process.pause(durationMs);
+  },
+};
+
+/** Faults of the connections between instances. */
+export const PEER_FAULTS: Faults = {
+  'lost peer packets': peerFault((world) => (world.random.below(2) === 0 ? LOST : 0)),
+  'slow peer links': peerFault((world) => world.random.below(INSTANCE_SESSION_MS)),
+  'partition from peers': peerFault(() => LOST),
+  'partition from one peer'(world, instance, durationMs) {
+    const pair = [instance, world.pick(world.instances.filter((other) => other !== instance))];
+    interceptPeers(world, durationMs, (from, to) =>
+      pair.includes(from) && pair.includes(to) ? LOST : 0,
+    );
+  },
+  'outbound partition': (world, instance, durationMs) =>
+    interceptPeers(world, durationMs, (from) => (from === instance ? LOST : 0)),
+  'inbound partition': (world, instance, durationMs) =>
+    interceptPeers(world, durationMs, (_from, to) => (to === instance ? LOST : 0)),
+  'closed peer connections': (world, instance) => world.peerNetwork.closeSockets(instance),
+  'forgotten peer connections': (world, instance) => world.peerNetwork.forgetConnections(instance),
+  freeze: (_world, instance, durationMs) => instance.process.pause(durationMs),
+};
+
+function peerFault(delayMs: (world: World) => number): Fault {
+  return (world, instance, durationMs) =>
+    interceptPeers(world, durationMs, (from, to) =>
+      from === instance || to === instance ? delayMs(world) : 0,
+    );
+}
+
+function cutOffFromInstanceGroup(
+  world: World,
+  instance: SimulatedInstance,
+  durationMs: number,
+): void {
+  intercept(world, instance, durationMs, ({ groupId }) => (groupId === INSTANCE_GROUP ? LOST : 0));
+}
+
+function intercept(
+  world: World,
+  { link }: SimulatedInstance,
+  durationMs: number,
+  interceptor: Interceptor,
+): void {
+  link.interceptors.add(interceptor);
+  world.time.after(durationMs, () => link.interceptors.delete(interceptor));
+}
+
+function interceptPeers(world: World, durationMs: number, interceptor: PeerInterceptor): void {
+  const { interceptors } = world.peerNetwork;
+  interceptors.add(interceptor);
+  world.time.after(durationMs, () => interceptors.delete(interceptor));
+}

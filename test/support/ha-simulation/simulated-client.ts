@@ -1,0 +1,125 @@
+import { ANONYMOUS_SESSION } from '../../../src/security/session.ts';
+import type { ClientConnection, ListenerInfo } from '../../../src/server/dispatch.ts';
+import { decodeResponseFrame } from '../../../src/upstream/decode-response.ts';
+import type { RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
+import { encodeRequestFrame } from '../../../src/wire/headers.ts';
+import {
+  type ClientApi,
+  LENGTH_PREFIX_BYTES,
+  REBALANCE_TIMEOUT_MS,
+  VERSIONS,
+} from './parameters.ts';
+import type { SimulatedInstance } from './simulated-instance.ts';
+import type { SimulatedProcess } from './simulated-time.ts';
+import type { World } from './world.ts';
+
+/** An instance's end of a client connection. A client has one request in flight, so none is held. */
+class Connection implements ClientConnection {
+  readonly id: number;
+  readonly instance: SimulatedInstance;
+  readonly listener: ListenerInfo;
+  readonly clientHost = '/127.0.0.1';
+  readonly principal = ANONYMOUS_SESSION.principal;
+  readonly isCongested = false;
+  session = ANONYMOUS_SESSION;
+  software = { name: '', version: '' };
+  isClosed = false;
+  readonly #closeListeners: (() => void)[] = [];
+
+  constructor(id: number, instance: SimulatedInstance) {
+    this.id = id;
+    this.instance = instance;
+    this.listener = { nodeId: 1, host: instance.id, port: 0 };
+    instance.forwarder.setRemoteLink(this, instance.link.clientLink);
+  }
+
+  whenWritable(callback: () => void): void {
+    callback();
+  }
+
+  onClose(callback: () => void): void {
+    if (this.isClosed) callback();
+    else this.#closeListeners.push(callback);
+  }
+
+  holdUntil(): void {}
+
+  reportHeapUse(): void {}
+
+  closeSoon(): void {
+    this.isClosed = true;
+    for (const listener of this.#closeListeners.splice(0)) listener();
+  }
+}
+
+/** A client behind a load balancer. It keeps a connection until a request fails to get a response. */
+export class SimulatedClient {
+  /** The correlation id of the latest request. */
+  requestId = 0;
+  readonly #world: World;
+  readonly #process: SimulatedProcess;
+  readonly #clientId: string;
+  readonly #groupId: string;
+  #connection: Connection | undefined;
+
+  constructor(world: World, process: SimulatedProcess, clientId: string, groupId: string) {
+    this.#groupId = groupId;
+    this.#world = world;
+    this.#process = process;
+    this.#clientId = clientId;
+  }
+
+  get instance(): SimulatedInstance | undefined {
+    return this.#connection?.instance;
+  }
+
+  connect(instance: SimulatedInstance | undefined): void {
+    this.disconnect();
+    this.#connection = instance && new Connection(this.#world.nextNumber(), instance);
+  }
+
+  /** The instance still handles a request that it has received. */
+  disconnect(): void {
+    const connection = this.#connection;
+    this.#connection = undefined;
+    connection?.instance.process.deliver(this.#world.latencyMs(), () => connection.closeSoon());
+  }
+
+  /** Returns undefined after a timeout or a disconnection. */
+  async call<N extends ClientApi>(
+    api: N,
+    body: RequestInput<N>,
+  ): Promise<ResponseOf<N> | undefined> {
+    const world = this.#world;
+    if (this.#connection?.isClosed !== false) this.connect(world.route(this.#groupId));
+    const connection = this.#connection;
+    if (connection === undefined) return undefined;
+    const header = { correlationId: ++this.requestId, clientId: this.#clientId };
+    const frame = encodeRequestFrame(api, VERSIONS[api], header, body);
+    const waitsForOthers = api === 'JoinGroup' || api === 'SyncGroup';
+    const timeoutMs = world.clientTimeoutMs + (waitsForOthers ? REBALANCE_TIMEOUT_MS : 0);
+    const response = await this.#exchange(connection, frame, timeoutMs);
+    if (response !== undefined) return decodeResponseFrame(api, VERSIONS[api], response).body;
+    this.disconnect();
+    return undefined;
+  }
+
+  #exchange(connection: Connection, frame: Buffer, timeoutMs: number): Promise<Buffer | undefined> {
+    const { process, relay } = connection.instance;
+    return new Promise((resolve) => {
+      const cancelTimeout = this.#process.after(timeoutMs, () => resolve(undefined));
+      const handle = async () => {
+        const result = connection.isClosed
+          ? 'close'
+          : await relay.dispatch.handle(frame.subarray(LENGTH_PREFIX_BYTES), connection);
+        const isAnswered = typeof result !== 'string' && !connection.isClosed;
+        const bytes = isAnswered ? Buffer.concat([result].flat()) : undefined;
+        this.#process.deliver(this.#world.latencyMs(), () => {
+          cancelTimeout();
+          resolve(bytes?.subarray(LENGTH_PREFIX_BYTES));
+        });
+      };
+      process.deliver(this.#world.latencyMs(), () => void handle());
+    });
+  }
+}
