@@ -2,10 +2,12 @@
  * Measures how long exactly-once applications stop committing when their coordinator fails, first
  * with Headgate and then with Kafka's own coordinator on the same cluster. It needs a clone of the
  * repository, Linux, Java, Maven and HAProxy.
+ *
+ * `--only handover` instead compares a store with empty segments and one with full segments.
  */
 
-import { deepStrictEqual } from 'node:assert';
-import { readFileSync } from 'node:fs';
+import { deepStrictEqual, strictEqual } from 'node:assert';
+import { readFileSync, statSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -18,11 +20,18 @@ import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';
 import { oracleSkipReason } from '../../test/support/oracle.ts';
 import { choiceOption, countOption, type OptionValues, runBench } from '../lib/command-line.ts';
 import { describeMachine } from '../lib/output.ts';
+import { fillSegments, readShard } from './fill-segments.ts';
 
 const OPTIONS = {
-  only: choiceOption(['headgate', 'kafka'], undefined, 'measure only one coordinator'),
+  only: choiceOption(
+    ['headgate', 'kafka', 'handover'],
+    undefined,
+    'measure one coordinator, or handovers with empty and full segments',
+  ),
   stops: countOption(3, 'times to stop the Headgate owner with SIGTERM', 100),
   kills: countOption(2, 'times to kill the Headgate owner', 100),
+  'segment-kib': countOption(15_800, 'the size of a full segment, which rolls at 16384', 16_000),
+  brokers: countOption(3, 'the number of brokers for --only handover', 3),
   'session-ms': countOption(undefined, 'ha.session.timeout.ms', 300_000),
 };
 type Options = OptionValues<typeof OPTIONS>;
@@ -33,6 +42,9 @@ const WARMUP_MS = 5_000;
 /** A measurement continues after the first new output, in case the application stalls again. */
 const FOLLOW_UP_MS = 2_000;
 const GROUP_CANDIDATES = 30;
+const SHARD_COUNT = 50;
+/** An owner gives its highest shards to a new instance, so this one moves in every handover. */
+const LAST_SHARD = SHARD_COUNT - 1;
 
 /**
  * Starts two applications, one with a long transaction timeout and one with the default. Their
@@ -106,6 +118,55 @@ async function measureHeadgate(
   await verifyOutput(pair);
 }
 
+/** Each stop or start moves a third of the shards, including that of the applications. */
+async function measureHandovers(
+  rig: FailoverRig,
+  cluster: KafkaCluster,
+  options: Options,
+  name: 'empty' | 'full',
+): Promise<void> {
+  let groupId = `${name}0`;
+  for (let suffix = 1; shardOf(groupId, SHARD_COUNT) !== LAST_SHARD; suffix++)
+    groupId = name + suffix;
+  const flags = ['--upstream', cluster.bootstrap, '--set', `ha.name=${name}`];
+  const instances = await rig.startInstances({ flags, hasBalancer: true });
+  await instances.settled();
+  const pair = await startPair(rig, groupId, instances.bootstrap);
+  await measure(`${name} segments, no fault`, pair, async () => undefined);
+  for (const [signal, times] of [
+    ['SIGTERM', options.stops],
+    ['SIGKILL', options.kills],
+  ] as const) {
+    for (let round = 0; round < times; round++) {
+      const { owner } = await instances.locate(groupId);
+      await measure(`${name} segments, ${signal}`, pair, async () => {
+        await instances.stop(owner, signal);
+        await instances.settled();
+      });
+      await measure(`${name} segments, start`, pair, async () => {
+        await instances.start(owner);
+        strictEqual((await instances.locate(groupId)).owner, owner, 'The shard did not move');
+      });
+    }
+  }
+  await verifyOutput(pair);
+}
+
+async function compareSegments(
+  rig: FailoverRig,
+  cluster: KafkaCluster,
+  options: Options,
+): Promise<void> {
+  await measureHandovers(rig, cluster, options, 'empty');
+  await rig.stop();
+  const sample = await readShard(cluster.bootstrap, 'empty', LAST_SHARD);
+  await fillSegments(cluster.bootstrap, 'full', sample, options['segment-kib'] * 1024);
+  await measureHandovers(rig, cluster, options, 'full');
+  const segment = `1/data/full-state-${LAST_SHARD}/${'0'.repeat(20)}.log`;
+  const mib = statSync(join(cluster.directory, segment)).size / 2 ** 20;
+  console.log(`\nAt the end, a full shard's first segment had ${mib.toFixed(1)} MiB.`);
+}
+
 async function measureKafka(rig: FailoverRig, cluster: KafkaCluster): Promise<void> {
   // Kill a broker that is not the active controller, whose loss would delay Kafka's failover.
   const candidates = Array.from({ length: GROUP_CANDIDATES }, (_, index) => `direct${index}`);
@@ -137,12 +198,14 @@ async function main(options: Options): Promise<void> {
   console.log(`${describeMachine()}, Kafka ${KAFKA_VERSION}\n`);
   console.log('The longest time without committed output, by transaction.timeout.ms:');
   printRow('', '60000', 'default', 'load average');
-  const cluster = await startKafkaCluster(KAFKA_VERSION);
+  const shape = options.only === 'handover' ? { brokerCount: options.brokers } : {};
+  const cluster = await startKafkaCluster(KAFKA_VERSION, {}, shape);
   const rig = new FailoverRig(cluster);
   const cleanUp = () => rig.stop().finally(() => cluster.stop());
   // The brokers and the applications have their own process groups, which Ctrl-C does not reach.
   process.once('SIGINT', () => void cleanUp().finally(() => process.exit(130)));
   try {
+    if (options.only === 'handover') return await compareSegments(rig, cluster, options);
     if (options.only !== 'kafka') await measureHeadgate(rig, cluster, options);
     await rig.stop();
     if (options.only !== 'headgate') await measureKafka(rig, cluster);
