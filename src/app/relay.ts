@@ -20,6 +20,7 @@ import { AdminCalls, type LocalAdmin } from '../ha/relay/admin-calls.ts';
 import { AdminRelay } from '../ha/relay/admin-relay.ts';
 import { AdvertisedBrokers } from '../ha/relay/advertised-brokers.ts';
 import { GROUP_APIS } from '../ha/relay/group-apis.ts';
+import { Lockout } from '../ha/relay/lockout.ts';
 import { RelayedClients } from '../ha/relay/relayed-clients.ts';
 import { RemoteClients } from '../ha/relay/remote-clients.ts';
 import { type UpstreamIdentity, upstreamIdentityOf } from '../ha/relay/remote-connection.ts';
@@ -37,7 +38,7 @@ import type { Listeners } from './listeners.ts';
 export type RelayDependencies = {
   readonly config: Config;
   readonly ha: HighAvailability;
-  readonly gateway: Pick<Gateway, 'forwarder' | 'clusterMap' | 'upstream'>;
+  readonly gateway: Pick<Gateway, 'forwarder' | 'logins' | 'clusterMap' | 'upstream'>;
   readonly shards: ShardRegistry;
   readonly listeners: Listeners;
   readonly security: ListenerSecurity;
@@ -59,6 +60,7 @@ const HANDOVER_SHARE_OF_STOP_TIMEOUT = 0.8;
 
 /** Connects the components that let any instance serve any client. */
 export class Relay {
+  readonly lockout: Lockout;
   readonly #deps: RelayDependencies;
   readonly #identity: UpstreamIdentity;
   readonly #clients: RelayedClients;
@@ -115,6 +117,13 @@ export class Relay {
       isServing: (shard) => shards.all[shard]?.state === 'active',
       clock,
     });
+    this.lockout = new Lockout({
+      isLoginFailing: () => gateway.logins().isFailing,
+      holdsLease: () => directory.lease.isHeld(),
+      forwarder: gateway.forwarder,
+      channels: () => directory.instances().flatMap(({ id }) => this.#peers.channel(id) ?? []),
+      clock,
+    });
     metrics.watchRelay({ requests: () => this.#requestCounts, peers: () => this.#peers.counts() });
   }
 
@@ -138,6 +147,7 @@ export class Relay {
     return new RequestRelay({
       ...common,
       clients: this.#clients,
+      lockout: this.lockout,
       counts: this.#requestCounts,
       clock,
       log,

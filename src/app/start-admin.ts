@@ -41,7 +41,7 @@ export async function startAdmin(
     backup: dependencies.storage.backup,
     metrics: dependencies.metrics,
     hasJoined: () => dependencies.ha?.ownership.isRunning,
-    upstreamReached: () => dependencies.mode.isReachable(),
+    upstreamReached: () => reachesUpstream(dependencies.mode, dependencies.relay),
     addresses: () => dependencies.listeners.addresses(),
     log: dependencies.log,
   };
@@ -78,4 +78,13 @@ export async function startAdmin(
   closers.push(() => admin.close());
   closers.push(async () => relay?.close());
   return admin;
+}
+
+/**
+ * Clients are forwarded without Headgate's own login. An instance that has lost it therefore stays
+ * in the load balancer, unless another instance can serve streams groups as well.
+ */
+function reachesUpstream(mode: DeploymentMode, relay: Relay | undefined): boolean {
+  if (!mode.gateway?.isLockedOut() && !relay?.lockout.isIsolated) return mode.isReachable();
+  return !relay?.lockout.othersServeShards();
 }

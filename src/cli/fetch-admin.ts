@@ -5,6 +5,7 @@ import { HEADER_BYTES_MAX } from '../admin/request-limits.ts';
 import type { ErrorResponse } from '../admin/views.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import type { Secret } from '../lib/secret.ts';
+import { describeSignatureFailure } from '../security/signature-failure.ts';
 import { CommandError } from './command-io.ts';
 
 const TIMEOUT_MS = 15_000;
@@ -105,7 +106,9 @@ function send(
     ...(post && { 'content-type': 'application/json' }),
   };
   const method = post === undefined ? 'GET' : 'POST';
-  const options = { host, port, method, path, headers, signal, agent: false, ...tls };
+  // Every certificate in --admin-ca is trusted, even without its root.
+  const trust = tls?.ca === undefined ? {} : { ca: tls.ca, allowPartialTrustChain: true };
+  const options = { host, port, method, path, headers, signal, agent: false, ...trust };
   const start = tls === undefined ? request : requestSecurely;
   return new Promise<IncomingMessage>((resolve, reject) => {
     start(options, resolve)
@@ -151,7 +154,9 @@ function describeConnectionError(error: unknown, { tls }: AdminEndpoint): string
     const hint = tls === undefined ? '. If it uses TLS, give an https:// address' : '';
     return `the server did not send an HTTP response${hint}`;
   }
-  if (/SELF_SIGNED|^UNABLE_TO_|CERT_SIGNATURE/.test(code))
+  if (code === 'CERT_SIGNATURE_FAILURE')
+    return `its certificate ${describeSignatureFailure('--admin-ca')}`;
+  if (/SELF_SIGNED|^UNABLE_TO_/.test(code))
     return 'its certificate is not trusted. Pass the certificate of its issuer with --admin-ca';
   return REASONS[code] ?? error.message;
 }

@@ -6,7 +6,7 @@ import {
   type SaslLogin,
 } from '../security/client/client-security.ts';
 import { diagnoseTlsError, firstRequestHint, handshakeHint } from '../security/client/diagnose.ts';
-import { SecurityError } from '../security/client/errors.ts';
+import { SecurityError, TlsError } from '../security/client/errors.ts';
 import { openSocket } from '../security/client/open-socket.ts';
 import { SaslSession } from '../security/client/sasl-session.ts';
 import {
@@ -306,7 +306,7 @@ export abstract class Transport {
     const onError = (cause: Error): void => {
       const diagnosis = diagnoseTlsError(cause, this.#security);
       if (diagnosis === undefined) fail(describeSocketError(cause), cause);
-      else fail(diagnosis, new SecurityError(diagnosis, { cause }));
+      else fail(diagnosis, new TlsError(diagnosis, { cause }));
     };
     const stopDeadline = clock.after(connectTimeoutMs, () =>
       fail(`timed out after ${connectTimeoutMs} ms`),

@@ -132,6 +132,9 @@ export interface Gateway {
   clusterId(): string | null;
   /** Whether the latest refresh of the broker list succeeded. */
   isReachable(): boolean;
+  /** Whether that refresh failed although a broker responded, because Headgate could not log in. */
+  isLockedOut(): boolean;
+  readonly logins: UpstreamPool['logins'];
   /** How long the cluster has been reachable without interruption. */
   reachableForMs(): number;
   readonly brokerHealth: UpstreamPool['brokerHealth'];
@@ -345,6 +348,8 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     },
     clusterId: () => clusterMap.clusterId,
     isReachable: () => monitor.isReachable,
+    isLockedOut: () => monitor.isLockedOut,
+    logins: () => pool.logins(),
     reachableForMs: () => monitor.reachableForMs,
     brokerHealth: () => pool.brokerHealth(),
     brokerProblems: () => brokerProblems.list(),

@@ -1,4 +1,4 @@
-import { Gauge, type Registry } from 'prom-client';
+import { Counter, Gauge, type Registry } from 'prom-client';
 import { addGauge, addLabelledGauge } from './gauges.ts';
 
 const PLACEHOLDER_STATES = ['joined', 'conflict', 'forbidden', 'unavailable', 'fenced'] as const;
@@ -7,6 +7,7 @@ export type PlaceholderCounts = ReadonlyMap<(typeof PLACEHOLDER_STATES)[number],
 
 export type UpstreamHealth = {
   isReachable(): boolean;
+  logins(): { readonly isFailing: boolean; readonly failures: number };
   brokerHealth(): { readonly healthy: number; readonly suspect: number };
   brokerProblems(): readonly { readonly nodeId: number; readonly reason: string }[];
 };
@@ -37,6 +38,23 @@ export function addUpstreamMetrics(registry: Registry, upstream: UpstreamHealth)
     },
     () => Number(upstream.isReachable()),
   );
+  addGauge(
+    registry,
+    {
+      name: 'headgate_upstream_login_failing',
+      help: "1 if a broker responds but Headgate's own login to it fails",
+    },
+    () => Number(upstream.logins().isFailing),
+  );
+  new Counter({
+    name: 'headgate_upstream_login_failures_total',
+    help: "Failed logins with Headgate's latest credentials, even if the previous ones still work",
+    registers: [registry],
+    collect() {
+      this.reset();
+      this.inc(upstream.logins().failures);
+    },
+  });
   addLabelledGauge(
     registry,
     {

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
-import { findSecurityError } from '../security/client/errors.ts';
+import { findSecurityError, isLoginFailure } from '../security/client/errors.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import type { KnownCluster, UpstreamPool } from './pool.ts';
 import { UpstreamError } from './upstream-error.ts';
@@ -31,6 +31,7 @@ export class ClusterMonitor {
   readonly #warnings: Pick<Log, 'warn'>;
   #stored: KnownCluster | undefined;
   #isReachable = false;
+  #isLockedOut = false;
   #reachableSinceMs = 0;
   #isClosed = false;
   #interruptSleep = (): void => undefined;
@@ -43,6 +44,11 @@ export class ClusterMonitor {
   /** Whether any broker of the cluster responded to the latest poll. */
   get isReachable(): boolean {
     return this.#isReachable;
+  }
+
+  /** Whether the latest poll failed although a broker responded, because the login failed. */
+  get isLockedOut(): boolean {
+    return this.#isLockedOut && !this.#isReachable;
   }
 
   /** How long the cluster has been reachable without interruption. */
@@ -110,6 +116,7 @@ export class ClusterMonitor {
       await pool.refresh();
     } catch (error) {
       this.#isReachable = false;
+      this.#isLockedOut = isLoginFailure(error);
       this.#warn(error, 'Upstream cannot be reached');
       return;
     }

@@ -25,6 +25,8 @@ export type ConnectionOptions = Omit<TransportOptions, 'responseBytesMax'> & {
    * forwarded traffic, because the client receives the throttle time and waits by itself.
    */
   readonly waitsWhenThrottled?: boolean;
+  /** Set if the broker's cluster id is still unchecked. It throws for another cluster's id. */
+  readonly checkClusterId?: ((clusterId: string | null) => void) | undefined;
 };
 
 export type RequestOptions = {
@@ -82,6 +84,13 @@ export class UpstreamConnection extends Transport {
   async refreshVersions(): Promise<void> {
     if (this.#throttle !== undefined) await this.#waitFor(this.#throttle);
     this.#versions = brokerVersions(await this.negotiate(this.#options.requestTimeoutMs));
+  }
+
+  /** Checks the cluster id if that is still due. A client's login must have just succeeded. */
+  async verifyCluster(): Promise<void> {
+    const { checkClusterId, connectTimeoutMs: timeoutMs } = this.#options;
+    if (checkClusterId === undefined) return;
+    checkClusterId((await this.request('Metadata', { topics: [] }, { timeoutMs })).clusterId);
   }
 
   /** Sends a request in the highest common version. */

@@ -3,8 +3,9 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { formatAddress, type Software } from '../client/transport.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { VERSION } from '../lib/version.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
-import { findSecurityError } from '../security/client/errors.ts';
+import { findSecurityError, isLoginFailure, TlsError } from '../security/client/errors.ts';
 import { type Address, type ConnectionOptions, UpstreamConnection } from './connection.ts';
 import { UpstreamError } from './upstream-error.ts';
 
@@ -16,6 +17,7 @@ export type EndpointDependencies = {
   readonly signal: AbortSignal;
   /** Returns the cluster id that the broker must report, or null to accept any. */
   readonly expectedClusterId: () => string | null;
+  readonly onLoginFailure?: () => void;
 };
 
 const OWN_OPTIONS = {
@@ -31,6 +33,8 @@ const OWN_OPTIONS = {
  * first.
  */
 const CLIENT_IN_FLIGHT_MAX = 10_000;
+/** How long a client's connection waits for Headgate's own login. */
+const LOGIN_WAIT_MS = 500;
 const BACK_OFF_FIRST_MS = 100;
 const BACK_OFF_MAX_MS = 5_000;
 
@@ -40,6 +44,9 @@ const BACK_OFF_MAX_MS = 5_000;
  * Headgate's own requests share one connection, which verifies the cluster id when it opens. Other
  * connections are opened only while the shared one is open. If a different broker takes over the
  * address, the shared connection breaks, so that broker is verified before it receives any traffic.
+ *
+ * A client that logs in by itself does not depend on Headgate's login. Without the shared
+ * connection, the cluster id is verified on the client's connection once it has logged in.
  */
 export class Endpoint {
   readonly address: Address;
@@ -47,6 +54,8 @@ export class Endpoint {
   isSuspect = false;
   /** Whether a broker has ever advertised this address. A bootstrap address may be an alias. */
   isAdvertised = false;
+  /** Whether the broker responded to the latest attempt to connect, but the login failed. */
+  isLoginFailing = false;
   readonly #deps: EndpointDependencies;
   readonly #warnings: Pick<Log, 'warn'>;
   readonly #ownConnections = new Set<UpstreamConnection>();
@@ -54,7 +63,8 @@ export class Endpoint {
   #shared: UpstreamConnection | undefined;
   #connecting: Promise<UpstreamConnection> | undefined;
   #backOff: { delayMs: number; retryAtMs: number; error: UpstreamError } | undefined;
-  #lastClusterId: string | undefined;
+  /** The id that the broker last reported, if it is that of another cluster. */
+  #foreignClusterId: string | undefined;
 
   constructor(address: Address, deps: EndpointDependencies) {
     this.address = { host: address.host, port: address.port };
@@ -71,8 +81,11 @@ export class Endpoint {
 
   /** Returns the shared connection. During a back-off, rejects at once with the last error. */
   async shared(): Promise<UpstreamConnection> {
-    if (this.#backOff && this.#deps.clock.monotonicMs() < this.#backOff.retryAtMs) {
-      throw this.#backOff.error;
+    const backOff = this.#backOff;
+    // A failing token endpoint can hang, so only the caller that repeats the login waits for it.
+    const isRetryingLogin = this.isLoginFailing && this.#connecting !== undefined;
+    if (backOff && (isRetryingLogin || this.#deps.clock.monotonicMs() < backOff.retryAtMs)) {
+      throw backOff.error;
     }
     return this.#ensureShared();
   }
@@ -80,16 +93,17 @@ export class Endpoint {
   /** Opens a separate connection for Headgate's own requests. The caller must close it. */
   async openDedicated(): Promise<UpstreamConnection> {
     await this.shared();
-    return this.#open(this.#ownConnections);
+    return this.#openOwn();
   }
 
   /** Opens a connection for a client, even during a back-off: clients pace their own retries. */
   async openForClient(software: Software): Promise<UpstreamConnection> {
-    await this.#ensureShared();
+    const isVerified = await this.#verifyForClient();
     return this.#open(this.#clientConnections, {
       inFlightMax: CLIENT_IN_FLIGHT_MAX,
       software: software.name === '' ? OWN_OPTIONS.software : software,
       waitsWhenThrottled: false,
+      checkClusterId: isVerified ? undefined : (clusterId) => this.checkClusterId(clusterId),
       // The client logs in by itself. With Headgate's login, it would have Headgate's rights.
       security: { ...this.#deps.security, sasl: undefined },
     });
@@ -99,8 +113,8 @@ export class Endpoint {
   checkClusterId(clusterId: string | null): void {
     if (clusterId === null) return;
     const expected = this.#deps.expectedClusterId() ?? clusterId;
-    const isRepeated = clusterId === this.#lastClusterId;
-    this.#lastClusterId = clusterId;
+    const isRepeated = clusterId === this.#foreignClusterId;
+    this.#foreignClusterId = clusterId === expected ? undefined : clusterId;
     if (clusterId === expected) return;
     const message = `The broker at ${formatAddress(this.address)} belongs to cluster ${clusterId}, but Headgate serves cluster ${expected} and does not forward to others. To change clusters, restart with a different --data-dir`;
     if (!isRepeated) this.#deps.log.error({ ...this.address, clusterId, expected }, message);
@@ -117,6 +131,20 @@ export class Endpoint {
     for (const connection of this.#ownConnections) connection.close();
   }
 
+  /** Returns whether the shared connection is open, and rejects if a client must not proceed. */
+  async #verifyForClient(): Promise<boolean> {
+    const { security, clock } = this.#deps;
+    if (security.sasl === undefined || this.#foreignClusterId !== undefined) {
+      await this.#ensureShared();
+    } else if (!this.#shared?.isOpen && !this.isLoginFailing) {
+      const attempt = this.#ensureShared().catch((error: unknown) => {
+        if (this.#foreignClusterId !== undefined) throw error;
+      });
+      await withTimeout(clock, LOGIN_WAIT_MS, attempt);
+    }
+    return security.sasl === undefined || this.#shared?.isOpen === true;
+  }
+
   async #ensureShared(): Promise<UpstreamConnection> {
     if (this.#deps.signal.aborted) throw new UpstreamError('lost', 'The gateway is shutting down');
     if (this.#shared?.isOpen) return this.#shared;
@@ -129,7 +157,7 @@ export class Endpoint {
   async #connectShared(): Promise<UpstreamConnection> {
     let connection: UpstreamConnection | undefined;
     try {
-      connection = await this.#open(this.#ownConnections);
+      connection = await this.#openOwn();
       const timeoutMs = OWN_OPTIONS.connectTimeoutMs;
       const { clusterId } = await connection.request('Metadata', { topics: [] }, { timeoutMs });
       this.checkClusterId(clusterId);
@@ -157,6 +185,38 @@ export class Endpoint {
     );
   }
 
+  async #openOwn(): Promise<UpstreamConnection> {
+    try {
+      const connection = await this.#open(this.#ownConnections).catch((error: unknown) =>
+        this.#openWithPreviousCredentials(error),
+      );
+      this.isLoginFailing = false;
+      return connection;
+    } catch (error) {
+      this.isLoginFailing = isLoginFailure(error);
+      if (this.isAdvertised && this.isLoginFailing)
+        this.#warnings.warn(this.address, errorMessage(error));
+      throw error;
+    }
+  }
+
+  /** Lets a new password reach Headgate before it reaches the cluster. Rethrows `error` otherwise. */
+  async #openWithPreviousCredentials(error: unknown): Promise<UpstreamConnection> {
+    const { security, onLoginFailure } = this.#deps;
+    if (!isLoginFailure(error)) throw error;
+    onLoginFailure?.();
+    const sasl = security.sasl?.fallback?.();
+    if (sasl === undefined) throw error;
+    const connection = await this.#open(this.#ownConnections, {
+      security: { ...security, sasl },
+    }).catch(() => Promise.reject(error));
+    this.#warnings.warn(
+      { ...this.address, reason: errorMessage(error) },
+      'The new upstream credentials do not work; the previous ones stay in use until they do',
+    );
+    return connection;
+  }
+
   async #open(
     registry: Set<UpstreamConnection>,
     overrides: Partial<ConnectionOptions> = {},
@@ -167,7 +227,8 @@ export class Endpoint {
     const connection = await UpstreamConnection.open(this.address, options).catch(
       (error: unknown) => {
         // The cluster monitor does not notice this failure while any other connection works.
-        if (this.isAdvertised && findSecurityError(error) !== undefined) warn(errorMessage(error));
+        if (this.isAdvertised && findSecurityError(error) instanceof TlsError)
+          warn(errorMessage(error));
         throw error;
       },
     );

@@ -50,6 +50,7 @@ export class UpstreamPool {
   #stored: KnownCluster | undefined;
   #refreshing: Promise<unknown> | undefined;
   #rotation = 0;
+  #loginFailures = 0;
 
   constructor(deps: PoolDependencies) {
     this.#deps = deps;
@@ -69,7 +70,13 @@ export class UpstreamPool {
 
   /** Returns the shared connection to a broker. */
   async node(nodeId: number): Promise<UpstreamConnection> {
-    const connection = await this.#endpointOf(nodeId).shared();
+    const endpoint = this.#endpointOf(nodeId);
+    const connection = await endpoint.shared().catch(async (error: unknown) => {
+      // Clients need the versions of a new broker, which reports them without a login.
+      if (endpoint.isLoginFailing && !this.#versionsById.has(nodeId))
+        closeConnection(await this.openForClient(nodeId, { name: '', version: '' }));
+      throw error;
+    });
     this.#versionsById.set(nodeId, connection.versions);
     return connection;
   }
@@ -146,6 +153,14 @@ export class UpstreamPool {
     return { healthy: endpoints.length - suspect, suspect };
   }
 
+  /** Reports whether Headgate's login to any broker is failing, and how often it has failed. */
+  logins(): { readonly isFailing: boolean; readonly failures: number } {
+    const live = this.#liveEndpoints();
+    const endpoints = live.length > 0 ? live : this.#fallbackEndpoints();
+    const isFailing = endpoints.some(({ isLoginFailing }) => isLoginFailing);
+    return { isFailing, failures: this.#loginFailures };
+  }
+
   /** Opens a dedicated connection, which the caller must close. */
   async open(nodeId: number): Promise<UpstreamConnection> {
     return this.#endpointOf(nodeId).openDedicated();
@@ -208,6 +223,9 @@ export class UpstreamPool {
       log,
       security: this.#deps.security ?? PLAINTEXT,
       signal: this.#closing.signal,
+      onLoginFailure: () => {
+        this.#loginFailures += 1;
+      },
       expectedClusterId: () =>
         clusterMap.clusterId ?? (isConfigured ? null : (this.#stored?.clusterId ?? null)),
     });

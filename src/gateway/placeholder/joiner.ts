@@ -5,7 +5,7 @@ import { COORDINATOR_ERRORS, type UpstreamClient } from '../../upstream/client.t
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { rejection, toFailure } from './failure.ts';
-import { consumerProtocol } from './protocols.ts';
+import { consumerProtocol, INSTANCE_ID_PREFIX } from './protocols.ts';
 import {
   type JoinOptions,
   type JoinOutcome,
@@ -100,7 +100,7 @@ export class PlaceholderJoiner {
    */
   owner(groupId: string): PlaceholderOwner {
     const { shardCount, storeId } = this.deps;
-    return { groupId, instanceId: `headgate-shard-${shardOf(groupId, shardCount)}`, storeId };
+    return { groupId, instanceId: INSTANCE_ID_PREFIX + shardOf(groupId, shardCount), storeId };
   }
 
   /** Stops further attempts. */

@@ -31,6 +31,8 @@ export type PlaceholderProtocol = {
 export const PROTOCOL_TYPE = 'streams-gateway';
 /** All gateways use this name, so that one placeholder can replace another without a rebalance. */
 export const PROTOCOL_NAME = 'placeholder';
+/** The shard's number completes a placeholder's instance id. */
+export const INSTANCE_ID_PREFIX = 'headgate-shard-';
 const REBALANCE_TIMEOUT_MS = 20_000;
 /**
  * The rebalance timeout while a migrated group is returned to the broker's coordinator. It is long,

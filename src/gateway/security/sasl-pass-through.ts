@@ -75,6 +75,7 @@ function relayExchange(
         return { kind: 'failed', message: errorMessage ?? formatErrorCode(errorCode) };
       if (!mechanism.isComplete(round, authBytes.toString()))
         return { kind: 'challenge', authBytes };
+      if (session.generation === 0) await upstream.verifyCluster();
       release();
       // The broker knows the real principal, and rejects a re-authentication that changes it.
       const principal = session.generation > 0 ? session.principal : `User:${user ?? '(unknown)'}`;

@@ -19,6 +19,7 @@ import { encodeResponseFrame } from '../../wire/headers.ts';
 import type { PeerChannel } from '../peer/peer-channel.ts';
 import { PeerError } from '../peer/peer-error.ts';
 import { GROUP_APIS, type RetryResponse, waitsForRebalance } from './group-apis.ts';
+import type { Lockout } from './lockout.ts';
 import type { RelayedClients } from './relayed-clients.ts';
 import type { Owner, ShardOwners } from './shard-owners.ts';
 import { isListing, SPLIT_APIS, type Split, type SplitApi } from './split-apis.ts';
@@ -27,6 +28,7 @@ export type RequestRelayDependencies = {
   readonly owners: ShardOwners;
   readonly clients: RelayedClients;
   readonly forwarder: Forwarder;
+  readonly lockout?: Pick<Lockout, 'isActive' | 'isIsolated' | 'handle'>;
   readonly counts: Record<RelayOutcome, number>;
   readonly clock: Clock;
   readonly log: Log;
@@ -153,8 +155,10 @@ export class RequestRelay {
 
   async #sendToOwner(groupRequest: GroupRequest): Promise<HandlerResult> {
     const { request, handler, shards } = groupRequest;
-    const { parts } = await this.#deps.owners.gather(shards, (owner) =>
-      this.#ask(owner, request, shards, handler),
+    const { parts } = await this.#deps.owners.gather(
+      shards,
+      (owner) => this.#ask(owner, request, shards, handler),
+      this.#deps.lockout?.isIsolated ? 0 : undefined,
     );
     return parts[0]?.value ?? this.#withoutOwner(groupRequest);
   }
@@ -164,7 +168,8 @@ export class RequestRelay {
     shards,
     retryResponse,
   }: GroupRequest): HandlerResult | Promise<HandlerResult> {
-    const { forwarder } = this.#deps;
+    const { forwarder, lockout } = this.#deps;
+    if (lockout?.isActive) return lockout.handle(request);
     this.#reportUnavailable(shards);
     if (request.apiKey !== apis.Heartbeat.key) return retryResponse(request);
     // Keep the members of the cluster's own groups alive. Only a success is passed on, because the
@@ -199,6 +204,9 @@ export class RequestRelay {
     const { parts, missing } = await this.#deps.owners.gather(split.shards, (owner, shards) =>
       this.#ask(owner, withBody(name, request, split.bodyFor(shards)), shards, handler),
     );
+    const { lockout } = this.#deps;
+    if (missing.length > 0 && name === 'OffsetFetch' && lockout?.isActive)
+      return lockout.handle(request);
     if (missing.length > 0) this.#reportUnavailable(missing);
     if (parts.some(({ value }) => value === 'close')) return 'close';
     const responses = parts.map(({ shards, value }) => ({

@@ -34,7 +34,7 @@ type ResultEntry = Exclude<Entry, string> & { readonly errorCode: number };
 
 /** Dynamic broker configs are stored with this shard. */
 const BROKER_CONFIG_SHARD = 0;
-const OFFSET_FETCH_GROUPS_SINCE = 8;
+export const OFFSET_FETCH_GROUPS_SINCE = 8;
 
 export const SPLIT_APIS: ReadonlyMap<number, SplitApi> = new Map(
   [

@@ -1,6 +1,7 @@
 /** Explains connection failures that are caused by security settings. */
 
 import type { PeerCertificate } from 'node:tls';
+import { describeSignatureFailure } from '../signature-failure.ts';
 import type { ClientSecurity } from './client-security.ts';
 
 type SocketError = NodeJS.ErrnoException & { readonly cert?: PeerCertificate };
@@ -22,6 +23,8 @@ export function diagnoseTlsError(
   if (code === 'CERT_NOT_YET_VALID') {
     return "the broker's certificate is not valid yet. Check this machine's clock";
   }
+  if (code === 'CERT_SIGNATURE_FAILURE')
+    return `the broker's certificate ${describeSignatureFailure(nameOf('ssl.truststore.location'))}`;
   if (/SELF_SIGNED|^UNABLE_TO_|^CERT_/.test(code)) {
     return `the broker's certificate is not trusted (${code}). Add its certificate authority to ${nameOf('ssl.truststore.location')}`;
   }

@@ -26,6 +26,16 @@ export class SecurityError extends Error {
   }
 }
 
+/** A failed TLS handshake. Unlike a failed login, it also affects the connections of clients. */
+export class TlsError extends SecurityError {}
+
+/** Whether a broker responded, but the credentials were unavailable or it rejected them. */
+export function isLoginFailure(error: unknown): boolean {
+  if (error instanceof SecurityError) return !(error instanceof TlsError);
+  if (error instanceof AggregateError) return error.errors.some(isLoginFailure);
+  return error instanceof Error && isLoginFailure(error.cause);
+}
+
 /** Searches an error and its causes. */
 export function findSecurityError(error: unknown): SecurityError | undefined {
   if (error instanceof SecurityError) return error;

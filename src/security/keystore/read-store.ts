@@ -52,7 +52,9 @@ function buildChain(key: KeyObject, certificates: readonly X509Certificate[]): X
   const chain: X509Certificate[] = [];
   const isNew = ({ raw }: X509Certificate) => !chain.some((link) => link.raw.equals(raw));
   const issuerOf = (subject: X509Certificate) =>
-    certificates.find((issuer) => isNew(issuer) && subject.checkIssued(issuer));
+    certificates.find(
+      (issuer) => isNew(issuer) && subject.checkIssued(issuer) && subject.verify(issuer.publicKey),
+    );
   let next = certificates.find((certificate) => certificate.checkPrivateKey(key));
   for (; next !== undefined; next = issuerOf(next)) chain.push(next);
   return chain.length > 0

@@ -76,7 +76,7 @@ function parseMaterial(
 }
 
 /**
- * Java trusts every certificate in a trust store, whereas OpenSSL needs a self-signed root unless a
+ * Java trusts every authority in a trust store, whereas OpenSSL needs a self-signed root unless a
  * certificate is marked as trusted. TLS servers in Node.js 20 ignore `allowPartialTrustChain`.
  */
 function asTrustAnchor(pem: string): string {

@@ -1,4 +1,5 @@
 import type { TLSSocket } from 'node:tls';
+import { describeSignatureFailure } from '../signature-failure.ts';
 
 const PLAINTEXT_CODES = /WRONG_VERSION_NUMBER|UNKNOWN_PROTOCOL|PACKET_LENGTH_TOO_LONG/;
 
@@ -25,6 +26,8 @@ export function describeTlsFailure(
 
 export function describeRejectedCertificate({ authorizationError }: TLSSocket): string {
   const code = String(authorizationError);
+  if (code === 'CERT_SIGNATURE_FAILURE')
+    return `The client's certificate is not trusted: it ${describeSignatureFailure('ssl.ca.location')}.`;
   return code === 'CERT_HAS_EXPIRED'
     ? "The client's certificate has expired. Renew it."
     : `The client's certificate is not trusted (${code}). Add its issuer to ssl.ca.location.`;

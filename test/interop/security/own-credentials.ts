@@ -14,6 +14,7 @@ import { rejectionOf } from '../../support/rejection-of.ts';
 import { createAuthority } from '../../support/security/certificates.ts';
 import { KEY_PASSWORD, STORE_PASSWORD, writeStores } from '../../support/security/key-stores.ts';
 import { startTokenServer, unsignedToken } from '../../support/security/token-server.ts';
+import { rotationCases } from './rotation.ts';
 
 type Properties = Record<string, string>;
 type Listener = keyof typeof PORT_OFFSETS;
@@ -32,7 +33,7 @@ export const OWN_CREDENTIALS_SETTINGS = {
   [`${LISTENER}.scram-sha-256.connections.max.reauth.ms`]: SESSION_MS,
 };
 
-/** Registers the tests of every mechanism and store type. They change no topics, groups or ACLs. */
+/** Registers the tests of every mechanism and store type. They change no ACLs. */
 export function ownCredentialsCases(cluster: () => SecureCluster): void {
   const file = (name: string) => join(cluster().directory, 'tls', name);
   const addressOf = (listener: Listener) => ({
@@ -60,7 +61,7 @@ export function ownCredentialsCases(cluster: () => SecureCluster): void {
     await expectAuthorized(connection).finally(() => connection.close());
   }
 
-  async function addScramSha256Password(): Promise<void> {
+  async function setScramSha256Password(password: string): Promise<void> {
     const connection = await UpstreamConnection.open(addressOf('SASL_PLAINTEXT'), {
       clock: systemClock,
       clientId: 'test',
@@ -71,12 +72,14 @@ export function ownCredentialsCases(cluster: () => SecureCluster): void {
       security: securityOf('SASL_PLAINTEXT', {}),
     });
     await connection
-      .forward(scramSha256Upsertion('admin', 'admin-secret'), 30_000)
+      .forward(scramSha256Upsertion('admin', password), 30_000)
       .finally(() => connection.close());
   }
 
   describe("Headgate's own credentials", () => {
-    before(() => Promise.all([addScramSha256Password(), writeStores(file('.'), 'admin')]));
+    before(() =>
+      Promise.all([setScramSha256Password('admin-secret'), writeStores(file('.'), 'admin')]),
+    );
 
     for (const kind of [undefined, 'plain', 'oauth'] as const) {
       it(`the CLI and the library log in with a Java client file for ${kind ?? 'SCRAM-SHA-512'}`, async () => {
@@ -210,6 +213,13 @@ export function ownCredentialsCases(cluster: () => SecureCluster): void {
         }),
       );
       expect(unexplained.flat()).to.deep.equal([]);
+    });
+
+    rotationCases({
+      directory: () => cluster().directory,
+      addressOf,
+      setPassword: setScramSha256Password,
+      sessionMs: SESSION_MS,
     });
   });
 }

@@ -167,7 +167,13 @@ export class RunningGateway {
 export type OpenGatewayOptions = Partial<
   Pick<
     GatewayDependencies,
-    'addresses' | 'addressBook' | 'metadataPollMs' | 'topicListPollMs' | 'bootstrap' | 'security'
+    | 'addresses'
+    | 'addressBook'
+    | 'metadataPollMs'
+    | 'topicListPollMs'
+    | 'bootstrap'
+    | 'security'
+    | 'upstreamSecurity'
   >
 > & {
   readonly groups?: ScriptedGroups;

@@ -1,6 +1,7 @@
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import type { Clock } from '../../../../actors/ports.ts';
+import { describeSignatureFailure } from '../../signature-failure.ts';
 import type { ClientProperties, ClientTls } from '../client-security.ts';
 import { createClientTls } from '../client-tls.ts';
 import { PropertyError, SecurityError } from '../errors.ts';
@@ -53,6 +54,10 @@ export function clientCredentialsGrant(
         const reason = signal.aborted
           ? `timed out after ${TIMEOUT_MS} ms`
           : (error.code ?? error.message);
+        if (reason === 'CERT_SIGNATURE_FAILURE') {
+          const advice = describeSignatureFailure('the JAAS option ssl.truststore.location');
+          throw new SecurityError(`the certificate of ${endpoint} ${advice}`);
+        }
         const culprit = /CERT|SIGNATURE/.test(reason)
           ? 'its certificate and the JAAS option ssl.truststore.location'
           : urlName;

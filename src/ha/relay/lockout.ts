@@ -1,0 +1,140 @@
+import type { Clock } from '../../../actors/ports.ts';
+import type { ReadyResponse } from '../../admin/views.ts';
+import { GATED_APIS } from '../../gateway/migration/gated-requests.ts';
+import { INSTANCE_ID_PREFIX, PROTOCOL_TYPE } from '../../gateway/placeholder/protocols.ts';
+import type { Forwarder } from '../../gateway/proxy/forward.ts';
+import { readGroupId } from '../../gateway/proxy/request-prefix.ts';
+import { decodeBody } from '../../server/api-handler.ts';
+import type { HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import { apis } from '../../wire/apis.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
+import type { PeerChannel } from '../peer/peer-channel.ts';
+import { OFFSET_FETCH_GROUPS_SINCE } from './split-apis.ts';
+
+export type LockoutDependencies = {
+  /** Whether a broker responds, but Headgate cannot log in to it. */
+  readonly isLoginFailing: () => boolean;
+  readonly holdsLease: () => boolean;
+  readonly forwarder: Forwarder;
+  /** Returns the open channels to the other instances that this one last knew. */
+  readonly channels: () => readonly PeerChannel[];
+  readonly clock: Clock;
+};
+
+const { NONE, GROUP_AUTHORIZATION_FAILED, NOT_COORDINATOR } = ERROR_CODES;
+/** The requests that a plain consumer needs in order to keep consuming. */
+const CONSUMER_APIS: ReadonlySet<number> = new Set(
+  ([...GATED_APIS, 'OffsetFetch', 'ConsumerGroupHeartbeat', 'ShareGroupHeartbeat'] as const).map(
+    (name) => apis[name].key,
+  ),
+);
+/** The first version that reports instance ids. */
+const DESCRIBE_GROUPS_VERSION = 4;
+/** How long a group counts as the cluster's own before it is described again. */
+const PLAIN_GROUP_MS = 5_000;
+const PLAIN_GROUPS_MAX = 100_000;
+/** Paces the reconnections of clients that no instance can serve. */
+const DISCONNECT_DELAY_MS = 1_000;
+const SURVEY_INTERVAL_MS = 1_000;
+const SURVEY_TIMEOUT_MS = 3_000;
+const READY_CALL = {
+  shards: [],
+  route: 'health/ready',
+  request: Buffer.from(JSON.stringify({ path: ['health', 'ready'], url: '/health/ready' })),
+};
+
+/**
+ * Serves group requests while Headgate's own login fails. The instance can then neither load a shard
+ * nor learn of new owners, but its clients still reach the cluster with their own logins.
+ */
+export class Lockout {
+  readonly #deps: LockoutDependencies;
+  readonly #plainUntilMs = new Map<string, number>();
+  #nextSurveyMs = 0;
+  #othersServeShards = false;
+
+  constructor(deps: LockoutDependencies) {
+    this.#deps = deps;
+  }
+
+  get isActive(): boolean {
+    return this.#deps.isLoginFailing();
+  }
+
+  /** Whether the instance has dropped out of the instance group, so that no new owner is expected. */
+  get isIsolated(): boolean {
+    return !this.#deps.holdsLease() && this.isActive;
+  }
+
+  /**
+   * Whether another instance had active shards at the latest survey, and would therefore serve this
+   * one's clients better. Starts the next survey if it is due.
+   */
+  othersServeShards(): boolean {
+    if (this.#deps.clock.monotonicMs() >= this.#nextSurveyMs) void this.#survey();
+    return this.#othersServeShards;
+  }
+
+  /**
+   * Handles a request whose shard has no reachable owner. The cluster serves its own groups. Any
+   * other client is disconnected, so that it can find an instance that is able to log in.
+   */
+  handle(request: IncomingRequest): Promise<HandlerResult> {
+    return this.#deps.forwarder.closeOnFailure(request, this.#route(request));
+  }
+
+  async #route(request: IncomingRequest): Promise<HandlerResult> {
+    const { forwarder, clock } = this.#deps;
+    if (CONSUMER_APIS.has(request.apiKey) && (await this.#namesPlainGroups(request))) {
+      return forwarder.forward(request);
+    }
+    return new Promise((resolve) => clock.after(DISCONNECT_DELAY_MS, () => resolve('close')));
+  }
+
+  /** A streams group is recognized by its placeholder, which outlasts Headgate's connections. */
+  async #namesPlainGroups(request: IncomingRequest): Promise<boolean> {
+    const { forwarder, clock } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    const groups = groupIdsOf(request).filter((id) => nowMs >= (this.#plainUntilMs.get(id) ?? 0));
+    if (groups.length === 0) return true;
+    const described = await forwarder.request(
+      request,
+      'DescribeGroups',
+      { groups },
+      DESCRIBE_GROUPS_VERSION,
+    );
+    if (this.#plainUntilMs.size >= PLAIN_GROUPS_MAX) this.#plainUntilMs.clear();
+    return described.groups.every(({ groupId, errorCode, protocolType, members }) => {
+      // The broker rejects the client's request with the same error.
+      if (errorCode === GROUP_AUTHORIZATION_FAILED || errorCode === NOT_COORDINATOR) return true;
+      const isPlain =
+        errorCode === NONE &&
+        protocolType !== PROTOCOL_TYPE &&
+        !members.some(({ groupInstanceId }) => groupInstanceId?.startsWith(INSTANCE_ID_PREFIX));
+      if (isPlain) this.#plainUntilMs.set(groupId, nowMs + PLAIN_GROUP_MS);
+      return isPlain;
+    });
+  }
+
+  async #survey(): Promise<void> {
+    const { channels, clock } = this.#deps;
+    this.#nextSurveyMs = Number.POSITIVE_INFINITY;
+    const answers = await Promise.all(
+      channels().map((channel) => servesShards(channel).catch(() => false)),
+    );
+    this.#othersServeShards = answers.includes(true);
+    this.#nextSurveyMs = clock.monotonicMs() + SURVEY_INTERVAL_MS;
+  }
+}
+
+function groupIdsOf(request: IncomingRequest): readonly string[] {
+  return request.apiKey === apis.OffsetFetch.key && request.apiVersion >= OFFSET_FETCH_GROUPS_SINCE
+    ? decodeBody('OffsetFetch', request).groups.map(({ groupId }) => groupId)
+    : [readGroupId(request)];
+}
+
+async function servesShards(channel: PeerChannel): Promise<boolean> {
+  const { response } = await channel.call('admin', READY_CALL, SURVEY_TIMEOUT_MS);
+  const { shards }: ReadyResponse = JSON.parse(String(response?.body));
+  return (shards['active'] ?? 0) > 0;
+}
