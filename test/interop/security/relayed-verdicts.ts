@@ -54,8 +54,11 @@ export async function startRelayingInstances(
     cleanups.push(() => instance.kill('SIGKILL'));
     return { address: await instance.ready(), adminPort };
   }
-  const receiver = await start(withSasl);
-  const owners = [await start(withSasl), await start(withCertificates)];
+  const [receiver, ...owners] = await Promise.all([
+    start(withSasl),
+    start(withSasl),
+    start(withCertificates),
+  ]);
   const instances = await waitFor('each instance to serve a shard', async () => {
     const response = await fetch(`http://127.0.0.1:${receiver.adminPort}/instances`);
     const { instances, shards } = (await response.json()) as InstancesResponse;
