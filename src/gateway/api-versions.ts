@@ -1,11 +1,13 @@
 import type { Clock } from '../../actors/ports.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
+import { decodeBody, reply } from '../server/api-handler.ts';
 import { apiVersionsHandler, type Capabilities, type Feature } from '../server/api-versions.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import { type BrokerVersions, intersect, type VersionRange } from '../upstream/broker-versions.ts';
 import type { ClusterMap } from '../upstream/cluster-map.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
 import { apis } from '../wire/apis.ts';
+import { ERROR_CODES } from '../wire/errors.ts';
 import { usableVersions } from './broker-support.ts';
 import { routes } from './routing.ts';
 
@@ -96,6 +98,34 @@ export class GatewayApiVersions {
   }
 
   /**
+   * Returns the UpdateFeatures handler. The cluster's `streams.version` has no effect on a gateway,
+   * so a request for another level than the advertised one fails, as a whole like in Kafka.
+   */
+  updateFeaturesHandler(forward: Handler): Handler {
+    return (request) => {
+      const { featureUpdates } = decodeBody('UpdateFeatures', request);
+      const changesStreams = featureUpdates.some(
+        ({ feature, maxVersionLevel }) =>
+          feature === STREAMS_FEATURE.name && maxVersionLevel !== this.streamsLevel,
+      );
+      if (!changesStreams) return forward(request);
+      const error = {
+        errorCode: ERROR_CODES.INVALID_UPDATE_VERSION,
+        errorMessage:
+          `Cannot change ${STREAMS_FEATURE.name} from ${this.streamsLevel} through Headgate. ` +
+          "To enable or disable streams groups, edit Headgate's group.coordinator.rebalance.protocols. " +
+          "To change the cluster's own level, connect to a broker directly.",
+      };
+      const results = featureUpdates.map(({ feature }) => ({ feature, ...error }));
+      return reply('UpdateFeatures', request, { ...error, results });
+    };
+  }
+
+  private get streamsLevel(): number {
+    return this.deps.streamsEnabled ? 1 : 0;
+  }
+
+  /**
    * Reconnects if necessary, and returns whether that succeeded. An unreachable broker keeps its
    * last known versions.
    */
@@ -156,7 +186,7 @@ export class GatewayApiVersions {
       versions,
       features: [
         ...upstreamFeatures(featureSource, supportsTransactionsV2([...brokerTables, versions])),
-        { ...STREAMS_FEATURE, level: this.deps.streamsEnabled ? 1 : 0 },
+        { ...STREAMS_FEATURE, level: this.streamsLevel },
       ],
       featuresEpoch:
         featureSource === undefined || featureSource.finalizedFeaturesEpoch < 0n

@@ -264,6 +264,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     }
     const dedicatedHandlers: readonly (readonly [number, Handler])[] = [
       [apis.ApiVersions.key, apiVersions.handler()],
+      [apis.UpdateFeatures.key, apiVersions.updateFeaturesHandler(forwarder.opaqueHandler())],
       [apis.StreamsGroupHeartbeat.key, guard.handler()],
       [apis.Metadata.key, forwarder.rewritingHandler('Metadata')],
       [

@@ -107,6 +107,7 @@ const APIS_BY_HANDLING: Readonly<Record<Handling, readonly RoutedApi[]>> = {
     'DescribeUserScramCredentials',
     'AlterUserScramCredentials',
     'DescribeQuorum',
+    // A request that would change `streams.version` is rejected instead.
     'UpdateFeatures',
     'DescribeProducers',
     'UnregisterBroker',
