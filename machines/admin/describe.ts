@@ -83,9 +83,9 @@ export function listGroup(entry: GroupEntry): ListedGroup | undefined {
 }
 
 /**
- * Applies the ListGroups state and type filters, ignoring case and surrounding whitespace. An empty
- * filter matches every group. The NotReady state matches `not_ready`, and also `NotReady` if
- * `bothStateSpellings` is set.
+ * Applies the ListGroups state and type filters, ignoring case. Like Kafka, it trims only the
+ * states. An empty filter matches every group. The NotReady state matches `not_ready`, and also
+ * `NotReady` if `bothStateSpellings` is set.
  */
 export function matchesFilter(
   listed: ListedGroup,
@@ -95,14 +95,15 @@ export function matchesFilter(
   const stateName = listed.groupState.toLowerCase();
   const states = stateName === 'notready' ? ['not_ready'] : [stateName];
   if (behaviour.bothStateSpellings) states.push(stateName);
+  const wantedStates = filter.states.map((state) => state.trim());
   return (
-    matchesAny(states, filter.states) && matchesAny([listed.groupType.toLowerCase()], filter.types)
+    matchesAny(states, wantedStates) && matchesAny([listed.groupType.toLowerCase()], filter.types)
   );
 }
 
 function matchesAny(spellings: readonly string[], filter: readonly string[]): boolean {
   if (filter.length === 0) return true;
-  return filter.some((value) => spellings.includes(value.trim().toLowerCase()));
+  return filter.some((value) => spellings.includes(value.toLowerCase()));
 }
 
 function describeTopology(
@@ -152,10 +153,12 @@ function describeSubtopology(
         partitions: partitionCounts?.get(topic.name) ?? topic.partitions,
       }))
       .sort((a, b) => byCodeUnits(a.name, b.name));
+  // Kafka describes the sinks of a ready topology as a set.
+  const sinks = subtopology.repartitionSinkTopics;
   return {
     subtopologyId: subtopology.subtopologyId,
     sourceTopics: sortNames(subtopology.sourceTopics),
-    repartitionSinkTopics: sortNames(subtopology.repartitionSinkTopics),
+    repartitionSinkTopics: sortNames(partitionCounts === undefined ? sinks : [...new Set(sinks)]),
     stateChangelogTopics: describeTopics(subtopology.stateChangelogTopics),
     repartitionSourceTopics: describeTopics(subtopology.repartitionSourceTopics),
   };

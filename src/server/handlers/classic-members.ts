@@ -150,7 +150,12 @@ function handleSync(dependencies: Dependencies): ApiHandler<'SyncGroup'> {
     const isSameProtocol =
       (request.protocolType ?? CLASSIC_PROTOCOL_TYPE) === CLASSIC_PROTOCOL_TYPE &&
       (request.protocolName ?? CLASSIC_PROTOCOL_NAME) === CLASSIC_PROTOCOL_NAME;
-    if (!isSameProtocol) return respond('INCONSISTENT_GROUP_PROTOCOL');
+    if (!isSameProtocol) {
+      // Kafka validates the member before its protocol.
+      const { members } = dependencies.coordinator.view(request.groupId)?.group ?? {};
+      const isMember = members?.get(request.memberId)?.classic !== undefined;
+      return respond(isMember ? 'INCONSISTENT_GROUP_PROTOCOL' : 'UNKNOWN_MEMBER_ID');
+    }
     return withTopicVerdict(dependencies, incoming, request, async (verdict) => {
       if (verdict !== 'allowed') return respond(VERDICT_ERRORS[verdict]);
       const result = await dependencies.coordinator.migration.sync(toClassicRequest(request));

@@ -103,6 +103,18 @@ describe('describeGroup()', () => {
     expect(describeAs(entry, kafka).topology).to.deep.equal(withCounts);
   });
 
+  it('names a repeated sink of a ready topology once in the kafka profile', () => {
+    const subtopologies = REPARTITIONED.subtopologies.map((each) => ({
+      ...each,
+      repartitionSinkTopics: each.repartitionSinkTopics.flatMap((name) => [name, name]),
+    }));
+    const repeated = { ...REPARTITIONED, subtopologies };
+    const entry = entryOf(groupRecords({ A: {} }, { topology: repeated }));
+    expect(describeAs(configuredWith(entry, repeated, ALL_TOPICS), kafka).topology).to.deep.equal(
+      withCounts,
+    );
+  });
+
   it('shows the stored topology if the configured one has a different epoch', () => {
     const entry = entryOf(groupRecords({ A: {} }, { topology: { ...REPARTITIONED, epoch: 1 } }));
     const stale = configuredWith(entry, REPARTITIONED, ALL_TOPICS);
@@ -320,6 +332,7 @@ describe('matchesFilter()', () => {
       );
       expect(matchingIds(behaviour, ['nonsense'])).to.deep.equal([]);
       expect(matchingIds(behaviour, [''])).to.deep.equal([]);
+      expect(matchingIds(behaviour, [], [' streams '])).to.deep.equal([]);
       expect(matchingIds(behaviour, [], ['consumer'])).to.deep.equal([]);
     });
   }

@@ -69,6 +69,16 @@ describe('classic members of a streams group', () => {
     expect(described?.members.map(({ isClassic }) => isClassic)).to.deep.equal([true, false]);
   });
 
+  it('validates the member of a SyncGroup request before its protocol', async () => {
+    await fixture.host(MEMBER_A);
+    const sync = async (memberId: string) => {
+      const request = { groupId: 'g', memberId, protocolType: 'consumer', protocolName: 'range' };
+      return errorName((await fixture.send('SyncGroup', request)).errorCode);
+    };
+    expect(await sync('stranger')).to.equal('UNKNOWN_MEMBER_ID');
+    expect(await sync('A')).to.equal('INCONSISTENT_GROUP_PROTOCOL');
+  });
+
   it('fixes the assignment at JoinGroup, and asks for a rejoin after a reload (OM-16)', async () => {
     await fixture.host(MEMBER_A);
     expect(await fixture.join(ALL_TASKS)).to.deep.include({
