@@ -8,7 +8,7 @@ const PATTERN_LENGTH_MAX = 256;
  * Compiles a user's regular expression into a predicate. RE2 matches in linear time, so a pattern
  * cannot cause catastrophic backtracking. An absent or empty pattern matches everything.
  *
- * @throws {HttpError} 400 if the pattern is invalid or too long, 501 if RE2 is not installed.
+ * @throws {HttpError} 400 if the pattern is invalid or too long.
  */
 export async function compilePattern(pattern: string | null): Promise<(text: string) => boolean> {
   if (pattern === null || pattern === '') return () => true;
@@ -18,13 +18,7 @@ export async function compilePattern(pattern: string | null): Promise<(text: str
       `The pattern has ${pattern.length} characters; the limit is ${PATTERN_LENGTH_MAX}`,
     );
   }
-  const RE2 = await loadRe2().catch((cause: unknown) => {
-    throw new HttpError(
-      501,
-      'Pattern matching requires the optional re2 package, which is not installed',
-      { cause },
-    );
-  });
+  const RE2 = await loadRe2();
   try {
     const compiled = new RE2(pattern, 'u');
     return (text) => compiled.test(text);

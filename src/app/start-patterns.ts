@@ -1,7 +1,5 @@
 import type { Log, TopicsPort } from '../../actors/ports.ts';
-import { errorMessage } from '../../machines/lib/error-message.ts';
 import { PatternPool } from '../../workers/regex/pattern-pool.ts';
-import { loadRe2 } from '../../workers/regex/re2.ts';
 import { TopicPatterns } from '../cluster/topic-patterns.ts';
 import type { Config } from '../config/config.ts';
 import { systemClock } from '../lib/clock.ts';
@@ -20,7 +18,6 @@ export function startPatterns(
 ): { patterns: TopicPatterns; visiblePatterns?: VisiblePatterns } {
   const patternPool = new PatternPool({ matchesMax: config.patternTopicsMax, log });
   closers.push(() => patternPool.close());
-  if (config.behaviour.resolveSourceTopicRegex) warnIfRe2Missing(log);
   const patterns = new TopicPatterns({
     topics,
     match: (expressions, names) => patternPool.match(expressions, names),
@@ -29,15 +26,4 @@ export function startPatterns(
   const visiblePatterns = new VisiblePatterns(patterns, authorizer, systemClock);
   closers.push(async () => visiblePatterns.close());
   return { patterns, visiblePatterns };
-}
-
-/** Warns at startup, so that the operator finds out before an application's join is rejected. */
-function warnIfRe2Missing(log: Log): void {
-  loadRe2().catch((cause: unknown) => {
-    const reason = errorMessage(cause);
-    log.warn(
-      { reason },
-      'Source topic patterns will be rejected: the re2 package is not installed',
-    );
-  });
 }

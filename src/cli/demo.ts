@@ -32,8 +32,6 @@ const SETTINGS = {
   port: '0',
   'admin.port': '0',
   'log.level': 'warn',
-  // The demo uses no patterns, so it must not warn that the optional re2 package is missing.
-  'source.topic.regex': 'false',
   'assignor.threads': '1',
   'assignor.answer.wait.ms': '10000',
   'group.streams.initial.rebalance.delay.ms': '0',

@@ -114,12 +114,6 @@ function toSearchResult(
         error: 'INVALID_REGULAR_EXPRESSION',
         reason: `source topic pattern ${JSON.stringify(outcome.pattern)} is invalid: ${outcome.reason}`,
       };
-    case 'noRe2':
-      return {
-        kind: 'refused',
-        error: 'INVALID_REQUEST',
-        reason: 'source topic patterns require the re2 package, which is not installed',
-      };
     case 'tooMany':
       return {
         kind: 'unusable',

@@ -2,7 +2,6 @@ import { expect } from 'chai';
 import { newMember, newTransientState } from '../../machines/model/empty.ts';
 import { VERSION } from '../../src/lib/version.ts';
 import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
-import { skipWithoutRe2 } from '../support/re2.ts';
 import { AdminFixture } from '../support/server/admin-fixture.ts';
 
 describe('admin API group routes', () => {
@@ -29,8 +28,7 @@ describe('admin API group routes', () => {
     }
   });
 
-  it('GET /groups filters by a pattern', async function () {
-    await skipWithoutRe2(this);
+  it('GET /groups filters by a pattern', async () => {
     const { body } = await fixture.request('/groups?match=^or');
     const { total, groups } = JSON.parse(body);
     expect([total, groups.map((group: { groupId: string }) => group.groupId)]).to.deep.equal([
@@ -39,8 +37,7 @@ describe('admin API group routes', () => {
     ]);
   });
 
-  it('rejects invalid, unsupported and overlong patterns', async function () {
-    await skipWithoutRe2(this);
+  it('rejects invalid, unsupported and overlong patterns', async () => {
     expect((await fixture.request(`/groups?match=${encodeURIComponent('(a')}`)).status).to.equal(
       400,
     );

@@ -1,6 +1,5 @@
 import { expect } from 'chai';
 import type { JournalEntry } from '../../actors/ports.ts';
-import { skipWithoutRe2 } from '../support/re2.ts';
 import { AdminFixture, entry } from '../support/server/admin-fixture.ts';
 
 describe('admin API journal route', () => {
@@ -29,8 +28,7 @@ describe('admin API journal route', () => {
     expect(times).to.deep.equal([0, 2, 4]);
   });
 
-  it('GET /groups/{id}/journal filters by a pattern', async function () {
-    await skipWithoutRe2(this);
+  it('GET /groups/{id}/journal filters by a pattern', async () => {
     fixture.journal = [1, 2, 3].map((atMs) => entry({ atMs, because: [`Task 0_${atMs} moves`] }));
     const timesOf = async (query: string) => {
       const { body } = await fixture.request(`/groups/orders/journal${query}`);

@@ -4,7 +4,6 @@ import { startCoordinator } from '../../src/app/coordinator.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { FakeBroker } from '../support/gateway/fake-broker.ts';
-import { withoutRe2Warning } from '../support/re2.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { openCoordinator } from '../support/server/open-coordinator.ts';
@@ -39,7 +38,7 @@ describe('startCoordinator()', () => {
       expect(await starting).to.equal(REASON);
       await until(() => sockets.every((socket) => socket.destroyed));
       silent.close();
-      expect(withoutRe2Warning(log.nonDebugLines)).to.deep.equal([]);
+      expect(log.nonDebugLines).to.deep.equal([]);
       // The fault is `wrongMode` and not `locked`, which shows that the store was closed.
       const error = await rejectionOf(openCoordinator(folder));
       expect(error).to.include({ name: 'StoreError', fault: 'wrongMode' });
@@ -97,7 +96,7 @@ describe('startCoordinator()', () => {
       const signal = AbortSignal.abort(REASON);
       const starting = startCoordinator(configOf(folder), { log, signal });
       expect(await rejectionOf(starting)).to.equal(REASON);
-      expect(withoutRe2Warning(log.lines)).to.deep.equal([]);
+      expect(log.lines).to.deep.equal([]);
       await (await openCoordinator(folder)).close();
     }));
 });

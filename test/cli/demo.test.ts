@@ -27,15 +27,6 @@ describe('headgate demo', () => {
     expect(sections[5]).to.contain('alpha left');
   });
 
-  it('disables source topic patterns, so that a missing re2 package causes no warning', async () => {
-    const io = new FakeIo();
-    io.start = () => Promise.reject(new Error('Only the configuration is needed'));
-    await io.run('demo').catch(() => undefined);
-    expect(io.started.map(({ behaviour }) => behaviour.resolveSourceTopicRegex)).to.deep.equal([
-      false,
-    ]);
-  });
-
   describe('--keep', () => {
     let io: FakeIo;
     let running: Promise<number>;

@@ -77,14 +77,6 @@ describe('TopicPatterns', () => {
         },
       ],
       [
-        { status: 'noRe2' },
-        {
-          kind: 'refused',
-          error: 'INVALID_REQUEST',
-          reason: 'source topic patterns require the re2 package, which is not installed',
-        },
-      ],
-      [
         { status: 'tooMany', pattern: '.*', count: 7, max: 3 },
         { kind: 'unusable', reason: 'pattern .* matches 7 topics; the maximum is 3' },
       ],

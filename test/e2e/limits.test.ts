@@ -9,7 +9,6 @@ import type { RequestInput } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
-import { skipWithoutRe2 } from '../support/re2.ts';
 import {
   closeCoordinators,
   createTopics,
@@ -176,8 +175,7 @@ for (const mode of ['standalone', 'gateway']) {
       });
     });
 
-    it('counts the tasks of topics that a pattern matches', async function () {
-      await skipWithoutRe2(this);
+    it('counts the tasks of topics that a pattern matches', async () => {
       await createTopics(connection, { matched: 100_000 });
       const subtopologies = [
         ...reading('in', 1).subtopologies,

@@ -5,7 +5,6 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
-import { withoutRe2Warning } from '../support/re2.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const MAIN = fileURLToPath(new URL('../../src/main.js', import.meta.url));
@@ -49,8 +48,7 @@ class CliProcess {
   }
 }
 
-/** Splits standard error into lines, omitting warnings about the optional re2 package. */
-const linesOf = (err: string) => withoutRe2Warning(err.split('\n'));
+const linesOf = (err: string) => err.split('\n');
 const run = (...args: readonly string[]) => new CliProcess(...args).ended;
 
 describe('the headgate executable', function () {

@@ -13,7 +13,6 @@ import {
 } from '../support/gateway/fake-deployment.ts';
 import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/gateway/fake-security.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
-import { skipWithoutRe2 } from '../support/re2.ts';
 import { releasedMainFile } from '../support/released-build.ts';
 import {
   errorsOf,
@@ -140,8 +139,7 @@ describe('instances with and without SASL', () => {
       ]);
     });
 
-    it("match patterns with the SASL user's rights", async function () {
-      await skipWithoutRe2(this);
+    it("match patterns with the SASL user's rights", async () => {
       for (const name of ['p-open', 'p-hidden']) deployment.cluster.setTopic(name, 1);
       security.denied = /^dave \w+ TOPIC p-hidden/;
       const groupId = groupOn(withoutSasl, 'pattern');

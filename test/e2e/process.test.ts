@@ -4,7 +4,6 @@ import { AdminClient } from '../../src/client/admin.ts';
 import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
-import { withoutRe2Warning } from '../support/re2.ts';
 import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
@@ -115,7 +114,7 @@ describe('headgate serve as a child process', () => {
         ];
         expect(await Promise.all([sameFolder.exited, samePort.exited])).to.deep.equal([1, 1]);
         expect([sameFolder.out, samePort.out]).to.deep.equal([[], []]);
-        expect([sameFolder.err, samePort.err].map(withoutRe2Warning)).to.deep.equal([
+        expect([sameFolder.err, samePort.err]).to.deep.equal([
           [`Cannot open the store in ${folder}: it is in use by another process (--data-dir)`],
           [`Cannot listen on 127.0.0.1:${port}: the port is in use (--port)`],
         ]);

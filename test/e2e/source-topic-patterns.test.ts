@@ -4,7 +4,6 @@ import { ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { errorCode } from '../../src/wire/errors.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
-import { skipWithoutRe2 } from '../support/re2.ts';
 import {
   closeCoordinators,
   createTopics,
@@ -33,9 +32,6 @@ async function describeGroup(connection: ClientConnection) {
 }
 
 describe('source topic patterns, over sockets', () => {
-  before(function () {
-    return skipWithoutRe2(this);
-  });
   afterEach(closeCoordinators);
 
   it('standalone: matches a topic created later, and keeps the result after a restart (R-6, R-10)', () =>

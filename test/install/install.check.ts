@@ -64,6 +64,13 @@ describe('installation', () => {
       });
     });
 
+    it('matches patterns without the native re2 package', async () => {
+      await new Build(installation.packageRoot).serve({ store: 'memory' }, async (server) => {
+        expect((await server.request('/groups?match=a%2B')).status).to.equal(200);
+        expect((await server.request('/groups?match=(')).status).to.equal(400);
+      });
+    });
+
     it('runs demo', async () => {
       expect((await headgate('demo')).stdout).to.contain('alpha');
     });

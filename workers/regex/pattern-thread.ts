@@ -22,21 +22,17 @@ export type PatternOutcome =
       readonly count: number;
       readonly max: number;
     }
-  | { readonly status: 'slow' }
-  /** The optional `re2` package is not installed. */
-  | { readonly status: 'noRe2' };
+  | { readonly status: 'slow' };
 
 /** The number of names matched between checks of the deadline. */
 const CLOCK_CHECK_INTERVAL = 64;
 
 /** The entry point of the `PatternPool` thread. A pattern must match the entire topic name. */
 export default async function matchPatterns(job: PatternJob): Promise<PatternOutcome> {
-  let re2: Re2;
-  try {
-    re2 = await loadRe2();
-  } catch {
-    return { status: 'noRe2' };
-  }
+  return matchWith(await loadRe2(), job);
+}
+
+export function matchWith(re2: Re2, job: PatternJob): PatternOutcome {
   const deadlineMs = performance.now() + job.budgetMs;
   const { patterns, matchesMax } = job;
   const names = job.names === '' ? [] : job.names.split('\n');

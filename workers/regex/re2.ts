@@ -14,14 +14,16 @@ export type Re2 = {
 };
 
 /**
- * Loads `re2` on demand. It is an optional native dependency that may fail to install, and only
- * pattern matching needs it.
- *
- * @throws The import error if the package is not installed.
+ * Loads `re2` on demand. It is an optional native package, and none of its versions supports both
+ * Node.js 20 and 26. A slower JavaScript port takes its place if it cannot load.
  */
 export async function loadRe2(): Promise<Re2> {
   // A non-literal specifier stops TypeScript from resolving a package that may be missing.
   const name: string = 're2';
-  const { default: RE2 }: { default: Re2 } = await import(name);
-  return RE2;
+  try {
+    const { default: RE2 }: { default: Re2 } = await import(name);
+    return RE2;
+  } catch {
+    return (await import('./portable-re2.ts')).PortableRe2;
+  }
 }

@@ -11,7 +11,6 @@ import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../../support/gateway/fake-security.ts';
 import { classicJoin } from '../../support/migration/scripted-members.ts';
-import { skipWithoutRe2 } from '../../support/re2.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 import { plainLogin } from '../../support/security/plain-login.ts';
 import {
@@ -462,8 +461,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
 
     const pattern = { sourceTopicRegex: ['p-.*'] };
 
-    it('matches patterns only against topics that the member may describe (R-4)', async function () {
-      await skipWithoutRe2(this);
+    it('matches patterns only against topics that the member may describe (R-4)', async () => {
       security.denied = /alice DESCRIBE TOPIC p-hidden/;
       const alice = await connect('alice');
       await call(alice, HEARTBEAT, joinRequest('narrow', 'a', pattern));
@@ -471,8 +469,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       expect(groups[0]?.topology?.subtopologies?.[0]?.sourceTopics).to.deep.equal(['p-open']);
     });
 
-    it("does not name a topic that was matched with another member's rights", async function () {
-      await skipWithoutRe2(this);
+    it("does not name a topic that was matched with another member's rights", async () => {
       security.denied = /alice DESCRIBE TOPIC p-hidden/;
       const joined = { ...pattern, copartitionGroups: [{ sourceTopicRegex: [0] }] };
       const statusOf = async (user: string) =>

@@ -5,13 +5,11 @@ import {
   PATTERNS_MAX,
   PatternPool,
 } from '../../../workers/regex/pattern-pool.ts';
-import { skipWithoutRe2 } from '../../support/re2.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 
 describe('PatternPool', () => {
   let pool: PatternPool;
-  before(async function () {
-    await skipWithoutRe2(this);
+  before(() => {
     pool = new PatternPool({ matchesMax: 3 });
   });
   after(() => pool?.close());
