@@ -15,7 +15,7 @@ export type Re2 = {
 
 /**
  * Loads `re2` on demand. It is an optional native package, and none of its versions supports both
- * Node.js 20 and 26. A slower JavaScript port takes its place if it cannot load.
+ * Node.js 20 and 26. A JavaScript port takes its place if it cannot load.
  */
 export async function loadRe2(): Promise<Re2> {
   // A non-literal specifier stops TypeScript from resolving a package that may be missing.
