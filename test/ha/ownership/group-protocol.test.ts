@@ -3,6 +3,7 @@ import {
   decodeShardMap,
   decodeSubscription,
   encode,
+  isProven,
 } from '../../../src/ha/ownership/group-protocol.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 import { seeds } from '../../support/seeds.ts';
@@ -34,6 +35,28 @@ for (const { name, decode, document } of CASES) {
       }
     });
 
+    it('is proven only by a common secret, unchanged, and in its own place', () => {
+      const bytes = encode(document, context);
+      const changes = [
+        { secrets: ['old'] },
+        { secrets: ['other', 'new'] },
+        { secrets: ['other'] },
+        { groupId: 'other' },
+        { memberId: 'other' },
+        { generationId: 2 },
+      ];
+      const results = changes.map((change) => isProven(bytes, { ...context, ...change }));
+      expect(results).to.deep.equal([true, true, false, false, false, false]);
+      const nested = `"x":${'['.repeat(50_000)}${']'.repeat(50_000)},"proofs"`;
+      for (const [from, to] of [
+        ['"h"', '"other"'],
+        ['"proofs"', '"other"'],
+        ['"proofs"', nested],
+      ] as const) {
+        expect(isProven(Buffer.from(String(bytes).replace(from, to)), context)).to.equal(false);
+      }
+    });
+
     it('never throws on damaged bytes', () => {
       for (const text of ['', 'null', '1', '[]'])
         expect(decode(Buffer.from(text), 2)).to.equal(undefined);
@@ -41,7 +64,7 @@ for (const { name, decode, document } of CASES) {
         const random = new SeededRandom(seed);
         const bytes = encode(document, context);
         bytes[random.below(bytes.length)] = random.below(256);
-        expect(() => decode(bytes, 2), `seed ${seed}`).not.to.throw();
+        expect(() => [decode(bytes, 2), isProven(bytes, context)], `seed ${seed}`).not.to.throw();
       }
     });
   });
