@@ -69,7 +69,10 @@ export class BrokerProblems {
       return;
     }
     const { host, port } = clusterMap.node(nodeId) ?? {};
-    const cause = await pool.node(nodeId).then(() => 'It does not respond in time', errorMessage);
+    const cause = await pool.open(nodeId).then((connection) => {
+      connection.close();
+      return 'It does not respond in time';
+    }, errorMessage);
     log.warn(
       { nodeId, host, port, reason: cause },
       `Upstream broker ${nodeId} is slow or unreachable. Check the broker, its advertised.listeners and its certificate.`,

@@ -56,6 +56,8 @@ export class Endpoint {
   isAdvertised = false;
   /** Whether the broker responded to the latest attempt to connect, but the login failed. */
   isLoginFailing = false;
+  /** Whether the latest new connection failed. Open ones outlive a certificate or a DNS entry. */
+  isConnectFailing = false;
   readonly #deps: EndpointDependencies;
   readonly #warnings: Pick<Log, 'warn'>;
   readonly #ownConnections = new Set<UpstreamConnection>();
@@ -226,12 +228,13 @@ export class Endpoint {
     const options = { ...OWN_OPTIONS, clock, signal, security, warn, ...overrides };
     const connection = await UpstreamConnection.open(this.address, options).catch(
       (error: unknown) => {
-        // The cluster monitor does not notice this failure while any other connection works.
+        this.isConnectFailing = !isLoginFailure(error);
         if (this.isAdvertised && findSecurityError(error) instanceof TlsError)
           warn(errorMessage(error));
         throw error;
       },
     );
+    this.isConnectFailing = false;
     if (signal.aborted) connection.close();
     registry.add(connection);
     connection.onClose(() => registry.delete(connection));

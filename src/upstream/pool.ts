@@ -137,13 +137,15 @@ export class UpstreamPool {
       const connection = await endpoint.shared();
       await connection.refreshVersions();
       this.#versionsById.set(nodeId, connection.versions);
+      if (endpoint.isConnectFailing) closeConnection(await endpoint.openDedicated());
       endpoint.isSuspect = false;
     });
   }
 
-  /** Whether the latest request to a known broker failed or was slow. */
+  /** Whether the latest request or new connection to a known broker failed, or the request was slow. */
   isSuspect(nodeId: number): boolean {
-    return this.#endpointOf(nodeId).isSuspect;
+    const endpoint = this.#endpointOf(nodeId);
+    return endpoint.isSuspect || endpoint.isConnectFailing;
   }
 
   /** Counts the brokers in the latest metadata by the outcome of their latest request. */

@@ -85,6 +85,24 @@ describe('the gateway in front of a faulty cluster', () => {
     expect((await response).brokers).to.have.length(3);
   });
 
+  it('names a broker that serves open connections but no new ones, until it recovers', async () => {
+    await start();
+    const broker = cluster.broker(3);
+    const { intercept } = broker;
+    const open = new Set(broker.received.map(({ connection }) => connection));
+    broker.intercept = (request, next) =>
+      open.has(request.connection.id) ? next(request) : 'close';
+    await rejectionOf((await running.client(3)).call('Heartbeat', 4, {}));
+    const problems = () => running.gateway.brokerProblems();
+    expect(problems()).to.deep.equal([{ nodeId: 3, reason: 'unreachable' }]);
+    const hasWarned = () =>
+      /broker 3 is slow or unreachable/.test(running.log.texts('warn').join());
+    await advanceUntil(clock, hasWarned, 500);
+    expect(problems()).to.deep.include({ nodeId: 3, reason: 'unreachable' });
+    broker.intercept = intercept;
+    await advanceUntil(clock, () => problems().length === 0, 500);
+  });
+
   it('advertises a changed feature level after the next poll', async () => {
     await start();
     const name = 'transaction.version';

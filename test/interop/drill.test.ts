@@ -104,14 +104,16 @@ describe('an exactly-once application during ordinary cluster events', function 
   });
 
   /** Sends a request through the load balancer on a new connection, which must log in. */
-  async function request<N extends ApiName>(user: string, name: N, body: RequestInput<N>) {
-    const connection = await ClientConnection.open(
-      instances.bootstrapAddresses[0] ?? expect.fail(),
-      {
-        clientId: 'drill',
-        security: readClientSecurity(cluster.clientConfig(user)),
-      },
-    );
+  async function request<N extends ApiName>(
+    user: string,
+    name: N,
+    body: RequestInput<N>,
+    address = instances.bootstrapAddresses[0],
+  ) {
+    const connection = await ClientConnection.open(address ?? expect.fail(), {
+      clientId: 'drill',
+      security: readClientSecurity(cluster.clientConfig(user)),
+    });
     return connection.request(name, body).finally(() => connection.close());
   }
 
@@ -297,16 +299,23 @@ describe('an exactly-once application during ordinary cluster events', function 
     await advertises(1, 2, 3);
   });
 
-  step('bad-certificate', 'a new broker has an untrusted certificate for a while', async () => {
-    await cluster.certify('broker', 60, 'other-ca');
-    // Kafka checks only the certificate of the inter-broker listener against its own trust store.
+  step('bad-certificate', 'a running broker has an untrusted certificate for a while', async () => {
+    const problem = `${BROKER_PROBLEM}{node_id="5",reason="unreachable"}`;
     await cluster.add(5);
-    await cluster.certify('broker', 60);
-    await watch.rises(`${BROKER_PROBLEM}{node_id="5",reason="unreachable"}`);
-    await logs(/certificate.*broker 5 is slow or unreachable|broker 5 is slow.*certificate/);
+    await advertises(1, 2, 3, 5);
+    const { brokers } = await request('alice', 'Metadata', { topics: [] });
+    const broker = brokers.find(({ nodeId }) => nodeId === 5);
+    const connect = () => request('alice', 'Metadata', { topics: [] }, broker);
+    await eventually('a connection', () => connect().then(() => true));
+    await cluster.certify('broker', 60, 'other-ca');
+    await operator.reloadCertificate(5);
+    await eventually('a failed connection', () => rejectionOf(connect()).then(() => true));
+    await watch.until(problem, (values) => values.some(Boolean));
+    await logs(/(?=.*broker 5 is slow or unreachable).*"reason":"[^"]*certificate/);
     await workload.catchUp();
+    await cluster.certify('broker', 60);
     await cluster.restart(5);
-    await watch.clears(BROKER_PROBLEM);
+    await watch.clears(problem);
     await operator.decommission(5);
   });
 
