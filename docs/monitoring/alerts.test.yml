@@ -16,39 +16,25 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{alertname="HeadgateDown"}', value: 1 }]
 
-  - name: a shard that alternates between loading and failed
+  - name: a handover is tolerated, a shard that does not load is named
     interval: 1m
     input_series:
-      - series: headgate_shards{state="active"}
-        values: 49x9
-      - series: headgate_shards{state="loading"}
-        values: 0 1 0 1 0 1 0
-      - series: headgate_shards{state="failed"}
-        values: 0 0 1 0 1 0 1
+      - series: headgate_shard_unavailable{shard="3"}
+        values: 1 stale
+      - series: headgate_shard_unavailable{shard="7"}
+        values: _ 1x6
     promql_expr_test:
       - expr: *firing
         eval_time: 5m
         exp_samples: []
-      - expr: *firing
+    alert_rule_test:
+      - alertname: HeadgateShardsUnavailable
         eval_time: 6m
-        exp_samples: [{ labels: '{alertname="HeadgateShardsUnavailable"}', value: 1 }]
-
-  - name: an unloaded shard counts only if it is assigned to the instance
-    interval: 1m
-    input_series:
-      - series: headgate_shards{state="active"}
-        values: 17x15
-      - series: headgate_shards{state="unloaded"}
-        values: 33x15
-      - series: headgate_shards_assigned
-        values: 17x6 18x8
-    promql_expr_test:
-      - expr: *firing
-        eval_time: 11m
-        exp_samples: []
-      - expr: *firing
-        eval_time: 12m
-        exp_samples: [{ labels: '{alertname="HeadgateShardsUnavailable"}', value: 1 }]
+        exp_alerts:
+          - exp_labels: { severity: critical, shard: '7' }
+            exp_annotations:
+              summary: Shard 7 is not serving its groups
+              description: Look for the shard's load error in the log.
 
   - name: an instance loses its lease
     interval: 1m
@@ -402,3 +388,48 @@ tests:
       - expr: *firing
         eval_time: 31m
         exp_samples: [{ labels: '{alertname="HeadgateSecurityDiffers"}', value: 1 }]
+
+  - name: two instances report that a third is unreachable
+    interval: 1m
+    input_series:
+      - series: headgate_instance_excluded{instance="a",address="c:9091",reason="unreachable"}
+        values: _ _ 1x3
+      - series: headgate_instance_excluded{instance="b",address="c:9091",reason="unreachable"}
+        values: _ _ 1x3
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="HeadgateInstanceExcluded"}', value: 1 }]
+
+  - name: a rejected login is not reported as an unreachable cluster
+    interval: 1m
+    input_series:
+      - series: headgate_upstream_login_failing
+        values: 0 0 1x5
+      - series: headgate_upstream_reachable
+        values: 1 1 0x5
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="HeadgateLoginFailing"}', value: 1 }]
+
+  - name: the new password is never set on the cluster
+    interval: 1m
+    input_series:
+      - series: headgate_upstream_login_failures_total
+        values: 0+1x20
+      - series: headgate_upstream_login_failing
+        values: 0x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 16m
+        exp_samples: [{ labels: '{alertname="HeadgateLoginRotationUnfinished"}', value: 1 }]

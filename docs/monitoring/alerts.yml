@@ -12,15 +12,13 @@ groups:
           description: Check the process and its log.
 
       - alert: HeadgateShardsUnavailable
-        expr: |
-          sum without (state) (headgate_shards{state!~"active|unloaded"}) > 0
-          or headgate_shards_assigned - ignoring (state) headgate_shards{state="active"} > 0
+        expr: headgate_shard_unavailable == 1
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: Some shards are not serving their groups
-          description: Look for store or upstream errors in the log.
+          summary: Shard {{ $labels.shard }} is not serving its groups
+          description: Look for the shard's load error in the log.
 
       - alert: HeadgateLeaseLost
         expr: headgate_lease_held == 0
@@ -39,6 +37,15 @@ groups:
         annotations:
           summary: An instance cannot connect to another live instance
           description: Run "headgate instances" to see the reason, and check the peer port and secret.
+
+      - alert: HeadgateInstanceExcluded
+        expr: max without (instance) (headgate_instance_excluded) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The instance at {{ $labels.address }} gets no shards ({{ $labels.reason }})
+          description: If it is unreachable, check its ha.peer.advertised.host and the firewall. If it is unproven, check its ha.peer.secret.
 
       - alert: HeadgateRelayFailing
         expr: rate(headgate_relay_requests_total{outcome="unavailable"}[2m]) > 0
@@ -59,13 +66,33 @@ groups:
           description: Look for restarting instances, lost leases and failed writes in the logs.
 
       - alert: HeadgateUpstreamUnreachable
-        expr: headgate_upstream_reachable == 0
+        expr: headgate_upstream_reachable == 0 unless headgate_upstream_login_failing == 1
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: No upstream broker responds
           description: Check the cluster and the network path to it.
+
+      - alert: HeadgateLoginFailing
+        expr: headgate_upstream_login_failing == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The cluster rejects Headgate's own login
+          description: Put the current credential in the file that the log names. No restart is needed.
+
+      - alert: HeadgateLoginRotationUnfinished
+        expr: |
+          increase(headgate_upstream_login_failures_total[10m]) > 0
+          unless headgate_upstream_login_failing == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Only Headgate's previous credential is accepted
+          description: Finish the rotation, or correct the file. Until then, a restart would fail.
 
       - alert: HeadgateBrokerUnusable
         expr: headgate_upstream_broker_problem{reason!="unreachable"} == 1
@@ -241,7 +268,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A TLS certificate expires within 7 days
+          summary: The {{ $labels.port }} certificate expires within 7 days
           description: Replace its files. No restart is needed.
 
       - alert: HeadgateSecurityFileStale
@@ -250,5 +277,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A certificate, users or ACL file cannot be reloaded
+          summary: A security file cannot be reloaded ({{ $labels.file }})
           description: Fix the file that the log names. Until then, a restart would fail.
