@@ -114,8 +114,12 @@ function importGroup(
   } = builder;
   // A topology that is not ready has no tasks, so the running members would lose theirs.
   if (configured?.problem !== undefined) {
+    const otherwise =
+      configured.problem.status === 'INCORRECTLY_PARTITIONED_TOPICS'
+        ? ' If they already do, correct the partition counts or keep the classic protocol.'
+        : '';
     throw blocked(
-      `the topology of member "${join.memberId}" is not ready (${configured.problem.detail}). ${SAME_TOPOLOGY_REMEDY}`,
+      `the topology of member "${join.memberId}" is not ready (${configured.problem.detail}). ${SAME_TOPOLOGY_REMEDY}${otherwise}`,
     );
   }
   builder.write({

@@ -95,6 +95,7 @@ describe('online migration', function () {
       'member-1  classic   127.0.0.1  a',
       'member-2  classic   127.0.0.1  b',
       '',
+      'Warning: The group has static members. Kafka Streams 4.2 and 4.3 do not start with both group.instance.id and group.protocol=streams.',
       'The cluster coordinates the group. To migrate it, restart the instances one at a time with group.protocol=streams.',
       '',
     ]);

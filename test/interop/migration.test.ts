@@ -14,6 +14,7 @@ import { classicJoin, PARTITIONS, TOPIC } from '../support/migration/scripted-me
 import { oracleSkipReason, startKafka } from '../support/oracle.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { classicHistoryCases } from './classic-history-cases.ts';
+import { migrationReadinessCases } from './migration-readiness-cases.ts';
 
 /** Instance `a` has two threads, and `b` is a static member. */
 const INSTANCES = { a: { threads: 2 }, b: { instanceId: 'b' } };
@@ -204,6 +205,15 @@ suite('on Apache Kafka 4.4.0 with default settings', ({ gateway, own }) => {
 });
 
 if (process.env['TEST_EXTENDED'] === '1') {
+  suite('of unusual applications on Apache Kafka 4.4.0', ({ gateway, own }) => {
+    let cluster: string;
+    before(async () => {
+      cluster = own(await startKafka('4.4.0')).address;
+      await gateway().start('--upstream', cluster);
+    });
+    migrationReadinessCases(gateway, () => cluster);
+  });
+
   suite('on Apache Kafka 3.9.2 with 3.9.2 clients and standbys', ({ gateway, own }) => {
     it('waits for a direct member and fences a paused one, under exactly-once (OM-8, OM-20)', async () => {
       const cluster = own(await startKafka('3.9.2')).address;

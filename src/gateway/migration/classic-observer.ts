@@ -3,12 +3,14 @@ import { CLASSIC_PROTOCOL_NAME } from '../../../machines/model/classic-metadata.
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import type { ClientConnection, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { decodeWithinLimits } from '../../server/request-limits.ts';
-import type { RequestOf, ResponseOf } from '../../wire/apis.ts';
+import { apis, isFlexibleApi, type RequestOf, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { responseBody } from '../proxy/local-response.ts';
+import { readPrefix } from '../proxy/request-prefix.ts';
 
 export const CLASSIC_APIS = ['JoinGroup', 'SyncGroup', 'Heartbeat', 'LeaveGroup'] as const;
 export type ClassicApi = (typeof CLASSIC_APIS)[number];
+type CommitApi = 'OffsetCommit' | 'TxnOffsetCommit';
 
 /** A classic group request with its response. Its buffers must be copied if they are kept. */
 export type ClassicExchange = {
@@ -30,6 +32,8 @@ export type ObservedMember = {
   readonly generationId: number | undefined;
   /** Undefined if the member joined before the gateway started. */
   readonly join: ObservedJoin | undefined;
+  /** Whether one of the member's offset commits has passed through the gateway. */
+  readonly hasCommitted: boolean;
   /** The monotonic time of the latest response. */
   readonly seenAtMs: number;
   /** The time between the two latest responses. */
@@ -114,6 +118,33 @@ export class ClassicObserver {
     return result;
   }
 
+  /** Notes a member's first accepted commit before it returns the result, unchanged. */
+  async observeCommit(
+    api: CommitApi,
+    groupId: string,
+    incoming: IncomingRequest,
+    pending: HandlerResult | Promise<HandlerResult>,
+  ): Promise<HandlerResult> {
+    const result = await pending;
+    const members = this.#groups.get(groupId);
+    if (members === undefined || incoming.apiVersion < apis[api].minVersion) return result;
+    try {
+      const memberId = readCommitter(api, incoming);
+      // Under the first version of exactly-once, a commit does not name its member.
+      const isAnonymous = memberId === '' && api === 'TxnOffsetCommit';
+      for (const id of isAnonymous ? members.keys() : [memberId]) {
+        const member = members.get(id);
+        if (member === undefined || member.hasCommitted) continue;
+        if (isAnonymous && member.clientHost !== incoming.connection.clientHost) continue;
+        if (!isAccepted(responseBody(api, incoming, result))) break;
+        members.set(id, { ...member, hasCommitted: true });
+      }
+    } catch {
+      // A commit without a readable response says nothing about its member.
+    }
+    return result;
+  }
+
   /** Forgets the members whose sessions must have expired. */
   sweep(): void {
     const nowMs = this.#clock.monotonicMs();
@@ -170,6 +201,7 @@ export class ClassicObserver {
       clientHost: connection.clientHost,
       generationId,
       join: join ?? previous?.join,
+      hasCommitted: previous?.hasCommitted ?? false,
       seenAtMs,
       intervalMs: seenAtMs - (previous?.seenAtMs ?? seenAtMs),
       connection: new WeakRef(connection),
@@ -197,6 +229,32 @@ export class ClassicObserver {
 /** Whether the connection of the member's latest request has closed. */
 export function isDisconnected({ connection }: ObservedMember): boolean {
   return connection.deref()?.isClosed ?? true;
+}
+
+/** Reads the member id of a commit without decoding its offsets. */
+function readCommitter(api: CommitApi, incoming: IncomingRequest): string {
+  const isFlexible = isFlexibleApi(incoming.apiKey, incoming.apiVersion);
+  // TxnOffsetCommit gained the member id in its first flexible version.
+  if (api === 'TxnOffsetCommit' && !isFlexible) return '';
+  return readPrefix(incoming, (reader) => {
+    const readString = (): string => (isFlexible ? reader.compactStr() : reader.str());
+    readString();
+    if (api === 'TxnOffsetCommit') {
+      // Skip the group id, the producer id and the producer epoch.
+      readString();
+      reader.i64();
+      reader.i16();
+    }
+    // Skip the generation.
+    reader.i32();
+    return readString();
+  });
+}
+
+function isAccepted({ topics }: ResponseOf<CommitApi>): boolean {
+  return topics.some(({ partitions }) =>
+    partitions.some(({ errorCode }) => errorCode === ERROR_CODES.NONE),
+  );
 }
 
 function memberBytes(groupId: string, memberId: string): number {

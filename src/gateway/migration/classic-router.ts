@@ -139,7 +139,7 @@ export class ClassicRouter {
       target === 'cluster' ? forwarder.opaqueHandler() : this.#deps[target].get(request.apiKey);
     if (handler === undefined) throw new Error(`Missing ${target} handler for ${api}`);
     const response = isCommit(api)
-      ? Promise.resolve(handler(request))
+      ? migrations.observer.observeCommit(api, groupId, request, handler(request))
       : migrations.observer.observe(
           api,
           request,

@@ -170,6 +170,17 @@ export function failureBlocker(reason: string): Blocker {
   return groupBlocker('failure', `${reason.replace(/\.$/, '')}.`, null);
 }
 
+/** Explains why the coordinator has refused to import a classic group, if it has. */
+export function importBlockers(error: ApiError | undefined): readonly Blocker[] {
+  if (error === undefined) return [];
+  const text = error.text ?? `The group cannot be stored: ${error.error}`;
+  return [
+    error.error === 'INVALID_REQUEST'
+      ? groupBlocker('incompatible', text, null)
+      : failureBlocker(text),
+  ];
+}
+
 /** Explains why the placeholder cannot join. Throws instead if a retry may succeed. */
 export function joinBlocker(outcome: Exclude<JoinOutcome, { kind: 'joined' }>): Blocker {
   if (outcome.kind === 'unavailable') throw new Error(outcome.reason);

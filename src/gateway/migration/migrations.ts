@@ -9,13 +9,16 @@ import { sleep } from '../../lib/clock.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { toFailure } from '../placeholder/failure.ts';
+import type { UpstreamMembership } from '../placeholder/upstream-group.ts';
 import {
   blockersText,
   handBackBlockers,
+  inspectClassicGroup,
   isClassicApplication,
   policyBlockers,
 } from './blockers.ts';
 import { ClassicObserver, isDisconnected } from './classic-observer.ts';
+import { DirectCommits } from './direct-commits.ts';
 import { COMMIT_APIS } from './gated-requests.ts';
 import { HandBack } from './hand-back.ts';
 import {
@@ -26,6 +29,7 @@ import {
   type RunDependencies,
   type RunResult,
 } from './migration-run.ts';
+import { accessBlockers, rehearseTakeover } from './rehearsal.ts';
 import { RequestGate } from './request-gate.ts';
 import type { Blocker, MigrationAdmin, MigrationStatus } from './status.ts';
 import { streamsGroupStatus, upstreamGroupStatus } from './status-report.ts';
@@ -65,6 +69,7 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
   /** Called when a takeover or a hand-back ends. */
   onResult: (operation: Operation, outcome: 'completed' | 'aborted') => void = () => undefined;
   readonly #deps: MigrationsDependencies & RunDependencies;
+  readonly #directCommits: DirectCommits;
   readonly #running = new Map<string, Running>();
   readonly #setbacks = new Map<string, Setback>();
   /** The monotonic time since which each hosted group has had only classic members. */
@@ -77,6 +82,7 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     this.gate = new RequestGate(clock);
     const { observer, gate } = this;
     this.#deps = { ...deps, observer, gate, warnings: rateLimitedWarnings(log, clock) };
+    this.#directCommits = new DirectCommits(this.#deps);
   }
 
   isMigrating(groupId: string): boolean {
@@ -169,6 +175,7 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     const upstream = this.#hasMembers(groupId)
       ? undefined
       : await describeGroup(this.#deps, groupId);
+    const predicted = upstream === undefined ? [] : await this.#predictBlockers(groupId, upstream);
     const group = this.#group(groupId);
     const context = {
       groupId,
@@ -177,9 +184,13 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
       blockers: this.blockers(groupId),
     };
     if (group !== undefined && (group.members.size > 0 || !upstream?.members.length))
-      return streamsGroupStatus(group, context);
+      return streamsGroupStatus(
+        group,
+        this.#deps.coordinator().view(groupId)?.transient.configured,
+        context,
+      );
     return upstream?.exists
-      ? upstreamGroupStatus(upstream, this.observer.members(groupId), context)
+      ? upstreamGroupStatus(upstream, this.observer.members(groupId), context, predicted)
       : undefined;
   }
 
@@ -256,6 +267,7 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     const { clock, settings, placeholders } = this.#deps;
     const nowMs = clock.monotonicMs();
     this.observer.sweep();
+    this.#directCommits.sweep();
     for (const [groupId, { retryAtMs }] of this.#setbacks) {
       if (nowMs - retryAtMs > SETBACK_RETENTION_MS) this.#setbacks.delete(groupId);
     }
@@ -286,6 +298,22 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     return this.#deps.clock.monotonicMs() >= (this.#setbacks.get(groupId)?.retryAtMs ?? 0);
   }
 
+  /** Returns the blockers of a takeover that the members' metadata alone does not show. */
+  async #predictBlockers(groupId: string, group: UpstreamMembership): Promise<readonly Blocker[]> {
+    const deps = this.#deps;
+    const observed = this.observer.members(groupId);
+    if (!isClassicApplication(group, observed)) return [];
+    const inspection = inspectClassicGroup(group, observed);
+    const canRehearse =
+      inspection.blockers.length === 0 && policyAllows(deps.migrationPolicy, 'upgrade');
+    const found = await Promise.all([
+      accessBlockers(deps, groupId),
+      canRehearse ? rehearseTakeover(deps, groupId, inspection) : [],
+      this.#directCommits.blockers(groupId, inspection),
+    ]);
+    return found.flat();
+  }
+
   async #attemptTakeover(join: HeartbeatRequest): Promise<void> {
     const { groupId } = join;
     const group = await describeGroup(this.#deps, groupId);
@@ -293,7 +321,13 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
       this.#setbacks.delete(groupId);
       return;
     }
-    const blockers = await takeoverBlockers(this.#deps, join, group);
+    const inspection = inspectClassicGroup(group, this.observer.members(groupId));
+    const blockers = [
+      ...(await takeoverBlockers(this.#deps, join, group)),
+      ...(inspection.blockers.length > 0
+        ? []
+        : await this.#directCommits.blockers(groupId, inspection)),
+    ];
     if (!this.#mayTakeOver(groupId)) return;
     if (blockers.length > 0) this.#recordSetback(groupId, blockers, 0);
     else {
@@ -374,6 +408,7 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
       for (const groupId of byGroup.keys()) if (matches(groupId)) byGroup.delete(groupId);
     }
     this.observer.forget(matches);
+    this.#directCommits.sweep();
   }
 
   #group(groupId: string): Group | undefined {

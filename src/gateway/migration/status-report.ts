@@ -1,17 +1,21 @@
 /** Builds the status that `headgate groups migration` prints. */
 
+import { truncateList } from '../../../machines/lib/truncate-list.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import type { MigrationPhase } from '../../../machines/model/migration.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
+import type { ConfiguredTopology } from '../../../machines/model/topology.ts';
 import type { UpstreamMembership } from '../placeholder/upstream-group.ts';
 import {
   groupBlocker,
+  type Inspection,
   inspectClassicGroup,
   isClassicApplication,
   policyBlockers,
 } from './blockers.ts';
 import type { ObservedMember } from './classic-observer.ts';
-import type { MigrationMember, MigrationStatus } from './status.ts';
+import { assignedInputs } from './rehearsal.ts';
+import type { Blocker, MigrationMember, MigrationStatus } from './status.ts';
 
 /** `blockers` are those that the latest attempt found. */
 type Context = Pick<MigrationStatus, 'groupId' | 'policy' | 'blockers'> & {
@@ -25,6 +29,10 @@ const NOT_STREAMS = groupBlocker(
 );
 const STANDBY_WARNING =
   'The members have standby tasks, which the migration removes unless you set streams.num.standby.replicas for the group.';
+const TAGS_WARNING =
+  'The members have client tags, which do not affect standby placement unless you set streams.rack.aware.assignment.tags for the group.';
+const STATIC_WARNING =
+  'The group has static members. Kafka Streams 4.2 and 4.3 do not start with both group.instance.id and group.protocol=streams.';
 const NO_MEMBERS = 'The group has no members, so the application can start with either protocol.';
 
 /** Checks whether a group that the cluster coordinates is ready for a takeover. */
@@ -32,6 +40,7 @@ export function upstreamGroupStatus(
   group: UpstreamMembership,
   observed: ReadonlyMap<string, ObservedMember>,
   { groupId, policy, settings, blockers }: Context,
+  predicted: readonly Blocker[] = [],
 ): MigrationStatus {
   const members = group.members.map(
     ({ memberId, groupInstanceId, clientId, clientHost }): MigrationMember => ({
@@ -57,23 +66,62 @@ export function upstreamGroupStatus(
     return { ...status, nextStep: NO_MEMBERS };
   if (!isClassicApplication(group, observed)) return { ...status, blockers: [NOT_STREAMS] };
   const inspection = inspectClassicGroup(group, observed);
-  const hasStandbys = inspection.members.some(
-    ({ assignment }) => assignment.standbyTasks.length > 0,
+  // An attempt can find more of these kinds, because it has a topology and joins the placeholder.
+  const attempted = blockers.filter(
+    ({ kind, text }) =>
+      (kind === 'incompatible' || kind === 'failure') &&
+      !predicted.some((other) => other.text === text),
   );
   return {
     ...status,
     blockers: [
       ...policyBlockers(policy, 'upgrade'),
       ...inspection.blockers,
-      // Only an attempt can find these kinds, because it has a topology and joins the placeholder.
-      ...blockers.filter(({ kind }) => kind === 'incompatible' || kind === 'failure'),
+      ...predicted,
+      ...attempted,
     ],
-    warnings: hasStandbys && settings.numStandbyReplicas === 0 ? [STANDBY_WARNING] : [],
+    warnings: takeoverWarnings(inspection, settings),
   };
+}
+
+/** Describes what may go wrong, depending on facts that the gateway cannot see. */
+function takeoverWarnings(
+  { members, blockers }: Inspection,
+  settings: GroupSettings,
+): readonly string[] {
+  const hasStandbys = members.some(({ assignment }) => assignment.standbyTasks.length > 0);
+  const hasTags = members.some(({ subscription }) => subscription.clientTags.length > 0);
+  // The assignments reveal the partition counts only if they are complete.
+  const unequal = [...assignedInputs(blockers.length === 0 ? members : [])].filter(
+    ([, counts]) => new Set(counts.values()).size > 1,
+  );
+  return [
+    ...(hasStandbys && settings.numStandbyReplicas === 0 ? [STANDBY_WARNING] : []),
+    ...(hasTags && settings.rackAwareAssignmentTags.length === 0 ? [TAGS_WARNING] : []),
+    ...(members.some(({ instanceId }) => instanceId !== null) ? [STATIC_WARNING] : []),
+    ...unequal.map(([subtopologyId, counts]) => {
+      const pairs = truncateList([...counts].map(([topic, count]) => `${topic}=${count}`));
+      return `Subtopology ${subtopologyId} reads topics with different partition counts (${pairs}). The streams protocol refuses this if they are joined, or if a smaller one is reused as a changelog.`;
+    }),
+  ];
+}
+
+function topologyWarnings(configured: ConfiguredTopology | undefined): readonly string[] {
+  const { ambiguousTopics, toleratedMismatch } = configured ?? {};
+  const warnings: string[] = [];
+  if (ambiguousTopics !== undefined) {
+    warnings.push(
+      `The classic assignor may expect another partition count for ${truncateList(ambiguousTopics)}. Unless it created these topics, the application may stop when it returns to the classic protocol.`,
+    );
+  }
+  if (toleratedMismatch !== undefined)
+    warnings.push(`${toleratedMismatch}. A join of these topics can miss matches.`);
+  return warnings;
 }
 
 export function streamsGroupStatus(
   group: Group,
+  configured: ConfiguredTopology | undefined,
   { groupId, policy, settings, blockers }: Context,
 ): MigrationStatus {
   const { phase, sinceMs } = group.migration ?? ({ phase: 'Native', sinceMs: null } as const);
@@ -87,7 +135,8 @@ export function streamsGroupStatus(
     }),
   );
   const nextStep = describeNextStep(phase, members, settings);
-  return { groupId, phase, sinceMs, policy, members, blockers, warnings: [], nextStep };
+  const warnings = topologyWarnings(configured);
+  return { groupId, phase, sinceMs, policy, members, blockers, warnings, nextStep };
 }
 
 function describeNextStep(

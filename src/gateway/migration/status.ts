@@ -9,6 +9,7 @@ export type Blocker = {
     | 'notStreams'
     | 'rebalancing'
     | 'directMember'
+    | 'directCommits'
     | 'unsupportedMetadata'
     /** The classic members do not fit the topology of the joining member, or the group's limits. */
     | 'incompatible'

@@ -9,7 +9,6 @@ import type { JoinOutcome } from '../placeholder/requests.ts';
 import type { UpstreamMember, UpstreamMembership } from '../placeholder/upstream-group.ts';
 import {
   blockersText,
-  groupBlocker,
   inspectClassicGroup,
   isClassicApplication,
   memberBlocker,
@@ -19,6 +18,7 @@ import { GATED_APIS } from './gated-requests.ts';
 import {
   COMPLETED,
   failureBlocker,
+  importBlockers,
   joinBlocker,
   type MigrationRun,
   type RunDependencies,
@@ -72,14 +72,7 @@ async function submit(
   if (isRejoining || !isClassicApplication(group, observed)) return [REBALANCING];
   const { blockers, ...imported } = inspectClassicGroup(group, observed);
   if (blockers.length > 0) return blockers;
-  const error = await command({ groupId, join, ...imported });
-  if (error === undefined) return [];
-  const text = error.text ?? `The group cannot be stored: ${error.error}`;
-  return [
-    error.error === 'INVALID_REQUEST'
-      ? groupBlocker('incompatible', text, null)
-      : failureBlocker(text),
-  ];
+  return importBlockers(await command({ groupId, join, ...imported }));
 }
 
 async function finish(run: MigrationRun): Promise<RunResult> {

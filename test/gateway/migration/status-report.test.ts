@@ -8,6 +8,10 @@ import type {
   UpstreamMembership,
 } from '../../../src/gateway/placeholder/upstream-group.ts';
 import { encodeConsumerSubscription } from '../../../src/wire/classic-streams/consumer-protocol.ts';
+import {
+  decodeSubscription,
+  encodeSubscription,
+} from '../../../src/wire/classic-streams/subscription.ts';
 import { GROUP_SETTINGS } from '../../support/machines/in-memory-coordinator.ts';
 import {
   classicAssignment,
@@ -32,6 +36,7 @@ const OBSERVED: ObservedMember = {
   clientHost: '/10.0.0.7',
   generationId: 3,
   join: undefined,
+  hasCommitted: true,
   seenAtMs: 0,
   intervalMs: 0,
   connection: new WeakRef({ isClosed: false }),
@@ -107,6 +112,24 @@ describe('the readiness of a classic group (OM-7)', () => {
       blockers: [],
       warnings: [],
     });
+  });
+
+  it('warns about static members, client tags and inputs of unequal width', () => {
+    const warnings = (member: Partial<UpstreamMember>) => statusWith({ member }).warnings.join();
+    expect(warnings({ groupInstanceId: 'a' })).to.include('4.2 and 4.3');
+    const clientTags = [{ key: 'zone', value: 'a' }];
+    const memberMetadata = encodeSubscription({
+      ...decodeSubscription(MEMBER.memberMetadata),
+      clientTags,
+    });
+    expect(warnings({ memberMetadata })).to.include('streams.rack.aware.assignment.tags');
+    const memberAssignment = classicAssignment([0, 1, 0], {
+      assignedPartitions: [
+        { topic: 'in', partitions: [0, 1] },
+        { topic: 'table', partitions: [0] },
+      ],
+    });
+    expect(warnings({ memberAssignment })).to.include('different partition counts (in=2, table=1)');
   });
 
   it('warns that standbys would be lost', () => {

@@ -1,0 +1,158 @@
+import type { ImportedMember } from '../../../machines/migration/commands.ts';
+import { sleep } from '../../lib/clock.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
+import { rejection } from '../placeholder/failure.ts';
+import { type Inspection, memberBlocker, REBALANCING } from './blockers.ts';
+import { COMMIT_APIS } from './gated-requests.ts';
+import { failureBlocker, type RunDependencies } from './migration-run.ts';
+import type { Blocker } from './status.ts';
+
+/** A member counts as idle if its offsets have not advanced for this long. */
+const WATCH_MS = 2_000;
+const POLL_MS = 250;
+/** The last OffsetFetch version that takes a single group. Every supported broker accepts it. */
+const OFFSET_FETCH_VERSION = 7;
+
+/** What is known about one member's offsets in one generation, in which it keeps its partitions. */
+type Watch = {
+  readonly member: ImportedMember;
+  readonly generationId: number;
+  /** The first stable offset that was read for each partition. */
+  readonly offsets: Map<string, bigint>;
+  /** The monotonic time of the first read. */
+  sinceMs: number | undefined;
+  /** This stays set while the member is idle, and in later generations. */
+  hasAdvanced: boolean;
+};
+
+type Dependencies = Pick<RunDependencies, 'upstream' | 'observer' | 'gate' | 'clock'>;
+
+/**
+ * Finds the classic members whose offsets advance although none of their commits passes through the
+ * gateway. After a takeover, the cluster would no longer know them and would reject every commit.
+ *
+ * With several instances, a group's commits are relayed to the owner of its shard, which is where
+ * this check runs. Only stable offsets are compared, so a transaction whose commit passed through the
+ * previous owner does not count.
+ */
+export class DirectCommits {
+  readonly #deps: Dependencies;
+  /** By group id and member id. */
+  readonly #watches = new Map<string, Map<string, Watch>>();
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Waits for up to two seconds, once per generation, if a member with tasks has not committed yet.
+   *
+   * @throws UpstreamError
+   */
+  async blockers(
+    groupId: string,
+    { generationId, members }: Inspection,
+  ): Promise<readonly Blocker[]> {
+    const { observer, gate, clock } = this.#deps;
+    const observed = ({ memberId }: ImportedMember) => observer.members(groupId).get(memberId);
+    const watches = members
+      .filter((member) => !observed(member)?.hasCommitted)
+      .map((member) => this.#watch(groupId, member, generationId));
+    const isUndecided = ({ member, hasAdvanced }: Watch): boolean =>
+      !hasAdvanced && member.assignment.activeTasks.length > 0 && !observed(member)?.hasCommitted;
+    for (let undecided = watches.filter(isUndecided); undecided.length > 0; ) {
+      const offsets = await this.#readOffsets(groupId, undecided);
+      // A commit that is still passing through the gateway may have moved an offset.
+      const isDrained = await gate.drain(groupId, COMMIT_APIS);
+      if (!isDrained) return [failureBlocker("The cluster has not answered the group's commits")];
+      if (undecided.some(({ member }) => observed(member)?.generationId !== generationId))
+        return [REBALANCING];
+      const nowMs = clock.monotonicMs();
+      for (const watch of undecided) compare(watch, offsets, nowMs);
+      undecided = undecided.filter(
+        (watch) => isUndecided(watch) && nowMs - (watch.sinceMs ?? nowMs) < WATCH_MS,
+      );
+      if (undecided.length > 0) await sleep(clock, POLL_MS);
+    }
+    return watches
+      .filter(({ member, hasAdvanced }) => hasAdvanced && !observed(member)?.hasCommitted)
+      .map(({ member }) =>
+        memberBlocker(
+          'directCommits',
+          member,
+          'commits its offsets without the gateway',
+          'Restart the instance with the gateway as bootstrap.servers, not only as main.consumer.bootstrap.servers.',
+        ),
+      );
+  }
+
+  /** Forgets the members that have committed or are no longer observed. */
+  sweep(): void {
+    for (const [groupId, watches] of this.#watches) {
+      const observed = this.#deps.observer.members(groupId);
+      for (const memberId of watches.keys())
+        if (observed.get(memberId)?.hasCommitted ?? true) watches.delete(memberId);
+      if (watches.size === 0) this.#watches.delete(groupId);
+    }
+  }
+
+  #watch(groupId: string, member: ImportedMember, generationId: number): Watch {
+    const watches = this.#watches.get(groupId) ?? new Map<string, Watch>();
+    const previous = watches.get(member.memberId);
+    if (previous?.generationId === generationId) return previous;
+    const hasAdvanced = previous?.hasAdvanced ?? false;
+    const watch: Watch = {
+      member,
+      generationId,
+      offsets: new Map(),
+      sinceMs: undefined,
+      hasAdvanced,
+    };
+    this.#watches.set(groupId, watches.set(member.memberId, watch));
+    return watch;
+  }
+
+  /** Returns the stable offsets of the members' partitions. */
+  async #readOffsets(
+    groupId: string,
+    watches: readonly Watch[],
+  ): Promise<ReadonlyMap<string, bigint>> {
+    const requested = new Map<string, { name: string; partitionIndexes: number[] }>();
+    for (const { topic, partitions } of watches.flatMap(
+      ({ member }) => member.assignment.assignedPartitions,
+    )) {
+      const entry = requested.get(topic) ?? { name: topic, partitionIndexes: [] };
+      requested.set(topic, entry);
+      for (const partition of partitions) entry.partitionIndexes.push(partition);
+    }
+    const request = { groupId, topics: [...requested.values()], requireStable: true };
+    const response = await this.#deps.upstream.withCoordinator(groupId, (coordinator) =>
+      coordinator.request('OffsetFetch', request, { cap: OFFSET_FETCH_VERSION }),
+    );
+    if (response.errorCode !== ERROR_CODES.NONE) throw rejection('OffsetFetch', response.errorCode);
+    return new Map(
+      response.topics.flatMap(({ name, partitions }) =>
+        partitions
+          .filter(({ errorCode }) => errorCode === ERROR_CODES.NONE)
+          .map(({ partitionIndex, committedOffset }) => [
+            `${name}-${partitionIndex}`,
+            committedOffset,
+          ]),
+      ),
+    );
+  }
+}
+
+function compare(watch: Watch, offsets: ReadonlyMap<string, bigint>, nowMs: number): void {
+  watch.sinceMs ??= nowMs;
+  for (const { topic, partitions } of watch.member.assignment.assignedPartitions) {
+    for (const partition of partitions) {
+      const key = `${topic}-${partition}`;
+      const offset = offsets.get(key);
+      if (offset === undefined) continue;
+      const first = watch.offsets.get(key) ?? offset;
+      watch.offsets.set(key, first);
+      watch.hasAdvanced ||= offset > first;
+    }
+  }
+}
