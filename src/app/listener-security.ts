@@ -60,10 +60,6 @@ export async function openListenerSecurity(
     metrics.watchFile(name, files);
     return files;
   }
-  function openFile<T>(name: 'users' | 'acls', path: string, parse: (text: string) => T) {
-    const subject = name === 'users' ? 'the users file' : 'the ACL file';
-    return open(name, { subject, paths: [path], parse: ([text = '']) => parse(text) });
-  }
   const adminTokens = secretPairFiles(
     secrets,
     ['admin.token', 'admin.previous.token'],
@@ -75,9 +71,14 @@ export async function openListenerSecurity(
   const shared = { timeoutMs, recorder, clock };
   const context = tls && (await openCertificate('client', tls));
   const users =
-    sasl?.usersFile === undefined ? undefined : await openFile('users', sasl.usersFile, parseUsers);
-  const table =
-    acls && (await openFile('acls', acls.file, (text) => new AclTable(parseAcls(text), acls)));
+    sasl?.usersFile === undefined
+      ? undefined
+      : await open('users', {
+          subject: 'the users file',
+          paths: [sasl.usersFile],
+          parse: ([text = '']) => parseUsers(text),
+        });
+  const table = acls && (await open('acls', aclFile(acls)));
   return {
     recorder,
     tlsContext: context,
@@ -89,6 +90,18 @@ export async function openListenerSecurity(
     gate: sasl && new AuthenticationGate({ ...shared, mechanisms: sasl.mechanisms }),
     usersBackend: sasl && users && new UsersBackend(() => users.current, sasl.sessionLifetimeMs),
     aclAuthorizer: table && recordingAuthorizer(table, recorder),
+  };
+}
+
+export function aclFile(acls: NonNullable<ListenerSecurityConfig['acls']>): FileSource<AclTable> {
+  return {
+    subject: 'the ACL file',
+    paths: [acls.file],
+    parse([text = ''], _, previous) {
+      if (previous !== undefined && acls.allowIfNoAcl && text.trim() === '')
+        throw new Error('it is empty, which would allow everything. To do that, leave a comment.');
+      return new AclTable(parseAcls(text), acls);
+    },
   };
 }
 

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { expect } from 'chai';
+import { aclFile } from '../../src/app/listener-security.ts';
 import { readClientSecurity } from '../../src/config/client-properties.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
 import { secretPairFiles } from '../../src/config/secret-source.ts';
@@ -199,6 +200,25 @@ describe('secrets that come from files', () => {
       await pollUntil(() => files.isStale);
       expect(security.tls?.clientCertificate()?.subject).to.equal('CN=valid');
     });
+  });
+
+  it('keeps the rules of an emptied ACL file if their absence would allow everything', async () => {
+    write('acls', 'deny User:bob Read group literal g');
+    const source = aclFile({ file: path('acls'), superUsers: [], allowIfNoAcl: true });
+    const acls = await ReloadingFiles.open(source, { clock, log });
+    const isAllowed = () =>
+      acls.current.allows(
+        { principal: 'User:bob', clientHost: '/127.0.0.1' },
+        'READ',
+        'GROUP',
+        'g',
+      );
+    write('acls', '');
+    await pollUntil(() => acls.isStale);
+    expect(isAllowed()).to.equal(false);
+    write('acls', '# No rules');
+    await pollUntil(() => !acls.isStale);
+    expect(isAllowed()).to.equal(true);
   });
 
   describe('the admin token', () => {
