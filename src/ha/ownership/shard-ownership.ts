@@ -110,7 +110,7 @@ export class ShardOwnership implements ShardDirectory {
 
   /**
    * Joins the instance group. Resolves once the instance is admitted, holds the lease and has
-   * attempted to load the shards of its assignment.
+   * attempted to load its shards. A slow load delays this by at most one session timeout.
    *
    * @param peers Its `check` must succeed before any shard loads. A rejection is passed on.
    * @throws UpstreamError if the cluster's ACLs or settings do not allow the instance to join.
@@ -158,7 +158,7 @@ export class ShardOwnership implements ShardDirectory {
           const loading = this.#loadAssigned();
           if (this.#state !== 'checked' || !admission.isAdmitted || !this.#lease.isHeld()) return;
           this.#state = 'running';
-          resolve(loading);
+          resolve(withTimeout(options.clock, options.sessionTimeoutMs, loading));
         },
         removed: () => {
           admission.removed(this.#lease.isHeld());
