@@ -20,7 +20,7 @@ export const peerSettings = {
     'The secret with which instances authenticate each other. It is required unless the peer port is on loopback and no port is secured.',
   ),
   'ha.peer.previous.secret': secret(
-    'A second secret that is accepted while a rolling restart changes ha.peer.secret.',
+    'A second secret that is accepted while ha.peer.secret is rotated.',
   ),
   'gateway.first.node.id': optional(
     integerRange(0, 2 ** 31 - 1),
