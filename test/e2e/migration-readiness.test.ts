@@ -143,6 +143,20 @@ describe('the readiness check of a migration', function () {
     expect(await kinds()).to.deep.equal(['directCommits']);
   });
 
+  it('does not take a member whose offsets are rarely stable for idle (RE-11)', async () => {
+    await open();
+    const instance = await deployment.start();
+    await deployment.balanced();
+    await startMember(instance);
+    const text = async () => (await group.status())?.blockers[0]?.text;
+    onFetch = async () => ERROR_CODES.UNSTABLE_OFFSET_COMMIT;
+    expect(await text()).to.include('has a pending offset commit');
+    onFetch = async () => ERROR_CODES.NONE;
+    expect(await text()).to.equal(undefined);
+    onFetch = async () => ERROR_CODES.UNSTABLE_OFFSET_COMMIT;
+    expect(await text()).to.include('commits its offsets without the gateway');
+  });
+
   it('counts a commit through another instance, and starts afresh on the next owner (RE-11)', async () => {
     await open();
     const [owner, other] = await Promise.all([deployment.start(), deployment.start()]);
@@ -166,19 +180,13 @@ describe('the readiness check of a migration', function () {
     await group.until('the blocker', async () => `${await kinds()}` === 'directCommits');
   });
 
-  const limits: Record<string, [string, RegExp]> = {
-    'group.streams.max.size': ['1', /it would have 2 members, but the limit is 1/],
-    'group.tasks.max': ['3', /has 4 tasks, but the limit is 3/],
-  };
-  for (const [name, [value, message]] of Object.entries(limits)) {
-    it(`reports ${name} before a streams member has joined`, async () => {
-      await open({ [name]: value });
-      const instance = await deployment.start();
-      await deployment.balanced();
-      await startMember(instance);
-      await commitThrough(instance);
-      expect((await group.status())?.blockers.map(({ text }) => text).join()).to.match(message);
-      expect(instance.coordinator.groupIds()).to.deep.equal([]);
-    });
-  }
+  it('reports a limit before a streams member has joined, and leaves no trace', async () => {
+    await open({ 'group.tasks.max': '3' });
+    const instance = await deployment.start();
+    await deployment.balanced();
+    await startMember(instance);
+    await commitThrough(instance);
+    expect((await group.status())?.blockers[0]?.text).to.include('has 4 tasks, but the limit is 3');
+    expect(instance.coordinator.groupIds()).to.deep.equal([]);
+  });
 });

@@ -23,7 +23,12 @@ type Watch = {
   sinceMs: number | undefined;
   /** This stays set while the member is idle, and in later generations. */
   hasAdvanced: boolean;
+  /** Whether a commit has been pending in some partition at every read. */
+  isPending: boolean;
 };
+
+/** The offset of each partition, or `unstable` while a transaction has a commit pending for it. */
+type Offsets = ReadonlyMap<string, bigint | 'unstable'>;
 
 type Dependencies = Pick<RunDependencies, 'upstream' | 'observer' | 'gate' | 'clock'>;
 
@@ -32,8 +37,8 @@ type Dependencies = Pick<RunDependencies, 'upstream' | 'observer' | 'gate' | 'cl
  * gateway. After a takeover, the cluster would no longer know them and would reject every commit.
  *
  * With several instances, a group's commits are relayed to the owner of its shard, which is where
- * this check runs. Only stable offsets are compared, so a transaction whose commit passed through the
- * previous owner does not count.
+ * this check runs. The comparison starts from a stable offset, so a transaction whose commit passed
+ * through the previous owner does not count.
  */
 export class DirectCommits {
   readonly #deps: Dependencies;
@@ -75,15 +80,8 @@ export class DirectCommits {
       if (undecided.length > 0) await sleep(clock, POLL_MS);
     }
     return watches
-      .filter(({ member, hasAdvanced }) => hasAdvanced && !observed(member)?.hasCommitted)
-      .map(({ member }) =>
-        memberBlocker(
-          'directCommits',
-          member,
-          'commits its offsets without the gateway',
-          'Restart the instance with the gateway as bootstrap.servers, not only as main.consumer.bootstrap.servers.',
-        ),
-      );
+      .filter(({ member }) => !observed(member)?.hasCommitted)
+      .flatMap((watch) => blockerOf(watch) ?? []);
   }
 
   /** Forgets the members that have committed or are no longer observed. */
@@ -107,16 +105,13 @@ export class DirectCommits {
       offsets: new Map(),
       sinceMs: undefined,
       hasAdvanced,
+      isPending: false,
     };
     this.#watches.set(groupId, watches.set(member.memberId, watch));
     return watch;
   }
 
-  /** Returns the stable offsets of the members' partitions. */
-  async #readOffsets(
-    groupId: string,
-    watches: readonly Watch[],
-  ): Promise<ReadonlyMap<string, bigint>> {
+  async #readOffsets(groupId: string, watches: readonly Watch[]): Promise<Offsets> {
     const requested = new Map<string, { name: string; partitionIndexes: number[] }>();
     for (const { topic, partitions } of watches.flatMap(
       ({ member }) => member.assignment.assignedPartitions,
@@ -130,29 +125,51 @@ export class DirectCommits {
       coordinator.request('OffsetFetch', request, { cap: OFFSET_FETCH_VERSION }),
     );
     if (response.errorCode !== ERROR_CODES.NONE) throw rejection('OffsetFetch', response.errorCode);
-    return new Map(
-      response.topics.flatMap(({ name, partitions }) =>
-        partitions
-          .filter(({ errorCode }) => errorCode === ERROR_CODES.NONE)
-          .map(({ partitionIndex, committedOffset }) => [
-            `${name}-${partitionIndex}`,
-            committedOffset,
-          ]),
-      ),
-    );
+    const offsets = new Map<string, bigint | 'unstable'>();
+    for (const { name, partitions } of response.topics) {
+      for (const { partitionIndex, committedOffset, errorCode } of partitions) {
+        const key = `${name}-${partitionIndex}`;
+        if (errorCode === ERROR_CODES.NONE) offsets.set(key, committedOffset);
+        if (errorCode === ERROR_CODES.UNSTABLE_OFFSET_COMMIT) offsets.set(key, 'unstable');
+      }
+    }
+    return offsets;
   }
 }
 
-function compare(watch: Watch, offsets: ReadonlyMap<string, bigint>, nowMs: number): void {
+function blockerOf({ member, hasAdvanced, isPending }: Watch): Blocker | undefined {
+  if (hasAdvanced) {
+    const remedy =
+      'Restart the instance with the gateway as bootstrap.servers, not only as main.consumer.bootstrap.servers.';
+    return memberBlocker(
+      'directCommits',
+      member,
+      'commits its offsets without the gateway',
+      remedy,
+    );
+  }
+  if (!isPending) return undefined;
+  const predicate = 'has a pending offset commit that the gateway has not seen';
+  return memberBlocker(
+    'directCommits',
+    member,
+    predicate,
+    'Check again when the transaction has ended.',
+  );
+}
+
+function compare(watch: Watch, offsets: Offsets, nowMs: number): void {
   watch.sinceMs ??= nowMs;
+  watch.isPending = false;
   for (const { topic, partitions } of watch.member.assignment.assignedPartitions) {
     for (const partition of partitions) {
       const key = `${topic}-${partition}`;
       const offset = offsets.get(key);
       if (offset === undefined) continue;
-      const first = watch.offsets.get(key) ?? offset;
-      watch.offsets.set(key, first);
-      watch.hasAdvanced ||= offset > first;
+      const first = watch.offsets.get(key);
+      if (first !== undefined) watch.hasAdvanced ||= offset === 'unstable' || offset > first;
+      else if (offset === 'unstable') watch.isPending = true;
+      else watch.offsets.set(key, offset);
     }
   }
 }
