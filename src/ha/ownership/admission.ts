@@ -27,7 +27,7 @@ export type Exclusion = { readonly address: string; readonly reason: keyof typeo
 
 /** What an instance does with an assignment. `offered` is what the leader sent. */
 export type Verdict = {
-  readonly action: 'obey' | 'remove leader' | 'stand aside';
+  readonly action: 'obey' | 'ignore' | 'remove leader' | 'stand aside';
   readonly offered: ShardMap;
 };
 
@@ -154,7 +154,10 @@ export class Admission {
     const { shardCount, selfId, clock } = this.#options;
     const offered = decodeShardMap(assignment, shardCount) ?? NO_SHARD_MAP;
     const place = { memberId, generationId };
+    const answered = this.#sent;
     const authors = await this.#authenticator.findAuthors(assignment, offered, place);
+    // The membership can end during a handshake, and its shards may then have other owners.
+    if (this.#sent !== answered) return { action: 'ignore', offered };
     if (this.exclusions().length === 0) this.#exclusionsSinceMs = clock.monotonicMs();
     if (authors.length === 0 && this.#hasAuthority) return { action: 'remove leader', offered };
     // A legacy leader ignores link reports, so an instance that has lost it must withdraw by itself.
@@ -175,6 +178,7 @@ export class Admission {
   /** @param isEarly Whether the removal came before the session could have expired. */
   removed(isEarly: boolean): void {
     this.#wasOusted ||= isEarly;
+    this.#sent = undefined;
     this.#map = NO_SHARD_MAP;
   }
 

@@ -55,7 +55,7 @@ function chooseTargets(
   claims: readonly ShardClaim[],
 ): (ShardClaim | undefined)[] {
   const targets = new Array<ShardClaim | undefined>(holders.length).fill(undefined);
-  const weigh = ({ shards, prepared = [] }: ShardClaim) => shards.length + prepared.length;
+  const weigh = ({ shards, prepared = [] }: ShardClaim) => new Set([...shards, ...prepared]).size;
   // The instances with the most shards get the larger quotas, so that they release the fewest.
   const quotas = claims
     .toSorted((a, b) => weigh(b) - weigh(a) || byCodeUnits(a.id, b.id))

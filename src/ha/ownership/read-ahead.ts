@@ -29,6 +29,10 @@ export class ReadAhead {
     for (const shard of shards) if (!this.#reads.has(shard)) void this.#start(shard);
   }
 
+  isReading(shard: number): boolean {
+    return this.#reads.get(shard) instanceof AbortController;
+  }
+
   /** A read that failed or timed out also counts, so that a bad shard cannot block a handover. */
   finished(): number[] {
     return [...this.#reads].filter(([, read]) => read === 'finished').map(([shard]) => shard);

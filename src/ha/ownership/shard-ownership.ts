@@ -137,6 +137,7 @@ export class ShardOwnership implements ShardDirectory {
         assign: (members, generationId) => admission.assign(members, generationId),
         assigned: async (assignment, generationId) => {
           const { action, offered } = await admission.judge(assignment, generationId);
+          if (action === 'ignore') return 'rejoin';
           if (action === 'remove leader') {
             this.#warnings.warn(
               { groupId: options.groupId },
@@ -233,6 +234,7 @@ export class ShardOwnership implements ShardDirectory {
     const incoming = [
       ...shardsOf(this.selfId, this.#map.successors),
       ...this.#predictInheritance(),
+      ...this.assignedShards().filter((shard) => this.#readAhead.isReading(shard)),
     ];
     this.#readAhead.want(this.isRunning || this.#state === 'checked' ? incoming : []);
   }
@@ -276,14 +278,18 @@ export class ShardOwnership implements ShardDirectory {
   /**
    * A load fences whichever instance is writing the shard, even its real owner. This method is
    * therefore called only just after the coordinator has confirmed the membership. As a result, a
-   * shard whose writes keep failing reloads at most once per heartbeat.
+   * shard whose writes keep failing reloads at most once per heartbeat. A load waits for a read
+   * that is in progress, which it would otherwise repeat.
    */
   async #loadAssigned(): Promise<void> {
     if (this.#state === 'stopped' || !this.#lease.isHeld()) return;
     const due = this.#options
       .shards()
       .all.filter(
-        ({ shard, state }) => state === 'unloaded' && this.#map.owners[shard] === this.selfId,
+        ({ shard, state }) =>
+          state === 'unloaded' &&
+          this.#map.owners[shard] === this.selfId &&
+          !this.#readAhead.isReading(shard),
       );
     await Promise.all(due.map((shard) => shard.load()));
   }

@@ -48,12 +48,15 @@ describe('a handover', () => {
     expect([rig.shares, coldLoads()]).to.deep.equal([{ b: 3, c: 3 }, []]);
   });
 
-  it('stops at the deadline, and loads only the shard that could not be read from scratch', async () => {
-    const [bad] = second.shards;
-    rig.read = async (shard) => (shard === bad ? never() : undefined);
+  it('stops at the deadline, after which a slow read continues and delays only its shard', async () => {
+    const [slow] = second.shards;
+    rig.read = (shard, process) => process.sleep(shard === slow ? WAIT_MS + SETTLE_MS : 0);
     void second.stop(WAIT_MS);
     await rig.advance(WAIT_MS + 2 * HEARTBEAT_MS);
-    expect([rig.shares, coldLoads()]).to.deep.equal([{ a: 6 }, [bad]]);
+    expect(rig.shares).to.deep.equal({ a: 5 });
+    await rig.advance(2 * SETTLE_MS);
+    expect([rig.shares, coldLoads()]).to.deep.equal([{ a: 6 }, []]);
+    expect(rig.pausesMs.pop()).to.be.above(SETTLE_MS);
   });
 
   it('gives a new instance its shards although one read fails and one never ends', async () => {

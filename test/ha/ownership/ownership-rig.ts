@@ -1,6 +1,6 @@
 import type { ShardRegistry } from '../../../actors/shard-registry.ts';
 import { protocolName } from '../../../src/ha/ownership/group-protocol.ts';
-import { ShardOwnership } from '../../../src/ha/ownership/shard-ownership.ts';
+import { type PeerAccess, ShardOwnership } from '../../../src/ha/ownership/shard-ownership.ts';
 import { KafkaLink } from '../../support/ha-simulation/kafka-link.ts';
 import { SimulatedProcess } from '../../support/ha-simulation/simulated-time.ts';
 import { World } from '../../support/ha-simulation/world.ts';
@@ -52,7 +52,7 @@ export class RigInstance {
         isIsolated: false,
         secrets: () => this.secrets,
         check: async () => undefined,
-        identify: async (other) => (rig.connects(this, other.id) ? 'current' : undefined),
+        identify: (other) => rig.identify(this, other.id),
         isConnected: (otherId) => rig.connects(this, otherId),
       },
     );
@@ -97,6 +97,10 @@ export class OwnershipRig {
   readonly overlaps: number[] = [];
   isBlocked: (from: string, to: string) => boolean = () => false;
   read: (shard: number, process: SimulatedProcess) => Promise<void> = async () => undefined;
+  identify: (from: RigInstance, id: string) => ReturnType<PeerAccess['identify']> = async (
+    from,
+    id,
+  ) => (this.connects(from, id) ? 'current' : undefined);
   readonly #instances: RigInstance[] = [];
 
   constructor(seed = 1) {
