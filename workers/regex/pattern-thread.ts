@@ -24,9 +24,6 @@ export type PatternOutcome =
     }
   | { readonly status: 'slow' };
 
-/** The number of names matched between checks of the deadline. */
-const CLOCK_CHECK_INTERVAL = 64;
-
 /** The entry point of the `PatternPool` thread. A pattern must match the entire topic name. */
 export default async function matchPatterns(job: PatternJob): Promise<PatternOutcome> {
   return matchWith(await loadRe2(), job);
@@ -109,8 +106,8 @@ function forEachUntil(
   deadlineMs: number,
   visit: (name: string) => void,
 ): boolean {
-  for (const [index, name] of names.entries()) {
-    if (index % CLOCK_CHECK_INTERVAL === 0 && performance.now() > deadlineMs) return false;
+  for (const name of names) {
+    if (performance.now() > deadlineMs) return false;
     visit(name);
   }
   return true;
