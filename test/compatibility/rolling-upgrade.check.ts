@@ -8,6 +8,7 @@ import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
 import { ScriptedGroup } from '../support/migration/scripted-group.ts';
 import { type ClassicMember, PARTITIONS, TOPIC } from '../support/migration/scripted-members.ts';
+import { skipWithoutRelease } from '../support/released-build.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { mountFakeKafka } from '../support/store/fake-kafka.ts';
 import { RESOURCE_TYPE } from './scenario.ts';
@@ -92,7 +93,8 @@ describe('a rolling upgrade from the latest release, and a rollback', function (
       expect(await instances.get(`/groups/${groupId}/migration`)).to.include({ phase: 'Hosted' });
   }
 
-  before(async () => {
+  before(async function () {
+    skipWithoutRelease(this);
     cluster = await FakeCluster.open(systemClock);
     cluster.setTopic(TOPIC, PARTITIONS.length);
     mountFakeKafka(cluster);
@@ -131,7 +133,7 @@ describe('a rolling upgrade from the latest release, and a rollback', function (
   after(async () => {
     for (const { group } of groups) group.kill();
     await instances?.destroy();
-    await cluster.stop();
+    await cluster?.stop();
   });
 
   it('keeps every member with a new instance and a released leader', () =>

@@ -11,7 +11,7 @@ import { ClassicCoordinator } from '../support/gateway/classic-coordinator.ts';
 import { FakeDeployment, groupOn, joinMember } from '../support/gateway/fake-deployment.ts';
 import { HeadgateProcess, mainFile } from '../support/headgate-process.ts';
 import { freePorts } from '../support/oracle.ts';
-import { releasedMainFile } from '../support/released-build.ts';
+import { releasedMainFile, skipWithoutRelease } from '../support/released-build.ts';
 import { type FakeKafka, mountFakeKafka } from '../support/store/fake-kafka.ts';
 import { waitFor } from '../support/wait-for.ts';
 
@@ -103,7 +103,8 @@ describe('the admission of instances', function () {
     expect([await newcomer.child.kill('SIGTERM'), newcomer.child.out]).to.deep.equal([0, []]);
   });
 
-  it('hides an isolated instance from a leader of the latest release', async () => {
+  it('hides an isolated instance from a leader of the latest release', async function () {
+    skipWithoutRelease(this);
     const released = await spawn(await releasedMainFile(), await behindFirewall());
     await released.child.ready();
     const firewall = await behindFirewall();
@@ -120,7 +121,8 @@ describe('the admission of instances', function () {
     ]);
   });
 
-  it('gives nothing to an isolated instance of the latest release, and removes it as the leader', async () => {
+  it('gives nothing to an isolated instance of the latest release, and removes it as the leader', async function () {
+    skipWithoutRelease(this);
     const running = await deployment.start(await behindFirewall());
     const firewall = await behindFirewall();
     const stranger = await spawn(await releasedMainFile(), { ...firewall, ...OTHER_SECRET });

@@ -13,7 +13,7 @@ import {
 } from '../support/gateway/fake-deployment.ts';
 import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/gateway/fake-security.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
-import { releasedMainFile } from '../support/released-build.ts';
+import { releasedMainFile, skipWithoutRelease } from '../support/released-build.ts';
 import {
   errorsOf,
   joinRequest,
@@ -170,7 +170,10 @@ describe('instances with and without SASL', () => {
       return { previous, current };
     }
 
-    before(() => releasedMainFile());
+    before(function () {
+      skipWithoutRelease(this);
+      return releasedMainFile();
+    });
     beforeEach(open);
     afterEach(async () => {
       await released.kill('SIGTERM');

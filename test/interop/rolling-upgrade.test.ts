@@ -5,6 +5,7 @@ import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
 import { type KafkaCluster, startKafkaCluster } from '../support/kafka/cluster.ts';
 import { KAFKA_VERSION } from '../support/kafka/java-program.ts';
 import { oracleSkipReason } from '../support/oracle.ts';
+import { skipWithoutRelease } from '../support/released-build.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 const IS_EXTENDED = process.env['TEST_EXTENDED'] === '1';
@@ -25,6 +26,7 @@ describe('a rolling upgrade from the latest release and a rollback, with default
   let instances: InstanceSet | undefined;
 
   before(function () {
+    skipWithoutRelease(this);
     const skipReason = oracleSkipReason() ?? haproxySkipReason();
     if (skipReason === undefined) return;
     console.log(`      skipped: ${skipReason}`);

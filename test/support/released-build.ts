@@ -1,9 +1,10 @@
-import { execFile } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import type { Context } from 'mocha';
 
 /** The latest release. Its instances must be able to run beside those of this checkout. */
 export const RELEASED_COMMIT = 'ee3d0091f9bf8da92a3f4c5fa3ac6d7c0ab00dfe';
@@ -13,6 +14,14 @@ const CACHE = join(PROJECT_ROOT, '.build');
 const SOURCES = ['package.json', 'tsconfig.json', 'actors', 'machines', 'src', 'workers'];
 
 const run = promisify(execFile);
+
+/** Skips the test or suite, with a notice, in a shallow clone or a source archive. */
+export function skipWithoutRelease(test: Context): void {
+  const found = spawnSync('git', ['cat-file', '-e', RELEASED_COMMIT], { cwd: PROJECT_ROOT });
+  if (found.status === 0) return;
+  console.log(`      skipped: the Git history lacks the released commit ${RELEASED_COMMIT}`);
+  test.skip();
+}
 
 /** Builds the latest release from the Git history on first use, and returns its directory. */
 export async function releasedBuild(): Promise<string> {
