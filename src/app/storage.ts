@@ -7,7 +7,7 @@ import { sleep, systemClock } from '../lib/clock.ts';
 import { ConfigOverrides } from '../store/config-overrides.ts';
 import { type Identity, loadIdentity, loadStoreId } from '../store/identity.ts';
 import { readAsLevelEntries } from '../store/kafka/export-store.ts';
-import { openKafkaStore } from '../store/kafka/kafka-store.ts';
+import { openKafkaStore, type StoreHealth } from '../store/kafka/kafka-store.ts';
 import type { SharedLog } from '../store/kafka/shared-log.ts';
 import { StoreClient } from '../store/kafka/store-client.ts';
 import type { KeyValues } from '../store/key-values.ts';
@@ -23,6 +23,8 @@ import { StoreConnections } from '../upstream/store-connections.ts';
 
 /** The pause between the synced writes of a busy local store. */
 const LINGER_MS = 5;
+/** A backup must report an unavailable partition before the admin request times out. */
+const BACKUP_RETRY_MS = 8_000;
 
 /** All persistent state. */
 export type Storage = {
@@ -30,6 +32,7 @@ export type Storage = {
   readonly recordLog: RecordLog;
   /** The record log if other instances share it, which is the case with `store=kafka`. */
   readonly sharedLog?: SharedLog;
+  readonly health?: StoreHealth;
   readonly journal: JournalPort & JournalReader & { readonly bytes: number };
   readonly overrides: ConfigOverrides;
   readonly identity: Identity;
@@ -61,12 +64,13 @@ async function openKafkaStorage(
 ): Promise<Storage> {
   warnAboutLocalStore(config.store.dataDir, log);
   const brokers = new StoreConnections(upstream, systemClock, log);
-  const client = new StoreClient({
+  const options = {
     brokers,
     clock: systemClock,
     name: config.store.name,
     shardCount: config.shards.count,
-  });
+  };
+  const client = new StoreClient(options);
   const disconnect = (): void => {
     client.close();
     brokers.close();
@@ -84,7 +88,8 @@ async function openKafkaStorage(
       addresses: new StoredAddresses(keyValues),
       cluster: new StoredCluster(keyValues, client.names.stateTopic),
       async *backup() {
-        yield* encodeBackup(await readAsLevelEntries(client, clusterId));
+        const reader = new StoreClient({ ...options, retryTimeoutMsMax: BACKUP_RETRY_MS });
+        yield* encodeBackup(await readAsLevelEntries(reader, clusterId));
       },
       close: () => store.close().finally(disconnect),
     };

@@ -5,6 +5,7 @@ import { formatHostPort } from '../config/host-port.ts';
 import { systemClock } from '../lib/clock.ts';
 import { exportStore } from '../store/kafka/export-store.ts';
 import { importStore } from '../store/kafka/import-store.ts';
+import { findDamagedShards, repairStore } from '../store/kafka/repair-store.ts';
 import { StoreClient } from '../store/kafka/store-client.ts';
 import { StoreError } from '../store/store-error.ts';
 import type { StoredAddress } from '../store/stored-addresses.ts';
@@ -13,7 +14,7 @@ import { CommandError, type CommandIo } from './command-io.ts';
 import { listOption } from './flags.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
 
-/** Registers `store import` and `store export`, which move state between LevelDB and Kafka. */
+/** Registers the commands that work on the topics of the Kafka store. */
 export function addTransferCommands(store: Command, io: CommandIo): void {
   withConfigOptions(store.command('import'), 'the data directory of the stopped gateway')
     .description('move a data directory to the Kafka store')
@@ -46,11 +47,41 @@ export function addTransferCommands(store: Command, io: CommandIo): void {
         io.out('The topics are unchanged. Do not serve this directory while instances use them.\n');
       });
     });
+  withConfigOptions(store.command('repair'))
+    .description('list the damaged shards of the Kafka store, or accept their loss')
+    .option('--accept-data-loss', 'delete the groups of the damaged shards')
+    .action(async (flags: ConfigFlags & { acceptDataLoss?: true }) => {
+      const { config } = loadConfig(flags, io, { opensPorts: false });
+      await withClient(config, 'repair the store', (client) =>
+        flags.acceptDataLoss ? repair(client, io) : listDamage(client, io),
+      );
+    });
 }
 
-function withConfigOptions(command: Command, dataDirHelp: string): Command {
+async function repair(client: StoreClient, io: CommandIo): Promise<void> {
+  for await (const shard of repairStore(client)) {
+    io.out(
+      `Deleted the groups of shard ${shard}. Restart their applications and check their configs.\n`,
+    );
+  }
+  io.out(`No shard of ${client.names.stateTopic} is damaged.\n`);
+}
+
+async function listDamage(client: StoreClient, io: CommandIo): Promise<void> {
+  const { stateTopic } = client.names;
+  const shards: number[] = [];
+  for await (const { shard } of findDamagedShards(client)) shards.push(shard);
+  if (shards.length > 0) {
+    throw new CommandError(
+      `These shards of ${stateTopic} are damaged: ${shards.join(', ')}. Restore a backup, or add --accept-data-loss to delete their groups.`,
+    );
+  }
+  io.out(`No shard of ${stateTopic} is damaged.\n`);
+}
+
+function withConfigOptions(command: Command, dataDirHelp?: string): Command {
+  if (dataDirHelp !== undefined) command.option('--data-dir <directory>', dataDirHelp);
   return command
-    .option('--data-dir <directory>', dataDirHelp)
     .option('--upstream <servers>', 'the bootstrap servers of the Kafka cluster')
     .option('--upstream-config <file>', 'a client properties file with TLS and SASL settings')
     .option('--config <file>', "the server's settings")

@@ -19,7 +19,7 @@ export function addStoreCommand(program: Command, io: CommandIo): void {
     .description('save a consistent backup of a running server to a new file')
     .addOption(adminOption())
     .action(async (file: string, { admin }: { admin: HostPort }) => {
-      const count = await saveBackup(file, streamAdmin(admin, '/store/backup')).catch(
+      const count = await saveBackup(file, streamAdmin(admin, '/store/backup?errors=inline')).catch(
         rethrowAs(`write ${file}`),
       );
       io.out(`Saved and verified ${count} entries in ${file}\n`);

@@ -67,9 +67,9 @@ export function kafkaStoreCases(cluster: () => ClusterAccess): void {
       // Only a write rolls the active segment.
       await recordLog.confirm(0);
       const keys: string[] = [];
-      await new PartitionReader(client, partition, ({ key }) => keys.push(String(key))).read(
-        'written',
-      );
+      await new PartitionReader(client, partition).read({
+        onBatch: (batch) => keys.push(...(batch.records() ?? []).map(({ key }) => String(key))),
+      });
       return keys.some((key) => key.includes('deleted')) ? undefined : true;
     });
     expect(await loadRecords(recordLog, 0)).to.deep.equal([epochRecord('g', 2)]);

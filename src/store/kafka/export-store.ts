@@ -7,8 +7,8 @@ import { ALL_KEYS, encodeHeader, HEADER_KEY, keyOf, prefixes, toJson } from '../
 import { LevelKeyValues } from '../level/level-key-values.ts';
 import { createStore } from '../recovery/create-store.ts';
 import { StoreError } from '../store-error.ts';
-import { decodeJournalValue, FIRST_SHARD, requireNoImport, toLayoutValue } from './format.ts';
-import { PartitionReader } from './partition-reader.ts';
+import { FIRST_SHARD, requireNoImport, toLayoutValue } from './format.ts';
+import { readJournalPartition } from './journal-partition.ts';
 import { ShardSnapshot } from './shard-snapshot.ts';
 import type { StoreClient } from './store-client.ts';
 import { findTopics } from './topics.ts';
@@ -51,8 +51,7 @@ export async function readAsLevelEntries(
   clusterId: string,
 ): Promise<AsyncIterable<readonly Entry[]>> {
   const { hasState, hasJournal } = await findTopics(client);
-  const claim =
-    hasState && (await new ShardSnapshot(client, FIRST_SHARD, () => false).update('written'));
+  const claim = hasState && (await new ShardSnapshot(client, FIRST_SHARD).update('written'));
   if (!claim) {
     const text = `Cannot find a store in the topic ${client.names.stateTopic}. Check ha.name.`;
     throw new StoreError('foreign', text);
@@ -79,10 +78,8 @@ async function* readJournal(client: StoreClient): AsyncGenerator<readonly Entry[
   for (let partition = 0; partition < client.shardCount; partition++) {
     const entries: Entry[] = [];
     const pruned = new Map<string, Pruned>();
-    const source = { topic: client.names.journalTopic, partition };
-    await new PartitionReader(client, source, ({ key, value }) => {
-      const groupId = key?.toString('utf8') ?? '';
-      const { entry, missing } = decodeJournalValue(value);
+    await readJournalPartition(client, partition, ({ key }, { entry, missing }) => {
+      const groupId = key.toString('utf8');
       if (missing !== undefined) pruned.set(groupId, addPruned(missing, pruned.get(groupId)));
       if (entry === undefined) return;
       const sequence = totals.nextSequence++;
@@ -90,7 +87,7 @@ async function* readJournal(client: StoreClient): AsyncGenerator<readonly Entry[
       const index = toIndexValue(entry, stored);
       totals.bytes += index.bytes;
       entries.push(stored, [orderKey(sequence), toJson(index)]);
-    }).read('written');
+    });
     for (const [groupId, count] of pruned) entries.push([prunedKey(groupId), toJson(count)]);
     yield entries;
   }

@@ -25,9 +25,12 @@ const TYPE_BYTES = 2;
 /** The size of the prefix and the shard number in the layout key of a group record. */
 const SHARD_PREFIX_BYTES = 3;
 const BROKER_RESOURCE_TYPE = 4;
+const GROUP_ID_BYTES_MAX = 0xffff;
 const DESCRIPTION_BYTES_MAX = 256 * 1024 * 1024;
 
 export const CLAIM_KEY = uint16Key(RECORD_TYPES.claim);
+const CONFIG_KEY_PREFIX = uint16Key(RECORD_TYPES.overrides);
+export const BROKER_CONFIG_KEY_PREFIX = Buffer.of(...CONFIG_KEY_PREFIX, BROKER_RESOURCE_TYPE);
 
 /** A null value is a tombstone. */
 export type StoredRecord = { readonly key: Buffer; readonly value: Buffer | null };
@@ -39,6 +42,11 @@ export type Claim = {
   readonly storeId: string;
   /** Set in the first shard while an import has not committed its records. */
   readonly importing?: true;
+  /** The number and checksum of the records after the claim's transaction. Earlier releases omit them. */
+  readonly records?: number;
+  readonly checksum?: number;
+  /** Describes a loss of records that the checksum does not show. */
+  readonly lost?: string;
 };
 
 /** The JSON value of a journal record: an entry, or a count of entries that are missing. */
@@ -66,15 +74,20 @@ export function storeNames(name: string) {
 export function encodeClaim(
   shards: number,
   storeId: string,
-  flags?: Pick<Claim, 'importing'>,
+  details?: Omit<Claim, 'format' | 'shards' | 'storeId'>,
 ): StoredRecord {
-  const claim: Claim = { format: KAFKA_FORMAT_VERSION, shards, storeId, ...flags };
+  const claim: Claim = { format: KAFKA_FORMAT_VERSION, shards, storeId, ...details };
   return { key: CLAIM_KEY, value: toJson(claim) };
+}
+
+/** Whether a value is a claim of this or any later format. */
+export function isClaim(value: Buffer | null): value is Buffer {
+  return typeof parseObject<Claim>(value).format === 'number';
 }
 
 /** @throws StoreError if the claim is invalid, or has a newer format or another shard count. */
 export function decodeClaim(value: Buffer | undefined, topic: string, shardCount: number): Claim {
-  const { format, shards, storeId, importing } = parseObject<Claim>(value);
+  const { format, shards, storeId, ...details } = parseObject<Claim>(value);
   if (typeof format === 'number' && format > KAFKA_FORMAT_VERSION) {
     const text = `Cannot use the topic ${topic}: it has format version ${format}, but this build supports up to ${KAFKA_FORMAT_VERSION}. Upgrade Headgate.`;
     throw new StoreError('newerFormat', text);
@@ -87,7 +100,7 @@ export function decodeClaim(value: Buffer | undefined, topic: string, shardCount
     const text = `Cannot use the topic ${topic}: it was written with offsets.topic.num.partitions=${shards}, not ${shardCount}. Restore the setting or use a different ha.name.`;
     throw new StoreError('wrongShardCount', text);
   }
-  return { format, shards, storeId, ...(importing && { importing }) };
+  return { format, shards, storeId, ...details };
 }
 
 /** @throws StoreError if the first shard's claim shows a running or interrupted import. */
@@ -116,6 +129,10 @@ export function shardOfKey(key: Buffer, shardCount: number): number | undefined 
 
 export function isBrokerConfig(layoutKey: Buffer): boolean {
   return layoutKey[0] === prefixes.overrides && layoutKey[1] === BROKER_RESOURCE_TYPE;
+}
+
+export function isConfigRecord({ key }: StoredRecord): boolean {
+  return key.subarray(0, TYPE_BYTES).equals(CONFIG_KEY_PREFIX);
 }
 
 export function toStoredRecord(change: Change): StoredRecord {
@@ -154,11 +171,22 @@ export function encodeJournalRecord(groupId: string, value: JournalValue): Store
   return { key: Buffer.from(groupId, 'utf8'), value: toJson(value) };
 }
 
-/** Returns neither field for a value that this build does not understand. */
-export function decodeJournalValue(value: Buffer | null): JournalValue {
+/** Returns neither field for a record that Headgate did not write, or that is from a later build. */
+export function decodeJournalRecord(key: Buffer | null, value: Buffer | null): JournalValue {
+  if (key === null || key.length > GROUP_ID_BYTES_MAX) return {};
   const { entry, missing } = parseObject<JournalValue>(value);
-  if (typeof entry?.groupId === 'string') return { entry };
-  return typeof missing?.count === 'number' ? { missing } : {};
+  if (entry?.groupId === key.toString('utf8') && isJournalEntry(entry)) return { entry };
+  const isCount = Number.isSafeInteger(missing?.count) && Number.isFinite(missing?.latestAtMs);
+  return missing && isCount ? { missing } : {};
+}
+
+function isJournalEntry(entry: JournalEntry): boolean {
+  const { atMs, groupEpoch, assignmentEpoch, state, cause, because } = entry;
+  return (
+    [atMs, groupEpoch, assignmentEpoch].every(Number.isFinite) &&
+    Array.isArray(because) &&
+    [state, cause, ...because].every((text) => typeof text === 'string')
+  );
 }
 
 function parseObject<T>(value: Buffer | null | undefined): Partial<T> {

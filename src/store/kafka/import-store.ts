@@ -18,7 +18,8 @@ import {
   shardOfKey,
   toStoredRecord,
 } from './format.ts';
-import { PartitionReader } from './partition-reader.ts';
+import { readJournalPartition } from './journal-partition.ts';
+import { ShardState } from './shard-state.ts';
 import { requireFit } from './shard-writer.ts';
 import { checkErrorCode, type StoreClient } from './store-client.ts';
 import {
@@ -170,16 +171,20 @@ async function copy(
   // This aborts the transaction of an interrupted import, which would block the reads below.
   await producer.initialize();
   const planned = await Promise.all(shards.map((contents) => plan(client, contents, wasImported)));
-  const claim = encodeClaim(client.shardCount, storeId);
+  const withClaim = (records: readonly StoredRecord[]): StoredRecord[] => {
+    const state = new ShardState();
+    for (const { key, value } of records) state.set(key, value);
+    const details = { records: state.count, checksum: state.checksum };
+    return [encodeClaim(client.shardCount, storeId, details), ...records];
+  };
   const stateBytesMax = await validateTopic(client, stateTopic);
   const writes = [
     {
       topic: stateTopic,
       messageBytesMax: stateBytesMax,
-      partitions: planned.map(({ state }) => [
-        claim,
-        ...state.map(([key, value]) => toStoredRecord({ type: 'put', key, value })),
-      ]),
+      partitions: planned.map(({ state }) =>
+        withClaim(state.map(([key, value]) => toStoredRecord({ type: 'put', key, value }))),
+      ),
     },
     {
       topic: journalTopic,
@@ -235,8 +240,11 @@ async function verify(
   client: StoreClient,
   { shard, state, journal }: ShardContents,
 ): Promise<void> {
+  const stored = await readShard(client, shard).catch((error: unknown) => {
+    if (!(error instanceof StoreError) || error.fault !== 'damaged') throw error;
+  });
   const isIntact =
-    isDeepStrictEqual(await readShard(client, shard), state) &&
+    isDeepStrictEqual(stored, state) &&
     (journal.length === 0 || isDeepStrictEqual(await readJournal(client, shard), journal));
   if (isIntact) return;
   const { stateTopic, journalTopic } = client.names;
@@ -246,12 +254,6 @@ async function verify(
 
 async function readJournal(client: StoreClient, partition: number): Promise<StoredRecord[]> {
   const records: StoredRecord[] = [];
-  await new PartitionReader(
-    client,
-    { topic: client.names.journalTopic, partition },
-    ({ key, value }) => {
-      if (key !== null) records.push({ key, value });
-    },
-  ).read('written');
+  await readJournalPartition(client, partition, (record) => records.push(record));
   return records;
 }

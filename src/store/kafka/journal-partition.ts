@@ -1,7 +1,9 @@
 import type { LogRecord } from '../../wire/record-batch.ts';
 import { addPruned, type Pruned } from '../journal/pruned-entries.ts';
 import type { SequencedEntry } from '../level/level-journal.ts';
-import { decodeJournalValue } from './format.ts';
+import { StoreError } from '../store-error.ts';
+import type { FetchedBatch } from './fetched-batch.ts';
+import { decodeJournalRecord, type JournalValue } from './format.ts';
 import { PartitionReader } from './partition-reader.ts';
 import type { StoreClient } from './store-client.ts';
 
@@ -23,7 +25,7 @@ export class JournalPartition {
 
   constructor(client: StoreClient, partition: number, bytesMax: number) {
     const source = { topic: client.names.journalTopic, partition };
-    this.#reader = new PartitionReader(client, source, (record) => this.#add(record));
+    this.#reader = new PartitionReader(client, source);
     this.#bytesMax = bytesMax;
   }
 
@@ -33,7 +35,10 @@ export class JournalPartition {
 
   /** Reads the records that were added since the last update, and drops those that have expired. */
   async update(signal: AbortSignal): Promise<void> {
-    await this.#reader.read('stable', signal);
+    const onBatch = (batch: FetchedBatch): void => {
+      for (const record of batch.records() ?? []) this.#add(record);
+    };
+    await this.#reader.read({ onBatch, signal });
     this.#evict();
   }
 
@@ -42,10 +47,11 @@ export class JournalPartition {
     { limit, after }: { readonly limit: number; readonly after?: number },
   ): SequencedEntry[] {
     const records = this.#recordsOf(groupId).filter(([sequence]) => sequence > (after ?? -1));
+    const key = Buffer.from(groupId);
     const entries: SequencedEntry[] = [];
     for (const [sequence, value] of after === undefined ? records.reverse() : records) {
       if (entries.length >= limit) break;
-      const { entry } = decodeJournalValue(value);
+      const { entry } = decodeJournalRecord(key, value);
       if (entry !== undefined) entries.push({ sequence, ...entry });
     }
     return after === undefined ? entries.reverse() : entries;
@@ -65,7 +71,8 @@ export class JournalPartition {
     }
     for (const [, value] of this.#recordsOf(groupId)) {
       // Searching the bytes first avoids parsing every entry.
-      const missing = value.includes('"missing"') && decodeJournalValue(value).missing;
+      const missing =
+        value.includes('"missing"') && decodeJournalRecord(Buffer.from(groupId), value).missing;
       if (missing) pruned = addPruned(missing, pruned);
     }
     return pruned;
@@ -81,17 +88,62 @@ export class JournalPartition {
 
   #add({ offset, key, value }: LogRecord): void {
     if (key === null || value === null) return;
-    this.#records.set(Number(offset), { groupId: key.toString('utf8'), value: Buffer.from(value) });
-    this.#bytes += value.length + RECORD_OVERHEAD_BYTES;
+    const groupId = key.toString('utf8');
+    this.#records.set(Number(offset), { groupId, value: Buffer.from(value) });
+    this.#bytes += groupId.length + value.length + RECORD_OVERHEAD_BYTES;
     if (this.#bytes > this.#bytesMax) this.#evict();
   }
 
   #evict(): void {
-    for (const [offset, { value }] of this.#records) {
+    for (const [offset, { groupId, value }] of this.#records) {
       if (this.#bytes <= this.#bytesMax && offset >= this.#reader.startOffset) return;
       this.#records.delete(offset);
-      this.#bytes -= value.length + RECORD_OVERHEAD_BYTES;
+      this.#bytes -= groupId.length + value.length + RECORD_OVERHEAD_BYTES;
       this.#hasEvicted = true;
     }
   }
+}
+
+/** Reads all of Headgate's records in a journal partition, including those of a finished import. */
+export function readJournalPartition(
+  client: StoreClient,
+  partition: number,
+  onRecord: (
+    record: { readonly key: Buffer; readonly value: Buffer },
+    decoded: JournalValue,
+  ) => void,
+  signal?: AbortSignal,
+): Promise<void> {
+  const ownRecords = (batch: FetchedBatch) =>
+    (batch.records() ?? []).flatMap(({ key, value }) => {
+      const decoded = decodeJournalRecord(key, value);
+      const isOwn = key !== null && value !== null && (decoded.entry ?? decoded.missing);
+      return isOwn ? [{ key, value, decoded }] : [];
+    });
+  return new PartitionReader(client, { topic: client.names.journalTopic, partition }).read({
+    onBatch(batch) {
+      for (const { decoded, ...record } of ownRecords(batch)) onRecord(record, decoded);
+    },
+    awaits: (first) => ownRecords(first).length > 0,
+    signal,
+  });
+}
+
+/**
+ * Whether the journal has entries of a shard's streams groups, which are written only after the
+ * shard has been claimed. A journal that cannot be read has none.
+ */
+export async function hasJournalEntries(
+  client: StoreClient,
+  shard: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  let hasEntries = false;
+  const onRecord = (_: unknown, { entry }: JournalValue): void => {
+    hasEntries ||= entry !== undefined && entry.protocol === undefined;
+  };
+  await readJournalPartition(client, shard, onRecord, signal).catch((error: unknown) => {
+    if (!(error instanceof StoreError)) throw error;
+  });
+  return hasEntries;
 }

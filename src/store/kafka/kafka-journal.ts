@@ -12,13 +12,14 @@ import { encodeJournalRecord, type StoredRecord } from './format.ts';
 import { JournalPartition } from './journal-partition.ts';
 import { produce, recordBytes, recordBytesMax, splitIntoBatches } from './produce.ts';
 import type { StoreClient } from './store-client.ts';
+import type { TopicMonitor } from './topic-monitor.ts';
 
 export type KafkaJournalOptions = {
   readonly client: StoreClient;
   readonly log: Log;
   /** `journal.max.bytes` */
   readonly bytesMax: number;
-  readonly messageBytesMax: number;
+  readonly topic: Pick<TopicMonitor, 'messageBytesMax' | 'topicId'>;
 };
 
 /** `ifDropped` counts the entries that are missing if the record cannot be written. */
@@ -50,6 +51,7 @@ export class KafkaJournal implements JournalPort, JournalReader {
   readonly #partitions = new Map<number, JournalPartition>();
   /** Reads run one at a time, so that only one partition grows before the cache is trimmed. */
   readonly #reads = new SerialQueue();
+  #cachedTopicId: string | undefined;
   #cancelTimer: (() => void) | undefined;
   #flushing: Promise<void> | undefined;
   #isClosed = false;
@@ -109,6 +111,9 @@ export class KafkaJournal implements JournalPort, JournalReader {
 
   async #updateCache(shard: number, signal: AbortSignal): Promise<JournalPartition> {
     const bytesMax = Math.min(this.#options.bytesMax, CACHE_BYTES_MAX);
+    const { topicId } = this.#options.topic;
+    if (topicId !== this.#cachedTopicId) this.#partitions.clear();
+    this.#cachedTopicId = topicId;
     const partition =
       this.#partitions.get(shard) ?? new JournalPartition(this.#options.client, shard, bytesMax);
     // If the update fails, the partition stays out of the cache and the next read starts afresh.
@@ -139,7 +144,8 @@ export class KafkaJournal implements JournalPort, JournalReader {
   }
 
   async #writeEntries(entries: readonly JournalEntry[]): Promise<void> {
-    const { client, messageBytesMax } = this.#options;
+    const { client } = this.#options;
+    const { messageBytesMax } = this.#options.topic;
     const records: PendingRecord[] = [
       ...Array.from(this.#dropped, ([groupId, missing]) => ({
         ...encodeJournalRecord(groupId, { missing }),
@@ -169,7 +175,8 @@ export class KafkaJournal implements JournalPort, JournalReader {
   }
 
   async #send(partition: number, records: readonly PendingRecord[]): Promise<void> {
-    const { client, messageBytesMax } = this.#options;
+    const { client } = this.#options;
+    const { messageBytesMax } = this.#options.topic;
     const topic = client.names.journalTopic;
     for (const batch of splitIntoBatches(records, messageBytesMax)) {
       await client

@@ -1,5 +1,6 @@
-import { LogError, type RecordBatch } from '../../../actors/ports.ts';
+import { type Log, LogError, type RecordBatch } from '../../../actors/ports.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
+import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import { unlessAborted } from '../../lib/unless-aborted.ts';
 import type { Change, Entry } from '../key-values.ts';
 import { prefixes } from '../layout.ts';
@@ -8,12 +9,12 @@ import { StoreError, singleLineMessage } from '../store-error.ts';
 import { toStoredRecord } from './format.ts';
 import { recordBytesMax } from './produce.ts';
 import { ReadAhead } from './read-ahead.ts';
-import { ShardSnapshot } from './shard-snapshot.ts';
+import { type ClaimPosition, ShardSnapshot } from './shard-snapshot.ts';
 import { ShardWriter } from './shard-writer.ts';
 import type { ShardedKeyValues } from './sharded-key-values.ts';
 import type { SharedLog } from './shared-log.ts';
 import type { StoreClient } from './store-client.ts';
-import { validateTopic } from './topics.ts';
+import { TopicMonitor } from './topic-monitor.ts';
 
 type OwnedShard = {
   readonly state: 'owned';
@@ -28,6 +29,10 @@ type Shard = { readonly state: 'acquiring'; readonly claim: AbortController } | 
 const QUEUED_BYTES_MAX = 2 * defaultLevelLogBounds.batchBytesMax;
 /** The number of records that a load applies before it yields to the event loop. */
 const REPLAY_CHUNK_ENTRIES = 100;
+/** A damaged shard counts for this long after a load, which its owner keeps repeating. */
+const DAMAGE_REPORT_MS = 90_000;
+/** With a lower `delete.retention.ms`, a tombstone could vanish between a read-ahead and its load. */
+const TOMBSTONE_RETENTION_MS_MIN = 600_000;
 
 /** The record log of all shards, kept in the state topic. */
 export class KafkaLog implements SharedLog {
@@ -37,18 +42,39 @@ export class KafkaLog implements SharedLog {
   readonly #shards = new Map<number, Shard>();
   readonly #listeners: ((shard: number, cause: Error) => void)[] = [];
   readonly #readAhead: ReadAhead;
-  #validating: Promise<number> | undefined;
+  readonly #topic: TopicMonitor;
+  readonly #warnings: Pick<Log, 'warn'>;
+  /** The last claim that this instance committed to each shard that it no longer owns. */
+  readonly #lastClaims = new Map<number, ClaimPosition>();
+  readonly #damagedAtMs = new Map<number, number>();
+  #checkingTopic: Promise<unknown> | undefined;
 
   /** @param keyValues receives the configs and descriptions of each acquired shard. */
-  constructor(client: StoreClient, storeId: string, keyValues: ShardedKeyValues) {
+  constructor(
+    client: StoreClient,
+    storeId: string,
+    keyValues: ShardedKeyValues,
+    log: Pick<Log, 'warn'> = { warn() {} },
+    topic = new TopicMonitor(client, client.names.stateTopic, log),
+  ) {
     this.#client = client;
     this.#storeId = storeId;
     this.#keyValues = keyValues;
+    this.#topic = topic;
+    this.#warnings = rateLimitedWarnings(log, client.clock);
     this.#readAhead = new ReadAhead(client);
   }
 
-  readAhead(shard: number, signal: AbortSignal): Promise<void> {
-    return this.#readAhead.read(shard, signal);
+  /** Lists the shards that this instance cannot load because they have lost records. */
+  damagedShards(): number[] {
+    const sinceMs = this.#client.clock.monotonicMs() - DAMAGE_REPORT_MS;
+    return [...this.#damagedAtMs].flatMap(([shard, atMs]) => (atMs > sinceMs ? [shard] : []));
+  }
+
+  async readAhead(shard: number, signal: AbortSignal): Promise<void> {
+    // A checksum would reveal the missed tombstone, but earlier releases write none.
+    const retentionMs = this.#topic.numberOf('delete.retention.ms') ?? TOMBSTONE_RETENTION_MS_MIN;
+    if (retentionMs >= TOMBSTONE_RETENTION_MS_MIN) await this.#readAhead.read(shard, signal);
   }
 
   admit(batch: RecordBatch): RecordBatch {
@@ -77,17 +103,23 @@ export class KafkaLog implements SharedLog {
     this.#shards.set(shard, { state: 'acquiring', claim });
     claim.signal.addEventListener('abort', () => this.#onClaimEnded(shard, claim));
     try {
-      const messageBytesMax = await unlessAborted(this.#validateTopic(), claim.signal);
+      await unlessAborted(this.#checkTopic(), claim.signal);
       const writer = new ShardWriter({
         client: this.#client,
         shard,
         storeId: this.#storeId,
-        messageBytesMax,
+        messageBytesMax: () => this.#topic.messageBytesMax,
         claim,
+        log: this.#warnings,
+      });
+      claim.signal.addEventListener('abort', () => {
+        if (writer.lastClaim !== undefined) this.#lastClaims.set(shard, writer.lastClaim);
       });
       const snapshot = this.#readAhead.take(shard) ?? new ShardSnapshot(this.#client, shard);
-      const entries = await unlessAborted(writer.acquire(snapshot), claim.signal);
-      const records = this.#createRecordLog(writer, entries.filter(isGroupRecord), messageBytesMax);
+      const acquiring = writer.acquire(snapshot, this.#lastClaims.get(shard));
+      const entries = await unlessAborted(acquiring, claim.signal);
+      this.#damagedAtMs.delete(shard);
+      const records = this.#createRecordLog(writer, entries.filter(isGroupRecord));
       await records.load(shard, onRecord, onUnknown);
       claim.signal.throwIfAborted();
       this.#keyValues.attach(
@@ -98,6 +130,8 @@ export class KafkaLog implements SharedLog {
       this.#shards.set(shard, { state: 'owned', claim, writer, records });
     } catch (cause) {
       claim.abort(cause);
+      if (cause instanceof StoreError && cause.fault === 'damaged')
+        this.#damagedAtMs.set(shard, this.#client.clock.monotonicMs());
       if (cause instanceof LogError) throw cause;
       throw new LogError('KAFKA_STORAGE_ERROR', singleLineMessage(cause), { cause });
     }
@@ -137,16 +171,17 @@ export class KafkaLog implements SharedLog {
     if (wasOwned) for (const listener of this.#listeners) listener(shard, claim.signal.reason);
   }
 
-  /** The topic may have changed since startup. Concurrent loads share one check. */
-  #validateTopic(): Promise<number> {
-    this.#validating ??= validateTopic(this.#client, this.#client.names.stateTopic).finally(() => {
-      this.#validating = undefined;
+  /** The topic may have been deleted or created again. Concurrent loads share one check. */
+  #checkTopic(): Promise<unknown> {
+    this.#checkingTopic ??= this.#client.requireTopic(this.#topic.topic).finally(() => {
+      this.#checkingTopic = undefined;
     });
-    return this.#validating;
+    return this.#checkingTopic;
   }
 
   /** @param loaded is emptied by the replay, so that the log does not retain the entries. */
-  #createRecordLog(writer: ShardWriter, loaded: Entry[], messageBytesMax: number): LevelLog {
+  #createRecordLog(writer: ShardWriter, loaded: Entry[]): LevelLog {
+    const topic = this.#topic;
     const { clock } = this.#client;
     const partition = {
       write: (changes: readonly Change[]) => writer.write(changes.map(toStoredRecord)),
@@ -161,7 +196,9 @@ export class KafkaLog implements SharedLog {
     return new LevelLog(partition, clock, {
       ...defaultLevelLogBounds,
       queuedBytesMax: QUEUED_BYTES_MAX,
-      recordBytesMax: recordBytesMax(messageBytesMax),
+      get recordBytesMax() {
+        return recordBytesMax(topic.messageBytesMax);
+      },
     });
   }
 }

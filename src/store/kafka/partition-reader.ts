@@ -1,7 +1,8 @@
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import { decodeRecordBatches, type LogRecord, type RecordBatch } from '../../wire/record-batch.ts';
+import { StoreError } from '../store-error.ts';
 import type { Destination } from './brokers.ts';
+import { type FetchedBatch, splitBatches } from './fetched-batch.ts';
 import {
   checkErrorCode,
   RetriableError,
@@ -12,16 +13,16 @@ import {
 
 type FetchedPartition = ResponseOf<'Fetch'>['responses'][number]['partitions'][number];
 
-/**
- * Where a read ends.
- *
- * - `stable`: at the first open transaction, without waiting.
- * - `written`: at or after the current high watermark, once the open transactions have ended.
- * - An offset: at or after that offset, once the transactions that began before it have ended.
- */
-export type ReadGoal = 'stable' | 'written' | bigint;
+export type ReadOptions = {
+  /** Must copy the bytes that it keeps, or it retains the whole response. */
+  readonly onBatch: (batch: FetchedBatch) => void;
+  /** The read ends at or after this offset. The default is the current high watermark. */
+  readonly endOffset?: bigint | undefined;
+  /** Selects, by their first batch, the open transactions whose outcome the read waits for. */
+  readonly awaits?: ((first: FetchedBatch) => boolean) | undefined;
+  readonly signal?: AbortSignal | undefined;
+};
 
-const READ_COMMITTED = 1;
 const CONSUMER_REPLICA_ID = -1;
 const EARLIEST_TIMESTAMP = -2n;
 /**
@@ -30,22 +31,36 @@ const EARLIEST_TIMESTAMP = -2n;
 const FETCH_BYTES_MAX = 512 * 1024;
 /** This is long enough for the broker to abort the transaction of an owner that has crashed. */
 const OPEN_TRANSACTION_TIMEOUT_MS = 45_000;
-/** The key of a transaction marker is a version and a type, and type 0 is an abort. */
-const ABORT_MARKER_KEY = Buffer.of(0, 0, 0, 0);
+/** The key of a transaction marker is a version and a type, and type 1 is a commit. */
+const COMMIT_MARKER_KEY = Buffer.of(0, 0, 0, 1);
 
-/** Reads the committed records of a partition in order. Each read continues the previous one. */
+/** The partition ends before an offset that has been read. The reader cannot be used again. */
+export class TruncatedError extends StoreError {}
+
+/**
+ * Reads the committed batches of a partition. Each read continues the previous one.
+ *
+ * A `read_committed` Fetch stops at the first open transaction, with which any producer could block
+ * the store. This reader therefore fetches everything, and delivers a transaction when it reaches
+ * its commit marker. Compaction keeps a marker for as long as any record of its transaction.
+ */
 export class PartitionReader {
   readonly #client: StoreClient;
   readonly #source: TopicPartition;
-  readonly #onRecord: (record: LogRecord) => void;
+  /** The batches of each producer's open transaction. */
+  readonly #open = new Map<bigint, [FetchedBatch, ...FetchedBatch[]]>();
   #position = 0n;
   #startOffset = 0n;
+  #firstStartOffset: bigint | undefined;
 
-  /** @param onRecord must copy the bytes that it keeps, or it retains the whole response. */
-  constructor(client: StoreClient, source: TopicPartition, onRecord: (record: LogRecord) => void) {
+  constructor(client: StoreClient, source: TopicPartition) {
     this.#client = client;
     this.#source = source;
-    this.#onRecord = onRecord;
+  }
+
+  /** The offset of the next record to fetch. */
+  get position(): bigint {
+    return this.#position;
   }
 
   /** The broker has deleted the records before this offset. */
@@ -53,21 +68,30 @@ export class PartitionReader {
     return this.#startOffset;
   }
 
-  /** Reads to the last stable offset, so that it never ends within a transaction. */
-  async read(goal: ReadGoal, signal?: AbortSignal): Promise<void> {
+  /** The start offset when reading began. */
+  get firstStartOffset(): bigint {
+    return this.#firstStartOffset ?? 0n;
+  }
+
+  async read({ onBatch, endOffset, awaits, signal }: ReadOptions): Promise<void> {
     const { topic, partition } = this.#source;
-    let endOffset = typeof goal === 'bigint' ? goal : undefined;
+    let goal = endOffset;
     const advance = async (): Promise<'done' | 'more'> => {
       const before = this.#position;
-      const fetched = await this.#client.withLeader(this.#source, (nodeId) =>
+      const { highWatermark, records } = await this.#client.withLeader(this.#source, (nodeId) =>
         this.#fetch({ nodeId, channel: `fetch ${topic}` }),
       );
-      endOffset ??= goal === 'written' ? fetched.highWatermark : 0n;
-      this.#deliver(fetched);
-      if (this.#position >= fetched.lastStableOffset && this.#position >= endOffset) return 'done';
-      if (this.#position > before) return 'more';
-      const text = `a transaction is still open at offset ${this.#position}`;
-      throw new RetriableError(text, OPEN_TRANSACTION_TIMEOUT_MS);
+      const end = goal ?? highWatermark;
+      goal = end;
+      for (const batch of splitBatches(records ?? Buffer.alloc(0))) this.#take(batch, onBatch);
+      const isAtEnd = this.#position >= end;
+      const isAwaited = ([first]: [FetchedBatch, ...FetchedBatch[]]) =>
+        first.baseOffset < end && awaits?.(first);
+      if (isAtEnd && ![...this.#open.values()].some(isAwaited)) return 'done';
+      if (this.#position > before && this.#position < highWatermark) return 'more';
+      throw isAtEnd
+        ? new RetriableError('a transaction is still open', OPEN_TRANSACTION_TIMEOUT_MS)
+        : new RetriableError(`the leader does not return offset ${this.#position}`);
     };
     for (;;) {
       if ((await this.#client.retry(`read ${topic}-${partition}`, advance, signal)) === 'done')
@@ -81,7 +105,6 @@ export class PartitionReader {
       // A Fetch that waited on the broker would delay the other partitions on its connection.
       maxWaitMs: 0,
       maxBytes: FETCH_BYTES_MAX,
-      isolationLevel: READ_COMMITTED,
       topics: [
         {
           topic,
@@ -100,6 +123,7 @@ export class PartitionReader {
     }
     checkErrorCode(fetched.errorCode, topicAcl(topic));
     this.#startOffset = fetched.logStartOffset;
+    this.#firstStartOffset ??= fetched.logStartOffset;
     return fetched;
   }
 
@@ -112,36 +136,29 @@ export class PartitionReader {
       ],
     });
     const earliest = topics[0]?.partitions[0];
-    if (earliest !== undefined) checkErrorCode(earliest.errorCode, topicAcl(topic));
-    if (earliest === undefined || earliest.offset <= this.#position) {
-      throw new RetriableError(`offset ${this.#position} no longer exists`);
+    if (earliest === undefined) throw new RetriableError('the broker reports no start offset');
+    checkErrorCode(earliest.errorCode, topicAcl(topic));
+    if (earliest.offset <= this.#position) {
+      const text = `Cannot read ${topic}-${partition}: it has been truncated before offset ${this.#position}`;
+      throw new TruncatedError('failed', text);
     }
     this.#position = earliest.offset;
+    // The markers of the open transactions may be among the deleted records.
+    this.#open.clear();
   }
 
-  /** An aborted transaction spans its producer's batches from its first offset to its marker. */
-  #deliver({ records, abortedTransactions, lastStableOffset }: FetchedPartition): void {
-    const upcoming = [...(abortedTransactions ?? [])].sort((a, b) =>
-      Number(b.firstOffset - a.firstOffset),
-    );
-    const abortedProducers = new Set<bigint>();
-    for (const batch of decodeRecordBatches(records ?? Buffer.alloc(0), 'ignore')) {
-      if (batch.baseOffset >= lastStableOffset) return;
-      const nextOffset = batch.baseOffset + BigInt(batch.lastOffsetDelta) + 1n;
-      const begun = upcoming.splice(
-        upcoming.findLastIndex(({ firstOffset }) => firstOffset >= nextOffset) + 1,
-      );
-      for (const { producerId } of begun) abortedProducers.add(producerId);
-      if (isAbortMarker(batch)) abortedProducers.delete(batch.producerId);
-      const isAborted = batch.transactional && abortedProducers.has(batch.producerId);
-      for (const record of batch.control || isAborted ? [] : batch.records) {
-        if (record.offset >= this.#position) this.#onRecord(record);
-      }
-      if (nextOffset > this.#position) this.#position = nextOffset;
-    }
+  #take(batch: FetchedBatch, onBatch: ReadOptions['onBatch']): void {
+    if (batch.nextOffset <= this.#position) return;
+    this.#position = batch.nextOffset;
+    // Compaction can leave a batch without records, and without a marker.
+    if (batch.isEmpty) return;
+    const open = this.#open.get(batch.producerId);
+    if (batch.isControl) {
+      this.#open.delete(batch.producerId);
+      if (open === undefined || !batch.records()?.[0]?.key?.equals(COMMIT_MARKER_KEY)) return;
+      for (const committed of open) onBatch(committed);
+    } else if (!batch.isTransactional) onBatch(batch);
+    else if (open === undefined) this.#open.set(batch.producerId, [batch]);
+    else open.push(batch);
   }
-}
-
-function isAbortMarker({ control, records }: RecordBatch): boolean {
-  return control && records[0]?.key?.equals(ABORT_MARKER_KEY) === true;
 }

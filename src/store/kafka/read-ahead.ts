@@ -24,8 +24,11 @@ export class ReadAhead {
     const snapshot = this.take(shard) ?? new ShardSnapshot(this.#client, shard);
     await unlessAborted(snapshot.update('stable', signal), signal);
     this.take(shard);
-    const bytes = [...this.#kept.values()].reduce((sum, kept) => sum + kept.snapshot.bytes, 0);
-    if (bytes + snapshot.bytes > BYTES_MAX) return;
+    const bytes = [...this.#kept.values()].reduce(
+      (sum, kept) => sum + kept.snapshot.state.bytes,
+      0,
+    );
+    if (bytes + snapshot.state.bytes > BYTES_MAX) return;
     const cancelExpiry = this.#client.clock.after(KEEP_MS, () => this.take(shard));
     this.#kept.set(shard, { snapshot, cancelExpiry });
   }

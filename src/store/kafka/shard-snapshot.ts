@@ -1,61 +1,200 @@
-import type { LogRecord } from '../../wire/record-batch.ts';
 import type { Entry } from '../key-values.ts';
-import { CLAIM_KEY, type Claim, decodeClaim, toLayoutKey } from './format.ts';
-import { PartitionReader, type ReadGoal } from './partition-reader.ts';
+import { StoreError } from '../store-error.ts';
+import type { FetchedBatch } from './fetched-batch.ts';
+import { CLAIM_KEY, type Claim, decodeClaim, isClaim, toLayoutKey } from './format.ts';
+import { PartitionReader, TruncatedError } from './partition-reader.ts';
+import { ShardState } from './shard-state.ts';
 import type { StoreClient } from './store-client.ts';
 
-/** The latest value of each key in a state partition. Reading it does not affect the owner. */
+/**
+ * Where a read ends.
+ *
+ * - `stable`: at the high watermark, without waiting for open transactions.
+ * - `written`: at the high watermark, once Headgate's open transactions have ended.
+ * - An offset: like `written`, but at that offset.
+ */
+export type ReadGoal = 'stable' | 'written' | bigint;
+
+/** Who wrote a claim record, and where. */
+export type ClaimPosition = {
+  readonly offset: bigint;
+  readonly producerId: bigint;
+  readonly producerEpoch: number;
+};
+
+/** What one read from the start of a partition has found. */
+class Pass {
+  readonly reader: PartitionReader;
+  readonly state = new ShardState();
+  /** The keys whose latest record is foreign, so that compaction would remove Headgate's. */
+  readonly shadowed = new Set<string>();
+  readonly producerIds = new Set<bigint>();
+  /** If set, the transactions of other producers are foreign. */
+  readonly onlyProducerId: bigint | undefined;
+  claim: (ClaimPosition & { readonly value: Buffer }) | undefined;
+  hasForeignClaim = false;
+  unreadableOffset: bigint | undefined;
+
+  constructor(client: StoreClient, partition: number, onlyProducerId?: bigint) {
+    this.reader = new PartitionReader(client, { topic: client.names.stateTopic, partition });
+    this.onlyProducerId = onlyProducerId;
+  }
+
+  apply(batch: FetchedBatch): void {
+    const { isTransactional, producerId, producerEpoch } = batch;
+    const isOwn = isTransactional && producerId === (this.onlyProducerId ?? producerId);
+    const records = batch.records();
+    if (isOwn) this.producerIds.add(producerId);
+    if (isOwn && records === undefined) this.unreadableOffset = batch.baseOffset;
+    for (const { offset, key, value } of records ?? []) {
+      if (key === null) continue;
+      if (key.length === CLAIM_KEY.length && key.equals(CLAIM_KEY)) {
+        // The claim is written again in every transaction, so it needs no other protection.
+        if (!isClaim(value)) continue;
+        if (!isTransactional) this.hasForeignClaim = true;
+        else this.claim = { offset, producerId, producerEpoch, value: Buffer.from(value) };
+      } else if (isOwn) {
+        this.state.set(key, value);
+        if (this.shadowed.size > 0) this.shadowed.delete(key.toString('latin1'));
+      } else if (this.state.has(key)) this.shadowed.add(key.toString('latin1'));
+    }
+  }
+}
+
+/**
+ * Headgate's records in a state partition. Reading them does not affect the owner.
+ *
+ * Headgate writes only in transactions, so all other records are foreign. The last claim holds a
+ * checksum of the state. If the state differs, the partition is read again without the transactions
+ * of other producers, which also corrects a read that has missed a tombstone during a compaction.
+ * If it still differs, records have been lost.
+ */
 export class ShardSnapshot {
   readonly #client: StoreClient;
   readonly #shard: number;
-  readonly #isWanted: (layoutKey: Buffer) => boolean;
-  readonly #reader: PartitionReader;
-  /** Keys are decoded as latin1, so that string order equals byte order. */
-  readonly #values = new Map<string, Buffer>();
-  #claim: Buffer | undefined;
-  #hasRecords = false;
+  #pass: Pass;
+  /** The offset of the claim for which the partition was last read again. */
+  #rereadOffset: bigint | undefined;
 
-  constructor(client: StoreClient, shard: number, isWanted = (_layoutKey: Buffer) => true) {
+  /** @param onlyProducerId is the producer of all live records, if the caller knows it. */
+  constructor(client: StoreClient, shard: number, onlyProducerId?: bigint) {
     this.#client = client;
     this.#shard = shard;
-    this.#isWanted = isWanted;
-    const source = { topic: client.names.stateTopic, partition: shard };
-    this.#reader = new PartitionReader(client, source, (record) => this.#apply(record));
+    this.#pass = new Pass(client, shard, onlyProducerId);
   }
 
-  get bytes(): number {
-    return [...this.#values].reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+  get state(): ShardState {
+    return this.#pass.state;
+  }
+
+  get reader(): PartitionReader {
+    return this.#pass.reader;
+  }
+
+  get claimPosition(): ClaimPosition | undefined {
+    return this.#pass.claim;
+  }
+
+  /** Whether compaction would replace some of the records with foreign ones. */
+  get isShadowed(): boolean {
+    return this.#pass.shadowed.size > 0;
+  }
+
+  /** Whether this producer is known to have written all live records. */
+  isWrittenBy(producerId: bigint): boolean {
+    const { claim, producerIds } = this.#pass;
+    if (this.#claim()?.checksum !== undefined) return claim?.producerId === producerId;
+    return [...producerIds].every((id) => id === producerId);
   }
 
   /**
-   * Reads the new records. Returns the partition's claim record, which identifies the store and its
-   * format, or undefined if the partition is empty.
+   * Reads the new records and verifies the state. Returns the partition's claim record, which
+   * identifies the store and its format, or undefined if the partition has never been claimed.
    *
-   * @throws StoreError if the read fails, or if this instance must not use the partition.
+   * @throws StoreError if the read fails, or if this instance must not use the partition. Its fault
+   *   is `damaged` if records have been lost.
    */
   async update(goal: ReadGoal, signal?: AbortSignal): Promise<Claim | undefined> {
-    await this.#reader.read(goal, signal);
-    const { names, shardCount } = this.#client;
-    return this.#hasRecords ? decodeClaim(this.#claim, names.stateTopic, shardCount) : undefined;
+    await this.read(goal, signal);
+    while (this.#pass.claim?.offset !== this.#rereadOffset) {
+      const { claim, onlyProducerId } = this.#pass;
+      const checksum = this.#claim()?.checksum;
+      // Earlier releases write no checksum, and their records can have several producers.
+      if (checksum === undefined ? onlyProducerId === undefined : checksum === this.state.checksum)
+        break;
+      const producerId = checksum === undefined ? undefined : claim?.producerId;
+      this.#pass = new Pass(this.#client, this.#shard, producerId);
+      this.#rereadOffset = undefined;
+      await this.read(goal, signal);
+      if (producerId === undefined || producerId === this.#pass.claim?.producerId)
+        this.#rereadOffset = this.#pass.claim?.offset;
+    }
+    return this.#verify();
+  }
+
+  /** Reads the new records without verifying them. */
+  async read(goal: ReadGoal, signal?: AbortSignal): Promise<void> {
+    const pass = this.#pass;
+    const isOwn = (first: FetchedBatch) =>
+      first.producerId === pass.claim?.producerId ||
+      (first.records() ?? []).some(({ key, value }) => key?.equals(CLAIM_KEY) && isClaim(value));
+    try {
+      await pass.reader.read({
+        onBatch: (batch) => pass.apply(batch),
+        endOffset: typeof goal === 'bigint' ? goal : undefined,
+        awaits: goal === 'stable' ? undefined : isOwn,
+        signal,
+      });
+    } catch (error) {
+      // The next read starts afresh.
+      if (error instanceof TruncatedError) {
+        this.#pass = new Pass(this.#client, this.#shard);
+        this.#rereadOffset = undefined;
+      }
+      throw error;
+    }
   }
 
   /** Returns the layout keys in order, with their values as stored in the topic. */
-  entries(): Entry[] {
-    return [...this.#values]
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([key, value]) => [Buffer.from(key, 'latin1'), value]);
+  entries(recordKeyPrefix?: Buffer): Entry[] {
+    return this.state
+      .records(recordKeyPrefix)
+      .map(({ key, value }): Entry => [toLayoutKey(this.#shard, key), value])
+      .sort(([a], [b]) => a.readUInt8() - b.readUInt8());
   }
 
-  #apply({ key, value }: LogRecord): void {
-    this.#hasRecords = true;
-    if (key === null) return;
-    if (key.equals(CLAIM_KEY)) {
-      this.#claim = value === null ? undefined : Buffer.from(value);
-      return;
-    }
-    const layoutKey = toLayoutKey(this.#shard, key);
-    if (!this.#isWanted(layoutKey)) return;
-    if (value === null) this.#values.delete(layoutKey.toString('latin1'));
-    else this.#values.set(layoutKey.toString('latin1'), Buffer.from(value));
+  #claim(): Claim | undefined {
+    const { names, shardCount } = this.#client;
+    const { claim } = this.#pass;
+    return claim && decodeClaim(claim.value, names.stateTopic, shardCount);
   }
+
+  #verify(): Claim | undefined {
+    const { reader, state, unreadableOffset, hasForeignClaim } = this.#pass;
+    const claim = this.#claim();
+    const damaged = (reason: string) => damagedShardError(this.#client, this.#shard, reason);
+    if (claim?.lost !== undefined) throw damaged(claim.lost);
+    if (claim?.checksum === state.checksum) return claim;
+    if (unreadableOffset !== undefined)
+      throw damaged(`the batch at offset ${unreadableOffset} cannot be decoded`);
+    if (claim?.checksum !== undefined)
+      throw damaged(
+        `records are missing or changed: ${state.count} found, ${claim.records} written`,
+      );
+    if (claim !== undefined) return claim;
+    // Compaction can move the start offset too, but it never removes the last claim.
+    if (reader.startOffset > 0n)
+      throw damaged(`the records before offset ${reader.startOffset} have been deleted`);
+    if (state.count === 0 && !hasForeignClaim) return undefined;
+    throw damaged('it holds records, but no claim that Headgate wrote');
+  }
+}
+
+export function damagedShardError(
+  { names }: StoreClient,
+  shard: number,
+  reason: string,
+): StoreError {
+  const text = `Shard ${shard} of the topic ${names.stateTopic} is damaged (${reason}). Restore a backup, or accept the loss with "headgate store repair --accept-data-loss". See "Lost records" in docs/kafka-store.md.`;
+  return new StoreError('damaged', text);
 }

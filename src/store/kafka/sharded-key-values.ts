@@ -3,7 +3,7 @@ import { ConfigOverrides } from '../config-overrides.ts';
 import type { Change, Entry, KeyRange, KeyValues, ScanOptions } from '../key-values.ts';
 import { prefixes } from '../layout.ts';
 import { MemoryKeyValues } from '../memory-key-values.ts';
-import { StoreError } from '../store-error.ts';
+import { StoreError, singleLineMessage } from '../store-error.ts';
 import {
   FIRST_SHARD,
   isBrokerConfig,
@@ -71,7 +71,11 @@ export class ShardedKeyValues implements KeyValues {
     if (others.length > 0) throw new RangeError('A write must not span several shards');
     if (shard === undefined) return this.#transient.write(changes);
     const records = changes.map(toStoredRecord);
-    await shard.writer.write(records);
+    await shard.writer.write(records).catch((cause: unknown) => {
+      if (!shard.writer.hasEnded) throw cause;
+      // The next owner of the shard can serve a retry.
+      throw new StoreError('closed', singleLineMessage(cause), { cause });
+    });
     await shard.values.write(
       changes.map(({ key }, index): Change => {
         const value = records[index]?.value;

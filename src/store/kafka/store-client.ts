@@ -13,10 +13,12 @@ export type StoreClientOptions = {
   /** `ha.name` */
   readonly name: string;
   readonly shardCount: number;
+  /** Shortens all retries, for a caller that must report a failure by a deadline of its own. */
+  readonly retryTimeoutMsMax?: number;
 };
 
 export type TopicPartition = { readonly topic: string; readonly partition: number };
-type TopicMetadata = ResponseOf<'Metadata'>['topics'][number];
+export type TopicMetadata = ResponseOf<'Metadata'>['topics'][number];
 
 const RETRY_TIMEOUT_MS = 30_000;
 /** A broker with outdated metadata can briefly report that an existing topic is unknown. */
@@ -44,6 +46,10 @@ const RETRIABLE_ERRORS: readonly number[] = [
   ERROR_CODES.OFFSET_NOT_AVAILABLE,
   ERROR_CODES.THROTTLING_QUOTA_EXCEEDED,
 ];
+const PRODUCER_STATE_ERRORS: readonly number[] = [
+  ERROR_CODES.INVALID_PRODUCER_ID_MAPPING,
+  ERROR_CODES.OUT_OF_ORDER_SEQUENCE_NUMBER,
+];
 const AUTHORIZATION_ERRORS: readonly number[] = [
   ERROR_CODES.TOPIC_AUTHORIZATION_FAILED,
   ERROR_CODES.GROUP_AUTHORIZATION_FAILED,
@@ -60,6 +66,14 @@ export class RetriableError extends Error {
   }
 }
 
+export class MissingTopicError extends RetriableError {}
+
+/**
+ * The cluster has forgotten a producer or some of its writes, because the transactional id has
+ * expired or the partition has been truncated. The transaction has not been committed.
+ */
+export class ProducerStateError extends StoreError {}
+
 /**
  * Throws unless the code is NONE.
  *
@@ -73,6 +87,8 @@ export function checkErrorCode(code: number, acl: string, detail?: string | null
     throw new Error(`another writer has taken over, or the transaction timed out (${name})`);
   }
   const text = detail ? `${name} (${detail})` : name;
+  if (PRODUCER_STATE_ERRORS.includes(code))
+    throw new ProducerStateError('failed', `The cluster has forgotten the producer: ${text}`);
   throw RETRIABLE_ERRORS.includes(code) ? new RetriableError(text) : new Error(text);
 }
 
@@ -88,10 +104,12 @@ export class StoreClient {
   readonly names: StoreNames;
   readonly shardCount: number;
   readonly #metadata = new Map<string, Promise<TopicMetadata>>();
+  readonly #retryTimeoutMsMax: number;
   #stateTopicId: string | undefined;
   #isClosed = false;
 
-  constructor({ brokers, clock, name, shardCount }: StoreClientOptions) {
+  constructor({ brokers, clock, name, shardCount, retryTimeoutMsMax }: StoreClientOptions) {
+    this.#retryTimeoutMsMax = retryTimeoutMsMax ?? Number.POSITIVE_INFINITY;
     this.brokers = brokers;
     this.clock = clock;
     this.names = storeNames(name);
@@ -112,7 +130,8 @@ export class StoreClient {
         return await attempt();
       } catch (cause) {
         if (cause instanceof StoreError) throw cause;
-        if (this.clock.monotonicMs() - startMs >= retryTimeoutMs(cause)) {
+        const timeoutMs = Math.min(retryTimeoutMs(cause), this.#retryTimeoutMsMax);
+        if (this.clock.monotonicMs() - startMs >= timeoutMs) {
           throw new StoreError('failed', `Cannot ${action}: ${singleLineMessage(cause)}`, {
             cause,
           });
@@ -151,7 +170,7 @@ export class StoreClient {
     const [metadata] = topics;
     if (metadata === undefined || metadata.errorCode === ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION) {
       const text = `the topic ${topic} has been deleted. See "Deleted topics" in docs/kafka-store.md.`;
-      throw new RetriableError(text, MISSING_TOPIC_TIMEOUT_MS);
+      throw new MissingTopicError(text, MISSING_TOPIC_TIMEOUT_MS);
     }
     checkErrorCode(metadata.errorCode, topicAcl(topic));
     if (topic !== this.names.stateTopic) return metadata;
@@ -159,6 +178,11 @@ export class StoreClient {
     if (metadata.topicId === this.#stateTopicId) return metadata;
     const text = `Cannot use the topic ${topic}: it was deleted and created again while this instance was running. Restart the instance.`;
     throw new StoreError('foreign', text);
+  }
+
+  /** Like {@link describeTopic}, with retries. Rejects with `StoreError`. */
+  requireTopic(topic: string, signal?: AbortSignal): Promise<TopicMetadata> {
+    return this.retry(`use the topic ${topic}`, () => this.describeTopic(topic), signal);
   }
 
   /** Returns the node id of the coordinator of a group or a transactional id. */

@@ -1,26 +1,36 @@
 /** Creates and validates the topics of the Kafka store. */
 
-import type { Log } from '../../../actors/ports.ts';
+import { formatErrorCode } from '../../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import type { JournalBounds } from '../level/level-journal.ts';
-import { StoreError } from '../store-error.ts';
+import { StoreError, singleLineMessage } from '../store-error.ts';
 import {
   checkErrorCode,
   missingAclError,
   RetriableError,
   type StoreClient,
+  type TopicMetadata,
   topicAcl,
 } from './store-client.ts';
 
+export type TopicConfigs = ReadonlyMap<string, string | null>;
+type ConfigValues = Readonly<Record<string, string | number>>;
+
 const MIB = 1024 * 1024;
-const DAY_MS = 24 * 60 * 60 * 1000;
-const REPLICATION_FACTOR = 3;
+const HOUR_MS = 60 * 60 * 1000;
+export const MESSAGE_BYTES_DEFAULT = MIB;
+export const REPLICATION_FACTOR = 3;
+const BROKER_DEFAULT = -1;
 const CREATE_TIMEOUT_MS = 20_000;
 const TOPIC_RESOURCE_TYPE = 2;
 /** The bits of Read and Write in a topic's authorized operations. */
 const READ_AND_WRITE = (1 << 3) | (1 << 4);
-/** The codec cannot read the other compression types. */
-const COMPRESSION_TYPES = ['producer', 'uncompressed', 'gzip'];
+/** The errors with which a cluster rejects the configs of a new topic. */
+const POLICY_ERRORS: readonly number[] = [
+  ERROR_CODES.POLICY_VIOLATION,
+  ERROR_CODES.INVALID_CONFIG,
+  ERROR_CODES.INVALID_REQUEST,
+];
 
 /** A journal partition is read into memory as a whole, which limits its useful size. */
 const JOURNAL_PARTITION_BYTES_MAX = 32 * MIB;
@@ -51,10 +61,10 @@ export function findTopics(
 }
 
 export function createStateTopic(client: StoreClient, brokerCount: number): Promise<void> {
-  return createTopic(client, client.names.stateTopic, brokerCount, {
-    'cleanup.policy': 'compact',
+  return createTopic(client, client.names.stateTopic, brokerCount, 'compact', {
     'unclean.leader.election.enable': 'false',
     // The active segment is never compacted, and a new owner has to read all of it.
+    'segment.ms': 6 * HOUR_MS,
     'segment.bytes': 16 * MIB,
   });
 }
@@ -64,42 +74,77 @@ export function createJournalTopic(
   brokerCount: number,
   { retentionMs, bytesMax }: JournalBounds,
 ): Promise<void> {
-  return createTopic(client, client.names.journalTopic, brokerCount, {
-    'cleanup.policy': 'delete',
+  return createTopic(client, client.names.journalTopic, brokerCount, 'delete', {
     'retention.ms': retentionMs,
     'retention.bytes': Math.min(bytesMax, JOURNAL_PARTITION_BYTES_MAX),
+    'segment.ms': 24 * HOUR_MS,
     'segment.bytes': 16 * MIB,
-    'segment.ms': DAY_MS,
   });
 }
 
+/**
+ * Creates a topic with as many of the preferred configs as the cluster's policy accepts. A policy
+ * gives its reasons only as text, so the combinations are tried in turn.
+ */
 async function createTopic(
   client: StoreClient,
   topic: string,
   brokerCount: number,
-  ownConfigs: Readonly<Record<string, string | number>>,
+  cleanupPolicy: string,
+  preferred: ConfigValues,
 ): Promise<void> {
-  const create = async (replicationFactor: number) => {
-    const configs = Object.entries({
-      ...ownConfigs,
-      'compression.type': 'producer',
-      'min.insync.replicas': Math.max(1, replicationFactor - 1),
-    }).map(([name, value]) => ({ name, value: String(value) }));
-    const { topics } = await client.brokers.request('controller', 'CreateTopics', {
-      timeoutMs: CREATE_TIMEOUT_MS,
-      topics: [{ name: topic, numPartitions: client.shardCount, replicationFactor, configs }],
+  const action = `create the topic ${topic}`;
+  /** Returns the cluster's objection, or undefined if the topic exists. */
+  const create = (replicationFactor: number, values: ConfigValues) =>
+    client.retry(action, async () => {
+      const configs = Object.entries({ 'cleanup.policy': cleanupPolicy, ...values }).map(
+        ([name, value]) => ({ name, value: String(value) }),
+      );
+      const { topics } = await client.brokers.request('controller', 'CreateTopics', {
+        timeoutMs: CREATE_TIMEOUT_MS,
+        topics: [{ name: topic, numPartitions: client.shardCount, replicationFactor, configs }],
+      });
+      const [result] = topics;
+      if (result === undefined || result.errorCode === ERROR_CODES.TOPIC_ALREADY_EXISTS) return;
+      const { errorCode, errorMessage } = result;
+      const isTooWide = errorCode === ERROR_CODES.INVALID_REPLICATION_FACTOR;
+      if (isTooWide || POLICY_ERRORS.includes(errorCode))
+        return { isTooWide, text: `${formatErrorCode(errorCode)}: ${errorMessage}` };
+      checkErrorCode(errorCode, `Create on the topic ${topic}`, errorMessage);
+      return undefined;
     });
-    return topics[0];
-  };
-  await client.retry(`create the topic ${topic}`, async () => {
-    // Metadata omits brokers that are offline, so let the controller decide whether it has enough.
-    let result = await create(REPLICATION_FACTOR);
-    if (result?.errorCode === ERROR_CODES.INVALID_REPLICATION_FACTOR) {
-      result = await create(Math.min(brokerCount, REPLICATION_FACTOR));
+  const objections = new Set<string>();
+  // Metadata omits brokers that are offline, so let the controller decide whether it has enough.
+  const factors = [REPLICATION_FACTOR, Math.min(brokerCount, REPLICATION_FACTOR), BROKER_DEFAULT];
+  for (const factor of new Set(factors)) {
+    const optional = {
+      ...(factor !== BROKER_DEFAULT && { 'min.insync.replicas': Math.max(1, factor - 1) }),
+      ...preferred,
+      'compression.type': 'producer',
+    };
+    for (const values of subsetsOf(optional)) {
+      const objection = await create(factor, values);
+      if (objection === undefined) return awaitTopic(client, topic);
+      objections.add(objection.text);
+      if (objection.isTooWide) break;
     }
-    if (result === undefined || result.errorCode === ERROR_CODES.TOPIC_ALREADY_EXISTS) return;
-    checkErrorCode(result.errorCode, `Create on the topic ${topic}`, result.errorMessage);
-  });
+  }
+  const reasons = [...objections].slice(-3).join('; ');
+  const text = `Cannot ${action}: the cluster rejects it (${reasons}). Create it yourself with ${client.shardCount} partitions and cleanup.policy=${cleanupPolicy}. See "Topics" in docs/kafka-store.md.`;
+  throw new StoreError('misconfigured', singleLineMessage(text));
+}
+
+/** Yields all subsets, starting with the whole. An earlier entry outweighs all later ones. */
+function* subsetsOf(values: ConfigValues): Generator<ConfigValues> {
+  const entries = Object.entries(values);
+  for (let omitted = 0; omitted < 2 ** entries.length; omitted++) {
+    yield Object.fromEntries(
+      entries.filter((_, index) => ((omitted >> (entries.length - 1 - index)) & 1) === 0),
+    );
+  }
+}
+
+async function awaitTopic(client: StoreClient, topic: string): Promise<void> {
   await client.retry(`create the topic ${topic}`, () =>
     client.describeTopic(topic).catch((error: unknown) => {
       throw error instanceof RetriableError
@@ -111,55 +156,43 @@ async function createTopic(
 
 /** Checks a topic's partition count, configs and ACLs, and returns its `max.message.bytes`. */
 export function validateTopic(client: StoreClient, topic: string): Promise<number> {
-  const { shardCount, names } = client;
-  const required =
-    topic === names.stateTopic
-      ? { 'cleanup.policy': ['compact'], 'unclean.leader.election.enable': ['false'] }
-      : { 'cleanup.policy': ['delete'] };
   return client.retry(`use the topic ${topic}`, async () => {
-    const { partitions, topicAuthorizedOperations: operations } = await client.describeTopic(topic);
-    // A broker that does not report the operations sends a negative value or zero.
-    if (operations > 0 && (operations & READ_AND_WRITE) !== READ_AND_WRITE) {
-      throw missingAclError(topicAcl(topic));
-    }
-    // Partitions cannot be removed, so surplus ones are ignored. The claim records the shard count.
-    if (partitions.length < shardCount)
-      throw partitionCountError(topic, partitions.length, shardCount);
+    checkAccess(client, topic, await client.describeTopic(topic));
     const configs = await describeConfigs(client, topic);
-    for (const [name, allowed] of Object.entries({
-      ...required,
-      'compression.type': COMPRESSION_TYPES,
-    })) {
-      const value = configs.get(name);
-      if (typeof value !== 'string' || allowed.includes(value)) continue;
-      const text = `Cannot use the topic ${topic}: it has ${name}=${value}. Set ${name}=${allowed[0]} on the topic, or use a different ha.name.`;
+    for (const { name, value, required } of findUnsafeConfigs(client, topic, configs)) {
+      const text = `Cannot use the topic ${topic}: it has ${name}=${value}. Set ${name}=${required} on the topic, or use a different ha.name.`;
       throw new StoreError('misconfigured', text);
     }
-    return Number(configs.get('max.message.bytes') ?? MIB);
+    return Number(configs.get('max.message.bytes') ?? MESSAGE_BYTES_DEFAULT);
   });
 }
 
-/**
- * Warns if the state topic is less durable than the cluster allows. That is also the case if Headgate
- * created the topic before all brokers had started.
- */
-export async function warnIfUnderReplicated(
-  client: StoreClient,
-  brokerCount: number,
-  log: Log,
-): Promise<void> {
-  if (brokerCount < REPLICATION_FACTOR) return;
-  const topic = client.names.stateTopic;
-  const [{ partitions }, configs] = await client.retry(`use the topic ${topic}`, () =>
-    Promise.all([client.describeTopic(topic), describeConfigs(client, topic)]),
-  );
-  const replicas = Math.min(...partitions.map(({ replicaNodes }) => replicaNodes.length));
-  const minInSyncReplicas = Number(configs.get('min.insync.replicas') ?? replicas);
-  if (replicas >= REPLICATION_FACTOR && minInSyncReplicas > 1) return;
-  log.warn(
-    { topic, replicas, minInSyncReplicas },
-    `The failure of one broker can lose group state or make it unavailable. Give the topic ${topic} ${REPLICATION_FACTOR} replicas and min.insync.replicas=2.`,
-  );
+/** @throws StoreError unless Headgate can read and write a partition for every shard. */
+export function checkAccess(
+  { shardCount }: StoreClient,
+  topic: string,
+  { partitions, topicAuthorizedOperations: operations }: TopicMetadata,
+): void {
+  // A broker that does not report the operations sends a negative value or zero.
+  if (operations > 0 && (operations & READ_AND_WRITE) !== READ_AND_WRITE)
+    throw missingAclError(topicAcl(topic));
+  // Partitions cannot be removed, so surplus ones are ignored. The claim records the shard count.
+  if (partitions.length < shardCount)
+    throw partitionCountError(topic, partitions.length, shardCount);
+}
+
+/** Lists the configs with which a topic can lose records. */
+export function findUnsafeConfigs({ names }: StoreClient, topic: string, configs: TopicConfigs) {
+  const rules =
+    topic === names.stateTopic
+      ? ([
+          ['cleanup.policy', 'compact'],
+          ['unclean.leader.election.enable', 'false'],
+        ] as const)
+      : ([['cleanup.policy', 'delete']] as const);
+  return rules
+    .map(([name, required]) => ({ name, required, value: configs.get(name) ?? required }))
+    .filter(({ value, required }) => value !== required);
 }
 
 /** A topic without a claim records no shard count, so its partition count must match exactly. */
@@ -168,9 +201,7 @@ export async function requireExactPartitionCount(client: StoreClient): Promise<v
     shardCount,
     names: { stateTopic },
   } = client;
-  const { partitions } = await client.retry(`use the topic ${stateTopic}`, () =>
-    client.describeTopic(stateTopic),
-  );
+  const { partitions } = await client.requireTopic(stateTopic);
   if (partitions.length !== shardCount)
     throw partitionCountError(stateTopic, partitions.length, shardCount);
 }
@@ -180,10 +211,7 @@ function partitionCountError(topic: string, found: number, shardCount: number): 
   return new StoreError('wrongShardCount', text);
 }
 
-async function describeConfigs(
-  client: StoreClient,
-  topic: string,
-): Promise<ReadonlyMap<string, string | null>> {
+export async function describeConfigs(client: StoreClient, topic: string): Promise<TopicConfigs> {
   const { results } = await client.brokers.request('any', 'DescribeConfigs', {
     resources: [
       { resourceType: TOPIC_RESOURCE_TYPE, resourceName: topic, configurationKeys: null },

@@ -1,10 +1,11 @@
 import { ERROR_CODES } from '../../wire/errors.ts';
-import { StoreError, singleLineMessage } from '../store-error.ts';
+import { singleLineMessage } from '../store-error.ts';
 import { type Destination, mayHaveBeenExecuted } from './brokers.ts';
 import type { StoredRecord } from './format.ts';
 import { CHANNEL_COUNT, produce, splitIntoBatches } from './produce.ts';
 import {
   checkErrorCode,
+  ProducerStateError,
   type StoreClient,
   type TopicPartition,
   topicAcl,
@@ -23,6 +24,10 @@ export type ProducerOptions = {
 /** Sequence numbers wrap around after the largest int32. */
 const SEQUENCE_MODULUS = 2 ** 31;
 const NO_PRODUCER = { producerId: -1n, producerEpoch: -1 };
+const NOTHING_TO_ABORT: readonly number[] = [
+  ERROR_CODES.INVALID_PRODUCER_ID_MAPPING,
+  ERROR_CODES.INVALID_TXN_STATE,
+];
 const SHARD_TRANSACTION_TIMEOUT_MS = 30_000;
 
 /** Creates the producer of a shard. All owners of the shard use the same transactional id. */
@@ -41,7 +46,7 @@ export function shardProducer(
 
 /**
  * Writes transactions under one producer epoch. Methods reject with `StoreError`, after which the
- * producer must not be used again.
+ * producer must not be used again, unless it is renewed after a `ProducerStateError`.
  */
 export class TransactionalProducer {
   readonly #client: StoreClient;
@@ -55,6 +60,10 @@ export class TransactionalProducer {
     this.#client = client;
     this.#options = options;
     this.#acl = transactionAcl(client.names);
+  }
+
+  get identity(): { readonly producerId: bigint; readonly producerEpoch: number } {
+    return this.#identity;
   }
 
   /** Checks that the transactional id is authorized, without fencing its current producer. */
@@ -78,15 +87,33 @@ export class TransactionalProducer {
   initialize(): Promise<void> {
     const { transactionalId, transactionTimeoutMs } = this.#options;
     return this.#requestCoordinator('initialize the producer', async (coordinator) => {
-      const body = { transactionalId, transactionTimeoutMs };
+      const body = { transactionalId, transactionTimeoutMs, ...this.#identity };
       const { errorCode, producerId, producerEpoch } = await this.#client.brokers.request(
         coordinator,
         'InitProducerId',
         body,
       );
-      this.#identity = { producerId, producerEpoch };
+      if (errorCode === ERROR_CODES.NONE) this.#identity = { producerId, producerEpoch };
       return errorCode;
     });
+  }
+
+  /**
+   * Aborts the open transaction and takes a new epoch or producer id. The request names the current
+   * ones, so it fails instead of fencing a later producer that the coordinator knows (KIP-360).
+   */
+  async renew(): Promise<void> {
+    const body = { transactionalId: this.#options.transactionalId, ...this.#identity };
+    await this.#requestCoordinator('abort a transaction', async (coordinator) => {
+      const { brokers } = this.#client;
+      const { errorCode } = await brokers.request(coordinator, 'EndTxn', {
+        ...body,
+        committed: false,
+      });
+      return NOTHING_TO_ABORT.includes(errorCode) ? ERROR_CODES.NONE : errorCode;
+    });
+    await this.initialize();
+    this.#positions.clear();
   }
 
   /** Adds a topic's partitions to the transaction, which begins with the first such call. */
@@ -109,7 +136,7 @@ export class TransactionalProducer {
     });
   }
 
-  /** Writes to a partition of the transaction, and returns the offset after the last record. */
+  /** Writes to a partition of the transaction, and returns the offset of the first record. */
   async send(
     target: TopicPartition,
     records: readonly StoredRecord[],
@@ -119,6 +146,7 @@ export class TransactionalProducer {
     const name = `${target.topic}-${target.partition}`;
     const position = this.#positions.get(name) ?? { sequence: 0, offset: 0n };
     this.#positions.set(name, position);
+    let firstOffset: bigint | undefined;
     for (const batch of splitIntoBatches(records, messageBytesMax)) {
       // A retry has the same sequence number, so the broker does not append the batch twice.
       const identity = { transactionalId, ...this.#identity, baseSequence: position.sequence };
@@ -129,12 +157,13 @@ export class TransactionalProducer {
       );
       if (offset < position.offset) {
         const text = `Cannot write to ${name}: the partition has lost records, because it was truncated or its topic was created again.`;
-        throw new StoreError('failed', text);
+        throw new ProducerStateError('failed', text);
       }
+      firstOffset ??= offset;
       position.sequence = (position.sequence + batch.length) % SEQUENCE_MODULUS;
       position.offset = offset + BigInt(batch.length);
     }
-    return position.offset;
+    return firstOffset ?? position.offset;
   }
 
   commit(): Promise<void> {

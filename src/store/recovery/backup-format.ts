@@ -1,7 +1,7 @@
 /**
  * A backup is a signature, the entries, an end marker and the SHA-256 of all preceding bytes. An
  * entry is a key length and a value length (both uint32), the key and the value. The end marker is
- * an entry with an empty key.
+ * an entry with an empty key. If it has a value, the backup has failed and the value is the reason.
  */
 
 import { createHash } from 'node:crypto';
@@ -28,6 +28,20 @@ export async function* encodeBackup(
   }
   const endMarker = Buffer.alloc(LENGTHS_BYTES);
   yield Buffer.concat([endMarker, hash.update(endMarker).digest()]);
+}
+
+/** Ends a failing backup with its reason. The status of its HTTP response has already been sent. */
+export async function* withFailureMarker(backup: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let hasStarted = false;
+  try {
+    for await (const bytes of backup) {
+      hasStarted = true;
+      yield bytes;
+    }
+  } catch (error) {
+    if (!hasStarted || !(error instanceof StoreError)) throw error;
+    yield Buffer.concat(encodeEntry([Buffer.alloc(0), Buffer.from(error.message)]));
+  }
 }
 
 function encodeEntry([key, value]: Entry): Buffer[] {
@@ -63,11 +77,15 @@ export async function* readBackup(path: string): AsyncGenerator<Entry> {
     for (;;) {
       const lengths = await take(LENGTHS_BYTES);
       const keyLength = lengths.readUInt32BE();
-      if (keyLength === 0) break;
       const size = keyLength + lengths.readUInt32BE(4);
+      if (size === 0) break;
       if (size > ENTRY_BYTES_MAX)
         throw invalid(`an entry has ${size} bytes, but the limit is ${ENTRY_BYTES_MAX}`);
       const entry = await take(size);
+      if (keyLength === 0)
+        throw invalid(
+          `the server could not finish it: ${entry.toString().replace(/\p{C}/gu, ' ')}`,
+        );
       yield [entry.subarray(0, keyLength), entry.subarray(keyLength)];
     }
     const digest = hash.copy().digest();

@@ -176,7 +176,13 @@ describe('importStore', () => {
     withExport(async (folder, kafka) => {
       const instance = new KafkaInstance(kafka);
       interceptFinalCommit(instance, () => {
-        kafka.partition(STATE_TOPIC, 1).put(encodeRecord(epochRecord('g', 1)).key, null);
+        kafka
+          .partition(STATE_TOPIC, 1)
+          .commit(
+            encodeRecord(epochRecord('g', 1)).key,
+            null,
+            kafka.transactions.get('headgate-import')?.producerId,
+          );
       });
       expect(await importError(instance, folder)).to.include('failed verification: shard 1');
       await (await openFolder(folder)).close();

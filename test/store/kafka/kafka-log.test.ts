@@ -26,7 +26,7 @@ describe('KafkaLog', () => {
   const createSmallTopic = () =>
     kafka.createTopic(STATE_TOPIC, 2, { 'cleanup.policy': 'compact', 'max.message.bytes': '2000' });
   const writeNewerClaim = () =>
-    kafka.partition(STATE_TOPIC, 1).put(CLAIM_KEY, toJson({ format: 2 }));
+    kafka.partition(STATE_TOPIC, 1).commit(CLAIM_KEY, toJson({ format: 2 }));
 
   for (const step of ['AddPartitionsToTxn', 'Produce', 'EndTxn'] as const) {
     it(`fences an owner that is replaced before its ${step}, and hides its write`, async () => {
@@ -87,7 +87,7 @@ describe('KafkaLog', () => {
       Promise.reject(new UpstreamError('unreachable', 'Refused')),
     );
     await recordLog.append(epoch(1));
-    expect(partition.endOffset - before, 'one record and one marker').to.equal(2n);
+    expect(partition.endOffset - before, 'the claim, one record and one marker').to.equal(3n);
   });
 
   it('gives up the shard if a commit is in doubt, and finds the outcome when it loads again', async () => {
@@ -191,7 +191,7 @@ describe('KafkaLog', () => {
   it('commits nothing to a state topic that was created again', async () => {
     const { recordLog } = await open(1);
     createSmallTopic();
-    expect(String(await rejectionOf(recordLog.append(epoch(1))))).to.include('has lost records');
+    expect(String(await rejectionOf(recordLog.append(epoch(1))))).to.include('created again');
     expect(String(await rejectionOf(loadRecords(recordLog, 1)))).to.include('Restart the instance');
     expect(await takeOver()).to.deep.equal([]);
   });

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { BuiltInStore } from '../../../src/description/built-in-store.ts';
-import { CLAIM_KEY, decodeClaim, decodeJournalValue } from '../../../src/store/kafka/format.ts';
+import { CLAIM_KEY, decodeClaim, decodeJournalRecord } from '../../../src/store/kafka/format.ts';
 import { toJson } from '../../../src/store/layout.ts';
 import { StoreError } from '../../../src/store/store-error.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
@@ -25,6 +25,7 @@ describe('the Kafka store', () => {
   const open = (...shards: number[]) => new KafkaInstance(kafka).open(shards);
 
   it('creates its topics when several instances start together', async () => {
+    kafka.brokerCount = 3;
     const [first, second] = await Promise.all([open(0), open(1)]);
     expect(first.storeId).to.equal(second.storeId);
     expect(kafka.topics.get(STATE_TOPIC)?.configs).to.include({
@@ -44,10 +45,8 @@ describe('the Kafka store', () => {
   });
 
   describe('refuses to open, and changes nothing, with', () => {
-    const configure = (topic: string, name: string, value: string) => () =>
-      Object.assign(kafka.topics.get(topic)?.configs ?? {}, { [name]: value });
     const putClaim = (value: Buffer | null) => () =>
-      kafka.partition(STATE_TOPIC, 0).put(CLAIM_KEY, value);
+      kafka.partition(STATE_TOPIC, 0).commit(CLAIM_KEY, value);
     const cases: Record<
       string,
       { error: string; shardCount?: number; prepare?(instance: KafkaInstance): unknown }
@@ -61,23 +60,6 @@ describe('the Kafka store', () => {
         error: 'written with offsets.topic.num.partitions=2, not 1',
       },
       'a newer format': { prepare: putClaim(toJson({ format: 2 })), error: 'Upgrade Headgate' },
-      'records without a claim': { prepare: putClaim(null), error: 'not a Headgate store' },
-      'a deleting state topic': {
-        prepare: configure(STATE_TOPIC, 'cleanup.policy', 'compact,delete'),
-        error: 'Set cleanup.policy=compact',
-      },
-      'a compressing state topic': {
-        prepare: configure(STATE_TOPIC, 'compression.type', 'zstd'),
-        error: 'Set compression.type=producer',
-      },
-      'unclean elections': {
-        prepare: configure(STATE_TOPIC, 'unclean.leader.election.enable', 'true'),
-        error: 'Set unclean.leader.election.enable=false',
-      },
-      'a compacted journal': {
-        prepare: configure(JOURNAL_TOPIC, 'cleanup.policy', 'compact'),
-        error: 'Set cleanup.policy=delete',
-      },
       'a deleted state topic': {
         prepare: () => kafka.topics.delete(STATE_TOPIC),
         error: 'headgate-state has been deleted',
@@ -104,6 +86,18 @@ describe('the Kafka store', () => {
     }
   });
 
+  for (const [topic, name, value] of [
+    [STATE_TOPIC, 'cleanup.policy', 'compact,delete'],
+    [STATE_TOPIC, 'unclean.leader.election.enable', 'true'],
+    [JOURNAL_TOPIC, 'cleanup.policy', 'compact'],
+  ] as const) {
+    it(`refuses a new store whose topic ${topic} has ${name}=${value}`, async () => {
+      await open();
+      Object.assign(kafka.topics.get(topic)?.configs ?? {}, { [name]: value });
+      expect(String(await rejectionOf(open()))).to.include(`it has ${name}=${value}. Set ${name}=`);
+    });
+  }
+
   for (const [brokerCount, replicas, minInSync, warnings] of [
     [3, 1, 2, 1],
     [3, 3, 1, 1],
@@ -117,6 +111,7 @@ describe('the Kafka store', () => {
         'cleanup.policy': 'compact',
         'min.insync.replicas': String(minInSync),
       });
+      kafka.createTopic(JOURNAL_TOPIC, 2);
       expect((await open()).instance.log.texts('warn')).to.have.length(warnings);
     });
   }
@@ -125,7 +120,9 @@ describe('the Kafka store', () => {
     await open();
     const narrow = () => new KafkaInstance(kafka, 1).open([0]);
     expect(String(await rejectionOf(narrow()))).to.include('it has 2 partitions');
-    kafka.partition(STATE_TOPIC, 0).put(CLAIM_KEY, toJson({ format: 1, shards: 1, storeId: 's' }));
+    kafka
+      .partition(STATE_TOPIC, 0)
+      .commit(CLAIM_KEY, toJson({ format: 1, shards: 1, storeId: 's' }));
     expect((await narrow()).storeId).to.equal('s');
   });
 
@@ -187,7 +184,7 @@ describe('the Kafka store', () => {
     fc.assert(
       fc.property(fc.oneof(fc.json(), fc.string()), (text) => {
         expect(() => decodeClaim(Buffer.from(text), STATE_TOPIC, 2)).to.throw(StoreError);
-        expect(decodeJournalValue(Buffer.from(text))).to.deep.equal({});
+        expect(decodeJournalRecord(Buffer.from('g'), Buffer.from(text))).to.deep.equal({});
       }),
     ));
 });

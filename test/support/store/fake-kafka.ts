@@ -48,8 +48,8 @@ export class FakeKafka implements Brokers {
   /** If set, a commit is acknowledged but stays invisible until {@link writeMarkers} is called. */
   defersMarkers = false;
   fetchBytesMax = Number.MAX_SAFE_INTEGER;
-  /** These two numbers only appear in Metadata. */
   brokerCount = 1;
+  /** This number only appears in Metadata. */
   replicationFactor = 1;
   #lastId = 0;
 
@@ -122,7 +122,9 @@ export class FakeKafka implements Brokers {
     FindCoordinator: () => ({ nodeId: 1 }),
     DescribeGroups: ({ groups }) => ({ groups: groups.map((groupId) => ({ groupId })) }),
     CreateTopics: ({ topics }) => ({
-      topics: topics.map(({ name, numPartitions, configs }) => {
+      topics: topics.map(({ name, numPartitions, replicationFactor, configs }) => {
+        if (replicationFactor > this.brokerCount)
+          return { name, errorCode: ERROR_CODES.INVALID_REPLICATION_FACTOR };
         if (this.topics.has(name)) return { name, errorCode: ERROR_CODES.TOPIC_ALREADY_EXISTS };
         this.createTopic(
           name,
@@ -141,7 +143,7 @@ export class FakeKafka implements Brokers {
         ),
       })),
     }),
-    InitProducerId: ({ transactionalId }) => this.#initProducerId(transactionalId ?? ''),
+    InitProducerId: (body) => this.#initProducerId(body),
     AddPartitionsToTxn: (body) => ({
       resultsByTopicV3AndBelow: body.v3AndBelowTopics.map(({ name, partitions }) => ({
         name,
@@ -164,14 +166,14 @@ export class FakeKafka implements Brokers {
         })),
       })),
     }),
-    Fetch: ({ topics }) => ({
+    Fetch: ({ topics, isolationLevel }) => ({
       responses: topics.map(({ topic, partitions }) => ({
         topic,
         partitions: partitions.map(({ partition, fetchOffset, partitionMaxBytes }) => {
           const bytesMax = Math.min(partitionMaxBytes, this.fetchBytesMax);
           const fetched = this.topics
             .get(topic)
-            ?.partitions[partition]?.fetch(fetchOffset, bytesMax);
+            ?.partitions[partition]?.fetch(fetchOffset, bytesMax, isolationLevel === 1);
           return { partitionIndex: partition, ...(fetched ?? UNKNOWN_TOPIC) };
         }),
       })),
@@ -190,7 +192,12 @@ export class FakeKafka implements Brokers {
     }),
   };
 
-  #initProducerId(transactionalId: string): ResponseInput<'InitProducerId'> {
+  #initProducerId(body: RequestOf<'InitProducerId'>): ResponseInput<'InitProducerId'> {
+    const transactionalId = body.transactionalId ?? '';
+    const known = this.transactions.get(transactionalId);
+    const isCurrent = known?.producerId === body.producerId && known.epoch === body.producerEpoch;
+    if (known !== undefined && body.producerId >= 0n && !isCurrent)
+      return { errorCode: ERROR_CODES.PRODUCER_FENCED };
     const transaction = this.transactions.get(transactionalId) ?? {
       producerId: BigInt(++this.#lastId),
       epoch: -1,
@@ -233,7 +240,8 @@ export class FakeKafka implements Brokers {
   }: RequestOf<'EndTxn'>): number {
     const transaction = this.#find(transactionalId, producerId, producerEpoch);
     if (typeof transaction === 'number') return transaction;
-    if (transaction.state === 'empty') return ERROR_CODES.INVALID_TXN_STATE;
+    if (transaction.state === 'empty' || (transaction.state === 'committed' && !committed))
+      return ERROR_CODES.INVALID_TXN_STATE;
     if (committed && this.defersMarkers) transaction.state = 'committing';
     else complete(transaction, committed);
     return ERROR_CODES.NONE;

@@ -34,6 +34,25 @@ export class FakePartition {
       this.#append(batch);
   }
 
+  /** Commits a record in a transaction of its own. */
+  commit(key: Buffer, value: Buffer | null, producerId = 1000n): void {
+    this.put(key, value, { producerId, producerEpoch: 0, transactional: true });
+    this.writeMarker(producerId, 0, true);
+  }
+
+  /** Deletes the batches before an offset, as retention or DeleteRecords does. */
+  deleteBefore(offset: bigint): void {
+    this.batches = this.batches.filter(({ baseOffset }) => baseOffset >= offset);
+    this.startOffset = offset;
+  }
+
+  /** Loses the batches from an offset on, as an unclean leader election does. */
+  truncate(offset: bigint): void {
+    this.batches = this.batches.filter(({ baseOffset }) => baseOffset < offset);
+    this.endOffset = offset;
+    this.#producers.clear();
+  }
+
   /** Like a broker, it knows only the epochs that it has seen in batches and markers. */
   produce(batch: RecordBatch): { errorCode?: number; baseOffset?: bigint } {
     const { producerId, producerEpoch, baseSequence } = batch;
@@ -64,8 +83,8 @@ export class FakePartition {
     this.put(Buffer.of(0, 0, 0, committed ? 1 : 0), Buffer.alloc(6), header);
   }
 
-  /** Serves a read_committed Fetch. Like a broker, it truncates the last batch at the size limit. */
-  fetch(offset: bigint, bytesMax: number) {
+  /** Serves a Fetch. Like a broker, it truncates the last batch at the size limit. */
+  fetch(offset: bigint, bytesMax: number, isReadCommitted = false) {
     const { lastStableOffset, startOffset, endOffset } = this;
     if (offset < startOffset || offset > endOffset)
       return { errorCode: ERROR_CODES.OFFSET_OUT_OF_RANGE };
@@ -73,7 +92,7 @@ export class FakePartition {
     let bytes = 0;
     for (const batch of this.batches) {
       if (batch.baseOffset + BigInt(batch.lastOffsetDelta) < offset) continue;
-      if (batch.baseOffset >= lastStableOffset || bytes >= bytesMax) break;
+      if ((isReadCommitted && batch.baseOffset >= lastStableOffset) || bytes >= bytesMax) break;
       const batchBytes = encodeRecordBatches([batch]);
       encoded.push(bytes === 0 ? batchBytes : batchBytes.subarray(0, bytesMax - bytes));
       bytes += batchBytes.length;
@@ -89,7 +108,7 @@ export class FakePartition {
 
   /**
    * Removes aborted and superseded records below the last stable offset. It keeps tombstones, as a
-   * broker does for `delete.retention.ms`, and empties the markers.
+   * broker does for `delete.retention.ms`, and the marker of each transaction that has records left.
    */
   compact(): void {
     const stable = this.batches.filter(({ baseOffset }) => baseOffset < this.lastStableOffset);
@@ -100,8 +119,15 @@ export class FakePartition {
         .map((record) => [record.key?.toString('hex'), record]),
     );
     const kept = new Set(latest.values());
+    const unmarked = new Set<bigint>();
     const cleaned = stable
-      .map((batch) => ({ ...batch, records: batch.records.filter((record) => kept.has(record)) }))
+      .map((batch) => {
+        if (batch.control)
+          return unmarked.delete(batch.producerId) ? batch : { ...batch, records: [] };
+        const records = batch.records.filter((record) => kept.has(record));
+        if (records.length > 0) unmarked.add(batch.producerId);
+        return { ...batch, records };
+      })
       .filter(({ records }, index) => records.length > 0 || index === stable.length - 1);
     this.batches = [...cleaned, ...this.batches.slice(stable.length)];
     this.#aborted = this.#aborted.filter(
