@@ -146,12 +146,10 @@ export class ShardSnapshot {
         signal,
       });
     } catch (error) {
-      // The next read starts afresh.
-      if (error instanceof TruncatedError) {
-        this.#pass = new Pass(this.#client, this.#shard);
-        this.#rereadOffset = undefined;
-      }
-      throw error;
+      if (!(error instanceof TruncatedError) || pass.reader.position === 0n) throw error;
+      this.#pass = new Pass(this.#client, this.#shard, pass.onlyProducerId);
+      this.#rereadOffset = undefined;
+      await this.read(goal, signal);
     }
   }
 

@@ -27,9 +27,12 @@ export class FakePartition {
     return [...this.#open.values()][0] ?? this.endOffset;
   }
 
-  /** Appends a record outside any transaction. */
+  /** Appends a record, by default outside any transaction. */
   put(key: Buffer, value: Buffer | null, header: Partial<RecordBatchInput> = {}): void {
     const records = [{ offset: 0n, timestamp: 0n, key, value, headers: [] }];
+    const { transactional, control, producerId = -1n } = header;
+    if (transactional && !control && !this.#open.has(producerId))
+      this.#open.set(producerId, this.endOffset);
     for (const batch of decodeRecordBatches(encodeRecordBatches([{ ...header, records }])))
       this.#append(batch);
   }

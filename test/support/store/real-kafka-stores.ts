@@ -27,6 +27,6 @@ export function realKafkaStores(commonSettings: () => Readonly<Record<string, st
     const client = new StoreClient({ brokers, clock: systemClock, name, shardCount });
     const store = await openKafkaStore(client, journal, log);
     closers.push(() => store.close());
-    return { ...store, client };
+    return { ...store, client, log };
   };
 }
