@@ -1,4 +1,5 @@
 import { Readable } from 'node:stream';
+import { withFailureMarker } from '../store/recovery/backup-format.ts';
 import { StoreError } from '../store/store-error.ts';
 import { HttpError } from './http-error.ts';
 
@@ -14,11 +15,16 @@ const running = new WeakSet<BackupSource>();
  * Starts a backup. It waits for the first chunk, so that a damaged store gets an error response.
  * The caller must consume or destroy the stream.
  */
-export async function openBackupStream(source: BackupSource | undefined): Promise<Readable> {
+export async function openBackupStream(
+  source: BackupSource | undefined,
+  reportsFailure = false,
+): Promise<Readable> {
   if (source === undefined) throw new HttpError(409, 'Cannot back up a server with store=memory');
   if (running.has(source)) throw new HttpError(429, 'Another backup is running; try again later');
   running.add(source);
-  const stream = Readable.from(source(), { objectMode: false });
+  const stream = Readable.from(reportsFailure ? withFailureMarker(source()) : source(), {
+    objectMode: false,
+  });
   stream.once('close', () => running.delete(source));
   await new Promise((resolve, reject) => {
     stream.once('readable', resolve).once('error', (cause) => {

@@ -161,6 +161,9 @@ const routes: readonly Route[] = [
   {
     path: ['store', 'backup'],
     description: 'consistent backup of the store',
+    query: {
+      errors: 'With "inline", a failing backup ends with its reason instead of being cut off',
+    },
     produces: ['application/octet-stream'],
     errors: { 409: 'The store is in memory', 429: 'Another backup is running' },
     handle: handleBackup,
@@ -203,11 +206,14 @@ async function handleMetrics(_: RouteRequest, { metrics }: AdminSources): Promis
   return { status: 200, contentType: metrics.contentType, body: await metrics.text() };
 }
 
-async function handleBackup(_: RouteRequest, { backup }: AdminSources): Promise<HttpResponse> {
+async function handleBackup(
+  { query }: RouteRequest,
+  { backup }: AdminSources,
+): Promise<HttpResponse> {
   return {
     status: 200,
     contentType: 'application/octet-stream',
-    body: await openBackupStream(backup),
+    body: await openBackupStream(backup, query.get('errors') === 'inline'),
   };
 }
 

@@ -189,6 +189,7 @@ async function start(
   metrics.watchStore({
     folder: config.store.kind === 'level' ? config.store.dataDir : undefined,
     journal: storage.journal,
+    health: storage.health,
   });
   mode.registerMetrics(metrics);
 

@@ -133,13 +133,16 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
       const group = this.#groups.view(groupId)?.group;
       if (group === undefined || !mayHaveDescription(group)) return removeGroup();
     }
-    return this.#exclusively(groupId, () => this.#delete(groupId, removeGroup)).catch(
-      (error: unknown) => {
+    const result = await this.#exclusively(groupId, () => this.#delete(groupId, removeGroup)).catch(
+      (error: unknown): ErrorName => {
         if (error instanceof ApiError) return error.error;
         this.#options.log.error({ err: error, groupId }, 'Cannot delete a topology description');
         return 'GROUP_DELETION_FAILED';
       },
     );
+    // The built-in store fails when the group's shard unloads, and the next owner can serve a retry.
+    const hasUnloaded = this.#groups.view(groupId) === undefined;
+    return result === 'GROUP_DELETION_FAILED' && hasUnloaded ? 'NOT_COORDINATOR' : result;
   }
 
   /** Deletes the description of a deleted group, unless the group has been recreated. */

@@ -11,7 +11,10 @@ export type OverrideChange = {
   readonly validate: (proposed: ReadonlyMap<string, string>) => Outcome | undefined;
 };
 
-/** Validates and stores a change. A storage failure is returned as UNKNOWN_SERVER_ERROR. */
+/**
+ * Validates and stores a change. A storage failure is returned as NOT_COORDINATOR if the store is
+ * closing or its shard is moving, and otherwise as UNKNOWN_SERVER_ERROR.
+ */
 export async function alterOverrides(
   overrides: OverrideStore,
   { kind, name, changes, validateOnly, validate }: OverrideChange,
@@ -20,7 +23,8 @@ export async function alterOverrides(
     const rejection = await overrides.alter(kind, name, changes, { validate, validateOnly });
     return rejection ?? { error: 'NONE', message: null };
   } catch (error) {
-    const reason = errorMessage(error);
-    return { error: 'UNKNOWN_SERVER_ERROR', message: `Cannot store configs: ${reason}` };
+    const isRetriable = ['closed', 'busy'].includes(Object(error).fault);
+    const message = `Cannot store configs: ${errorMessage(error)}`;
+    return { error: isRetriable ? 'NOT_COORDINATOR' : 'UNKNOWN_SERVER_ERROR', message };
   }
 }

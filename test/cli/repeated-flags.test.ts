@@ -70,6 +70,7 @@ describe('repeated options', () => {
       'serve --set',
       'store export --set',
       'store import --set',
+      'store repair --set',
       'store salvage --set',
       'topics create --config',
     ]);

@@ -1,6 +1,7 @@
 import { gunzipSync } from 'node:zlib';
 import { expect } from 'chai';
 import { BuiltInStore } from '../../src/description/built-in-store.ts';
+import { crc32c } from '../../src/wire/crc32c.ts';
 import { FakeKafka } from '../support/store/fake-kafka.ts';
 import { batchOf, epochRecord } from '../support/store/group-records.ts';
 import {
@@ -27,8 +28,10 @@ describe('format 1 of the Kafka store', () => {
     const kafka = new FakeKafka();
     kafka.createTopic(STATE_TOPIC, 2, { 'cleanup.policy': 'compact' });
     kafka.createTopic(JOURNAL_TOPIC, 2);
-    for (const { topic, partition, key, value } of recorded)
-      kafka.partition(topic, partition).put(bytes(key), bytes(value));
+    for (const { topic, partition, key, value } of recorded) {
+      const write = topic === STATE_TOPIC ? 'commit' : 'put';
+      kafka.partition(topic, partition)[write](bytes(key), bytes(value));
+    }
     const { recordLog, keyValues, journal, instance } = await new KafkaInstance(kafka).open();
     expect(await loadRecords(recordLog, 1)).to.deep.equal([epochRecord('g', 7)]);
     expect([...keyValues.overrides.of('broker', '')]).to.deep.equal([['setting', '1']]);
@@ -58,7 +61,17 @@ describe('format 1 of the Kafka store', () => {
       store.journal.write(journalEntry('g', epoch));
       await store.journal.read('g', { limit: 1 });
     }
-    expect([...rowsOf(kafka)].map(decompress)).to.deep.equal(recorded.map(decompress));
+    // The first release of this format wrote a claim only once, and without a checksum.
+    const isClaim = ({ key }: Row) => key === '7530';
+    const claims = [...rowsOf(kafka)].filter(isClaim).map(({ value }) => String(bytes(value)));
+    expect(claims.at(-1)).to.equal(
+      '{"format":1,"shards":2,"storeId":"kafka:headgate","records":3,"checksum":'.concat(
+        String(checksumOf(kafka, 1)),
+        '}',
+      ),
+    );
+    const others = (rows: Row[]) => rows.filter((row) => !isClaim(row)).map(decompress);
+    expect(others([...rowsOf(kafka)])).to.deep.equal(others(recorded));
     expect([...kafka.transactions.keys()]).to.have.members([
       'headgate-shard-0',
       'headgate-shard-1',
@@ -81,6 +94,15 @@ function* rowsOf(kafka: FakeKafka): Generator<Row> {
       }
     }
   }
+}
+
+/** Follows docs/kafka-store.md, for a partition in which no key has been written twice. */
+function checksumOf(kafka: FakeKafka, shard: number): number {
+  const length = (hex: string) => (hex.length / 2).toString(16).padStart(8, '0');
+  return [...rowsOf(kafka)]
+    .filter((row) => row.topic === STATE_TOPIC && row.partition === shard && row.key !== '7530')
+    .map(({ key, value }) => crc32c(bytes(length(key) + length(value) + key + value)))
+    .reduce((sum, crc) => (sum + crc) % 2 ** 32);
 }
 
 /** The compressed bytes depend on the version of zlib. */

@@ -105,6 +105,10 @@ export class ConfigHandlers {
       const body = decodeBody(name, request);
       if (!hasLocalPart(body)) return forwarder.forward(request);
       const response = await respond(request, body);
+      // Clients of the config APIs retry only after a disconnection.
+      const { responses } = response as { responses?: readonly AlterResult[] };
+      if (responses?.some(({ errorCode }) => errorCode === ERROR_CODES.NOT_COORDINATOR))
+        return 'close';
       const throttleTimeMs = forwarder.throttleTimeMs(request);
       return encodeResponseFrame(name, apiVersion, correlationId, { ...response, throttleTimeMs });
     };
