@@ -192,9 +192,12 @@ describe('an exactly-once application during ordinary cluster events', function 
   function step(name: (typeof STEPS)[number], title: string, run: () => Promise<void>): void {
     if (!SELECTED.includes(name)) return;
     it(`${name}: ${title}`, async () => {
+      const startMs = performance.now();
       await run();
       await writeState();
       await workload.catchUp();
+      const pauseMs = Math.round(workload.longestPauseMs(startMs));
+      console.log(`      ${name}: the longest pause in the output was ${pauseMs} ms`);
       await watch.clears(BROKER_PROBLEM);
       expect(watch.takeUnready(), 'failed health checks').to.deep.equal([]);
       expect(await watch.read(REMOVALS)).to.deep.equal([0, 0]);
