@@ -1,69 +1,77 @@
 import { expect } from 'chai';
-import type { Lease } from '../../src/ha/ownership/lease.ts';
-import { DURABLE_STEPS } from '../support/ha-simulation/faults.ts';
-import type { Violation } from '../support/ha-simulation/invariants.ts';
-import { randomRun } from '../support/ha-simulation/random-run.ts';
-import type { Mutation } from '../support/ha-simulation/world.ts';
+import { DURABLE_STEPS, INSTANCE_FAULTS, PEER_FAULTS } from '../support/ha-simulation/faults.ts';
+import { MUTANTS } from '../support/ha-simulation/mutants.ts';
+import { randomRun, type Scenario } from '../support/ha-simulation/random-run.ts';
 import { isReplay, seeds } from '../support/seeds.ts';
 
-const SEED_COUNT = 100;
-/** About one seed in fifty exposes the rarest mutant, and the search stops at the first. */
-const MUTANT_SEEDS_MAX = 1_000;
-const HOUR_MS = 3_600_000;
+/** The search stops at the first seed that exposes the mutant. */
+const MUTANT_SEEDS_MAX = 500;
 
-const MUTANTS: readonly { fence: string; violation: Violation; mutate: Mutation }[] = [
+/** Each scenario's seeds must reach these steps between them. */
+const SCENARIOS: readonly { scenario: Scenario; seedCount: number; steps: readonly string[] }[] = [
   {
-    fence: 'the producer epoch',
-    violation: 'lost change',
-    mutate({ id, storeClient }) {
-      Object.assign(storeClient.names, { shardTransaction: (shard: number) => `${id}-${shard}` });
-    },
+    scenario: 'instances',
+    seedCount: 70,
+    steps: [
+      ...Object.keys(INSTANCE_FAULTS),
+      ...DURABLE_STEPS.map((step) => `crash after ${step}`),
+      'transaction committed',
+      'transaction committed late',
+      'transaction aborted',
+      'transaction timed out',
+      'fetch during a transaction',
+    ],
   },
   {
-    fence: 'the lease',
-    violation: 'two task owners',
-    mutate({ ownership }) {
-      const lease = ownership.lease as Lease;
-      const extendTo = lease.extendTo.bind(lease);
-      lease.extendTo = (endMs) => extendTo(endMs + HOUR_MS);
-    },
+    scenario: 'relay',
+    seedCount: 40,
+    steps: [
+      ...Object.keys(PEER_FAULTS),
+      'freeze after relayed OffsetCommit',
+      'freeze after relayed TxnOffsetCommit',
+      'request relayed',
+      'request lost',
+      'request unavailable',
+    ],
   },
   {
-    fence: 'placeholder confirmation',
-    violation: 'stale commit',
-    mutate({ groups }) {
-      groups.confirm = async () => {};
-    },
-  },
-  {
-    fence: 'a new identity after a commit in doubt',
-    violation: 'stale commit',
-    mutate({ placeholders }) {
-      placeholders.replaceIdentity = () => {};
-    },
+    scenario: 'migration',
+    seedCount: 60,
+    steps: [
+      'takeover completed',
+      'hand_back completed',
+      'load in phase TakingOver',
+      'load in phase HandingBack',
+      'crash after TakingOver',
+      'crash after HandingBack',
+    ],
   },
 ];
 
 describe('several instances under random faults', () => {
-  it('never share a task, lose an acknowledged change or accept a stale commit, and recover', async () => {
-    const injected = new Set<string | undefined>();
-    for (const seed of seeds(SEED_COUNT)) {
-      const { violations, faults } = await randomRun('instances', seed);
-      expect([...violations], [`TEST_SEED=${seed}`, ...faults].join('\n')).to.deep.equal([]);
-      for (const fault of faults) injected.add(fault.split(':')[0]);
-    }
-    if (!isReplay)
-      expect([...injected]).to.include.members(DURABLE_STEPS.map((step) => `crash after ${step}`));
-  });
+  for (const { scenario, seedCount, steps } of SCENARIOS) {
+    it(`keep their guarantees and recover in the scenario "${scenario}"`, async () => {
+      const reached = new Set<string>();
+      for (const seed of seeds(seedCount)) {
+        const run = await randomRun({ scenario }, seed);
+        expect([...run.violations], [`TEST_SEED=${seed}`, ...run.faults].join('\n')).to.deep.equal(
+          [],
+        );
+        for (const step of run.steps) reached.add(step);
+      }
+      if (!isReplay) expect(steps.filter((step) => !reached.has(step))).to.deep.equal([]);
+    });
+  }
 
   it('behave identically for the same seed', async () => {
-    expect(await randomRun('migration', 1)).to.deep.equal(await randomRun('migration', 1));
+    const run = () => randomRun({ scenario: 'migration' }, 1);
+    expect(await run()).to.deep.equal(await run());
   });
 
-  for (const { fence, violation, mutate } of isReplay ? [] : MUTANTS) {
-    it(`report "${violation}" without ${fence}`, async () => {
+  for (const mutant of isReplay ? [] : MUTANTS) {
+    it(`report "${mutant.violation}" without ${mutant.protection}`, async () => {
       for (const seed of seeds(MUTANT_SEEDS_MAX)) {
-        if ((await randomRun('instances', seed, mutate)).violations.has(violation)) return;
+        if ((await randomRun(mutant, seed)).violations.has(mutant.violation)) return;
       }
       expect.fail('No seed found the violation');
     });

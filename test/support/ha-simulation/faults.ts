@@ -31,15 +31,16 @@ export const INSTANCE_FAULTS: Faults = {
     // If the whole machine has failed, its peers notice only the silence.
     if (world.random.below(2) === 0) world.peerNetwork.closeSockets(instance);
   },
-  stop: (_world, instance) => instance.stop(),
+  stop: (_world, instance, durationMs) => instance.stop(durationMs),
   pause: (_world, instance, durationMs) => instance.process.pause(durationMs),
   'partition from Kafka': (world, instance, durationMs) =>
     intercept(world, instance, durationMs, () => LOST),
   'partition from the instance group': cutOffFromInstanceGroup,
   /** A virtual machine is suspended with an instance and a client, and its network recovers late. */
   suspension(world, instance, durationMs) {
-    const thread = world.threads.find(({ owner, tasks }) => owner === instance && tasks.size > 0);
-    thread?.committer.client.connect(instance);
+    const thread = world.threads.find(
+      ({ committer, tasks }) => committer.client.instance === instance && tasks.size > 0,
+    );
     instance.process.pause(durationMs, { stopsClock: true });
     thread?.process.pause(durationMs, { stopsClock: true });
     cutOffFromInstanceGroup(world, instance, durationMs + INSTANCE_SESSION_MS);

@@ -44,6 +44,7 @@ export function gatewayHandlers(instance: SimulatedInstance): ReadonlyMap<number
     coordinator: () => harness.router,
     topics: TOPICS as UpstreamTopics,
     clock: instance.process,
+    upstream: instance.link,
     forwarder,
     placeholders,
     migrations,

@@ -13,7 +13,20 @@ import { type Mutation, World } from './world.ts';
 
 /** What a run concentrates on. Every run relays requests, and half of the groups use transactions. */
 export type Scenario = 'instances' | 'relay' | 'migration';
+export type Plan = {
+  readonly scenario: Scenario;
+  readonly mutate?: Mutation;
+  /** Replaces the random choice of each round's fault. */
+  readonly fault?: string;
+};
 export type RunResult = Awaited<ReturnType<RandomRun['run']>>;
+
+/** One of the faults strikes at one of the steps, after `skipped` of them have passed. */
+type Target = {
+  readonly faults: readonly string[];
+  readonly steps: readonly string[];
+  readonly skipped: number;
+};
 
 const INSTANCE_COUNT = 3;
 const ROUNDS = 4;
@@ -23,21 +36,17 @@ const RECOVERY_MS_MAX = 120_000;
 const COMMIT_STEPS = ['OffsetCommit', 'TxnOffsetCommit'];
 /** The only errors that an instance is expected to log. */
 const STORE_OUTAGE = /^(Failed to load shard|Timed out writing records)/;
-const ALL_FAULTS = { ...INSTANCE_FAULTS, ...PEER_FAULTS };
+const ALL_FAULTS: Faults = { ...INSTANCE_FAULTS, ...PEER_FAULTS };
 
 /** Runs rounds of faults and membership changes, and then waits for the groups to recover. */
-export async function randomRun(
-  scenario: Scenario,
-  seed: number,
-  mutate?: Mutation,
-): Promise<RunResult> {
-  const world = new World(seed, mutate);
+export async function randomRun(plan: Plan, seed: number): Promise<RunResult> {
+  const world = new World(seed, plan.mutate);
   // The ids that the gateway generates for classic members affect the order of assignment.
   const { randomUUID } = crypto;
   Object.assign(crypto, { randomUUID: () => world.nextUuid() });
   syncBuiltinESMExports();
   try {
-    return await new RandomRun(world, scenario).run();
+    return await new RandomRun(world, plan).run();
   } finally {
     Object.assign(crypto, { randomUUID });
     syncBuiltinESMExports();
@@ -47,10 +56,12 @@ export async function randomRun(
 class RandomRun {
   readonly #world: World;
   readonly #scenario: Scenario;
+  readonly #fault: string | undefined;
   readonly #applications: readonly Application[];
   readonly #faults: string[] = [];
 
-  constructor(world: World, scenario: Scenario) {
+  constructor(world: World, { scenario, fault }: Plan) {
+    this.#fault = fault;
     this.#world = world;
     this.#scenario = scenario;
     // In a migration, one group starts with each protocol.
@@ -114,7 +125,7 @@ class RandomRun {
     const world = this.#world;
     const { random } = world;
     const { faults, steps, skipped } = this.#chooseTarget();
-    const [name, fault] = world.pick(Object.entries(faults)) ?? [];
+    const name = this.#fault ?? world.pick(faults) ?? '';
     let remaining = skipped;
     world.onStep = (step, instance) => {
       if (!steps.includes(step) || remaining-- !== 0) return;
@@ -122,28 +133,35 @@ class RandomRun {
       this.#faults.push(
         `${name} after ${step}: ${instance.id} at ${world.time.nowMs} ms for ${durationMs} ms`,
       );
-      world.steps.add(`${name} after ${step}`).add(`${name}`);
-      fault?.(world, instance, durationMs);
+      world.steps.add(`${name} after ${step}`).add(name);
+      ALL_FAULTS[name]?.(world, instance, durationMs);
     };
   }
 
-  #chooseTarget(): { faults: Faults; steps: readonly unknown[]; skipped: number } {
+  #chooseTarget(): Target {
     const world = this.#world;
-    const isFavoured = world.random.below(this.#scenario === 'instances' ? 2 : 4) > 0;
-    if (this.#scenario === 'instances' || !isFavoured) {
-      // Commits are favoured, because they select an instance that is serving a running application.
-      const steps = isFavoured ? COMMIT_STEPS : [world.pick(DURABLE_STEPS)];
-      const faults = this.#scenario === 'instances' ? INSTANCE_FAULTS : ALL_FAULTS;
-      return { faults, steps, skipped: 0 };
+    const { random } = world;
+    const instanceFaults = Object.keys(INSTANCE_FAULTS);
+    const peerFaults = Object.keys(PEER_FAULTS);
+    if (random.below(this.#scenario === 'instances' ? 2 : 5) === 0) {
+      const faults = random.below(2) === 0 ? ['crash'] : Object.keys(ALL_FAULTS);
+      return { faults, steps: [world.pick(DURABLE_STEPS) ?? ''], skipped: 0 };
     }
-    if (this.#scenario === 'relay')
-      return {
-        faults: PEER_FAULTS,
-        steps: COMMIT_STEPS.map((api) => `relayed ${api}`),
-        skipped: 0,
-      };
-    const faults = world.random.below(3) === 0 ? PEER_FAULTS : INSTANCE_FAULTS;
-    return { faults, steps: ['TakingOver', 'HandingBack'], skipped: world.random.below(24) };
+    switch (this.#scenario) {
+      // A commit selects an instance that is serving a running application.
+      case 'instances':
+        return { faults: instanceFaults, steps: COMMIT_STEPS, skipped: 0 };
+      case 'relay':
+        return {
+          faults: peerFaults,
+          steps: COMMIT_STEPS.map((api) => `relayed ${api}`),
+          skipped: 0,
+        };
+      case 'migration': {
+        const faults = random.below(3) === 0 ? peerFaults : instanceFaults;
+        return { faults, steps: ['TakingOver', 'HandingBack'], skipped: random.below(24) };
+      }
+    }
   }
 
   async #recover(): Promise<void> {
@@ -197,6 +215,7 @@ class RandomRun {
       for (const [outcome, count] of Object.entries(relay.counts))
         if (count > 0) world.reached(`request ${outcome}`);
       for (const { level, text, fields } of log.lines) {
+        if (text.includes('gets no shards')) world.reached('instance excluded');
         if (level === 'error' && !STORE_OUTAGE.test(text))
           world.invariants.report('fatal error', `${id}: ${text} (${Object.values(fields)})`);
       }

@@ -73,11 +73,6 @@ export class SimulatedClient {
     return this.#connection?.instance;
   }
 
-  connect(instance: SimulatedInstance | undefined): void {
-    this.disconnect();
-    this.#connection = instance && new Connection(this.#world.nextNumber(), instance);
-  }
-
   /** The instance still handles a request that it has received. */
   disconnect(): void {
     const connection = this.#connection;
@@ -91,7 +86,10 @@ export class SimulatedClient {
     body: RequestInput<N>,
   ): Promise<ResponseOf<N> | undefined> {
     const world = this.#world;
-    if (this.#connection?.isClosed !== false) this.connect(world.route(this.#groupId));
+    if (this.#connection?.isClosed !== false) {
+      const instance = world.route(this.#groupId);
+      this.#connection = instance && new Connection(world.nextNumber(), instance);
+    }
     const connection = this.#connection;
     if (connection === undefined) return undefined;
     const header = { correlationId: ++this.requestId, clientId: this.#clientId };

@@ -67,7 +67,12 @@ export class SimulatedInstance {
       request: (_destination, name, body) => this.link.request(name, body),
     };
     this.storeClient = new StoreClient({ ...shared, brokers, name: 'headgate' });
-    const stateLog = new KafkaLog(this.storeClient, STORE_ID, new ShardedKeyValues(SHARD_COUNT));
+    const stateLog = new KafkaLog(
+      this.storeClient,
+      STORE_ID,
+      new ShardedKeyValues(SHARD_COUNT),
+      this.log,
+    );
     const shards = () => this.harness.shards;
     this.ownership = new ShardOwnership({
       ...shared,
@@ -76,6 +81,10 @@ export class SimulatedInstance {
       sessionTimeoutMs: INSTANCE_SESSION_MS,
       heartbeatIntervalMs: INSTANCE_HEARTBEAT_MS,
       shards,
+      readAhead: (shard, signal) => {
+        world.reached('read ahead');
+        return stateLog.readAhead(shard, signal);
+      },
     });
     this.groups = groupOwnership(stateLog, shards);
     this.placeholders = new Placeholders({
@@ -125,19 +134,21 @@ export class SimulatedInstance {
   start(settingsDigest = ''): Promise<void> {
     const address = { host: this.id, port: 0 };
     this.#sweepPeriodically();
-    return this.ownership.start({ peer: address, advertised: address, settingsDigest });
+    const description = { peer: address, advertised: address, settingsDigest };
+    return this.ownership.start(description, this.relay.peerAccess);
   }
 
   kill(): void {
     this.process.isAlive = false;
   }
 
-  stop(): void {
+  /** @param waitMs How long the successors may take to read the shards ahead. */
+  stop(waitMs = 0): void {
     const exit = () => {
       this.kill();
       this.#world.peerNetwork.closeSockets(this);
     };
-    this.process.soon(() => void this.relay.leave().then(exit));
+    this.process.soon(() => void this.relay.leave(waitMs).then(exit));
   }
 
   servedShards(): number[] {

@@ -34,6 +34,7 @@ export class SimulatedKafka {
 
   constructor(world: World) {
     this.log.createTopic('headgate-state', SHARD_COUNT, { 'cleanup.policy': 'compact' });
+    this.log.createTopic('headgate-journal', SHARD_COUNT, {});
     this.coordinator = new ClassicCoordinator(world.time);
     this.offsets = new CommittedOffsets(world);
     this.handlers = {

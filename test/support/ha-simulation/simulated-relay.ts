@@ -1,4 +1,5 @@
 import { routes } from '../../../src/gateway/routing.ts';
+import type { PeerAccess } from '../../../src/ha/ownership/shard-ownership.ts';
 import { PeerChannel, type PeerHandlers } from '../../../src/ha/peer/peer-channel.ts';
 import { PeerError } from '../../../src/ha/peer/peer-error.ts';
 import { DRAIN_MS, Peers } from '../../../src/ha/peer/peers.ts';
@@ -22,6 +23,13 @@ export class SimulatedRelay {
   readonly owners: ShardOwners;
   /** Serves the instance's own clients. */
   readonly dispatch: Dispatch;
+  readonly peerAccess: PeerAccess = {
+    secrets: () => ['secret'],
+    isConnected: (id) => this.peers.channel(id) !== undefined,
+    identify: async () => 'current',
+    check: async () => undefined,
+    isIsolated: false,
+  };
   silenceMaxMs = INSTANCE_SESSION_MS;
   readonly #world: World;
   readonly #instance: SimulatedInstance;
@@ -57,7 +65,8 @@ export class SimulatedRelay {
   }
 
   /** Hands the shards over, and then drains the channels. */
-  async leave(): Promise<void> {
+  async leave(waitMs: number): Promise<void> {
+    if (waitMs > 0) await this.#instance.ownership.prepareHandover(waitMs);
     this.owners.stopWaiting();
     await this.#instance.ownership.handOver();
     this.#isListening = false;

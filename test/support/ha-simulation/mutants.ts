@@ -1,0 +1,152 @@
+import type { Lease } from '../../../src/ha/ownership/lease.ts';
+import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
+import type { Violation } from './invariants.ts';
+import type { Plan } from './random-run.ts';
+
+/** A run without one protection. A mutant that only one fault exposes names that fault. */
+export type Mutant = Plan & { readonly protection: string; readonly violation: Violation };
+
+const HOUR_MS = 3_600_000;
+
+export const MUTANTS: readonly Mutant[] = [
+  {
+    protection: 'the producer epoch',
+    violation: 'lost change',
+    scenario: 'instances',
+    mutate({ id, storeClient }) {
+      Object.assign(storeClient.names, { shardTransaction: (shard: number) => `${id}-${shard}` });
+    },
+  },
+  {
+    protection: 'the lease',
+    violation: 'two shard owners',
+    scenario: 'instances',
+    mutate({ ownership }) {
+      const lease = ownership.lease as Lease;
+      const extendTo = lease.extendTo.bind(lease);
+      lease.extendTo = (endMs) => extendTo(endMs + HOUR_MS);
+    },
+  },
+  {
+    protection: 'placeholder confirmation',
+    violation: 'stale commit',
+    scenario: 'instances',
+    fault: 'suspension',
+    mutate({ groups }) {
+      groups.confirm = async () => {};
+    },
+  },
+  {
+    protection: 'a new identity after a commit in doubt',
+    violation: 'stale commit',
+    scenario: 'instances',
+    fault: 'late commits',
+    mutate({ placeholders }) {
+      placeholders.replaceIdentity = () => {};
+    },
+  },
+  {
+    protection: 'the locks on partitions',
+    violation: 'lost commit',
+    scenario: 'instances',
+    fault: 'late commits',
+    mutate({ locks }) {
+      locks.run = (_groupId, _keys, work) => work();
+    },
+  },
+  {
+    protection: 'a fence for the commit of a frozen receiver',
+    violation: 'lost commit',
+    scenario: 'relay',
+    mutate({ forwarder }) {
+      const request = forwarder.request.bind(forwarder);
+      forwarder.request = (...args) =>
+        request(...args).catch((error: UpstreamError) => {
+          throw error.fault === 'lost' ? new UpstreamError('unreachable', error.message) : error;
+        });
+    },
+  },
+  {
+    protection: 'a limit on the silence of a peer',
+    violation: 'no recovery',
+    scenario: 'relay',
+    fault: 'forgotten peer connections',
+    mutate({ relay }) {
+      relay.silenceMaxMs = HOUR_MS;
+    },
+  },
+  {
+    protection: 'the validation of transactional commits',
+    violation: 'stale commit',
+    scenario: 'instances',
+    fault: 'paused member',
+    mutate({ harness: { router } }) {
+      const validate = router.validateCommit.bind(router);
+      const anonymous = { memberId: '', memberEpoch: -1, instanceId: null };
+      router.validateCommit = (commit) =>
+        validate(commit.transactional ? { ...commit, ...anonymous } : commit);
+    },
+  },
+  {
+    protection: 'stable offset fetches',
+    violation: 'stale commit',
+    scenario: 'instances',
+    mutate({ forwarder }) {
+      const request = forwarder.request.bind(forwarder);
+      forwarder.request = (incoming, name, body, version) =>
+        request(incoming, name, { ...body, requireStable: false }, version);
+    },
+  },
+  {
+    protection: 'the import of tasks in a takeover',
+    violation: 'two task owners',
+    scenario: 'migration',
+    mutate({ harness: { router } }) {
+      const begin = router.migration.beginTakeover.bind(router.migration);
+      router.migration.beginTakeover = (takeover) =>
+        begin({
+          ...takeover,
+          members: takeover.members.map((member) => ({
+            ...member,
+            subscription: { ...member.subscription, ownedPartitions: [] },
+            assignment: { ...member.assignment, assignedPartitions: [], activeTasks: [] },
+          })),
+        });
+    },
+  },
+  {
+    protection: 'the wait for all members in a hand-back',
+    violation: 'two task owners',
+    scenario: 'migration',
+    mutate({ migrations }) {
+      const handBackOf = migrations.handBackOf.bind(migrations);
+      migrations.handBackOf = (groupId) => {
+        const handBack = handBackOf(groupId);
+        for (const memberId of migrations.observer.members(groupId).keys())
+          handBack?.forget({ memberId, groupInstanceId: null });
+        return handBack;
+      };
+    },
+  },
+  {
+    protection: 'the resumption of a migration by the next owner',
+    violation: 'no recovery',
+    scenario: 'migration',
+    fault: 'crash',
+    mutate(instance) {
+      const { migrations } = instance;
+      const frozenAtLoad = new Set<string>();
+      const groupChanged = migrations.groupChanged.bind(migrations);
+      const shardLoaded = migrations.shardLoaded.bind(migrations);
+      migrations.shardLoaded = (shard, groupIds) => {
+        for (const groupId of groupIds)
+          if (instance.frozenPhase(groupId)) frozenAtLoad.add(groupId);
+        shardLoaded(shard, groupIds);
+      };
+      migrations.groupChanged = (groupId) => {
+        const isLoading = !instance.groups.isLoaded(groupId) || migrations.isUnloaded(groupId);
+        if (!isLoading && !frozenAtLoad.has(groupId)) groupChanged(groupId);
+      };
+    },
+  },
+];
