@@ -110,6 +110,7 @@ export class Admission {
 
   subscription(memberId: string, state: Omit<Subscription, 'instance'>): Buffer {
     this.observe();
+    this.#authenticator.joining();
     this.#sent = {
       ...state,
       instance: { ...this.#options.self, isAdmitted: this.isAdmitted },

@@ -42,9 +42,14 @@ export class MemberAuthenticator {
     this.#options = options;
   }
 
-  /** Whether a stranger has passed a handshake since the latest assignment. */
+  /** Whether a stranger has passed a handshake since this instance last joined. */
   get hasRecognizedStranger(): boolean {
     return this.#hasRecognizedStranger;
+  }
+
+  /** The next assignment takes account of every handshake so far. */
+  joining(): void {
+    this.#hasRecognizedStranger = false;
   }
 
   sign(document: Subscription | ShardMap, place: Place): Buffer {
@@ -70,7 +75,6 @@ export class MemberAuthenticator {
    * A legacy leader does not identify itself, so any legacy member counts.
    */
   async findAuthors(bytes: Buffer, map: ShardMap, place: Place): Promise<'proven' | string[]> {
-    this.#hasRecognizedStranger = false;
     if (isProven(bytes, this.#contextFor(place))) {
       const known = (map.unproven ?? []).filter(({ id }) => this.#legacyIds.has(id));
       this.#legacyIds = new Set([...(map.legacy ?? []), ...known.map(({ id }) => id)]);

@@ -170,6 +170,21 @@ describe('admission to the instance group', () => {
     });
   }
 
+  it('admits a legacy instance whose handshake ends during a rebalance', async () => {
+    const { ownership } = await rig.start('a');
+    rig.connects = () => true;
+    rig.identify = async ({ process }) => {
+      while (rig.group.state !== 'CompletingRebalance') await process.sleep(1);
+      while (rig.group.state === 'CompletingRebalance') await process.sleep(0.5);
+      return 'legacy';
+    };
+    void rig.intrude(json({ instance: describeInstance('legacy'), shards: [] }));
+    await rig.advance(SETTLE_MS);
+    expect(ownership.exclusions()).to.deep.equal([{ address: 'legacy:1', reason: 'unproven' }]);
+    await rig.start('b');
+    expect(ownership.instances().map(({ id }) => id)).to.deep.equal(['a', 'b', 'legacy']);
+  });
+
   describe('with a legacy leader', () => {
     const legacy = describeInstance('legacy');
     const lead = () =>
