@@ -263,7 +263,7 @@ function settingsOf({ bootstrap, upstreamConfig }: ClusterAccess): Record<string
   };
 }
 
-async function alterTopic(
+export async function alterTopic(
   { brokers }: StoreClient,
   topic: string,
   values: Readonly<Record<string, string>>,

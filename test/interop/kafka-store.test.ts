@@ -6,8 +6,10 @@ import {
   kafkaStoreCases,
   securedKafkaStoreCases,
 } from './kafka-store-cases.ts';
+import { slowKafkaStoreCases } from './kafka-store-slow-cases.ts';
 
-const OLDER_VERSIONS = process.env['TEST_EXTENDED'] === '1' ? ['3.9.2', '2.8.2'] : [];
+const IS_EXTENDED = process.env['TEST_EXTENDED'] === '1';
+const OLDER_VERSIONS = IS_EXTENDED ? ['3.9.2', '2.8.2'] : [];
 
 describe('the Kafka store', function () {
   this.timeout(180_000);
@@ -27,6 +29,8 @@ describe('the Kafka store', function () {
     after(() => cluster?.stop());
     securedKafkaStoreCases(() => cluster);
   });
+
+  if (IS_EXTENDED) slowKafkaStoreCases();
 
   for (const version of OLDER_VERSIONS) {
     describe(`on Kafka ${version}`, () => {
