@@ -124,7 +124,8 @@ function decodeBatch(reader: Reader): RecordBatch {
   const count = reader.i32();
   const block = reader.view(end - reader.offset);
   const records = decodeRecords(decompress(header.compression, block), count, header);
-  return { ...header, records };
+  // Copying the header with a spread takes longer than decoding a small batch.
+  return Object.assign(header, { records });
 }
 
 function compressionOf(attributes: number, reader: Reader): Compression {
