@@ -20,19 +20,30 @@ export async function identifyStore(
   client: StoreClient,
   first = new ShardSnapshot(client, FIRST_SHARD),
 ): Promise<StoreIdentity> {
-  let failure: StoreError | undefined;
+  const { stateTopic } = client.names;
+  const { partitions } = await client.requireTopic(stateTopic);
+  const online = partitions
+    .filter(({ partitionIndex, leaderId }) => leaderId >= 0 && partitionIndex < client.shardCount)
+    .map(({ partitionIndex }) => partitionIndex);
+  const others = online.filter((shard) => shard !== FIRST_SHARD);
+  // Waiting for a leader is the last resort.
+  const order = online.includes(FIRST_SHARD) ? [FIRST_SHARD, ...others] : [...others, FIRST_SHARD];
+  let failure = new StoreError(
+    'failed',
+    `Cannot read ${stateTopic}-${FIRST_SHARD}: it has no leader`,
+  );
   let unavailable: StoreError | undefined;
-  for (const shard of await shardsToTry(client)) {
+  for (const shard of order) {
     try {
       const snapshot = shard === FIRST_SHARD ? first : new ShardSnapshot(client, shard);
       const claim = await snapshot.update('stable');
       if (claim !== undefined) requireNoImport(claim, client.names);
-      if (failure === undefined) return { claim };
+      if (shard === FIRST_SHARD) return { claim };
       if (claim !== undefined) return { claim, failure };
     } catch (error) {
       if (!(error instanceof StoreError) || !['damaged', 'failed'].includes(error.fault))
         throw error;
-      failure ??= error;
+      if (shard === FIRST_SHARD) failure = error;
       if (error.fault === 'damaged') continue;
       // Each unavailable partition takes a timeout.
       if (unavailable !== undefined) throw unavailable;
@@ -40,15 +51,5 @@ export async function identifyStore(
     }
   }
   if (unavailable !== undefined) throw unavailable;
-  return { claim: undefined, ...(failure && { failure }) };
-}
-
-/** Lists the first shard, and the others that have a leader. */
-async function shardsToTry(client: StoreClient): Promise<number[]> {
-  const { partitions } = await client.requireTopic(client.names.stateTopic);
-  const others = partitions
-    .filter(({ leaderId }) => leaderId >= 0)
-    .map(({ partitionIndex }) => partitionIndex)
-    .filter((shard) => shard !== FIRST_SHARD && shard < client.shardCount);
-  return [FIRST_SHARD, ...others];
+  return { claim: undefined, failure };
 }

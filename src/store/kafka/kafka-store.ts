@@ -72,7 +72,12 @@ export async function openKafkaStore(
     });
   }
   if (isNew) await validateTopic(client, journalTopic);
-  await shardProducer(client, FIRST_SHARD).checkAccess();
+  await shardProducer(client, FIRST_SHARD)
+    .checkAccess()
+    .catch((error: unknown) => {
+      // The other shards may have other transaction coordinators.
+      if (isNew || !(error instanceof StoreError) || error.fault !== 'failed') throw error;
+    });
   if (failure !== undefined)
     log.warn({ reason: failure.message }, 'Starting without the dynamic broker configs');
 

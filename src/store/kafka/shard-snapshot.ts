@@ -49,8 +49,9 @@ class Pass {
     for (const { offset, key, value } of records ?? []) {
       if (key === null) continue;
       if (key.length === CLAIM_KEY.length && key.equals(CLAIM_KEY)) {
-        // The claim is written again in every transaction, so it needs no other protection.
-        if (!isClaim(value)) continue;
+        // Every transaction has a claim, and parsing them all would slow a load down.
+        const isRepeated = isOwn && producerId === this.claim?.producerId;
+        if (value === null || !(isRepeated || isClaim(value))) continue;
         if (!isTransactional) this.hasForeignClaim = true;
         else this.claim = { offset, producerId, producerEpoch, value: Buffer.from(value) };
       } else if (isOwn) {

@@ -234,8 +234,9 @@ export class ShardWriter {
     await snapshot.read('written', claim.signal);
     const found = snapshot.claimPosition?.offset ?? -1n;
     const written = this.#lastClaim?.offset ?? found;
-    // The coordinator cannot fence this writer if it has forgotten the later owner too.
-    if (producer === 'renewed' && found > written) {
+    // The coordinator cannot fence a renewed writer if it has forgotten the later owner too.
+    const isSameId = snapshot.claimPosition?.producerId === this.#lastClaim?.producerId;
+    if (found > written && (isSameId || producer === 'renewed')) {
       const text = `Cannot write to ${topic}-${shard}: another writer has taken over`;
       throw new StoreError('failed', text);
     }

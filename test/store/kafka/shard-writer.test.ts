@@ -6,6 +6,7 @@ import { CLAIM_KEY, encodeClaim } from '../../../src/store/kafka/format.ts';
 import { repairStore } from '../../../src/store/kafka/repair-store.ts';
 import { toJson } from '../../../src/store/layout.ts';
 import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
+import type { ResponseInput } from '../../../src/wire/apis.ts';
 import { encodeRecord } from '../../../src/wire/records/group-record.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { FakeKafka } from '../../support/store/fake-kafka.ts';
@@ -192,18 +193,36 @@ describe('a shard of the Kafka store', () => {
       expect(await takeOver()).to.deep.equal([epochRecord('b', 1)]);
     });
 
-    it('does not revive a record whose tombstone is removed after a read-ahead', async () => {
-      const { owner } = await populate();
-      const { recordLog } = await open();
-      await recordLog.readAhead(1, new AbortController().signal);
-      await append(owner, tombstone('a'));
+    const removeTombstones = () => {
       kafka.compact();
       partition().batches = partition().batches.map((batch) => ({
         ...batch,
         records: batch.records.filter(({ value }) => value !== null),
       }));
+    };
+
+    it('does not revive a record whose tombstone is removed after a read-ahead', async () => {
+      const { owner } = await populate();
+      const { recordLog } = await open();
+      await recordLog.readAhead(1, new AbortController().signal);
+      await append(owner, tombstone('a'));
+      removeTombstones();
       expect(await loadRecords(recordLog, 1)).to.deep.equal([epochRecord('b', 1)]);
     });
+
+    for (const retentionMs of [500, 600_000]) {
+      it(`does not revive it without a checksum either, with delete.retention.ms=${retentionMs}`, async () => {
+        await populateAsEarlierRelease();
+        const configs = kafka.topics.get(STATE_TOPIC)?.configs ?? {};
+        configs['delete.retention.ms'] = String(retentionMs);
+        const { recordLog, instance } = await open();
+        await recordLog.readAhead(1, new AbortController().signal);
+        partition().commit(encodeRecord(tombstone('a')).key, null, 501n);
+        await instance.clock.advance(retentionMs);
+        removeTombstones();
+        expect(await loadRecords(recordLog, 1)).to.deep.equal([epochRecord('b', 1)]);
+      });
+    }
 
     it('loads after a read-ahead that was truncated and written again', async () => {
       const { owner, middle } = await populate();
@@ -325,6 +344,16 @@ describe('a shard of the Kafka store', () => {
   describe('that is the first', () => {
     const failures: Record<string, () => void> = {
       damaged: () => partition(0).deleteBefore(partition(0).endOffset),
+      'without a leader': () => {
+        const handle = kafka.handle.bind(kafka);
+        kafka.handle = (name, body) => {
+          const response = handle(name, body);
+          if (name !== 'Metadata') return response;
+          const [first] = (response as ResponseInput<'Metadata'>).topics?.[0]?.partitions ?? [];
+          Object.assign(first ?? {}, { leaderId: -1 });
+          return response;
+        };
+      },
       unavailable: () => {
         partition(0).fetch = () => {
           throw new UpstreamError('unreachable', 'Refused');
