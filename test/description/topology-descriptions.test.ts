@@ -312,6 +312,15 @@ describe('topology descriptions', () => {
       ]);
     });
 
+    it('returns a retriable error if the shard unloads during the deletion', async () => {
+      await fixture.createEmptyGroup();
+      fixture.intercept.delete = () => {
+        for (const shard of fixture.harness.shards.all) shard.unload();
+        return fail();
+      };
+      expect(await fixture.delete('g')).to.deep.equal(['NOT_COORDINATOR']);
+    });
+
     it('deletes the description of a group that has expired upstream', async () => {
       await fixture.createEmptyGroup();
       await fixture.harness.settle(fixture.router.expire('g'));
