@@ -164,7 +164,16 @@ describe('a gateway whose own credentials change', () => {
       const ports = [...instance.nodeAddresses.values()].map(({ port }) => port);
       expect(brokers.map(({ port }) => port)).to.have.members(ports);
       expect(await consume(client, 'plain')).to.deep.equal(['NONE', 7n]);
-      if (store === 'kafka') {
+      if (store === 'level') {
+        const member = { groupId: 'app', memberId, generationIdOrMemberEpoch: memberEpoch };
+        const topics = [{ name: 'in', partitions: [{ partitionIndex: 0, committedOffset: 1n }] }];
+        const response = await client.request(
+          'OffsetCommit',
+          { ...member, topics },
+          { version: 9 },
+        );
+        expect(response.topics[0]?.partitions[0]?.errorCode).to.equal(ERROR_CODES.NONE);
+      } else {
         expect(hasNoShards(instance)).to.equal(true);
         // Neither request may reach the cluster, which cannot validate a streams group's members.
         const failures = await Promise.all([
