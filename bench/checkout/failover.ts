@@ -150,6 +150,9 @@ async function measureHandovers(
     }
   }
   await verifyOutput(pair);
+  const lateCount = instances.log.filter((line) => line.includes('not finished reading')).length;
+  if (lateCount > 0)
+    console.log(`${lateCount} stops reached their deadline before the reads ended.`);
 }
 
 async function compareSegments(

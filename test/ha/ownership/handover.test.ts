@@ -34,13 +34,13 @@ describe('a handover', () => {
   it('moves shards to a new instance only after it has read them', async () => {
     await rig.start('c');
     expect(rig.shares).to.deep.equal({ a: 3, b: 3, c: 0 });
-    await rig.advance(READ_MS);
+    await rig.advance(WAIT_MS);
     expect([rig.shares, coldLoads()]).to.deep.equal([{ a: 2, b: 2, c: 2 }, []]);
   });
 
   it('keeps a stopping instance serving, unready, until the others have read its shards', async () => {
     await rig.start('c');
-    await rig.advance(READ_MS);
+    await rig.advance(WAIT_MS);
     void first.stop(WAIT_MS);
     await rig.advance(READ_MS);
     expect([first.ownership.isRunning, first.shards.length]).to.deep.equal([false, 2]);
@@ -65,6 +65,19 @@ describe('a handover', () => {
     await rig.start('c');
     await rig.advance(READ_AHEAD_TIMEOUT_MS);
     expect(rig.shares).to.deep.equal({ a: 2, b: 2, c: 2 });
+  });
+
+  it('reads one shard at a time', async () => {
+    const counts: number[] = [];
+    let running = 0;
+    rig.read = async (_, process) => {
+      counts.push(++running);
+      await process.sleep(HEARTBEAT_MS);
+      running -= 1;
+    };
+    void second.stop(WAIT_MS);
+    await rig.advance(SETTLE_MS);
+    expect([rig.shares, counts]).to.deep.equal([{ a: 6 }, [1, 1, 1]]);
   });
 
   it('does not wait if all instances stop', async () => {
