@@ -433,3 +433,31 @@ tests:
       - expr: *firing
         eval_time: 16m
         exp_samples: [{ labels: '{alertname="HeadgateLoginRotationUnfinished"}', value: 1 }]
+
+  - name: a shard has lost records
+    interval: 1m
+    input_series:
+      - series: headgate_store_shard_damaged{shard="4"}
+        values: _ _ 1 1
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{ labels: '{alertname="HeadgateShardDamaged"}', value: 1 }]
+
+  - name: the state topic loses its cleanup policy
+    interval: 1m
+    input_series:
+      - series: headgate_store_topic_problem{instance="a",topic="headgate-state",problem="cleanup.policy"}
+        values: 0 0 1x3
+      - series: headgate_store_topic_problem{instance="b",topic="headgate-state",problem="cleanup.policy"}
+        values: 0 0 1x3
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="HeadgateStoreTopicProblem"}', value: 1 }]

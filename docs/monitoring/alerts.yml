@@ -219,6 +219,23 @@ groups:
           summary: The 99th percentile of write latency is above 500 ms
           description: Check the CPU usage, and the disk of data.dir or the brokers of the Kafka store.
 
+      - alert: HeadgateShardDamaged
+        expr: headgate_store_shard_damaged == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: Shard {{ $labels.shard }} has lost records
+          description: Restore a backup, or run headgate store repair.
+
+      - alert: HeadgateStoreTopicProblem
+        expr: max without (instance) (headgate_store_topic_problem) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The topic {{ $labels.topic }} has a problem ({{ $labels.problem }})
+          description: Find the config and its required value in the log.
+
       - alert: HeadgateDiskSpaceLow
         expr: headgate_store_available_bytes < clamp_min(headgate_store_size_bytes, 256 * 1024 * 1024)
         for: 5m
