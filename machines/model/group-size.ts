@@ -14,9 +14,9 @@ import type { TaskOffset } from './tasks.ts';
 import type { Topology } from './topology.ts';
 import type { MemberTransientState } from './transient-state.ts';
 
-const GROUP_BYTES = 12_288;
+const GROUP_BYTES = 14_336;
 const SIMPLE_GROUP_BYTES = 2_048;
-const MEMBER_BYTES = 2_048;
+const MEMBER_BYTES = 3_072;
 const CONFIGS_BYTES = 1_024;
 const TASK_BYTES = 512;
 const STATEFUL_TASK_BYTES = 1_536;
@@ -29,6 +29,10 @@ const REFERENCE_BYTES = 8;
 const CHARACTER_BYTES = 2;
 /** Members up to this size count as equal, so that one can always take the place of another. */
 const METADATA_LENGTH_MIN = 256;
+/** `MEMBER_BYTES` covers a member id of this length. */
+const MEMBER_ID_LENGTH = 128;
+/** An id is part of three record keys, in which a character takes up to three bytes. */
+const KEY_COPIES = 5;
 
 const NO_ENTRY = emptyGroupEntry('');
 const NO_MEMBERS = PersistentMap.empty<Member>();
@@ -49,6 +53,10 @@ export function storedGrowthBytes(
 ): number {
   let bytes = baseBytes(after) - baseBytes(before);
   bytes += mapGrowth(membersOf(before), membersOf(after), memberBytes);
+  // The Kafka store indexes each member's records by keys that contain the group id.
+  const keyBytes =
+    KEY_COPIES * CHARACTER_BYTES * (after === NO_ENTRY ? before : after).groupId.length;
+  bytes += keyBytes * (membersOf(after).size - membersOf(before).size);
   bytes += mapGrowth(before.offsets, after.offsets, topicOffsetsBytes);
   const [oldTopology, newTopology] = [before.group?.topology, after.group?.topology];
   const [oldTasks, newTasks] = [taskCount(before), taskCount(after)];
@@ -92,12 +100,15 @@ function membersOf({ group }: GroupEntry): PersistentMap<Member> {
 function baseBytes({ groupId, group, offsets }: GroupEntry): number {
   if (group === undefined && offsets.size === 0) return 0;
   const bytes = group === undefined ? SIMPLE_GROUP_BYTES : GROUP_BYTES;
-  return bytes + 2 * CHARACTER_BYTES * groupId.length;
+  return bytes + 2 * KEY_COPIES * CHARACTER_BYTES * groupId.length;
 }
 
 function memberBytes(member: Member): number {
   const length = Math.max(METADATA_LENGTH_MIN, metadataBytes(member));
-  return MEMBER_BYTES + CHARACTER_BYTES * length + OBJECT_BYTES * member.clientTags.length;
+  const keyLength = KEY_COPIES * Math.max(0, member.memberId.length - MEMBER_ID_LENGTH);
+  return (
+    MEMBER_BYTES + CHARACTER_BYTES * (length + keyLength) + OBJECT_BYTES * member.clientTags.length
+  );
 }
 
 function offsetListBytes(offsets: readonly TaskOffset[]): number {

@@ -1,22 +1,18 @@
 import { randomUUID } from 'node:crypto';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { expect } from 'chai';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
 import type { RequestInput } from '../../src/wire/apis.ts';
 import { errorName } from '../../src/wire/errors.ts';
+import { FakeDeployment } from '../support/gateway/fake-deployment.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { parseSamples } from '../support/server/metric-samples.ts';
-import {
-  closeCoordinators,
-  createTopics,
-  openCoordinator,
-} from '../support/server/open-coordinator.ts';
+import { createTopics } from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 type Heartbeat = RequestInput<'StreamsGroupHeartbeat'>;
 type Result = { readonly errorCode: number; readonly errorMessage?: string | null };
+type Send = (connection: ClientConnection, index: number) => Promise<Result>;
 
 const times = <T>(length: number, create: (index: number) => T) =>
   Array.from({ length }, (_, index) => create(index));
@@ -32,7 +28,7 @@ function join(connection: ClientConnection, groupId: string, fields: Partial<Hea
     memberId: randomUUID(),
     processId: randomUUID(),
     rebalanceTimeoutMs: 300_000,
-    topology: { subtopologies: [{ subtopologyId: '0', sourceTopics: ['in'] }] },
+    topology: { subtopologies: [{ subtopologyId: '0', sourceTopics: ['narrow'] }] },
     activeTasks: [],
     standbyTasks: [],
     warmupTasks: [],
@@ -54,7 +50,7 @@ async function fill(send: (index: number) => Promise<Result>, concurrency = 16) 
 
 describe('the memory budget', function () {
   this.timeout(120_000);
-  afterEach(() => Promise.all([HeadgateProcess.killAll(), closeCoordinators()]));
+  afterEach(() => HeadgateProcess.killAll());
 
   it('keeps a 512 MB heap from being exhausted, and everything loads again', () =>
     inTemporaryFolder(async (folder) => {
@@ -70,8 +66,11 @@ describe('the memory budget', function () {
         return { server, connection, scrape };
       };
       const first = await serve();
-      await createTopics(first.connection, { in: 2 });
-      const bystander = new ScriptedMember(first.connection, { groupId: 'app', topics: ['in'] });
+      await createTopics(first.connection, { narrow: 2 });
+      const bystander = new ScriptedMember(first.connection, {
+        groupId: 'app',
+        topics: ['narrow'],
+      });
       await bystander.join();
       const { accepted, refused } = await fill(async (index) => {
         if (index % 16 === 0) expect((await bystander.heartbeat()).errorCode).to.equal(0);
@@ -109,108 +108,143 @@ describe('the memory budget', function () {
     const reading = (topic: string, subtopologyId = '0') => ({
       topology: { subtopologies: [{ subtopologyId, sourceTopics: [topic] }] },
     });
-    const shapes: Record<string, (connection: ClientConnection, index: number) => Promise<Result>> =
-      {
-        'small groups': (connection, index) => join(connection, `g${index}`),
-        'small members': (connection, index) => join(connection, `g${Math.floor(index / 50)}`),
-        'many client tags': (connection, index) =>
-          join(connection, `g${index}`, {
-            clientTags: times(1_000, (tag) => ({ key: `key${tag}`, value: `${index}.${tag}` })),
-          }),
-        'text outside Latin-1': (connection, index) =>
-          join(connection, `g${index}`, {
-            clientTags: times(4, (tag) => ({ key: `k${tag}`, value: `€${'x'.repeat(30_000)}` })),
-          }),
-        'many tasks': (connection, index) => join(connection, `g${index}`, reading('wide')),
-        'long subtopology ids': (connection, index) =>
-          join(connection, `g${index}`, reading('wide', `€${'x'.repeat(500)}`)),
-        'tasks with standbys': async (connection, index) => {
-          const groupId = `g${Math.floor(index / 3)}`;
-          const subtopologies = times(100, (id) => ({
-            subtopologyId: `${id}`,
-            sourceTopics: ['in'],
-            stateChangelogTopics: [{ name: `changelog${id}` }],
-          }));
-          const member = new ScriptedMember(connection, { groupId, topology: { subtopologies } });
-          const response = await member.join();
-          members.push(member);
-          return response;
-        },
-        'large topologies': (connection, index) =>
-          join(connection, `g${index}`, {
-            topology: {
-              subtopologies: times(200, (id) => ({
-                subtopologyId: `${id}`,
-                sourceTopics: [`missing${id}`],
-              })),
-            },
-          }),
-        'offset reports': (connection, index) =>
-          join(connection, `g${index}`, {
-            taskOffsets: times(2_000, (partition) => ({
-              subtopologyId: '10',
-              partition,
-              offset: 1n << 40n,
+    const shapes: Record<string, Send> = {
+      'small groups': (connection, index) => join(connection, `g${index}`),
+      'small members': (connection, index) => join(connection, `g${Math.floor(index / 50)}`),
+      'many client tags': (connection, index) =>
+        join(connection, `g${index}`, {
+          clientTags: times(1_000, (tag) => ({ key: `key${tag}`, value: `${index}.${tag}` })),
+        }),
+      'text outside Latin-1': (connection, index) =>
+        join(connection, `g${index}`, {
+          clientTags: times(4, (tag) => ({ key: `k${tag}`, value: `€${'x'.repeat(30_000)}` })),
+        }),
+      'many tasks': (connection, index) => join(connection, `g${index}`, reading('wide')),
+      'long subtopology ids': (connection, index) =>
+        join(connection, `g${index}`, reading('wide', `€${'x'.repeat(500)}`)),
+      'tasks with standbys': async (connection, index) => {
+        const groupId = `g${Math.floor(index / 3)}`;
+        const subtopologies = times(100, (id) => ({
+          subtopologyId: `${id}`,
+          sourceTopics: ['narrow'],
+          stateChangelogTopics: [{ name: `changelog${id}` }],
+        }));
+        const member = new ScriptedMember(connection, { groupId, topology: { subtopologies } });
+        const response = await member.join();
+        members.push(member);
+        return response;
+      },
+      'large topologies': (connection, index) =>
+        join(connection, `g${index}`, {
+          topology: {
+            subtopologies: times(200, (id) => ({
+              subtopologyId: `${id}`,
+              sourceTopics: [`missing${id}`],
             })),
-          }),
-        'committed offsets': async (connection, index) => {
-          const partitions = times(500, (partitionIndex) => ({
-            partitionIndex,
-            committedOffset: 1n << 40n,
-            committedMetadata: 'ab',
-          }));
-          const { topics } = await connection.request(
-            'OffsetCommit',
-            {
-              groupId: `g${index}`,
-              generationIdOrMemberEpoch: -1,
-              topics: [{ name: 'wide', partitions }],
-            },
-            { version: 9 },
-          );
-          return topics[0]?.partitions[0] ?? { errorCode: -1 };
-        },
-        'configs of groups that do not exist': async (connection, index) => {
-          const configs = [
-            { name: 'streams.num.standby.replicas', configOperation: 0, value: '1' },
-          ];
-          const resourceName = `€${index}`.padEnd(4_000, 'x');
-          const { responses } = await connection.request('IncrementalAlterConfigs', {
-            resources: [{ resourceType: 32, resourceName, configs }],
-          });
-          return responses[0] ?? { errorCode: -1 };
-        },
-      };
+          },
+        }),
+      'offset reports': (connection, index) =>
+        join(connection, `g${index}`, {
+          taskOffsets: times(2_000, (partition) => ({
+            subtopologyId: '10',
+            partition,
+            offset: 1n << 40n,
+          })),
+        }),
+      'committed offsets': async (connection, index) => {
+        const partitions = times(500, (partitionIndex) => ({
+          partitionIndex,
+          committedOffset: 1n << 40n,
+          committedMetadata: 'ab',
+        }));
+        const { topics } = await connection.request(
+          'OffsetCommit',
+          {
+            groupId: `g${index}`,
+            generationIdOrMemberEpoch: -1,
+            topics: [{ name: 'wide', partitions }],
+          },
+          { version: 9 },
+        );
+        return topics[0]?.partitions[0] ?? { errorCode: -1 };
+      },
+      'configs of groups that do not exist': async (connection, index) => {
+        const configs = [{ name: 'streams.num.standby.replicas', configOperation: 0, value: '1' }];
+        const resourceName = `€${index}`.padEnd(4_000, 'x');
+        const { responses } = await connection.request('IncrementalAlterConfigs', {
+          resources: [{ resourceType: 32, resourceName, configs }],
+        });
+        return responses[0] ?? { errorCode: -1 };
+      },
+    };
     const members: ScriptedMember[] = [];
 
-    function liveHeapBytes(): number {
-      setFlagsFromString('--expose-gc');
-      runInNewContext('gc')();
-      return process.memoryUsage().heapUsed;
+    /** Fills a server's budget, and returns the growth of its live heap as a share of the budget. */
+    async function measure(flags: readonly string[], send: Send): Promise<number> {
+      const reportHeap =
+        "process.on('SIGUSR2', () => (gc(), console.error('heap', process.memoryUsage().heapUsed)))";
+      const settings = [
+        `group.state.max.bytes=${LIMIT_BYTES}`,
+        'group.streams.num.standby.replicas=2',
+        'group.streams.initial.rebalance.delay.ms=0',
+        'group.streams.assignment.interval.ms=0',
+      ];
+      const server = new HeadgateProcess(
+        [
+          'serve',
+          '--port=0',
+          '--admin-port=off',
+          ...flags,
+          ...settings.map((one) => `--set=${one}`),
+        ],
+        ['--expose-gc', `--import=data:text/javascript,${reportHeap}`],
+      );
+      const connection = await ClientConnection.open(await server.ready(), { clientId: 'app' });
+      const liveHeapBytes = async () => {
+        const line = server.waitForLine(server.err, /^heap /, server.err.length);
+        process.kill(server.pid, 'SIGUSR2');
+        return Number((await line).split(' ')[1]);
+      };
+      await createTopics(connection, { narrow: 2, wide: 500 });
+      const beforeBytes = await liveHeapBytes();
+      const { refused } = await fill((index) => send(connection, index));
+      for (let round = 0; round < 4; round++) {
+        await Promise.all(members.map((member) => member.acknowledge()));
+      }
+      members.length = 0;
+      expect(errorName(refused.errorCode)).to.be.oneOf([
+        'GROUP_MAX_SIZE_REACHED',
+        'POLICY_VIOLATION',
+      ]);
+      return ((await liveHeapBytes()) - beforeBytes) / LIMIT_BYTES;
     }
 
     for (const [name, send] of Object.entries(shapes)) {
       it(name, () =>
         inTemporaryFolder(async (folder) => {
-          const { connection, close } = await openCoordinator(folder, {
-            'group.state.max.bytes': `${LIMIT_BYTES}`,
-            'group.streams.num.standby.replicas': '2',
-          });
-          await createTopics(connection, { in: 2, wide: 500 });
-          const beforeBytes = liveHeapBytes();
-          const { refused } = await fill((index) => send(connection, index));
-          for (let round = 0; round < 4; round++) {
-            await Promise.all(members.map((member) => member.acknowledge()));
-          }
-          members.length = 0;
-          expect(errorName(refused.errorCode)).to.be.oneOf([
-            'GROUP_MAX_SIZE_REACHED',
-            'POLICY_VIOLATION',
-          ]);
-          expect(liveHeapBytes() - beforeBytes).to.be.below(1.25 * LIMIT_BYTES);
-          await close();
+          expect(await measure([`--data-dir=${folder}`], send)).to.be.below(1.25);
         }),
       );
+    }
+
+    const gatewayShapes: Record<string, Send> = {
+      'small groups': (connection, index) => join(connection, `g${index}`),
+      'small members': (connection, index) => join(connection, `g${Math.floor(index / 50)}`),
+      'long ids': (connection, index) =>
+        join(connection, `${Math.floor(index / 50)}`.padEnd(5_000, '€'), {
+          memberId: `${index}`.padEnd(5_000, '€'),
+        }),
+    };
+    for (const [name, send] of Object.entries(gatewayShapes)) {
+      it(`${name} in the Kafka store`, async () => {
+        const deployment = await FakeDeployment.open();
+        try {
+          const flags = Object.entries(deployment.settings).map((one) => `--set=${one.join('=')}`);
+          expect(await measure(flags, send)).to.be.below(1.25);
+        } finally {
+          await deployment.close();
+        }
+      });
     }
   });
 });

@@ -7,6 +7,7 @@ import { ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { LEGACY_NAMES } from '../../src/observe/legacy-names.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { FakeDeployment } from '../support/gateway/fake-deployment.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { projectRoot } from '../support/oracle.ts';
 import { metricNames, parseSamples } from '../support/server/metric-samples.ts';
@@ -43,6 +44,25 @@ function unknownSelectors(queries: string, scraped: string): string[] {
       .filter((pair) => !series.some((candidate) => candidate.includes(pair)))
       .map((pair) => `${name}{${pair}}`);
   });
+}
+
+/** Scrapes an instance of the Kafka store that has lost a broker, for the series that only it has. */
+async function scrapeKafkaStore(): Promise<string> {
+  const deployment = await FakeDeployment.open({ 'upstream.metadata.poll.ms': '500' });
+  try {
+    const { adminUrl } = await deployment.start();
+    const { cluster } = deployment;
+    await cluster.add(systemClock, 3);
+    const nodes = cluster.nodes();
+    cluster.nodes = () => nodes;
+    await cluster.broker(3).stop();
+    return await waitFor('the unreachable broker', async () => {
+      const text = await (await fetch(`${adminUrl}/metrics`)).text();
+      return text.includes('reason="unreachable"} 1') ? text : undefined;
+    });
+  } finally {
+    await deployment.close();
+  }
 }
 
 describe('monitoring', function () {
@@ -104,6 +124,7 @@ describe('monitoring', function () {
     let cluster: FakeCluster;
     let admin: string;
     let scraped: string;
+    let scrapedWithKafkaStore: string;
 
     const scrape = async () => (await fetch(`http://${admin}/metrics`)).text();
     const waitForSample = (series: string, value: number) =>
@@ -147,6 +168,7 @@ describe('monitoring', function () {
       await receiveAllTasks(second);
       await waitForSample('headgate_rebalance_duration_seconds_count', 2);
       scraped = await scrape();
+      scrapedWithKafkaStore = await scrapeKafkaStore();
     });
 
     after(async () => {
@@ -186,7 +208,10 @@ describe('monitoring', function () {
     it('exports every metric and label value that the alerts and the dashboard select', () => {
       const variables = dashboard.templating.list.map(({ query }) => query);
       expect(
-        unknownSelectors([alerts, ...queries, ...variables].join('\n'), scraped),
+        unknownSelectors(
+          [alerts, ...queries, ...variables].join('\n'),
+          scraped + scrapedWithKafkaStore,
+        ),
       ).to.deep.equal([]);
       const misspelled = ['headgate_shard', 'headgate_shards{state="Active"}'];
       expect(unknownSelectors(misspelled.join(' + '), scraped)).to.deep.equal(misspelled);
@@ -194,7 +219,8 @@ describe('monitoring', function () {
 
     it('exports exactly the metrics that the manual lists', () => {
       const documented = new Set(readDocs('monitoring.md').match(/\bheadgate_\w+/g));
-      expect(metricNames(scraped).filter((name) => name.startsWith('headgate_'))).to.have.members([
+      const exported = new Set(metricNames(scraped + scrapedWithKafkaStore));
+      expect([...exported].filter((name) => name.startsWith('headgate_'))).to.have.members([
         ...documented,
       ]);
     });
