@@ -107,9 +107,7 @@ export class SimulatedClient {
     return new Promise((resolve) => {
       const cancelTimeout = this.#process.after(timeoutMs, () => resolve(undefined));
       const handle = async () => {
-        const result = connection.isClosed
-          ? 'close'
-          : await relay.dispatch.handle(frame.subarray(LENGTH_PREFIX_BYTES), connection);
+        const result = await relay.dispatch.handle(frame.subarray(LENGTH_PREFIX_BYTES), connection);
         const isAnswered = typeof result !== 'string' && !connection.isClosed;
         const bytes = isAnswered ? Buffer.concat([result].flat()) : undefined;
         this.#process.deliver(this.#world.latencyMs(), () => {

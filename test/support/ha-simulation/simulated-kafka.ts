@@ -25,6 +25,8 @@ type Handlers = {
 };
 type Commit = RequestOf<'OffsetCommit'> | RequestOf<'TxnOffsetCommit'>;
 
+const SINGLE_GROUP_FETCH_VERSION = 7;
+
 /** The state topic, transactions, classic groups and committed offsets of a simulation. */
 export class SimulatedKafka {
   readonly log = new FakeKafka();
@@ -48,18 +50,15 @@ export class SimulatedKafka {
         this.#commit(request, (task, offset) =>
           this.offsets.addToTransaction(request.producerId, task, offset),
         ),
-      OffsetFetch: ({ groups, requireStable }) => ({
-        groups: groups.map(({ groupId, topics }) => ({
-          groupId,
-          topics: (topics ?? []).map(({ name, partitionIndexes }) => ({
-            name,
-            partitions: partitionIndexes.map((partitionIndex) => ({
-              partitionIndex,
-              ...this.offsets.fetch(`${groupId}/${partitionIndex}`, requireStable),
-            })),
+      OffsetFetch: ({ groups, groupId, topics, requireStable }) => {
+        if (groups.length === 0) return { topics: this.#fetch(groupId, topics, requireStable) };
+        return {
+          groups: groups.map((group) => ({
+            groupId: group.groupId,
+            topics: this.#fetch(group.groupId, group.topics, requireStable),
           })),
-        })),
-      }),
+        };
+      },
     };
   }
 
@@ -71,7 +70,10 @@ export class SimulatedKafka {
   ): Promise<ResponseOf<N>> {
     const handler: Handlers[N] = this.handlers[name];
     if (handler === undefined) return this.log.request('any', name, body);
-    const version = VERSIONS[name as ClientApi] ?? apis[name].maxVersion;
+    const namesOneGroup = name === 'OffsetFetch' && !('groups' in body);
+    const version = namesOneGroup
+      ? SINGLE_GROUP_FETCH_VERSION
+      : (VERSIONS[name as ClientApi] ?? apis[name].maxVersion);
     const request = new Writer();
     encodeRequest(name, version, body, request);
     const response = new Writer();
@@ -82,6 +84,16 @@ export class SimulatedKafka {
       response,
     );
     return decodeResponse(name, version, new Reader(response.finish()));
+  }
+
+  #fetch(groupId: string, topics: RequestOf<'OffsetFetch'>['topics'], requireStable: boolean) {
+    return (topics ?? []).map(({ name, partitionIndexes }) => ({
+      name,
+      partitions: partitionIndexes.map((partitionIndex) => ({
+        partitionIndex,
+        ...this.offsets.fetch(`${groupId}/${partitionIndex}`, requireStable),
+      })),
+    }));
   }
 
   #commit(request: Commit, store: (task: string, offset: bigint) => number) {
