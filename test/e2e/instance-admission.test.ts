@@ -39,6 +39,7 @@ describe('the admission of instances', function () {
       'ha.peer.secret': SECRET,
     });
     kafka = mountFakeKafka(deployment.cluster);
+    kafka.brokerCount = deployment.cluster.brokers.length;
     coordinator = new ClassicCoordinator(systemClock);
     coordinator.mount(deployment.cluster);
   });
