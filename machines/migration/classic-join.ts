@@ -129,12 +129,15 @@ function validateSessionTimeout(
 /** Returns either a new member, which is not stored yet, or the replacement of a static member. */
 function admit(
   builder: DecisionBuilder,
-  { memberId, instanceId, subscription }: ClassicJoinRequest,
+  { memberId, hasGeneratedId, instanceId, subscription }: ClassicJoinRequest,
 ): Member {
   const { group, transient, context } = builder;
   const { topology } = group;
-  // The gateway turns an empty group into a classic group when the client retries.
-  if (topology === undefined || group.members.size === 0) throw retryLater('The group is empty');
+  // The gateway turns an empty group into a classic group when the client retries without an id.
+  if (topology === undefined || group.members.size === 0) {
+    const error = hasGeneratedId ? 'COORDINATOR_LOAD_IN_PROGRESS' : 'UNKNOWN_MEMBER_ID';
+    throw new ApiError(error, 'The group is empty');
+  }
   const { migrationPolicy } = context.behaviour;
   // Instances that have not been upgraded yet must be able to restart during an upgrade.
   const isAllowed =

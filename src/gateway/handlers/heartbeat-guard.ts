@@ -15,6 +15,7 @@ import { errorCode } from '../../wire/errors.ts';
 import type { Migrations } from '../migration/migrations.ts';
 import type { PlaceholderStatus } from '../placeholder/placeholder.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
+import { responseBody } from '../proxy/local-response.ts';
 import { readMemberFields } from '../proxy/request-prefix.ts';
 
 export type HeartbeatGuardDependencies = {
@@ -22,7 +23,12 @@ export type HeartbeatGuardDependencies = {
   readonly placeholders: Placeholders;
   readonly migrations: Pick<
     Migrations,
-    'admit' | 'disconnectedMemberIds' | 'isTakeoverCandidate' | 'removePredecessors'
+    | 'admit'
+    | 'disconnectedMemberIds'
+    | 'isTakeoverCandidate'
+    | 'isMigrating'
+    | 'mayRejoin'
+    | 'removePredecessors'
   >;
   readonly topics: UpstreamTopics;
   readonly clock: Clock;
@@ -42,6 +48,10 @@ const WAITING: Rejection = [
 const AWAITING_TAKEOVER: Rejection = [
   'COORDINATOR_LOAD_IN_PROGRESS',
   'The group has classic members and has not been taken over yet',
+];
+const GROUP_IS_CLASSIC: Rejection = [
+  'UNKNOWN_MEMBER_ID',
+  'The group has returned to the classic protocol',
 ];
 /** How long a heartbeat waits for the cluster before it gets a retriable error. */
 const UPSTREAM_TIMEOUT_MS = 5_000;
@@ -85,19 +95,42 @@ export class HeartbeatGuard {
   }
 
   handler(): Handler {
-    const { placeholders, migrations, local } = this.deps;
+    const { coordinator, placeholders, migrations, local } = this.deps;
     return (request) => {
       const { groupId, memberId, memberEpoch } = readMemberFields(request);
       if (placeholders.isFenced(groupId)) {
         return errorResponse(request, ...PLACEHOLDER_ERRORS.fenced);
       }
       if (memberEpoch < JOIN_EPOCH) return local(request);
-      if (memberEpoch > JOIN_EPOCH && this.groupsWithMetadata.has(groupId)) return local(request);
-      if (memberEpoch > JOIN_EPOCH) return this.defer(request, groupId, memberId);
+      if (memberEpoch > JOIN_EPOCH) {
+        const state = coordinator().view(groupId)?.group.state ?? 'Empty';
+        const mayBeGone = state === 'Empty' || migrations.isMigrating(groupId);
+        const response = this.groupsWithMetadata.has(groupId)
+          ? local(request)
+          : this.defer(request, groupId, memberId);
+        return mayBeGone ? this.answerFormerMember(request, groupId, response) : response;
+      }
       return this.defer(request, groupId, undefined).finally(() =>
         migrations.removePredecessors(groupId, memberId),
       );
     };
+  }
+
+  /**
+   * While a member was away, its group may have returned to the classic protocol. GROUP_ID_NOT_FOUND
+   * would stop the member, whereas UNKNOWN_MEMBER_ID makes it rejoin and take the group over.
+   */
+  private async answerFormerMember(
+    request: IncomingRequest,
+    groupId: string,
+    pending: ReturnType<Handler>,
+  ): Promise<HandlerResult> {
+    const response = await pending;
+    const { errorCode: code } = responseBody('StreamsGroupHeartbeat', request, response);
+    if (code !== errorCode('GROUP_ID_NOT_FOUND')) return response;
+    const mayRejoin = await this.deps.migrations.mayRejoin(groupId).catch(returnUpstreamError);
+    if (mayRejoin === false) return response;
+    return errorResponse(request, ...(mayRejoin === true ? GROUP_IS_CLASSIC : WAITING));
   }
 
   private async defer(

@@ -7,7 +7,7 @@ import { apis } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
-import { withBody } from '../proxy/local-response.ts';
+import { responseBody, withBody } from '../proxy/local-response.ts';
 import { readGroupId } from '../proxy/request-prefix.ts';
 import {
   GATED_APIS,
@@ -122,10 +122,28 @@ export class ClassicRouter {
     if (isCommit(api)) return this.#send(call, 'ordinary');
     if (sender === 'newcomer') return retryLater(api, request);
     if (api !== 'JoinGroup') return replyWithCode(api, request, ERROR_CODES.REBALANCE_IN_PROGRESS);
-    // The cluster would answer the hosted id with UNKNOWN_MEMBER_ID, and the client would drop its
-    // tasks. Without an id, the client is given a new one and keeps them.
-    const anonymous = withBody(api, request, { ...decodeBody(api, request), memberId: '' });
-    return this.#send({ ...call, request: anonymous }, 'cluster');
+    return this.#rejoinUpstream(call, handBack);
+  }
+
+  /** The cluster would answer the hosted id with UNKNOWN_MEMBER_ID, and the client would drop its tasks. */
+  async #rejoinUpstream(call: Call, handBack: HandBack): Promise<HandlerResult> {
+    const body = decodeBody('JoinGroup', call.request);
+    const memberId = handBack.upstreamId(body.memberId);
+    const request = withBody('JoinGroup', call.request, { ...body, memberId });
+    const response = await this.#send({ ...call, request }, 'cluster');
+    if (response === 'close') return response;
+    const { errorCode, memberId: newId } = responseBody('JoinGroup', request, response);
+    const dropTasks = () => replyWithCode('JoinGroup', request, ERROR_CODES.UNKNOWN_MEMBER_ID);
+    // An earlier attempt of the same member may have replaced its id, which must not stop the client.
+    if (errorCode === ERROR_CODES.FENCED_INSTANCE_ID && memberId !== '') return dropTasks();
+    const issuesId = errorCode === ERROR_CODES.NONE || errorCode === ERROR_CODES.MEMBER_ID_REQUIRED;
+    if (memberId !== '' || !issuesId) return response;
+    const check = handBack.wasIssuedInTime(newId).catch(() => undefined);
+    const isInTime = await withTimeout(this.#deps.clock, HOLD_MAX_MS, check);
+    // A static member must not repeat its hosted id, because the cluster would fence it by now.
+    if (isInTime === undefined && body.groupInstanceId === null)
+      return retryLater('JoinGroup', request);
+    return isInTime ? response : dropTasks();
   }
 
   #isHostedHeartbeat({ api, groupId, request }: Call): boolean {

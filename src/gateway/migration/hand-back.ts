@@ -17,7 +17,7 @@ import type { Blocker } from './status.ts';
 const WAIT_MAX_MS = 240_000;
 
 /** A member that may still use its hosted id, which is the member id that it had under Headgate. */
-type Expected = { readonly member: Member; heardAtMs: number };
+type Expected = { readonly member: Member; heardAtMs: number; upstreamId?: string };
 
 /**
  * Returns a group of classic members to the cluster. The members rejoin upstream while the
@@ -31,6 +31,8 @@ export class HandBack {
   readonly #arrived = new Map<string, UpstreamMember>();
   #stage: 'rejoining' | 'released' = 'rejoining';
   #deadlineBaseMs = 0;
+  /** The ids of the members that the cluster listed when the placeholder had left. */
+  #releasedIds: ReadonlySet<string> = new Set();
 
   constructor(run: MigrationRun) {
     this.#run = run;
@@ -71,6 +73,28 @@ export class HandBack {
     if (memberId === '' || this.#stage === 'released')
       this.forget({ memberId: '', groupInstanceId });
     return 'upstream';
+  }
+
+  /**
+   * Returns the id with which a hosted member joins upstream. Without an id, a client is given a new
+   * one and keeps its tasks. That is safe only while the placeholder holds the rebalance open.
+   * Afterwards the cluster must check that the member has not expired.
+   */
+  upstreamId(hostedId: string): string {
+    return this.#expected.get(hostedId)?.upstreamId ?? '';
+  }
+
+  /**
+   * Whether the cluster issued this id while the placeholder held the rebalance open, so that no other
+   * member can have run its holder's tasks. Rejects if another instance may have ended the hand-back.
+   */
+  async wasIssuedInTime(memberId: string): Promise<boolean> {
+    const { groupId, deps } = this.#run;
+    await deps.gate.released(groupId);
+    const isInTime = this.#stage === 'rejoining' || this.#releasedIds.has(memberId);
+    await deps.ownership?.confirm(groupId);
+    if (this.#run.isCancelled) throw new Error('This instance no longer serves the group');
+    return isInTime;
   }
 
   /** Stops waiting for a member. A static member may be named by its instance id alone. */
@@ -179,13 +203,14 @@ export class HandBack {
    */
   #release({ members }: UpstreamMembership): void {
     this.#stage = 'released';
+    this.#releasedIds = new Set(members.map(({ memberId }) => memberId));
     this.#deadlineBaseMs = this.#run.deps.clock.monotonicMs();
-    const instanceIds = new Set(members.map(({ groupInstanceId }) => groupInstanceId));
+    const upstreamIds = new Map(members.map((member) => [member.groupInstanceId, member.memberId]));
     for (const [memberId, expected] of this.#expected) {
       const { instanceId } = expected.member;
-      if (instanceId !== null && instanceIds.has(instanceId))
-        expected.heardAtMs = this.#deadlineBaseMs;
-      else this.#expected.delete(memberId);
+      const upstreamId = instanceId === null ? undefined : upstreamIds.get(instanceId);
+      if (upstreamId === undefined) this.#expected.delete(memberId);
+      else Object.assign(expected, { upstreamId, heardAtMs: this.#deadlineBaseMs });
     }
   }
 }

@@ -136,6 +136,23 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     return hasStarted || isClassicApplication(group, this.observer.members(groupId));
   }
 
+  /**
+   * Whether a member of a deleted streams group may join again, because the group has become a
+   * classic application, or is about to, and the policy allows a takeover.
+   *
+   * @throws UpstreamError
+   */
+  async mayRejoin(groupId: string): Promise<boolean> {
+    if (!policyAllows(this.#deps.migrationPolicy, 'upgrade')) return false;
+    const group = await describeGroup(this.#deps, groupId);
+    // An empty group keeps the protocol type of its last member, such as the placeholder.
+    if (group.members.length === 0) return group.protocolType !== '';
+    return (
+      group.placeholder?.isForeign === false ||
+      isClassicApplication(group, this.observer.members(groupId))
+    );
+  }
+
   /** Returns the observed classic members whose connections have closed. */
   disconnectedMemberIds(groupId: string): string[] {
     return [...this.observer.members(groupId)]

@@ -212,13 +212,19 @@ export class Placeholders implements GroupWatcher {
    * @param groupIds All streams groups.
    */
   sweep(groupIds: readonly string[]): void {
-    if (this.isClosed) return;
-    for (const groupId of new Set([...groupIds, ...this.byGroup.keys()])) {
-      const isBusy = this.locks.lockedKeys(groupId).size > 0;
-      if (isBusy || this.isFenced(groupId)) continue;
-      if (this.hasMembers(groupId)) this.joinInBackground(groupId);
-      else this.sweepUnused(groupId);
-    }
+    for (const groupId of new Set([...groupIds, ...this.byGroup.keys()])) this.sweepGroup(groupId);
+  }
+
+  /**
+   * Reports that the cluster lists the placeholder, which then leaves unless it is needed. It may
+   * have been joined by a previous owner of the group, without any record in the store.
+   */
+  reportListed(groupId: string): void {
+    const isIdle = this.byGroup.get(groupId)?.placeholder.state === 'idle';
+    if (isIdle && !this.isBusy(groupId)) this.byGroup.delete(groupId);
+    // The entry makes later sweeps cover this id.
+    this.entry(groupId);
+    this.sweepGroup(groupId);
   }
 
   /** Stops heartbeats without leaving, so that the next process can take over the placeholders. */
@@ -226,6 +232,16 @@ export class Placeholders implements GroupWatcher {
     this.isClosed = true;
     this.deps.joiner.close();
     for (const { placeholder } of this.byGroup.values()) placeholder.close();
+  }
+
+  private isBusy(groupId: string): boolean {
+    return this.locks.lockedKeys(groupId).size > 0;
+  }
+
+  private sweepGroup(groupId: string): void {
+    if (this.isClosed || this.isBusy(groupId) || this.isFenced(groupId)) return;
+    if (this.hasMembers(groupId)) this.joinInBackground(groupId);
+    else this.sweepUnused(groupId);
   }
 
   private sweepUnused(groupId: string): void {

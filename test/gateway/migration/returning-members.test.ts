@@ -1,0 +1,168 @@
+import { expect } from 'chai';
+import { shardOf } from '../../../machines/model/ids.ts';
+import { apis } from '../../../src/wire/apis.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import {
+  MEMBER_SESSION_MS,
+  REBALANCE_TIMEOUT_MS,
+  SHARD_COUNT,
+} from '../../support/ha-simulation/parameters.ts';
+import type { SimulatedInstance } from '../../support/ha-simulation/simulated-instance.ts';
+import type { StreamThread } from '../../support/ha-simulation/stream-thread.ts';
+import { World } from '../../support/ha-simulation/world.ts';
+import { classicJoin } from '../../support/migration/scripted-members.ts';
+
+const GROUP = 'a';
+const WAIT_MS_MAX = 30_000;
+
+describe('members whose group changes its coordinator while they are away', () => {
+  let world: World;
+  let instance: SimulatedInstance;
+
+  const group = () => instance.harness.router.view(GROUP)?.group;
+  const upstreamMembers = () => world.kafka.coordinator.groups.get(GROUP)?.members ?? [];
+
+  /** Stops at the first violation, which fails the test. */
+  async function advanceUntil(condition: () => boolean): Promise<void> {
+    const deadlineMs = world.time.nowMs + WAIT_MS_MAX;
+    const { violations } = world.invariants;
+    while (!condition() && violations.size === 0 && world.time.nowMs < deadlineMs)
+      await world.time.advance(100);
+    expect([[...violations], condition()]).to.deep.equal([[], true]);
+  }
+
+  function commitsAgain(...threads: StreamThread[]): Promise<void> {
+    const sinceMs = world.time.nowMs;
+    return advanceUntil(() =>
+      threads.every(({ tasks }) =>
+        [...tasks.values()].some(({ committedAtMs = 0 }) => committedAtMs > sinceMs),
+      ),
+    );
+  }
+
+  /** Returns two members with one task each, whose group is about to be handed back. */
+  async function startStaticMembers(): Promise<readonly [StreamThread, StreamThread]> {
+    const streams = world.addThread(GROUP);
+    await commitsAgain(streams);
+    const first = world.addThread(GROUP, 'classic', { isStatic: true });
+    await commitsAgain(first);
+    const second = world.addThread(GROUP, 'classic', { isStatic: true });
+    streams.leave();
+    await commitsAgain(first, second);
+    return [first, second];
+  }
+
+  beforeEach(async () => {
+    world = new World(1);
+    instance = world.addInstance();
+    await advanceUntil(() => instance.servedShards().length === SHARD_COUNT);
+  });
+
+  it('admits classic members after a streams member has left only its placeholder behind', async () => {
+    void instance.placeholders.ensureJoined(GROUP);
+    await advanceUntil(() => instance.placeholders.identity(GROUP) !== undefined);
+    await commitsAgain(world.addThread(GROUP, 'classic'), world.addThread(GROUP, 'classic'));
+  });
+
+  it('admits a classic member after an instance has crashed between the join of a placeholder and the first write', async () => {
+    void instance.placeholders.ensureJoined(GROUP);
+    await advanceUntil(() => instance.placeholders.identity(GROUP) !== undefined);
+    instance.kill();
+    instance = world.addInstance();
+    await advanceUntil(() => instance.servedShards().includes(shardOf(GROUP, SHARD_COUNT)));
+    await commitsAgain(world.addThread(GROUP, 'classic'));
+  });
+
+  it('admits a classic member that received its id just before the group became empty', async () => {
+    const streams = world.addThread(GROUP);
+    await commitsAgain(streams);
+    streams.leave();
+    await advanceUntil(() => group()?.state === 'Empty');
+    const classic = world.addThread(GROUP, 'classic');
+    classic.memberId = 'issued-id';
+    await commitsAgain(classic);
+  });
+
+  it('lets a streams member take the group over again after it has missed a hand-back', async () => {
+    const streams = world.addThread(GROUP);
+    await commitsAgain(streams);
+    const classic = world.addThread(GROUP, 'classic');
+    await commitsAgain(streams, classic);
+    streams.process.pause(3 * MEMBER_SESSION_MS);
+    await advanceUntil(() => group() === undefined);
+    await advanceUntil(() => group()?.members.size === 2);
+    await commitsAgain(streams, classic);
+  });
+
+  it("removes a placeholder whose join reaches a classic group late, and hides it from the group's leader", async () => {
+    const classic = world.addThread(GROUP, 'classic');
+    await commitsAgain(classic);
+    void instance.placeholders.joiner.joinOpen(GROUP);
+    await advanceUntil(() => upstreamMembers().length === 2);
+    await advanceUntil(() => upstreamMembers().length === 1);
+    await commitsAgain(classic);
+  });
+
+  it('fences a static member whose join reaches the cluster after the hand-back has ended', async () => {
+    const [late, other] = await startStaticMembers();
+    world.clientTimeoutMs = WAIT_MS_MAX;
+    const tasksBefore = [...late.tasks.values()];
+    const { clientLink } = instance.link;
+    const forward = clientLink.forward.bind(clientLink);
+    clientLink.forward = async (request) => {
+      if (request.frame.includes(late.clientId) && request.apiKey === apis.JoinGroup.key) {
+        clientLink.forward = forward;
+        await instance.process.sleep((3 * REBALANCE_TIMEOUT_MS) / 2);
+      }
+      return forward(request);
+    };
+    await advanceUntil(() => group() === undefined && upstreamMembers().length === 2);
+    await commitsAgain(late, other);
+    expect(tasksBefore).not.to.include([...late.tasks.values()][0]);
+  });
+
+  it('still rejects a classic member that the members of an upstream group reject', async () => {
+    const other = { ...classicJoin(), protocolType: 'connect', groupInstanceId: 'worker' };
+    await world.kafka.execute('JoinGroup', { ...other, groupId: GROUP });
+    world.addThread(GROUP, 'classic');
+    await world.time.advance(1_000);
+    expect(world.invariants.violations.get('fatal error')).to.include(
+      `error ${ERROR_CODES.INCONSISTENT_GROUP_PROTOCOL} from JoinGroup`,
+    );
+  });
+
+  it('still reports a group that the cluster does not have either as not found', async () => {
+    world.addThread(GROUP).memberEpoch = 1;
+    await world.time.advance(1_000);
+    expect(world.invariants.violations.get('fatal error')).to.include(
+      `error ${ERROR_CODES.GROUP_ID_NOT_FOUND} from StreamsGroupHeartbeat`,
+    );
+  });
+
+  for (const [title, pauseMs, keepsTask] of [
+    ['keeps the tasks of a static member that repeats its join in a hand-back', 0, true],
+    [
+      'fences a static member that repeats its join in a hand-back after it has expired',
+      4_000,
+      false,
+    ],
+  ] as const) {
+    it(title, async () => {
+      const [late, other] = await startStaticMembers();
+      const tasksBefore = [...late.tasks.values()];
+      // The member misses the cluster's response, but its commits show that it is alive.
+      const call = late.client.call.bind(late.client);
+      late.client.call = async (api, body) => {
+        const response = await call(api, body);
+        if (api !== 'JoinGroup' || instance.frozenPhase(GROUP) === undefined) return response;
+        late.client.call = call;
+        await late.process.sleep(pauseMs);
+        return undefined;
+      };
+      await advanceUntil(() => instance.frozenPhase(GROUP) === 'HandingBack');
+      await advanceUntil(() => group() === undefined && upstreamMembers().length === 2);
+      await commitsAgain(late, other);
+      expect(tasksBefore.includes([...late.tasks.values()][0] ?? {})).to.equal(keepsTask);
+    });
+  }
+});
