@@ -27,6 +27,8 @@ export const KAFKA_STORE_BROKER_SETTINGS = {
   'log.retention.check.interval.ms': 200,
   'log.initial.task.delay.ms': 0,
 };
+/** Older brokers first apply retention 30 s after they start. */
+const RETENTION_START_MS = 45_000;
 const TOPIC_RESOURCE = 2;
 
 /** `upstreamConfig` is the client properties file for a secured cluster. */
@@ -169,11 +171,15 @@ export function kafkaStoreCases(cluster: () => ClusterAccess): void {
     await recordLog.append([batchOf(0, epochRecord('g', 1))]);
     recordLog.release(0);
     await alterTopic(client, topic, { 'cleanup.policy': 'delete', 'retention.ms': '1' });
-    await waitFor('the deletion', async () => {
-      const reader = new PartitionReader(client, { topic, partition: 0 });
-      await reader.read({ onBatch() {} });
-      return reader.startOffset > 0n || undefined;
-    });
+    await waitFor(
+      'the deletion',
+      async () => {
+        const reader = new PartitionReader(client, { topic, partition: 0 });
+        await reader.read({ onBatch() {} });
+        return reader.startOffset > 0n || undefined;
+      },
+      RETENTION_START_MS,
+    );
     await alterTopic(client, topic, { 'cleanup.policy': 'compact' });
     const next = await open('store-expired');
     expect(String(await rejectionOf(loadRecords(next.recordLog, 0)))).to.include('is damaged');

@@ -93,14 +93,15 @@ export function slowKafkaStoreCases(): void {
           expect(running.coordinator.shards().map(({ state }) => state)).to.deep.equal(['active']);
           const admin = `--admin=127.0.0.1:${running.adminAddress?.port}`;
           expect(await io.run('store', 'backup', join(folder, 'b'), admin), io.errors).to.equal(0);
+          // The header, the identity, the config, two entries for the journal entry, and the totals.
+          expect(io.output).to.include('verified 6 entries');
         } finally {
           await running.stop();
         }
         const flags = Object.entries(settings).map(([name, value]) => `--set=${name}=${value}`);
         const dataDir = `--data-dir=${join(folder, 'data')}`;
         expect(await io.run('store', 'export', dataDir, ...flags), io.errors).to.equal(0);
-        // The header, the identity, the config, two entries for the journal entry, and the totals.
-        expect(io.output.match(/verified \d+/g)).to.deep.equal(['verified 6', 'verified 6']);
+        expect(io.output).to.include('verified 6 entries');
       }));
   });
 }
