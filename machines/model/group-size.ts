@@ -32,7 +32,7 @@ const METADATA_LENGTH_MIN = 256;
 /** `MEMBER_BYTES` covers a member id of this length. */
 const MEMBER_ID_LENGTH = 128;
 /** An id is part of three record keys, in which a character takes up to three bytes. */
-const KEY_COPIES = 5;
+const KEY_COPIES = 6;
 
 const NO_ENTRY = emptyGroupEntry('');
 const NO_MEMBERS = PersistentMap.empty<Member>();
