@@ -210,8 +210,18 @@ describe('an exactly-once application during ordinary cluster events', function 
     await watch.rises(`${BROKER_PROBLEM}{node_id="1000",reason="no_port"}`);
     await logs(/broker 1000: .*gateway.addresses/);
     await advertises(1, 2, 3);
+    const assignments = [{ partitionIndex: 0, brokerIds: [1_000, 1, 2] }];
+    const topic = { name: 'stray', numPartitions: -1, replicationFactor: -1, assignments };
+    await request('admin', 'CreateTopics', { topics: [topic], timeoutMs: TIMEOUT_MS });
+    const partitionHas = (error: string) =>
+      eventually(error, async () => {
+        const { topics } = await request('admin', 'Metadata', { topics: [topic] });
+        return topics[0]?.partitions.map(({ errorCode }) => errorName(errorCode)).join() === error;
+      });
+    await partitionHas('LEADER_NOT_AVAILABLE');
     await workload.catchUp();
     await operator.decommission(1_000);
+    await partitionHas('NONE');
   });
 
   step('compression', "the store's topics are compressed with each codec for a while", async () => {
