@@ -205,7 +205,8 @@ export class GroupAdminHandlers {
         request,
         body,
       );
-      const isListedHere = nodeId === 'bootstrap' || nodeId === (clusterMap.aliveIds[0] ?? nodeId);
+      const isListedHere =
+        nodeId === 'bootstrap' || nodeId === (clusterMap.firstAdvertisedId ?? nodeId);
       return isListedHere ? all : { ...all, groups: [] };
     }
     const { error, groups } = await coordinator().list({ states, types });
