@@ -67,14 +67,9 @@ export class RepartitionPlan {
   decide(): string | undefined {
     const commonFixedCount = this.#commonFixedCount();
     for (const set of this.#copartitionSets) {
-      const actual = commonCount(set.names, (name) => this.#actualCount(name));
-      if (typeof actual === 'string' && this.#wasAlignedGroupByGroup(set)) {
-        this.toleratedMismatch ??= actual;
-        for (const name of set.names)
-          this.#sizes.set(
-            name,
-            exactly(this.#fixedCounts.get(name) ?? this.#actualCount(name) ?? 0),
-          );
+      const conflict = commonCount(set.names, (name) => this.#givenCount(name));
+      if (typeof conflict === 'string' && set.groups.length > 1 && this.#alignGroupByGroup(set)) {
+        this.toleratedMismatch ??= conflict;
         continue;
       }
       const mismatch = this.#align(set.names, commonFixedCount);
@@ -164,16 +159,22 @@ export class RepartitionPlan {
 
   /**
    * Kafka aligns overlapping groups one after the other, so a shared repartition topic may fit only
-   * one of them. Headgate does not create such topics, but must not stop an application that has them.
+   * the last one, and the application still runs. Returns false if a group conflicts by itself.
    */
-  #wasAlignedGroupByGroup({ names, groups }: CopartitionSet): boolean {
-    if (names.some((name) => this.#actualCount(name) === undefined)) return false;
-    const groupCounts = new Map<string, number>();
-    for (const name of groups.flat()) groupCounts.set(name, (groupCounts.get(name) ?? 0) + 1);
-    return groups.every((group) => {
-      const settled = group.filter((name) => !this.#isDerived(name) || groupCounts.get(name) === 1);
-      return typeof commonCount(settled, (name) => this.#actualCount(name)) !== 'string';
-    });
+  #alignGroupByGroup({ names, groups }: CopartitionSet): boolean {
+    const uses = new Map<string, number>();
+    for (const name of groups.flat()) uses.set(name, (uses.get(name) ?? 0) + 1);
+    const counts = new Map<string, number>();
+    for (const group of groups) {
+      const settled = group.filter((name) => !this.#isDerived(name) || uses.get(name) === 1);
+      const count = commonCount(settled, (name) => this.#givenCount(name));
+      if (typeof count === 'string') return false;
+      const widest = maxCount(group, (name) => counts.get(name) ?? this.#upperBounds.get(name));
+      for (const name of group) counts.set(name, count ?? widest);
+    }
+    for (const name of names)
+      this.#sizes.set(name, exactly(this.#givenCount(name) ?? counts.get(name) ?? 0));
+    return true;
   }
 
   /**
@@ -240,6 +241,11 @@ export class RepartitionPlan {
     return this.#readers.has(name) && !this.#fixedCounts.has(name);
   }
 
+  /** Returns the count that the topology sets, or else that of the existing topic. */
+  #givenCount(name: string): number | undefined {
+    return this.#fixedCounts.get(name) ?? this.#actualCount(name);
+  }
+
   #actualCount(name: string): number | undefined {
     return this.#topics.topic(name)?.partitionCount;
   }
@@ -257,15 +263,18 @@ export class RepartitionPlan {
 
 type CopartitionSet = {
   readonly names: readonly string[];
+  /** In the order of the topology. */
   readonly groups: readonly (readonly string[])[];
 };
 
 /** Merges the copartition groups that share a topic. The sets and their names are sorted. */
 function copartitionSets(subtopologies: readonly Subtopology[]): readonly CopartitionSet[] {
   const groupsByTopic = new Map<string, (readonly string[])[]>();
+  const positions = new Map<readonly string[], number>();
   for (const subtopology of subtopologies) {
     for (const group of subtopology.copartitionGroups) {
       const names = copartitionedTopics(subtopology, group);
+      positions.set(names, positions.size);
       for (const name of names) {
         const groups = groupsByTopic.get(name) ?? [];
         groups.push(names);
@@ -287,7 +296,8 @@ function copartitionSets(subtopologies: readonly Subtopology[]): readonly Copart
       }
       groupsByTopic.delete(name);
     }
-    sets.push({ names: [...names].sort(byCodeUnits), groups: [...merged] });
+    const groups = [...merged].sort((a, b) => (positions.get(a) ?? 0) - (positions.get(b) ?? 0));
+    sets.push({ names: [...names].sort(byCodeUnits), groups });
   }
   return sets;
 }

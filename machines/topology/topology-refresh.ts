@@ -151,6 +151,8 @@ export function refreshTopology(
     : limitTasks(beforeLimitCheck, isNew, context.limits);
   builder.updateTransient({ configured, refreshDue: false });
   if (metadataHash === group.metadataHash) return { metadataHash, reason: undefined };
+  if (configured.problem === undefined && configured.toleratedMismatch !== undefined)
+    builder.explain(`${configured.toleratedMismatch}. A join of these topics can miss matches`);
   const reason = describeTopicChange(before, configured, wasReady, context.topics);
   return { metadataHash, reason };
 }

@@ -117,6 +117,14 @@ describe("random DSL topologies that Kafka's own classes have sized", function (
     }
   });
 
+  it("start without internal topics whenever they do on Kafka's coordinator", () => {
+    for (const sample of samples) {
+      if (sample.broker === null) continue;
+      const created = toCreate(configure(sample, {}));
+      expect(configure(sample, created).problem, label(sample)).to.equal(undefined);
+    }
+  });
+
   it('are ready without a warning only with valid counts', () => {
     for (const sample of samples) {
       const created = sample.classic ?? toCreate(configure(sample, {}));

@@ -2,6 +2,8 @@ import { expect } from 'chai';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
+import { joinHeartbeat } from '../../support/actors/harness.ts';
+import { harnessOnFaultyLog } from '../../support/actors/harness-on-faulty-log.ts';
 import {
   copartition,
   subtopology,
@@ -149,8 +151,20 @@ describe('copartition groups that share a repartition topic', () => {
     expect(problem).to.equal(undefined);
   });
 
-  it('get no topics if their source topics differ', () => {
-    expect(configure(TWO_TABLES, { in: 6, a: 1, b: 4 }).problem?.detail).to.equal(MISMATCH);
+  it('are aligned group by group, as in Kafka, if their source topics differ', () => {
+    const configured = configure(TWO_TABLES, { in: 6, a: 1, b: 4 });
+    expect(sizesOf(configured).missing).to.deep.equal({ other: 1, shared: 4 });
+    expect(configured.toleratedMismatch).to.equal(MISMATCH);
+  });
+
+  it('are reported in the journal if they conflict', async () => {
+    const { harness } = await harnessOnFaultyLog();
+    for (const [name, count] of Object.entries({ in: 6, a: 1, b: 4, other: 1, shared: 4 }))
+      harness.topics.set(name, count);
+    await harness.heartbeat(joinHeartbeat('g', 'A', TWO_TABLES));
+    expect(harness.journal.flatMap(({ because }) => because)).to.include(
+      `${MISMATCH}, other=1, shared=4. A join of these topics can miss matches`,
+    );
   });
 
   it('keep running with the topics that Kafka or an earlier release aligned group by group', () => {
