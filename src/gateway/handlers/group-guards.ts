@@ -9,9 +9,8 @@ import { ERROR_CODES } from '../../wire/errors.ts';
 import type { Reader } from '../../wire/reader.ts';
 import { groupErrorCode } from '../placeholder/failure.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
-import { describeMembership } from '../placeholder/upstream-group.ts';
+import { StrayPlaceholders } from '../placeholder/stray-placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
-import { responseBody } from '../proxy/local-response.ts';
 import { readGroupId, readPrefix } from '../proxy/request-prefix.ts';
 
 export type GroupGuardDependencies = {
@@ -43,9 +42,11 @@ const CONVERSION_TIMEOUT_MS = 10_000;
  */
 export class GroupGuards {
   private readonly deps: GroupGuardDependencies;
+  private readonly strays: StrayPlaceholders;
 
   constructor(deps: GroupGuardDependencies) {
     this.deps = deps;
+    this.strays = new StrayPlaceholders(deps);
   }
 
   /** Returns the handlers by API key. */
@@ -72,7 +73,7 @@ export class GroupGuards {
     const error = await withTimeout(clock, CONVERSION_TIMEOUT_MS, conversion).catch(groupErrorCode);
     if (typeof error === 'number' || error === 'GROUP_DELETION_FAILED') {
       const errorCode = typeof error === 'number' ? error : ERROR_CODES.REBALANCE_IN_PROGRESS;
-      return { response: rejectJoin(request, errorCode) };
+      return { response: reply('JoinGroup', request, { errorCode, protocolName: '' }) };
     }
     if (error === 'NONE' || error === 'GROUP_ID_NOT_FOUND') return 'forward';
     return error === 'INCONSISTENT_GROUP_PROTOCOL' ? 'reject' : 'close';
@@ -104,47 +105,12 @@ export class GroupGuards {
         if (action === 'reject') return reject(request);
         const forwarded = forwarder.forward(request);
         releaseNext();
-        if (key !== apis.JoinGroup.key) return forwarded;
-        return this.hidePlaceholder(request, groupId, await forwarded);
+        return key === apis.JoinGroup.key
+          ? this.strays.watchJoin(request, groupId, forwarded)
+          : forwarded;
       });
     return [key, handler];
   }
-
-  /**
-   * Makes a classic member retry if this gateway's placeholder is in its upstream group. The cluster
-   * then rejects the member or shows the placeholder to the leader, and either would stop the client.
-   *
-   * A placeholder joins before its streams group is stored, so it is left behind if the first member
-   * or the gateway stops in between. The join of a paused instance can also arrive at any time.
-   */
-  private async hidePlaceholder(
-    request: IncomingRequest,
-    groupId: string,
-    response: HandlerResult,
-  ): Promise<HandlerResult> {
-    const { upstream, placeholders, forwarder } = this.deps;
-    const { errorCode, members } = responseBody('JoinGroup', request, response);
-    const owner = placeholders.joiner.owner(groupId);
-    if (members.some(({ groupInstanceId }) => groupInstanceId === owner.instanceId)) {
-      placeholders.reportListed(groupId);
-      return rejectJoin(request, ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS);
-    }
-    if (errorCode !== ERROR_CODES.INCONSISTENT_GROUP_PROTOCOL) return response;
-    const group = await upstream
-      .withCoordinator(groupId, (coordinator) => describeMembership(coordinator, owner))
-      .catch(groupErrorCode);
-    if (group === ERROR_CODES.GROUP_AUTHORIZATION_FAILED) return response;
-    if (typeof group === 'number') return rejectJoin(request, group);
-    if (group.placeholder?.isForeign) return response;
-    // The placeholder may have left since the rejection.
-    if (group.placeholder === undefined) return forwarder.forward(request);
-    placeholders.reportListed(groupId);
-    return rejectJoin(request, ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS);
-  }
-}
-
-function rejectJoin(request: IncomingRequest, errorCode: number): HandlerResult {
-  return reply('JoinGroup', request, { errorCode, protocolName: '' });
 }
 
 /** Whether a JoinGroup request has an empty member id. */

@@ -147,6 +147,7 @@ export class ClassicRouter {
   }
 
   #isHostedHeartbeat({ api, groupId, request }: Call): boolean {
+    if (this.#deps.migrations.handBackOf(groupId)?.hasStoppedWaiting) return false;
     const members = this.#deps.coordinator().view(groupId)?.group.members;
     return api === 'Heartbeat' && members?.has(decodeBody(api, request).memberId) === true;
   }

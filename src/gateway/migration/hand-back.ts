@@ -25,6 +25,8 @@ type Expected = { readonly member: Member; heardAtMs: number; upstreamId?: strin
  * docs/migration.md#hand-back.
  */
 export class HandBack {
+  /** True once the wait for members has ended. Those that have not rejoined are being fenced. */
+  hasStoppedWaiting = false;
   readonly #run: MigrationRun;
   readonly #expected = new Map<string, Expected>();
   /** The members that the cluster has listed at any time, by instance id or new member id. */
@@ -45,6 +47,7 @@ export class HandBack {
     const identity = await deps.gate.hold(groupId, () => this.#prepare());
     if ('kind' in identity) return { outcome: 'aborted', blockers: [identity] };
     await run.until(() => this.#haveAllRejoined(identity));
+    this.hasStoppedWaiting = true;
     await deps.gate.hold(groupId, async () => {
       // A commit that takes longer is fenced when the placeholder leaves.
       await deps.gate.drain(groupId, COMMIT_APIS);

@@ -5,8 +5,10 @@ import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import {
   MEMBER_SESSION_MS,
   REBALANCE_TIMEOUT_MS,
+  REQUEST_TIMEOUT_MS,
   SHARD_COUNT,
 } from '../../support/ha-simulation/parameters.ts';
+import { SimulatedClient } from '../../support/ha-simulation/simulated-client.ts';
 import type { SimulatedInstance } from '../../support/ha-simulation/simulated-instance.ts';
 import type { StreamThread } from '../../support/ha-simulation/stream-thread.ts';
 import { World } from '../../support/ha-simulation/world.ts';
@@ -101,6 +103,26 @@ describe('members whose group changes its coordinator while they are away', () =
     await advanceUntil(() => upstreamMembers().length === 2);
     await advanceUntil(() => upstreamMembers().length === 1);
     await commitsAgain(classic);
+  });
+
+  it('removes a late placeholder for which the rebalance of a classic group is waiting', async () => {
+    void instance.placeholders.joiner.joinOpen(GROUP);
+    await advanceUntil(() => upstreamMembers().length === 1);
+    await commitsAgain(world.addThread(GROUP, 'classic'));
+  });
+
+  it('does not extend the session of a member that a hand-back is fencing', async () => {
+    const [late] = await startStaticMembers();
+    await world.time.advance(MEMBER_SESSION_MS / 2);
+    late.process.isAlive = false;
+    await advanceUntil(() => upstreamMembers().length === 2);
+    instance.link.interceptors.add(({ api }) => (api === 'LeaveGroup' ? 300 : 0));
+    await advanceUntil(() => instance.migrations.gate.released(GROUP) !== undefined);
+    const { memberId, memberEpoch: generationId } = late;
+    const client = new SimulatedClient(world, instance.process, 'late', GROUP);
+    const response = client.call('Heartbeat', { groupId: GROUP, memberId, generationId });
+    await world.time.advance(REQUEST_TIMEOUT_MS);
+    expect((await response)?.errorCode).to.equal(ERROR_CODES.UNKNOWN_MEMBER_ID);
   });
 
   it('fences a static member whose join reaches the cluster after the hand-back has ended', async () => {
