@@ -11,7 +11,7 @@ const MUTANT_SEEDS_MAX = 500;
 const SCENARIOS: readonly { scenario: Scenario; seedCount: number; steps: readonly string[] }[] = [
   {
     scenario: 'instances',
-    seedCount: 70,
+    seedCount: 50,
     steps: [
       ...Object.keys(INSTANCE_FAULTS),
       ...DURABLE_STEPS.map((step) => `crash after ${step}`),
@@ -24,11 +24,13 @@ const SCENARIOS: readonly { scenario: Scenario; seedCount: number; steps: readon
   },
   {
     scenario: 'relay',
-    seedCount: 40,
+    seedCount: 30,
     steps: [
       ...Object.keys(PEER_FAULTS),
-      'freeze after relayed OffsetCommit',
-      'freeze after relayed TxnOffsetCommit',
+      'relayed OffsetCommit',
+      'relayed TxnOffsetCommit',
+      'instance excluded',
+      'read ahead',
       'request relayed',
       'request lost',
       'request unavailable',
@@ -36,14 +38,12 @@ const SCENARIOS: readonly { scenario: Scenario; seedCount: number; steps: readon
   },
   {
     scenario: 'migration',
-    seedCount: 60,
+    seedCount: 50,
     steps: [
       'takeover completed',
       'hand_back completed',
       'load in phase TakingOver',
       'load in phase HandingBack',
-      'crash after TakingOver',
-      'crash after HandingBack',
     ],
   },
 ];

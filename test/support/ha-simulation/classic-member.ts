@@ -66,7 +66,12 @@ export class ClassicMember extends StreamThread {
     if (synced?.errorCode !== NONE) return this.#handleError('SyncGroup', synced?.errorCode);
     if (synced.assignment.length === 0) return this.fail('an empty assignment');
     this.assign(decodeAssignment(synced.assignment).activeTasks.map(({ partition }) => partition));
-    this.#mustRejoin = owned.some((partition) => !this.tasks.has(partition));
+    // A leader that has withheld a task also asks for a follow-up rebalance.
+    const assignedCount = assignments.flatMap(
+      ({ assignment }) => decodeAssignment(assignment).activeTasks,
+    ).length;
+    const hasWithheldTask = assignments.length > 0 && assignedCount < TASK_COUNT;
+    this.#mustRejoin = hasWithheldTask || owned.some((partition) => !this.tasks.has(partition));
   }
 
   #handleError(api: ClientApi, code: number | undefined): void {

@@ -19,6 +19,7 @@ const RETRIABLE_CODES: readonly (number | undefined)[] = [
  */
 export class Committer {
   readonly client: SimulatedClient;
+  isInTransaction = false;
   readonly #world: World;
   readonly #thread: StreamThread;
 
@@ -80,6 +81,7 @@ export class Committer {
     const { offsets } = world.kafka;
     const { process, clientId: transactionalId } = this.#thread;
     const producerId = offsets.beginTransaction();
+    this.isInTransaction = true;
     let code: number | undefined;
     for (let attempt = 0; attempt < TRANSACTION_ATTEMPTS_MAX; attempt++) {
       if (!RETRIABLE_CODES.includes(code) || !this.#runs(partition, task)) break;
@@ -92,6 +94,7 @@ export class Committer {
     await process.sleep(
       mayCommit && isFaulty() ? world.random.below(1.5 * TRANSACTION_TIMEOUT_MS) : 1,
     );
+    this.isInTransaction = false;
     const isCommitted =
       offsets.endTransaction(producerId, mayCommit ? 'committed' : 'aborted') && mayCommit;
     if (isCommitted && !this.#runs(partition, task)) world.reached('transaction committed late');

@@ -1,8 +1,16 @@
 import type { ApiName } from '../../../src/wire/apis.ts';
 import { type Interceptor, LOST } from './kafka-link.ts';
-import { INSTANCE_GROUP, INSTANCE_SESSION_MS } from './parameters.ts';
+import {
+  GROUP_IDS,
+  INSTANCE_GROUP,
+  INSTANCE_SESSION_MS,
+  REQUEST_TIMEOUT_MS,
+  TRANSACTION_TIMEOUT_MS,
+} from './parameters.ts';
 import type { PeerInterceptor } from './peer-network.ts';
 import type { SimulatedInstance } from './simulated-instance.ts';
+import type { SimulatedProcess } from './simulated-time.ts';
+import type { StreamThread } from './stream-thread.ts';
 import type { World } from './world.ts';
 
 export type Fault = (world: World, instance: SimulatedInstance, durationMs: number) => void;
@@ -37,12 +45,18 @@ export const INSTANCE_FAULTS: Faults = {
     intercept(world, instance, durationMs, () => LOST),
   'partition from the instance group': cutOffFromInstanceGroup,
   /** A virtual machine is suspended with an instance and a client, and its network recovers late. */
-  suspension(world, instance, durationMs) {
+  suspension(world, struck, durationMs) {
     const thread = world.threads.find(
-      ({ committer, tasks }) => committer.client.instance === instance && tasks.size > 0,
+      ({ owner, client, committer, tasks }) =>
+        tasks.size > 0 && client.instance === owner && committer.client.instance === owner,
     );
+    const isMigrating = GROUP_IDS.some((groupId) => struck.frozenPhase(groupId) !== undefined);
+    const instance = isMigrating ? struck : (thread?.owner ?? struck);
     instance.process.pause(durationMs, { stopsClock: true });
-    thread?.process.pause(durationMs, { stopsClock: true });
+    pauseAndReplace(world, thread, durationMs, { stopsClock: true });
+    interceptPeers(world, durationMs + INSTANCE_SESSION_MS, (_from, to) =>
+      to === instance ? LOST : 0,
+    );
     cutOffFromInstanceGroup(world, instance, durationMs + INSTANCE_SESSION_MS);
   },
   'late commits'(world, instance, durationMs) {
@@ -59,7 +73,16 @@ export const INSTANCE_FAULTS: Faults = {
     );
   },
   'paused member'(world, _instance, durationMs) {
-    world.pick(world.threads)?.process.pause(durationMs);
+    pauseAndReplace(
+      world,
+      world.pick(world.threads.filter(({ tasks }) => tasks.size > 0)),
+      durationMs,
+    );
+  },
+  /** The transaction outlasts its member's session, and is then committed. */
+  'paused transaction'(world) {
+    const thread = world.threads.find(({ committer }) => committer.isInTransaction);
+    pauseAndReplace(world, thread, TRANSACTION_TIMEOUT_MS - REQUEST_TIMEOUT_MS / 2);
   },
 };
 
@@ -82,6 +105,17 @@ export const PEER_FAULTS: Faults = {
   'forgotten peer connections': (world, instance) => world.peerNetwork.forgetConnections(instance),
   freeze: (_world, instance, durationMs) => instance.process.pause(durationMs),
 };
+
+/** Another thread starts, so that the tasks of the paused one can move. */
+function pauseAndReplace(
+  world: World,
+  thread: StreamThread | undefined,
+  ...pause: Parameters<SimulatedProcess['pause']>
+): void {
+  if (thread === undefined) return;
+  thread.process.pause(...pause);
+  world.addThread(thread.groupId, thread.protocol, { isTransactional: thread.isTransactional });
+}
 
 function peerFault(delayMs: (world: World) => number): Fault {
   return (world, instance, durationMs) =>

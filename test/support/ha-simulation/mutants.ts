@@ -19,8 +19,9 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     protection: 'the lease',
-    violation: 'two shard owners',
+    violation: 'two task owners',
     scenario: 'instances',
+    fault: 'partition from the instance group',
     mutate({ ownership }) {
       const lease = ownership.lease as Lease;
       const extendTo = lease.extendTo.bind(lease);
@@ -58,6 +59,7 @@ export const MUTANTS: readonly Mutant[] = [
     protection: 'a fence for the commit of a frozen receiver',
     violation: 'lost commit',
     scenario: 'relay',
+    fault: 'freeze',
     mutate({ forwarder }) {
       const request = forwarder.request.bind(forwarder);
       forwarder.request = (...args) =>
@@ -91,6 +93,7 @@ export const MUTANTS: readonly Mutant[] = [
     protection: 'stable offset fetches',
     violation: 'stale commit',
     scenario: 'instances',
+    fault: 'paused transaction',
     mutate({ forwarder }) {
       const request = forwarder.request.bind(forwarder);
       forwarder.request = (incoming, name, body, version) =>

@@ -8,7 +8,9 @@ import {
   LONG_FAULT_MS,
   PEER_FAULTS,
 } from './faults.ts';
+import type { Violation } from './invariants.ts';
 import { GROUP_IDS, REQUEST_TIMEOUT_MS, SHARD_COUNT } from './parameters.ts';
+import type { SimulatedInstance } from './simulated-instance.ts';
 import { type Mutation, World } from './world.ts';
 
 /** What a run concentrates on. Every run relays requests, and half of the groups use transactions. */
@@ -18,6 +20,8 @@ export type Plan = {
   readonly mutate?: Mutation;
   /** Replaces the random choice of each round's fault. */
   readonly fault?: string;
+  /** The run looks only for this violation. */
+  readonly violation?: Violation;
 };
 export type RunResult = Awaited<ReturnType<RandomRun['run']>>;
 
@@ -25,7 +29,9 @@ export type RunResult = Awaited<ReturnType<RandomRun['run']>>;
 type Target = {
   readonly faults: readonly string[];
   readonly steps: readonly string[];
-  readonly skipped: number;
+  skipped: number;
+  /** Whether the target remains after its round, because its steps may be rare. */
+  readonly persists?: boolean;
 };
 
 const INSTANCE_COUNT = 3;
@@ -57,10 +63,13 @@ class RandomRun {
   readonly #world: World;
   readonly #scenario: Scenario;
   readonly #fault: string | undefined;
+  readonly #violation: Violation | undefined;
   readonly #applications: readonly Application[];
   readonly #faults: string[] = [];
+  #targets: Target[] = [];
 
-  constructor(world: World, { scenario, fault }: Plan) {
+  constructor(world: World, { scenario, fault, violation }: Plan) {
+    this.#violation = violation;
     this.#fault = fault;
     this.#world = world;
     this.#scenario = scenario;
@@ -83,23 +92,25 @@ class RandomRun {
     world.transactionFaultsPerThousand = 50;
     world.balancedPerThousand = this.#scenario === 'instances' ? 300 : 1_000;
     world.clientTimeoutMs = REQUEST_TIMEOUT_MS * (random.below(2) === 0 ? 1 : 10);
+    world.onStep = (step, instance) => this.#strike(step, instance);
     this.#replaceInstances();
     for (const application of this.#applications) {
       for (let count = isMigration ? 2 : 1; count > 0; count--) application.addThread();
     }
     await time.advance(isMigration ? 3_000 : random.below(3_000));
-    for (let round = 0; round < ROUNDS && invariants.violations.size === 0; round++) {
+    for (let round = 0; round < ROUNDS && !this.#hasFailed; round++) {
       this.#replaceInstances();
       for (const application of this.#applications) this.#change(application);
       if (random.below(4) === 0) world.kafka.log.compact();
-      this.#armFault();
+      this.#targets = [...this.#targets.filter(({ persists }) => persists), this.#chooseTarget()];
       await time.advance(random.below(ROUND_MS_MAX));
     }
     await time.advance(LONG_FAULT_MS / 2);
-    world.onStep = () => {};
+    this.#targets = [];
     world.lossPerThousand = 0;
     world.transactionFaultsPerThousand = 0;
-    if (invariants.violations.size === 0) await this.#recover();
+    if (!this.#hasFailed && (this.#violation ?? 'no recovery') === 'no recovery')
+      await this.#recover();
     this.#inspectInstances();
     return {
       violations: invariants.violations,
@@ -108,6 +119,11 @@ class RandomRun {
       offsets: world.kafka.offsets.byTask,
       endMs: time.nowMs,
     };
+  }
+
+  get #hasFailed(): boolean {
+    const { violations } = this.#world.invariants;
+    return this.#violation === undefined ? violations.size > 0 : violations.has(this.#violation);
   }
 
   #change(application: Application): void {
@@ -120,22 +136,18 @@ class RandomRun {
     } else application.restartOutdatedThread();
   }
 
-  /** Strikes the first instance that reaches a chosen step. */
-  #armFault(): void {
+  #strike(step: string, instance: SimulatedInstance): void {
     const world = this.#world;
-    const { random } = world;
-    const { faults, steps, skipped } = this.#chooseTarget();
-    const name = this.#fault ?? world.pick(faults) ?? '';
-    let remaining = skipped;
-    world.onStep = (step, instance) => {
-      if (!steps.includes(step) || remaining-- !== 0) return;
-      const durationMs = Math.min(random.below(3 * LONG_FAULT_MS), LONG_FAULT_MS);
-      this.#faults.push(
-        `${name} after ${step}: ${instance.id} at ${world.time.nowMs} ms for ${durationMs} ms`,
-      );
-      world.steps.add(`${name} after ${step}`).add(name);
-      ALL_FAULTS[name]?.(world, instance, durationMs);
-    };
+    const target = this.#targets.find(({ steps }) => steps.includes(step));
+    if (target === undefined || target.skipped-- > 0) return;
+    this.#targets = this.#targets.filter((other) => other !== target);
+    const name = this.#fault ?? world.pick(target.faults) ?? '';
+    const durationMs = Math.min(world.random.below(3 * LONG_FAULT_MS), LONG_FAULT_MS);
+    this.#faults.push(
+      `${name} after ${step}: ${instance.id} at ${world.time.nowMs} ms for ${durationMs} ms`,
+    );
+    world.steps.add(`${name} after ${step}`).add(name);
+    ALL_FAULTS[name]?.(world, instance, durationMs);
   }
 
   #chooseTarget(): Target {
@@ -144,8 +156,8 @@ class RandomRun {
     const instanceFaults = Object.keys(INSTANCE_FAULTS);
     const peerFaults = Object.keys(PEER_FAULTS);
     if (random.below(this.#scenario === 'instances' ? 2 : 5) === 0) {
-      const faults = random.below(2) === 0 ? ['crash'] : Object.keys(ALL_FAULTS);
-      return { faults, steps: [world.pick(DURABLE_STEPS) ?? ''], skipped: 0 };
+      const faults = random.below(3) > 0 ? ['crash'] : Object.keys(ALL_FAULTS);
+      return { faults, steps: [world.pick(DURABLE_STEPS) ?? ''], skipped: 0, persists: true };
     }
     switch (this.#scenario) {
       // A commit selects an instance that is serving a running application.

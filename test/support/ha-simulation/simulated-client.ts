@@ -115,7 +115,8 @@ export class SimulatedClient {
           resolve(bytes?.subarray(LENGTH_PREFIX_BYTES));
         });
       };
-      process.deliver(this.#world.latencyMs(), () => void handle());
+      // A suspended machine receives nothing, whereas the kernel of a paused process does.
+      if (!process.isSuspended) process.deliver(this.#world.latencyMs(), () => void handle());
     });
   }
 }

@@ -53,10 +53,15 @@ export class SimulatedProcess implements Clock {
   readonly #time: SimulatedTime;
   readonly #random: SeededRandom;
   #resumeAtMs = 0;
+  #isClockStopped = false;
 
   constructor(time: SimulatedTime, random: SeededRandom) {
     this.#time = time;
     this.#random = random;
+  }
+
+  get isSuspended(): boolean {
+    return this.#isClockStopped && !this.isRunning;
   }
 
   get isRunning(): boolean {
@@ -99,6 +104,7 @@ export class SimulatedProcess implements Clock {
   pause(durationMs: number, { stopsClock = false } = {}): void {
     if (this.#resumeAtMs > this.nowMs()) return;
     this.#resumeAtMs = this.nowMs() + durationMs;
+    this.#isClockStopped = stopsClock;
     if (stopsClock) this.clockLagMs += durationMs;
   }
 
