@@ -62,10 +62,11 @@ export async function hideTopics(
   dependencies: Dependencies,
 ): Promise<HeartbeatResponse> {
   const filtered = await filterEndpoints(result, request, incoming, dependencies);
+  const isMismatch = request.topology !== null && MISMATCH_ERRORS.includes(result.error);
+  if (!isMismatch && result.statuses.length === 0) return filtered;
   const view = dependencies.coordinator.view(request.groupId);
   const stored = view?.group.topology;
   if (view === undefined || stored === undefined) return filtered;
-  const isMismatch = request.topology !== null && MISMATCH_ERRORS.includes(result.error);
   // A stale member was checked against another topology, and patterns may have been resolved with
   // the wider rights of another member.
   const isRevealing = (entry: Status) =>
