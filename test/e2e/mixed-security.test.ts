@@ -163,9 +163,9 @@ describe('instances with and without SASL', () => {
         entry.join('='),
       ]);
       const args = ['serve', '--port', '0', '--admin-port', 'off', ...flags];
+      const current = await deployment.start(ofCurrent);
       released = new HeadgateProcess(args, [], await releasedMainFile());
       const previous = { address: await released.ready() };
-      const current = await deployment.start(ofCurrent);
       await deployment.balanced(2);
       return { previous, current };
     }
