@@ -139,6 +139,8 @@ export class UpstreamPool {
       this.#versionsById.set(nodeId, connection.versions);
       if (endpoint.isConnectFailing) closeConnection(await endpoint.openDedicated());
       endpoint.isSuspect = false;
+      // Only a new connection shows that the login works again.
+      if (endpoint.isLoginFailing) void endpoint.openDedicated().then(closeConnection, () => {});
     });
   }
 

@@ -59,7 +59,9 @@ describe('a gateway whose token has expired while the token endpoint fails', () 
     await clock.advance(TOKEN_SECONDS * 1_000);
     await cluster.broker(1).stop();
     await cluster.broker(1).restart();
-    while (!running.gateway.isLockedOut()) await clock.advance(5_000);
+    // Advancing the clock can time out a connection before its login fails.
+    const { isLockedOut, logins } = running.gateway;
+    while (!isLockedOut() || !logins().isFailing) await clock.advance(5_000);
   });
   afterEach(async () => {
     endpoint.close();

@@ -1,0 +1,56 @@
+import { expect } from 'chai';
+import { systemClock as clock } from '../../src/lib/clock.ts';
+import { PLAINTEXT, type SaslLogin } from '../../src/security/client/client-security.ts';
+import { SecurityError } from '../../src/security/client/errors.ts';
+import { ClusterMap } from '../../src/upstream/cluster-map.ts';
+import { UpstreamPool } from '../../src/upstream/pool.ts';
+import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
+import { rejectionOf } from '../support/rejection-of.ts';
+import { waitFor } from '../support/wait-for.ts';
+
+describe('the upstream pool', () => {
+  let cluster: FakeCluster;
+  let pool: UpstreamPool;
+  let hasToken: boolean;
+
+  beforeEach(async () => {
+    hasToken = true;
+    cluster = await FakeCluster.open(clock);
+    cluster.broker(1).on('SaslHandshake', () => ({ mechanisms: ['OAUTHBEARER'] }));
+    const sasl: SaslLogin = {
+      mechanism: 'OAUTHBEARER',
+      source: 'the token',
+      async prepare() {
+        if (!hasToken) throw new SecurityError('the token endpoint is down');
+        return async () => {};
+      },
+    };
+    const log = new RecordingLogger();
+    const clusterMap = new ClusterMap({
+      addresses: new Map(),
+      bootstrapPort: 0,
+      addressBook: { load: async () => [], save: async () => {} },
+      openListener: async () => ({ host: '', port: 0 }),
+      log,
+    });
+    const security = { ...PLAINTEXT, protocol: 'SASL_PLAINTEXT', sasl } as const;
+    pool = new UpstreamPool({ bootstrap: cluster.nodes(), security, clusterMap, clock, log });
+  });
+  afterEach(async () => {
+    pool.close();
+    await cluster.stop();
+  });
+
+  it('notices that its login works again while the shared connection stays open', async () => {
+    await pool.refresh();
+    hasToken = false;
+    await rejectionOf(pool.open(1));
+    await pool.probeAll();
+    await waitFor('a second attempt', async () => pool.logins().failures > 1 || undefined);
+    expect([pool.logins().isFailing, pool.isSuspect(1)]).to.deep.equal([true, false]);
+    hasToken = true;
+    await pool.probeAll();
+    await waitFor('a login', async () => !pool.logins().isFailing || undefined);
+  });
+});
