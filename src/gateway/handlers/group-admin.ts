@@ -182,8 +182,8 @@ export class GroupAdminHandlers {
    *
    * If the client's rights are checked, that is the broker whose own listing shows the client the
    * group's offsets. The broker filters that listing silently, whereas it would log a denial for each
-   * probe. Otherwise, it is the live broker with the lowest id. The bootstrap listener has the whole
-   * list for a client that may see all groups.
+   * probe. Otherwise, it is the advertised broker with the lowest id. The bootstrap listener has the
+   * whole list for a client that may see all groups.
    */
   private async listStreamsGroups(
     request: IncomingRequest,
