@@ -49,7 +49,7 @@ export type SaslLogin = {
   readonly source: string;
   /** Obtains the credentials, which may take time, and returns a function that logs in once. */
   readonly prepare: () => Promise<SaslExchange>;
-  /** Returns the credentials that a broker accepted last, if newer ones have been loaded since. */
+  /** Returns the last credentials that a broker accepted, other than the latest ones. */
   readonly fallback?: () => SaslLogin | undefined;
 };
 

@@ -68,10 +68,14 @@ function followTls(files: ReloadingFiles<ClientSecurity>, first: ClientTls): Cli
   };
 }
 
-/** Logs in with the latest credentials, and remembers those that a broker accepted last. */
+/**
+ * Logs in with the latest credentials, and falls back to the last others that a broker accepted.
+ * They are kept after the latest ones have worked, because brokers can change one at a time.
+ */
 function followLogin(files: ReloadingFiles<ClientSecurity>, first: SaslLogin): SaslLogin {
   const latest = () => files.current.sasl ?? first;
   let accepted = first;
+  let acceptedBefore: SaslLogin | undefined;
   return {
     ...first,
     async prepare(): Promise<SaslExchange> {
@@ -80,10 +84,11 @@ function followLogin(files: ReloadingFiles<ClientSecurity>, first: SaslLogin): S
       const exchange = await login.prepare();
       return async (roundTrip) => {
         await exchange(roundTrip);
+        if (login === accepted) return;
+        acceptedBefore = accepted;
         accepted = login;
       };
     },
-    fallback: () =>
-      accepted === latest() ? undefined : { ...first, prepare: () => accepted.prepare() },
+    fallback: () => (accepted === latest() ? acceptedBefore : accepted),
   };
 }
