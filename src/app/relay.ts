@@ -121,7 +121,9 @@ export class Relay {
       isLoginFailing: () => gateway.logins().isFailing,
       holdsLease: () => directory.lease.isHeld(),
       forwarder: gateway.forwarder,
-      channels: () => directory.instances().flatMap(({ id }) => this.#peers.channel(id) ?? []),
+      peerAddresses: () =>
+        directory.instances().flatMap(({ id, peer }) => (id === directory.selfId ? [] : [peer])),
+      connect: (peer, signal) => connectToPeer({ peer }, this.#connectOptions, signal),
       clock,
     });
     metrics.watchRelay({ requests: () => this.#requestCounts, peers: () => this.#peers.counts() });

@@ -15,6 +15,7 @@ import {
   type TestInstance,
 } from '../support/gateway/fake-deployment.ts';
 import { FakeSecurity } from '../support/gateway/fake-security.ts';
+import { freePorts } from '../support/oracle.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { waitFor } from '../support/wait-for.ts';
 
@@ -26,6 +27,8 @@ describe('a gateway whose own credentials change', () => {
   let deployment: FakeDeployment;
   /** The passwords that the cluster accepts for user `headgate`. */
   let passwords: string[];
+  /** Replaces `passwords` on single brokers, by node id. */
+  let passwordsByBroker: Map<number, string[]>;
 
   const write = (name: string, text: string) => writeFileSync(join(folder, name), text);
   const until = (what: string, condition: () => Promise<boolean> | boolean) =>
@@ -100,6 +103,7 @@ describe('a gateway whose own credentials change', () => {
   beforeEach(async () => {
     folder = mkdtempSync(join(tmpdir(), 'headgate-'));
     passwords = ['old'];
+    passwordsByBroker = new Map();
     deployment = await FakeDeployment.open({
       'security.protocol': 'SASL_PLAINTEXT',
       'upstream.security.protocol': 'SASL_PLAINTEXT',
@@ -124,7 +128,7 @@ describe('a gateway whose own credentials change', () => {
           decodeBody('SaslAuthenticate', request).authBytes,
         ).split('\0');
         if (user !== 'headgate') return intercept(request, next);
-        if (!passwords.includes(password))
+        if (!(passwordsByBroker.get(broker.nodeId) ?? passwords).includes(password))
           return reply('SaslAuthenticate', request, {
             errorCode: ERROR_CODES.SASL_AUTHENTICATION_FAILED,
           });
@@ -210,6 +214,38 @@ describe('a gateway whose own credentials change', () => {
     await until('the instance to turn ready', async () => (await status(outdated)) === 200);
     await deployment.cluster.stop();
     await until('the outage to be noticed', async () => (await status(outdated)) === 503);
+  });
+
+  it('leaves the load balancer once another instance has restarted with a working login', async () => {
+    const address = { 'ha.peer.port': String(await freePorts(1)) };
+    const [outdated, other] = [await start('old'), await start('old', address)];
+    await deployment.balanced();
+    await lockOut(outdated, 'new');
+    await other.stop();
+    await until('the lease to end', () => hasNoShards(outdated));
+    expect(await status(outdated)).to.equal(200);
+    const restarted = await start('new', address);
+    await until('the instance to turn unready', async () => (await status(outdated)) === 503);
+    expect(await status(restarted)).to.equal(200);
+  });
+
+  it('logs in to every broker while a new password reaches them one by one', async () => {
+    const instance = await start('old', { store: 'level', 'data.dir': join(folder, 'data') });
+    write('old', 'new');
+    await until('the reload', () =>
+      deployment.log.texts('info').includes('Reloaded the upstream credentials'),
+    );
+    const [coordinator, updated] = [deployment.cluster.broker(1), deployment.cluster.broker(2)];
+    passwordsByBroker.set(updated.nodeId, ['new']);
+    await updated.stop();
+    await updated.restart();
+    updated.received.length = 0;
+    await until('a login with the new password', () => updated.requests('Metadata').length > 0);
+    await coordinator.stop();
+    await coordinator.restart();
+    await waitFor('a join', async () =>
+      joinMember(await connect(instance), 'app').catch(() => undefined),
+    );
   });
 
   it('keeps logging in with the old password until the cluster has the new one', async () => {

@@ -15,9 +15,12 @@ import { PeerError } from './peer-error.ts';
 export type ConnectOptions = ChannelOptions &
   Pick<HandshakeOptions, 'secrets'> & { readonly usesTls: boolean };
 
-/** Opens an authenticated channel to an instance. Rejects with {@link PeerError}. */
+/**
+ * Opens an authenticated channel to an instance, or without an id to whichever one has the address.
+ * Rejects with {@link PeerError}.
+ */
 export async function connectToPeer(
-  { id, peer }: Pick<Instance, 'id' | 'peer'>,
+  { id, peer }: Pick<Instance, 'peer'> & { readonly id?: string },
   options: ConnectOptions,
   signal?: AbortSignal,
 ): Promise<PeerChannel> {

@@ -18,8 +18,8 @@ import { PEER_PROTOCOL_VERSION } from './protocol.ts';
 export type HandshakeOptions = {
   /** Returns the current and the previous secret. Two instances must have one in common. */
   readonly secrets: () => readonly [string, string];
-  /** The id of the accepting instance, which both sides must agree on. */
-  readonly instanceId: string;
+  /** The id of the accepting instance. If the connecting side omits it, any instance will do. */
+  readonly instanceId: string | undefined;
 };
 
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
@@ -68,10 +68,11 @@ export function isPlaintextGreeting(bytes: Buffer): boolean {
 }
 
 async function exchangeGreetings(socket: Duplex, { instanceId }: HandshakeOptions) {
-  const instance = createHash('sha256').update(instanceId).digest();
   const versions = Buffer.of(PEER_PROTOCOL_VERSION, PEER_PROTOCOL_VERSION);
-  const sent = Buffer.concat([MAGIC, versions, instance, randomBytes(HASH_BYTES)]);
-  socket.write(sent);
+  const sent = Buffer.concat([MAGIC, versions, Buffer.alloc(HASH_BYTES), randomBytes(HASH_BYTES)]);
+  const instance = sent.subarray(INSTANCE_OFFSET, NONCE_OFFSET);
+  if (instanceId !== undefined) instance.set(createHash('sha256').update(instanceId).digest());
+  socket.write(instanceId === undefined ? sent.subarray(0, INSTANCE_OFFSET) : sent);
   const magic = await read(socket, MAGIC.length);
   if (TLS_RECORD_TYPES.includes(magic[0])) throw new PeerError('incompatible', TLS_MISMATCH);
   if (!magic.equals(MAGIC))
@@ -85,7 +86,11 @@ async function exchangeGreetings(socket: Duplex, { instanceId }: HandshakeOption
       `The other instance uses peer protocol versions ${oldest} to ${newest}, but this one uses version ${PEER_PROTOCOL_VERSION}. Upgrade the older instance.`,
     );
   }
-  if (!received.subarray(INSTANCE_OFFSET, NONCE_OFFSET).equals(instance)) {
+  const named = received.subarray(INSTANCE_OFFSET, NONCE_OFFSET);
+  if (instanceId === undefined) {
+    instance.set(named);
+    socket.write(sent.subarray(INSTANCE_OFFSET));
+  } else if (!named.equals(instance)) {
     throw new PeerError(
       'unsent',
       'The address leads to a different instance. Unless an instance has just restarted, check ha.peer.advertised.host.',

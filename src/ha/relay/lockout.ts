@@ -1,5 +1,6 @@
 import type { Clock } from '../../../actors/ports.ts';
 import type { ReadyResponse } from '../../admin/views.ts';
+import type { HostPort } from '../../config/host-port.ts';
 import { GATED_APIS } from '../../gateway/migration/gated-requests.ts';
 import { INSTANCE_ID_PREFIX, PROTOCOL_TYPE } from '../../gateway/placeholder/protocols.ts';
 import type { Forwarder } from '../../gateway/proxy/forward.ts';
@@ -16,8 +17,10 @@ export type LockoutDependencies = {
   readonly isLoginFailing: () => boolean;
   readonly holdsLease: () => boolean;
   readonly forwarder: Forwarder;
-  /** Returns the open channels to the other instances that this one last knew. */
-  readonly channels: () => readonly PeerChannel[];
+  /** Returns the peer addresses of the other instances that this one last knew. */
+  readonly peerAddresses: () => readonly HostPort[];
+  /** Connects to whichever instance has the address, which may have restarted with another id. */
+  readonly connect: (peer: HostPort, signal: AbortSignal) => Promise<PeerChannel>;
   readonly clock: Clock;
 };
 
@@ -117,13 +120,24 @@ export class Lockout {
   }
 
   async #survey(): Promise<void> {
-    const { channels, clock } = this.#deps;
+    const { peerAddresses, clock } = this.#deps;
     this.#nextSurveyMs = Number.POSITIVE_INFINITY;
     const answers = await Promise.all(
-      channels().map((channel) => servesShards(channel).catch(() => false)),
+      peerAddresses().map((peer) => this.#servesShards(peer).catch(() => false)),
     );
     this.#othersServeShards = answers.includes(true);
     this.#nextSurveyMs = clock.monotonicMs() + SURVEY_INTERVAL_MS;
+  }
+
+  async #servesShards(peer: HostPort): Promise<boolean> {
+    const channel = await this.#deps.connect(peer, AbortSignal.timeout(SURVEY_TIMEOUT_MS));
+    try {
+      const { response } = await channel.call('admin', READY_CALL, SURVEY_TIMEOUT_MS);
+      const { shards }: ReadyResponse = JSON.parse(String(response?.body));
+      return (shards['active'] ?? 0) > 0;
+    } finally {
+      channel.close('The survey is complete');
+    }
   }
 }
 
@@ -131,10 +145,4 @@ function groupIdsOf(request: IncomingRequest): readonly string[] {
   return request.apiKey === apis.OffsetFetch.key && request.apiVersion >= OFFSET_FETCH_GROUPS_SINCE
     ? decodeBody('OffsetFetch', request).groups.map(({ groupId }) => groupId)
     : [readGroupId(request)];
-}
-
-async function servesShards(channel: PeerChannel): Promise<boolean> {
-  const { response } = await channel.call('admin', READY_CALL, SURVEY_TIMEOUT_MS);
-  const { shards }: ReadyResponse = JSON.parse(String(response?.body));
-  return (shards['active'] ?? 0) > 0;
 }

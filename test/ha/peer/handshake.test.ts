@@ -96,6 +96,16 @@ describe('peer handshake', () => {
         expect(await call(await openServer(usesTls), { usesTls })).to.equal('call 1');
       });
 
+      it('connects to whichever instance has an address, if it shares the secret', async () => {
+        const peer = { host, port: await openServer(usesTls) };
+        const channel = await connectToPeer({ peer }, { ...common, usesTls });
+        const result = await channel.call('revision', { groupId: null }, 1_000);
+        channel.close('done');
+        expect(result).to.deep.equal({ revision: 'call 1' });
+        const stranger = { ...common, usesTls, secrets: () => ['x', 'x'] as const };
+        expect(await connectToPeer({ peer }, stranger).catch(String)).to.include(WRONG_SECRET);
+      });
+
       it('reports a wrong secret on both sides', async () => {
         expect(
           await call(await openServer(usesTls), { usesTls, secrets: () => ['x', ''] }),
