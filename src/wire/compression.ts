@@ -33,8 +33,10 @@ const ZSTD_REPEATED_BYTE_BLOCK = 1;
 const ZSTD_BLOCK_BYTES_MAX = 128 * 1024;
 const ZSTD_WINDOW_LOG_MIN = 10;
 
-/** The libraries load on first use, because most processes never see a batch that needs them. */
-const load = createRequire(import.meta.url);
+const require = createRequire(import.meta.url);
+
+/** Unlike a `WireError`, it says nothing about the batch, which a reader must therefore not skip. */
+class MissingCodecError extends Error {}
 
 const DECOMPRESSORS: Record<Compression, (block: Buffer) => Buffer> = {
   none: (block) => block,
@@ -49,6 +51,7 @@ export function decompress(compression: Compression, block: Buffer): Buffer {
   try {
     return DECOMPRESSORS[compression](block);
   } catch (cause) {
+    if (cause instanceof MissingCodecError) throw cause;
     const reason = cause instanceof WireError ? cause.detail : errorMessage(cause);
     throw new WireError(`Cannot decompress a ${compression} record batch: ${reason}`, 0);
   }
@@ -59,6 +62,16 @@ export function compress(compression: Compression, block: Buffer): Buffer {
   if (compression === 'none') return block;
   if (compression === 'gzip') return gzipSync(block);
   throw new WireError(`Compression ${compression} is not supported, expected none or gzip`, 0);
+}
+
+/** The libraries load on first use, because most processes never see a batch that needs them. */
+function load<T>(name: string): T {
+  try {
+    return require(name);
+  } catch (cause) {
+    const text = `Cannot load the package ${name}, which a compressed record batch needs. Install Headgate on this platform, without --omit=optional.`;
+    throw new MissingCodecError(text, { cause });
+  }
 }
 
 function checkSize(bytes: number): void {

@@ -34,6 +34,8 @@ class Pass {
   claim: (ClaimPosition & { readonly value: Buffer }) | undefined;
   hasForeignClaim = false;
   unreadableOffset: bigint | undefined;
+  /** Whether the claim's producer has written an unreadable batch since, which may hold a later one. */
+  isClaimOutdated = false;
 
   constructor(client: StoreClient, partition: number, onlyProducerId?: bigint) {
     this.reader = new PartitionReader(client, { topic: client.names.stateTopic, partition });
@@ -45,7 +47,10 @@ class Pass {
     const isOwn = isTransactional && producerId === (this.onlyProducerId ?? producerId);
     const records = batch.records();
     if (isOwn) this.producerIds.add(producerId);
-    if (isOwn && records === undefined) this.unreadableOffset = batch.baseOffset;
+    if (isOwn && records === undefined) {
+      this.unreadableOffset = batch.baseOffset;
+      this.isClaimOutdated ||= producerId === this.claim?.producerId;
+    }
     for (const { offset, key, value } of records ?? []) {
       if (key === null) continue;
       if (key.length === CLAIM_KEY.length && key.equals(CLAIM_KEY)) {
@@ -53,7 +58,10 @@ class Pass {
         const isRepeated = isOwn && producerId === this.claim?.producerId;
         if (value === null || !(isRepeated || isClaim(value))) continue;
         if (!isTransactional) this.hasForeignClaim = true;
-        else this.claim = { offset, producerId, producerEpoch, value: Buffer.from(value) };
+        else {
+          this.claim = { offset, producerId, producerEpoch, value: Buffer.from(value) };
+          this.isClaimOutdated = false;
+        }
       } else if (isOwn) {
         this.state.set(key, value);
         if (this.shadowed.size > 0) this.shadowed.delete(key.toString('latin1'));
@@ -169,11 +177,11 @@ export class ShardSnapshot {
   }
 
   #verify(): Claim | undefined {
-    const { reader, state, unreadableOffset, hasForeignClaim } = this.#pass;
+    const { reader, state, unreadableOffset, isClaimOutdated, hasForeignClaim } = this.#pass;
     const claim = this.#claim();
     const damaged = (reason: string) => damagedShardError(this.#client, this.#shard, reason);
     if (claim?.lost !== undefined) throw damaged(claim.lost);
-    if (claim?.checksum === state.checksum) return claim;
+    if (claim?.checksum === state.checksum && !isClaimOutdated) return claim;
     if (unreadableOffset !== undefined)
       throw damaged(`the batch at offset ${unreadableOffset} cannot be decoded`);
     if (claim?.checksum !== undefined)
