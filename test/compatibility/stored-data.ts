@@ -169,8 +169,9 @@ async function readAllData(server: Server, mode: Mode) {
     ),
   };
   if (mode === 'standalone') return data;
-  const [state, journal, { phase, members }] = await Promise.all([
-    server.get(`/groups/${MIGRATING}/state`),
+  // `pending` is not stored, and depends on when the group's topics are first fetched.
+  const [{ pending, ...state }, journal, { phase, members }] = await Promise.all([
+    server.get<{ pending: unknown }>(`/groups/${MIGRATING}/state`),
     server.get(`/groups/${MIGRATING}/journal`),
     server.get<{ phase: string; members: unknown }>(`/groups/${MIGRATING}/migration`),
   ]);
