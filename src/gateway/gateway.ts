@@ -295,7 +295,10 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     for (const [key, handler] of dedicatedHandlers) table.set(key, handler);
     const describe = local.get(apis.StreamsGroupDescribe.key);
     if (describe !== undefined)
-      table.set(apis.StreamsGroupDescribe.key, describeWaiting(describe, migrations));
+      table.set(
+        apis.StreamsGroupDescribe.key,
+        describeWaiting(describe, migrations, security?.authorizer ?? allowAll),
+      );
     const classic = new ClassicRouter({
       ...shared,
       clock,

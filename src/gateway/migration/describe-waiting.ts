@@ -1,3 +1,4 @@
+import { type Authorizer, isChecked } from '../../security/authorize.ts';
 import type { Handler } from '../../server/dispatch.ts';
 import { decodeWithinLimits } from '../../server/request-limits.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
@@ -5,18 +6,29 @@ import { encodeResponseFrame } from '../../wire/headers.ts';
 import { responseBody } from '../proxy/local-response.ts';
 import type { MigrationAdmin } from './status.ts';
 
+const BLOCKED =
+  'The migration from the classic protocol is blocked. "headgate groups migration" shows why.';
+
 /**
  * Wraps the StreamsGroupDescribe handler. The GROUP_ID_NOT_FOUND of a classic group, which only an
  * authorized client gets, says what blocks its takeover or which commands show the group.
  */
-export function describeWaiting(describe: Handler, migrations: MigrationAdmin): Handler {
+export function describeWaiting(
+  describe: Handler,
+  migrations: Pick<MigrationAdmin, 'waitingMessage' | 'notFoundMessage'>,
+  authorizer: Authorizer,
+): Handler {
   return async (request) => {
     const result = await describe(request);
     if (typeof result === 'string') return result;
     const { groupIds } = decodeWithinLimits('StreamsGroupDescribe', request, request.limits).body;
-    const messages = new Map(
-      Array.from(new Set(groupIds), (id) => [id, migrations.notFoundMessage(id)]),
-    );
+    // A blocker can name topics that the client may not describe.
+    const hidesBlockers = isChecked(authorizer, request.connection);
+    const messageFor = (groupId: string): string | undefined =>
+      hidesBlockers && migrations.waitingMessage(groupId) !== undefined
+        ? BLOCKED
+        : migrations.notFoundMessage(groupId);
+    const messages = new Map(Array.from(new Set(groupIds), (id) => [id, messageFor(id)]));
     if ([...messages.values()].every((message) => message === undefined)) return result;
     const response = responseBody('StreamsGroupDescribe', request, result);
     const groups = response.groups.map((group) => {
