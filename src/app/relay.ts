@@ -120,6 +120,7 @@ export class Relay {
     this.lockout = new Lockout({
       isLoginFailing: () => gateway.logins().isFailing,
       holdsLease: () => directory.lease.isHeld(),
+      sessionTimeoutMs: config.values['ha.session.timeout.ms'],
       forwarder: gateway.forwarder,
       peerAddresses: () =>
         directory.instances().flatMap(({ id, peer }) => (id === directory.selfId ? [] : [peer])),

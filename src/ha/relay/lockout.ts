@@ -1,4 +1,5 @@
 import type { Clock } from '../../../actors/ports.ts';
+import { CLASSIC_PROTOCOL_NAME } from '../../../machines/model/classic-metadata.ts';
 import type { ReadyResponse } from '../../admin/views.ts';
 import type { HostPort } from '../../config/host-port.ts';
 import { GATED_APIS } from '../../gateway/migration/gated-requests.ts';
@@ -16,6 +17,8 @@ export type LockoutDependencies = {
   /** Whether a broker responds, but Headgate cannot log in to it. */
   readonly isLoginFailing: () => boolean;
   readonly holdsLease: () => boolean;
+  /** `ha.session.timeout.ms` */
+  readonly sessionTimeoutMs: number;
   readonly forwarder: Forwarder;
   /** Returns the peer addresses of the other instances that this one last knew. */
   readonly peerAddresses: () => readonly HostPort[];
@@ -36,6 +39,8 @@ const DESCRIBE_GROUPS_VERSION = 4;
 /** How long a group counts as the cluster's own before it is described again. */
 const PLAIN_GROUP_MS = 5_000;
 const PLAIN_GROUPS_MAX = 100_000;
+/** An outage is over if no request has noticed it for this long. */
+const OUTAGE_GAP_MS = 15_000;
 /** Paces the reconnections of clients that no instance can serve. */
 const DISCONNECT_DELAY_MS = 1_000;
 const SURVEY_INTERVAL_MS = 1_000;
@@ -49,10 +54,14 @@ const READY_CALL = {
 /**
  * Serves group requests while Headgate's own login fails. The instance can then neither load a shard
  * nor learn of new owners, but its clients still reach the cluster with their own logins.
+ *
+ * Plain consumers take the same path around a shard that stays unavailable for any other reason.
  */
 export class Lockout {
   readonly #deps: LockoutDependencies;
   readonly #plainUntilMs = new Map<string, number>();
+  /** When requests first and last found each shard without an owner. */
+  readonly #outages = new Map<number, { readonly firstMs: number; readonly lastMs: number }>();
   #nextSurveyMs = 0;
   #othersServeShards = false;
 
@@ -84,6 +93,44 @@ export class Lockout {
    */
   handle(request: IncomingRequest): Promise<HandlerResult> {
     return this.#deps.forwarder.closeOnFailure(request, this.#route(request));
+  }
+
+  /** Records that a request has found no owner for these shards. */
+  noteOutage(shards: readonly number[]): void {
+    const lastMs = this.#deps.clock.monotonicMs();
+    for (const shard of shards)
+      this.#outages.set(shard, { firstMs: this.#outageStartMs(shard) ?? lastMs, lastMs });
+  }
+
+  /** Whether a plain consumer may have sent the request, and the outage has outlasted a failover. */
+  mayBypass({ apiKey }: IncomingRequest, shards: readonly number[]): boolean {
+    const { clock, sessionTimeoutMs } = this.#deps;
+    const isLasting = (shard: number) =>
+      (this.#outageStartMs(shard) ?? Infinity) <= clock.monotonicMs() - 2 * sessionTimeoutMs;
+    return this.#outages.size > 0 && CONSUMER_APIS.has(apiKey) && shards.every(isLasting);
+  }
+
+  /**
+   * Forwards a request for the cluster's own groups, and calls `otherwise` for any other. A Streams
+   * application cannot join, because it may belong to a migrated group whose placeholder has expired.
+   */
+  bypass(
+    request: IncomingRequest,
+    otherwise: () => HandlerResult | Promise<HandlerResult>,
+  ): Promise<HandlerResult> {
+    const { forwarder } = this.#deps;
+    const route = async () =>
+      !isStreamsJoin(request) && (await this.#namesPlainGroups(request))
+        ? forwarder.forward(request)
+        : otherwise();
+    return forwarder.closeOnFailure(request, route());
+  }
+
+  #outageStartMs(shard: number): number | undefined {
+    const outage = this.#outages.get(shard);
+    if (outage && this.#deps.clock.monotonicMs() - outage.lastMs > OUTAGE_GAP_MS)
+      this.#outages.delete(shard);
+    return this.#outages.get(shard)?.firstMs;
   }
 
   async #route(request: IncomingRequest): Promise<HandlerResult> {
@@ -139,6 +186,12 @@ export class Lockout {
       channel.close('The survey is complete');
     }
   }
+}
+
+function isStreamsJoin(request: IncomingRequest): boolean {
+  if (request.apiKey !== apis.JoinGroup.key) return false;
+  const { protocols } = decodeBody('JoinGroup', request);
+  return protocols.some(({ name }) => name === CLASSIC_PROTOCOL_NAME);
 }
 
 function groupIdsOf(request: IncomingRequest): readonly string[] {

@@ -28,7 +28,7 @@ export type RequestRelayDependencies = {
   readonly owners: ShardOwners;
   readonly clients: RelayedClients;
   readonly forwarder: Forwarder;
-  readonly lockout?: Pick<Lockout, 'isActive' | 'isIsolated' | 'handle'>;
+  readonly lockout?: Lockout;
   readonly counts: Record<RelayOutcome, number>;
   readonly clock: Clock;
   readonly log: Log;
@@ -155,10 +155,11 @@ export class RequestRelay {
 
   async #sendToOwner(groupRequest: GroupRequest): Promise<HandlerResult> {
     const { request, handler, shards } = groupRequest;
-    const { parts } = await this.#deps.owners.gather(
+    const { owners, lockout } = this.#deps;
+    const { parts } = await owners.gather(
       shards,
       (owner) => this.#ask(owner, request, shards, handler),
-      this.#deps.lockout?.isIsolated ? 0 : undefined,
+      lockout?.isIsolated || lockout?.mayBypass(request, shards) ? 0 : undefined,
     );
     return parts[0]?.value ?? this.#withoutOwner(groupRequest);
   }
@@ -171,6 +172,8 @@ export class RequestRelay {
     const { forwarder, lockout } = this.#deps;
     if (lockout?.isActive) return lockout.handle(request);
     this.#reportUnavailable(shards);
+    if (lockout?.mayBypass(request, shards))
+      return lockout.bypass(request, () => retryResponse(request));
     if (request.apiKey !== apis.Heartbeat.key) return retryResponse(request);
     // Keep the members of the cluster's own groups alive. Only a success is passed on, because the
     // cluster does not know the classic members that Headgate coordinates during a migration.
@@ -216,10 +219,13 @@ export class RequestRelay {
     const body = split.merge({ parts: responses, missing });
     if (body === 'close') return 'close';
     const throttleTimeMs = Math.max(0, ...responses.map(({ value }) => value.throttleTimeMs));
-    return encodeResponseFrame(name, request.apiVersion, request.correlationId, {
+    const merged = encodeResponseFrame(name, request.apiVersion, request.correlationId, {
       ...body,
       throttleTimeMs,
     });
+    return missing.length > 0 && lockout?.mayBypass(request, missing)
+      ? lockout.bypass(request, () => merged)
+      : merged;
   }
 
   /** Returns undefined if the request was not served and can be sent again. */
@@ -258,6 +264,7 @@ export class RequestRelay {
   }
 
   #reportUnavailable(shards: readonly number[]): void {
+    this.#deps.lockout?.noteOutage(shards);
     this.#deps.counts.unavailable += 1;
     this.#warnings.warn(
       { shards },
