@@ -9,6 +9,7 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { JournalEntry } from '../../../actors/ports.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
+import { decodeRecord } from '../../wire/records/group-record.ts';
 import type { Change } from '../key-values.ts';
 import { keyOf, prefixes, toJson, uint16Key } from '../layout.ts';
 import { StoreError } from '../store-error.ts';
@@ -25,6 +26,7 @@ const TYPE_BYTES = 2;
 /** The size of the prefix and the shard number in the layout key of a group record. */
 const SHARD_PREFIX_BYTES = 3;
 const BROKER_RESOURCE_TYPE = 4;
+const GZIP_MAGIC = 0x1f8b;
 const GROUP_ID_BYTES_MAX = 0xffff;
 const DESCRIPTION_BYTES_MAX = 256 * 1024 * 1024;
 
@@ -133,6 +135,24 @@ export function isBrokerConfig(layoutKey: Buffer): boolean {
 
 export function isConfigRecord({ key }: StoredRecord): boolean {
   return key.subarray(0, TYPE_BYTES).equals(CONFIG_KEY_PREFIX);
+}
+
+/** Whether a record of unknown origin has the form of a config, a description or a group record. */
+export function isWellFormed(key: Buffer, value: Buffer): boolean {
+  const isPair = (pair: unknown) =>
+    Array.isArray(pair) && pair.length === 2 && pair.every((text) => typeof text === 'string');
+  try {
+    switch (key.readUInt16BE()) {
+      case RECORD_TYPES.overrides:
+        return key.length > TYPE_BYTES && JSON.parse(value.toString('utf8')).every(isPair);
+      case RECORD_TYPES.description:
+        return value.readUInt16BE() === GZIP_MAGIC;
+      default:
+        return !['unknown', 'foreign'].includes(decodeRecord(key, value).type);
+    }
+  } catch {
+    return false;
+  }
 }
 
 export function toStoredRecord(change: Change): StoredRecord {

@@ -1,7 +1,15 @@
 import type { Entry } from '../key-values.ts';
 import { StoreError } from '../store-error.ts';
 import type { FetchedBatch } from './fetched-batch.ts';
-import { CLAIM_KEY, type Claim, decodeClaim, isClaim, toLayoutKey } from './format.ts';
+import {
+  CLAIM_KEY,
+  type Claim,
+  decodeClaim,
+  isClaim,
+  isWellFormed,
+  type StoredRecord,
+  toLayoutKey,
+} from './format.ts';
 import { PartitionReader, TruncatedError } from './partition-reader.ts';
 import { ShardState } from './shard-state.ts';
 import type { StoreClient } from './store-client.ts';
@@ -26,12 +34,12 @@ export type ClaimPosition = {
 class Pass {
   readonly reader: PartitionReader;
   readonly state = new ShardState();
-  /** The keys whose latest record is foreign, so that compaction would remove Headgate's. */
+  /** The keys whose latest record is foreign or mirrored, so that an owner must write them again. */
   readonly shadowed = new Set<string>();
   readonly producerIds = new Set<bigint>();
-  /** If set, the transactions of other producers are foreign. */
+  /** If set, all records outside this producer's transactions are foreign. */
   readonly onlyProducerId: bigint | undefined;
-  claim: (ClaimPosition & { readonly value: Buffer }) | undefined;
+  claim: (ClaimPosition & { readonly value: Buffer; readonly isMirrored: boolean }) | undefined;
   hasForeignClaim = false;
   unreadableOffset: bigint | undefined;
   /** Whether the claim's producer has written an unreadable batch since, which may hold a later one. */
@@ -45,6 +53,7 @@ class Pass {
   apply(batch: FetchedBatch): void {
     const { isTransactional, producerId, producerEpoch } = batch;
     const isOwn = isTransactional && producerId === (this.onlyProducerId ?? producerId);
+    const mayBeMirrored = !isTransactional && this.onlyProducerId === undefined;
     const records = batch.records();
     if (isOwn) this.producerIds.add(producerId);
     if (isOwn && records === undefined) {
@@ -57,14 +66,21 @@ class Pass {
         // Every transaction has a claim, and parsing them all would slow a load down.
         const isRepeated = isOwn && producerId === this.claim?.producerId;
         if (value === null || !(isRepeated || isClaim(value))) continue;
-        if (!isTransactional) this.hasForeignClaim = true;
+        const isMirrored = mayBeMirrored && (this.claim?.isMirrored ?? true);
+        if (!isTransactional && !isMirrored) this.hasForeignClaim = true;
         else {
-          this.claim = { offset, producerId, producerEpoch, value: Buffer.from(value) };
+          this.claim = { offset, producerId, producerEpoch, value: Buffer.from(value), isMirrored };
           this.isClaimOutdated = false;
         }
       } else if (isOwn) {
         this.state.set(key, value);
         if (this.shadowed.size > 0) this.shadowed.delete(key.toString('latin1'));
+      } else if (
+        mayBeMirrored &&
+        (value === null ? this.state.has(key) : isWellFormed(key, value))
+      ) {
+        this.state.set(key, value);
+        this.shadowed.add(key.toString('latin1'));
       } else if (this.state.has(key)) this.shadowed.add(key.toString('latin1'));
     }
   }
@@ -73,10 +89,11 @@ class Pass {
 /**
  * Headgate's records in a state partition. Reading them does not affect the owner.
  *
- * Headgate writes only in transactions, so all other records are foreign. The last claim holds a
- * checksum of the state. If the state differs, the partition is read again without the transactions
- * of other producers, which also corrects a read that has missed a tombstone during a compaction.
- * If it still differs, records have been lost.
+ * Headgate writes only in transactions, but a mirrored topic has lost them, so the first read also
+ * takes other records that are well formed. The last claim holds a checksum of the state. If the
+ * state differs, the partition is read again for only the transactions of the claim's producer. That
+ * also corrects a read that has missed a tombstone during a compaction. If the state still differs,
+ * records have been lost.
  */
 export class ShardSnapshot {
   readonly #client: StoreClient;
@@ -109,6 +126,13 @@ export class ShardSnapshot {
     return this.#pass.shadowed.size > 0;
   }
 
+  /** Returns a tombstone for each key that only a mirrored record has deleted. */
+  mirroredDeletions(): StoredRecord[] {
+    return [...this.#pass.shadowed]
+      .map((name) => ({ key: Buffer.from(name, 'latin1'), value: null }))
+      .filter(({ key }) => !this.state.has(key));
+  }
+
   /** Whether this producer is known to have written all live records. */
   isWrittenBy(producerId: bigint): boolean {
     const { claim, producerIds } = this.#pass;
@@ -127,8 +151,8 @@ export class ShardSnapshot {
     await this.read(goal, signal);
     while (this.#pass.claim?.offset !== this.#rereadOffset) {
       const { claim, onlyProducerId } = this.#pass;
-      const checksum = this.#claim()?.checksum;
-      // Earlier releases write no checksum, and their records can have several producers.
+      // No single producer has written the records of a mirror, or of a release without checksums.
+      const checksum = claim?.isMirrored ? undefined : this.#claim()?.checksum;
       if (checksum === undefined ? onlyProducerId === undefined : checksum === this.state.checksum)
         break;
       const producerId = checksum === undefined ? undefined : claim?.producerId;

@@ -104,7 +104,9 @@ export class ShardWriter {
     await readAndValidate(position.offset);
     const lost = await this.#findLoss(snapshot.claimPosition, earlier);
     const rewritten =
-      snapshot.isShadowed || !snapshot.isWrittenBy(position.producerId) ? this.#allRecords() : [];
+      snapshot.isShadowed || !snapshot.isWrittenBy(position.producerId)
+        ? this.#allRecords().concat(snapshot.mirroredDeletions())
+        : [];
     if (lost !== undefined || rewritten.length > 0 || checksum !== this.#state.checksum)
       position = await this.#send(rewritten, lost);
     await this.#end(position);
