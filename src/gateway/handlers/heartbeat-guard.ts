@@ -194,7 +194,10 @@ export class HeartbeatGuard {
       .isTakeoverCandidate(join.groupId)
       .catch(returnUpstreamError);
     if (isCandidate instanceof UpstreamError) return PLACEHOLDER_ERRORS.unavailable;
-    return isCandidate ? AWAITING_TAKEOVER : PLACEHOLDER_ERRORS.conflict;
+    if (isCandidate) return AWAITING_TAKEOVER;
+    // The last classic member may have left since the conflict.
+    const finalStatus = await placeholders.ensureJoined(join.groupId);
+    return finalStatus === 'joined' ? 'ready' : PLACEHOLDER_ERRORS[finalStatus];
   }
 
   /**

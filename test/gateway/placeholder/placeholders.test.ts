@@ -66,6 +66,18 @@ describe('Placeholders', () => {
     expect(running.groups.heartbeats).to.deep.equal([]);
   });
 
+  it('admits a member if the conflicting group empties before it is rejected', async () => {
+    const { members } = cluster.group('g');
+    members.push({ memberId: 'foreign', instanceId: null });
+    cluster.group('g').protocolType = 'consumer';
+    cluster.broker(1).intercept = (request, next) => {
+      const hasConflict = running.gateway.placeholders().get('conflict') === 1;
+      if (hasConflict && members[0]?.memberId === 'foreign') members.shift();
+      return next(request);
+    };
+    expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NONE);
+  });
+
   it('does not join a consumer group, even an empty one', async () => {
     cluster.group('g').isConsumerGroup = true;
     const response = await fixture.heartbeat();
