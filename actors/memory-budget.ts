@@ -86,6 +86,17 @@ export class MemoryBudget implements MemoryView {
     return this.#findRefusal(groupId, this.usedBytes(), bytes, requester);
   }
 
+  /** Stored groups are never refused, so a load can exceed the budget. */
+  shardLoaded(): void {
+    const usedBytes = this.usedBytes();
+    if (usedBytes <= this.limitBytes) return;
+    this.#warn({}, `The loaded groups take about ${usedBytes} bytes, ${this.#limitText}`);
+  }
+
+  get #limitText(): string {
+    return `but the limit is ${this.limitBytes} (group.state.max.bytes)`;
+  }
+
   #findRefusal(
     groupId: string,
     usedBytes: number,
@@ -96,12 +107,12 @@ export class MemoryBudget implements MemoryView {
     const bytesMax = this.limitBytes * (requester === 'member' ? MEMBER_ALLOWANCE : 1);
     if (extraBytes <= 0 || totalBytes <= bytesMax) return undefined;
     this.refusals++;
-    const refusal = `The state of all groups would take about ${totalBytes} bytes, but the limit is ${this.limitBytes} (group.state.max.bytes)`;
-    this.#warn(groupId, refusal);
+    const refusal = `The state of all groups would take about ${totalBytes} bytes, ${this.#limitText}`;
+    this.#warn({ groupId }, refusal);
     return refusal;
   }
 
-  #warn(groupId: string, refusal: string): void {
+  #warn(fields: { readonly groupId?: string }, text: string): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs < this.#nextWarningMs) return;
     this.#nextWarningMs = nowMs + WARNING_INTERVAL_MS;
@@ -110,8 +121,8 @@ export class MemoryBudget implements MemoryView {
       .slice(0, GROUPS_LOGGED)
       .map(([id, bytes]) => ({ groupId: id, bytes }));
     this.#log.warn(
-      { groupId, largestGroups },
-      `${refusal}. Delete unused groups, or raise the heap limit with --max-old-space-size.`,
+      { ...fields, largestGroups },
+      `${text}. Delete unused groups, or raise the heap limit with --max-old-space-size.`,
     );
   }
 

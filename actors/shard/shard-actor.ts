@@ -311,6 +311,7 @@ export class ShardActor implements Schedulable {
         log.error({ err: cause, groupId }, 'Group watcher failed');
       }
     }
+    this.#env.groupLimits?.memory.shardLoaded();
     metrics.loaded(ms);
     const fields = { shard: this.shard, groups: this.#log.entries.size, ms };
     const { failures } = this.#loadRetry;

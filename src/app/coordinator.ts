@@ -11,6 +11,7 @@ import { InternalTopicMonitor } from '../cluster/internal-topic-monitor.ts';
 import type { Config } from '../config/config.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { systemClock } from '../lib/clock.ts';
+import { findOversizedBudget } from '../lib/heap-limit.ts';
 import { unlessAborted } from '../lib/unless-aborted.ts';
 import { createMetrics } from '../observe/metrics.ts';
 import { type Authorizer, allowAll } from '../security/authorize.ts';
@@ -117,6 +118,8 @@ async function start(
   const memory = new MemoryBudget(config.limits.groupStateBytesMax, systemClock, log);
   storage.overrides.followGroups((groupId, overrides) => memory.configsChanged(groupId, overrides));
   metrics.watchMemory(memory);
+  const oversized = findOversizedBudget(memory.limitBytes);
+  if (oversized !== undefined) log.warn({}, oversized);
 
   // The gateway needs the router, which needs the gateway's topics. Late binding breaks the cycle.
   const lateBound: { router?: Router; dispatch?: Dispatch } = {};

@@ -112,7 +112,7 @@ async function withClient(
   try {
     await work(client, await brokers.connect());
   } catch (error) {
-    throw error instanceof StoreError
+    throw error instanceof StoreError || error instanceof CommandError
       ? error
       : new CommandError(`Cannot ${action}: ${errorMessage(error)}`);
   } finally {

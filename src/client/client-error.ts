@@ -52,10 +52,12 @@ export function isRetriable({ failure, error, cause }: ClientError): boolean {
 }
 
 /** Brokers usually send these errors without a message. */
-const DENIAL_REASONS: Partial<Record<string, string>> = {
+const DEFAULT_REASONS: Partial<Record<string, string>> = {
   GROUP_AUTHORIZATION_FAILED: "access was denied. Check the user's ACLs on the group",
   TOPIC_AUTHORIZATION_FAILED: "access was denied. Check the user's ACLs on the topics",
   CLUSTER_AUTHORIZATION_FAILED: "access was denied. Check the user's ACLs on the cluster",
+  COORDINATOR_LOAD_IN_PROGRESS:
+    "the group's shard is not loaded. If this lasts, look for a load error in the server's log",
 };
 
 /**
@@ -69,7 +71,8 @@ export function throwIfError(
 ): void {
   const error = errorName(result.errorCode);
   if (error === 'NONE') return;
-  const reason = result.errorMessage || DENIAL_REASONS[error] || 'the broker sent no error message';
+  const reason =
+    result.errorMessage || DEFAULT_REASONS[error] || 'the broker sent no error message';
   throw new ClientError('rejected', `Cannot ${action}: ${error}: ${reason}`, { error });
 }
 

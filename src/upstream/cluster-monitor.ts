@@ -67,9 +67,12 @@ export class ClusterMonitor {
     this.#stored = await store.load();
     pool.useStoredBrokers(this.#stored);
     for (let attempt = 0; !this.#isClosed; attempt++) {
+      let lacksPort = false;
       try {
         await pool.refresh();
-        await this.#requireListener();
+        const listenError = await this.#findListenError();
+        lacksPort = listenError !== undefined;
+        if (lacksPort) throw listenError;
         await pool.connectAll();
         await this.#saveBrokers();
         this.#markReachable();
@@ -81,7 +84,10 @@ export class ClusterMonitor {
         const advice = needsAdvice ? '. Check upstream.bootstrap.servers.' : '';
         const failure = new UpstreamError(error.fault, error.message + advice, { cause: error });
         if (failFast || isPortOutOfRange(error)) throw failure;
-        this.#warn(failure, 'Upstream cannot be reached yet');
+        this.#warn(
+          failure,
+          lacksPort ? 'No broker has a gateway port yet' : 'Upstream cannot be reached yet',
+        );
         await this.#sleep(Math.min(RETRY_FIRST_MS * 2 ** attempt, RETRY_MAX_MS));
       }
     }
@@ -102,12 +108,12 @@ export class ClusterMonitor {
   }
 
   /** An instance without a listener for any broker could serve no client, so it must not start. */
-  async #requireListener(): Promise<void> {
+  async #findListenError(): Promise<UpstreamError | undefined> {
     const { clusterMap } = this.#deps;
     await clusterMap.retryListeners();
     const errors = clusterMap.aliveIds.map((nodeId) => clusterMap.listenError(nodeId));
-    if (errors.length === 0 || !errors.every((error) => error !== undefined)) return;
-    throw errors.find((error) => !isPortOutOfRange(error)) ?? errors[0];
+    if (errors.length === 0 || !errors.every((error) => error !== undefined)) return undefined;
+    return errors.find((error) => !isPortOutOfRange(error)) ?? errors[0];
   }
 
   async #poll(): Promise<void> {

@@ -59,6 +59,7 @@ export class Endpoint {
   /** Whether the latest new connection failed. Open ones outlive a certificate or a DNS entry. */
   isConnectFailing = false;
   readonly #deps: EndpointDependencies;
+  #wereLatestRejected = false;
   readonly #warnings: Pick<Log, 'warn'>;
   readonly #ownConnections = new Set<UpstreamConnection>();
   readonly #clientConnections = new Set<UpstreamConnection>();
@@ -189,7 +190,7 @@ export class Endpoint {
 
   async #openOwn(): Promise<UpstreamConnection> {
     try {
-      const connection = await this.#open(this.#ownConnections).catch((error: unknown) =>
+      const connection = await this.#openWithLatestCredentials().catch((error: unknown) =>
         this.#openWithPreviousCredentials(error),
       );
       this.isLoginFailing = false;
@@ -202,10 +203,19 @@ export class Endpoint {
     }
   }
 
+  async #openWithLatestCredentials(): Promise<UpstreamConnection> {
+    const connection = await this.#open(this.#ownConnections);
+    if (this.#wereLatestRejected)
+      this.#deps.log.info(this.address, 'The latest upstream credentials work');
+    this.#wereLatestRejected = false;
+    return connection;
+  }
+
   /** Lets a new password reach Headgate before it reaches the cluster. Rethrows `error` otherwise. */
   async #openWithPreviousCredentials(error: unknown): Promise<UpstreamConnection> {
     const { security, onLoginFailure } = this.#deps;
     if (!isLoginFailure(error)) throw error;
+    this.#wereLatestRejected = true;
     onLoginFailure?.();
     const sasl = security.sasl?.fallback?.();
     if (sasl === undefined) throw error;

@@ -127,11 +127,14 @@ describe('the memory budget', () => {
   it('loads and serves stored groups that exceed it', async () => {
     const first = await start();
     await first.fill();
-    const { harness, memory, beat, join } = await start({
+    const { harness, memory, warnings, beat, join } = await start({
       recordLog: first.log,
       limitBytes: 1_000,
     });
     expect(memory.usedBytes()).to.equal(first.memory.usedBytes());
+    expect(warnings.texts('warn').join()).to.match(
+      /^The loaded groups take about \d+ bytes, but the limit is 1000 /,
+    );
     expect((await beat('filler', 'm0')).error).to.equal('NONE');
     expect((await beat('filler', 'm1', { memberEpoch: -1 })).error).to.equal('NONE');
     expect((await join('filler', 'successor')).error).to.equal('NONE');

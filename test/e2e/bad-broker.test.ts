@@ -117,6 +117,19 @@ describe('an instance in front of one bad broker', () => {
     expect(await advertisedPorts(instance)).to.deep.equal({ 2: portOf(1) });
   });
 
+  it('names the port, not the cluster, while it waits for the port of the only broker', async () => {
+    await deployment.cluster.broker(2).stop();
+    await occupy(portOf(1));
+    const starting = start({ store: 'memory' });
+    await waitFor(
+      'the warning',
+      async () => warnings().includes('No broker has a gateway port') || undefined,
+    );
+    squatter?.close();
+    await starting;
+    expect(warnings()).not.to.include('Upstream cannot be reached');
+  });
+
   it("advertises another instance's port until its own is free", async () => {
     await occupy(portOf(2));
     const instance = await start();

@@ -49,7 +49,7 @@ describe('faults of the Kafka store', function () {
       'headgate_store_shard_damaged{shard="7"} 1',
     ]);
     expect(await io.run('store', 'repair', upstream())).to.equal(1);
-    expect(io.errors).to.include('are damaged: 0, 7.');
+    expect(io.errors).to.include('are damaged: 0, 7.').and.not.include('Cannot repair');
     expect(await io.run('store', 'repair', upstream(), '--accept-data-loss')).to.equal(1);
     expect(io.errors).to.include('Set cleanup.policy=compact');
     configs['cleanup.policy'] = 'compact';

@@ -103,6 +103,14 @@ describe('the memory budget', function () {
       expect(errorName(late.errorCode)).to.equal('GROUP_MAX_SIZE_REACHED');
     }));
 
+  it('warns about a budget that the heap cannot hold', () =>
+    inTemporaryFolder(async (folder) => {
+      const server = HeadgateProcess.serve(folder, '--set', `group.state.max.bytes=${2 ** 50}`);
+      await server.ready();
+      const warning = await server.waitForLine(server.err, /too large to protect a heap/);
+      expect(JSON.parse(warning).level).to.equal('warn');
+    }));
+
   describe('covers the heap that is really used by', () => {
     const LIMIT_BYTES = 16 << 20;
     const reading = (topic: string, subtopologyId = '0') => ({

@@ -264,6 +264,7 @@ describe('a gateway whose own credentials change', () => {
     expect(deployment.log.texts('warn').join())
       .to.include('previous ones stay in use')
       .and.not.include('Cannot log in');
+    expect(deployment.log.texts('info')).to.include('The latest upstream credentials work');
     expect(Number(await metric(instance, 'headgate_upstream_login_failures_total'))).to.be.above(0);
   });
 

@@ -133,7 +133,9 @@ export class KafkaLog implements SharedLog {
       if (cause instanceof StoreError && cause.fault === 'damaged')
         this.#damagedAtMs.set(shard, this.#client.clock.monotonicMs());
       if (cause instanceof LogError) throw cause;
-      throw new LogError('KAFKA_STORAGE_ERROR', singleLineMessage(cause), { cause });
+      // The log appends a cause's message, which would repeat the text.
+      const options = { cause: cause instanceof StoreError ? cause.cause : cause };
+      throw new LogError('KAFKA_STORAGE_ERROR', singleLineMessage(cause), options);
     }
   }
 
