@@ -118,9 +118,11 @@ describe('an instance in front of one bad broker', () => {
   });
 
   it('names the port, not the cluster, while it waits for the port of the only broker', async () => {
-    await deployment.cluster.broker(2).stop();
+    const { cluster } = deployment;
+    const onlyBroker = cluster.nodes().slice(0, 1);
+    cluster.nodes = () => onlyBroker;
     await occupy(portOf(1));
-    const starting = start({ store: 'memory' });
+    const starting = start({ store: 'memory', 'gateway.first.node.id': '0' });
     await waitFor(
       'the warning',
       async () => warnings().includes('No broker has a gateway port') || undefined,
