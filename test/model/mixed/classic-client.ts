@@ -45,7 +45,9 @@ export function describeMember(
 export const join: Exchange = (plan, step, client, index) => {
   const member = describeMember(plan, client, index);
   const hasGeneratedId = client.epoch === 0 && member.instanceId !== null;
+  let isGroupEmpty = false;
   const result = step.decide((entry, context) => {
+    isGroupEmpty = entry?.group?.members.size === 0;
     const assigned = entry?.group?.members.get(member.memberId)?.assigned;
     const ends = offsetsOf(assigned === undefined ? [] : replicasOf(assigned), END_OFFSET);
     return plan.decisions.join(
@@ -55,6 +57,9 @@ export const join: Exchange = (plan, step, client, index) => {
       context,
     );
   });
+  // An empty group asks a client that is not a member yet to discard the id that it was issued.
+  const isAskedForNewId = result instanceof ApiError && result.error === 'UNKNOWN_MEMBER_ID';
+  if (isAskedForNewId && isGroupEmpty && client.epoch === 0) return client;
   return result instanceof ApiError
     ? afterError(client, result)
     : { ...client, epoch: result, next: 'sync', isRemoved: false };

@@ -20,7 +20,7 @@ export const AUDITED_APIS = [
 export type AuditedApi = (typeof AUDITED_APIS)[number];
 
 /** A client holds a task from its grant until the client reports that it no longer owns it. */
-type Client = { granted: readonly string[]; held: ReadonlySet<string> };
+type Client = { granted: readonly string[]; held: ReadonlySet<string>; hasJoined?: true };
 
 const REJOIN_CODES: readonly number[] = [
   ERROR_CODES.REBALANCE_IN_PROGRESS,
@@ -63,14 +63,19 @@ export class GroupAudit {
     if (this.#isExempt(clientId)) return;
     const isCommit = api === 'OffsetCommit' || api === 'TxnOffsetCommit';
     const codes = [...collectErrorCodes(api, body as ResponseInput<AuditedApi>)];
+    // Kafka's retention check deletes a new, still empty group together with the ids that it issued.
+    const isFirstJoin = api === 'JoinGroup' && !this.#client(clientId).hasJoined;
     for (const code of codes) {
       const isHarmless =
-        COORDINATOR_ERRORS.includes(code) || (!isCommit && REJOIN_CODES.includes(code));
+        COORDINATOR_ERRORS.includes(code) ||
+        (!isCommit && REJOIN_CODES.includes(code)) ||
+        (isFirstJoin && code === ERROR_CODES.UNKNOWN_MEMBER_ID);
       if (!isHarmless) this.violations.push(`${clientId} got ${formatErrorCode(code)} from ${api}`);
     }
     if (isCommit) this.counts[codes.length === 0 ? 'commits' : 'retriedCommits'] += 1;
     if ('errorMessage' in body) this.streamsError = body.errorMessage ?? this.streamsError;
     if (codes.length > 0) return;
+    this.#client(clientId).hasJoined = true;
     if ('assignment' in body)
       this.#grant(
         clientId,
