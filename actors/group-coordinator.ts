@@ -1,5 +1,7 @@
 import type { ShardState } from '../machines/charts/shard-machine.ts';
+import type { ProgressQuery } from '../machines/drain/progress.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
+import type { DrainOutcome, DrainRequest } from '../machines/model/drain.ts';
 import type { ApiError, ErrorName } from '../machines/model/errors.ts';
 import type { Group, GroupState } from '../machines/model/group.ts';
 import type { GroupTransientState } from '../machines/model/transient-state.ts';
@@ -40,6 +42,16 @@ export type ShardStatus = {
 /** A group's durable and transient state as of the last commit, for the admin API. */
 export type GroupView = { readonly group: Group; readonly transient: GroupTransientState };
 
+/** Drains processes before they stop. Refusals are returned, and change nothing. */
+export interface DrainCoordinator {
+  /** Marks the processes and resolves once that is durable. A repeated request writes nothing. */
+  start(request: DrainRequest): Promise<DrainOutcome>;
+  /** Removes the marks of the processes, if they have any. */
+  undo(request: DrainRequest): Promise<DrainOutcome>;
+  /** Reads the progress. Unlike {@link start}, it cannot mark a process that has restarted. */
+  progress(groupId: string, query?: ProgressQuery): Promise<DrainOutcome>;
+}
+
 /**
  * The interface through which request handlers and the admin API reach the groups.
  *
@@ -49,6 +61,7 @@ export type GroupView = { readonly group: Group; readonly transient: GroupTransi
  */
 export interface GroupCoordinator {
   readonly migration: MigrationCoordinator;
+  readonly drains: DrainCoordinator;
   heartbeat(request: HeartbeatRequest, client: Client): Promise<HeartbeatResponse>;
   /**
    * Performs a dry run of a join to a new or empty group, and returns the error that it would get.

@@ -197,6 +197,7 @@ export type DecisionCause =
   | 'expired'
   | 'delete'
   | 'migration'
+  | 'drain'
   | 'classic join'
   // The remaining causes occur only in the entries of classic groups.
   | 'observation started'

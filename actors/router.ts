@@ -38,8 +38,15 @@ import type {
 } from '../machines/state/commands.ts';
 import { heartbeatErrorResponse } from '../machines/state/commands.ts';
 import type { DecisionContext, GroupDecision } from '../machines/state/decision.ts';
+import { DrainRouter } from './drain-router.ts';
 import { createDecisionContext, type ShardOptions } from './environment.ts';
-import type { GroupCoordinator, GroupView, ListFilter, ShardStatus } from './group-coordinator.ts';
+import type {
+  DrainCoordinator,
+  GroupCoordinator,
+  GroupView,
+  ListFilter,
+  ShardStatus,
+} from './group-coordinator.ts';
 import type { MigrationCoordinator } from './migration-coordinator.ts';
 import { MigrationRouter } from './migration-router.ts';
 import type { DecisionCause } from './ports.ts';
@@ -55,12 +62,14 @@ export type RouterOptions = Pick<
 /** Implements {@link GroupCoordinator} by sending each request to the shard that owns its group. */
 export class Router implements GroupCoordinator {
   readonly migration: MigrationCoordinator;
+  readonly drains: DrainCoordinator;
   readonly #shards: ShardRegistry;
   readonly #options: RouterOptions;
 
   constructor(shards: ShardRegistry, options: RouterOptions) {
     this.#shards = shards;
     this.#options = options;
+    this.drains = new DrainRouter(this, options);
     this.migration = new MigrationRouter({
       groups: this,
       env: shards.environment,

@@ -191,6 +191,7 @@ export function idleContext(partitions: number): DecisionContext {
       assignorResponseWaitMs: 100,
       handoverHeartbeatIntervalMs: 300,
       warmupWaitMaxMs: 600_000,
+      drainExpiryMs: 86_400_000,
       offsetMetadataMaxBytes: 4096,
       offsetsRetentionMs: 1,
     },

@@ -1,5 +1,6 @@
 /** Decides when the assignor may run and builds its input. */
 
+import { drainingProcesses, membersOutside } from '../membership/draining.ts';
 import type { RunProblem } from '../model/assignment.ts';
 import type { Group } from '../model/group.ts';
 import type { GroupSettings } from '../model/settings.ts';
@@ -82,7 +83,10 @@ function snapshot(
   return problemOf({ group, transient }, configured, { settings, behaviour: context.behaviour });
 }
 
-/** Builds the assignor's input. Stickiness is based on current assignments, not on targets. */
+/**
+ * Builds the assignor's input, which omits draining processes. Stickiness is based on current
+ * assignments, not on targets.
+ */
 export function problemOf(
   { group, transient }: { readonly group: Group; readonly transient: GroupTransientState },
   configured: ConfiguredTopology,
@@ -96,7 +100,7 @@ export function problemOf(
     ...(assignorMissing !== undefined && { assignorMissing }),
     topologyEpoch: configured.topologyEpoch,
     subtopologies: configured.subtopologies,
-    members: group.members,
+    members: membersOutside(group, drainingProcesses(group, behaviour)),
     reports: transient.members,
     targets: group.targets,
     group,

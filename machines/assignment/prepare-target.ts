@@ -14,7 +14,8 @@ const MEMBERS_PER_CHUNK = 200;
 
 /**
  * Converts an assignor result into target records ahead of the decision that installs it. Yields
- * periodically, so that a large group does not block the event loop.
+ * periodically, so that a large group does not block the event loop. Members that the assignor's
+ * input omitted are draining, and get an empty target.
  */
 export function* prepareTarget(
   group: Group,
@@ -30,6 +31,13 @@ export function* prepareTarget(
     if (index % MEMBERS_PER_CHUNK === MEMBERS_PER_CHUNK - 1) yield;
   }
   detachFromRun(changes, memberIds.length);
+  if (memberIds.length < group.members.size) {
+    const assignedIds = new Set(memberIds);
+    for (const memberId of group.members.keys()) {
+      if (assignedIds.has(memberId)) continue;
+      addChange(changes, memberId, group.targets.get(memberId), NO_TASKS_BY_ROLE);
+    }
+  }
   changes.sort(byMember);
   const records: TargetValueRecord[] = [];
   let targetState: TargetState = group;

@@ -1,7 +1,7 @@
 import { memberActions, type RemovalEvent } from '../charts/member-machine.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
-import { classicTombstones, memberTombstones } from '../state/tombstones.ts';
+import { extensionTombstones, memberTombstones } from '../state/tombstones.ts';
 import { forgetMember } from './forget-member.ts';
 import { sendMigrationEvent } from './migration-phase.ts';
 
@@ -48,7 +48,7 @@ export function deleteMember(builder: DecisionBuilder, memberId: string): void {
   const { behaviour } = builder.context;
   const member = builder.member(memberId);
   const { groupId } = builder.group;
-  for (const record of classicTombstones(builder.group, memberId)) builder.write(record);
+  for (const record of extensionTombstones(builder.group, memberId)) builder.write(record);
   for (const record of memberTombstones(groupId, memberId)) builder.write(record);
   forgetMember(builder, memberId);
   if (member.userEndpoint !== null && behaviour.mergeEndpoints) {

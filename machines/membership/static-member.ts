@@ -6,7 +6,7 @@ import { withEpoch, withoutEpochs } from '../model/task-list.ts';
 import { NO_HELD_TASKS, NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentOf, metadataOf } from '../state/member-fields.ts';
-import { classicTombstones, memberTombstones } from '../state/tombstones.ts';
+import { extensionTombstones, memberTombstones } from '../state/tombstones.ts';
 import { renameInIntermediate } from '../warmup/intermediate.ts';
 import { forgetMember } from './forget-member.ts';
 
@@ -53,7 +53,7 @@ export function replaceMember(builder: DecisionBuilder, holder: Member, memberId
   const { groupId } = builder.group;
   const target = builder.group.targets.get(holder.memberId) ?? NO_TASKS_BY_ROLE;
   const member: Member = { ...resumeStaticMember(holder), memberId };
-  for (const record of classicTombstones(builder.group, holder.memberId)) builder.write(record);
+  for (const record of extensionTombstones(builder.group, holder.memberId)) builder.write(record);
   for (const record of memberTombstones(groupId, holder.memberId)) builder.write(record);
   builder.write({ type: 'memberMetadata', groupId, memberId, value: metadataOf(member) });
   builder.write({ type: 'targetMember', groupId, memberId, value: target });

@@ -40,6 +40,7 @@ export function copyGroup(group: Group, changes: Partial<Group>): Group {
     members: group.members,
     staticMembers: group.staticMembers,
     targets: group.targets,
+    drainMarks: group.drainMarks,
     holders: group.holders,
     endpointCount: group.endpointCount,
     offTarget: group.offTarget,

@@ -30,6 +30,7 @@ export function newGroup(groupId: string): Group {
     members: PersistentMap.empty(),
     staticMembers: PersistentMap.empty(),
     targets: PersistentMap.empty(),
+    drainMarks: PersistentMap.empty(),
     holders: NO_HOLDERS,
     endpointCount: 0,
     offTarget: PersistentMap.empty(),

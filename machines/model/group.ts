@@ -1,4 +1,5 @@
 import type { PersistentMap } from '../lib/persistent-map.ts';
+import type { DrainMark } from './drain.ts';
 import type { Member } from './member.ts';
 import type { Migration } from './migration.ts';
 import type { TasksByRole } from './tasks.ts';
@@ -39,6 +40,8 @@ export type Group = {
   readonly staticMembers: PersistentMap<string>;
   /** The target assignment, by member id. */
   readonly targets: PersistentMap<TasksByRole>;
+  /** By member id. `drainingProcesses` tells which marks are in effect. */
+  readonly drainMarks: PersistentMap<DrainMark>;
   readonly holders: Holders;
   /** The number of members with a user endpoint. At 0, endpoint lookups skip the member scan. */
   readonly endpointCount: number;

@@ -81,6 +81,8 @@ export type Behaviour = {
   readonly listAllConfigs: boolean;
   /** Use warm-up tasks to restore state on the new owner before a stateful task moves. */
   readonly warmups: boolean;
+  /** Let an operator move all tasks off a process before it stops. Setting: `drain.enable`. */
+  readonly drains: boolean;
   /** The allowed directions of online migration. Setting: `group.streams.migration.policy`. */
   readonly migrationPolicy: MigrationPolicy;
 };
@@ -90,6 +92,7 @@ export type BehaviourSwitches = {
   readonly fenceRemovesMember?: boolean | undefined;
   readonly acceptStaleTopologyJoin?: boolean | undefined;
   readonly resolveSourceTopicRegex?: boolean | undefined;
+  readonly drains?: boolean | undefined;
   readonly migrationPolicy?: MigrationPolicy | undefined;
 };
 
@@ -122,6 +125,7 @@ export function resolveBehaviour(profile: Profile, switches: BehaviourSwitches =
     processIdDefaultsToMemberId: kip,
     listAllConfigs: kip,
     warmups: kip,
+    drains: switches.drains ?? kip,
     migrationPolicy: switches.migrationPolicy ?? (kip ? 'bidirectional' : 'disabled'),
   };
 }

@@ -32,6 +32,8 @@ export type CoordinatorSettings = {
   readonly handoverHeartbeatIntervalMs: number;
   /** `warmup.wait.max.ms`. 0 means no limit. */
   readonly warmupWaitMaxMs: number;
+  /** `drain.expiry.ms` */
+  readonly drainExpiryMs: number;
   /** `offset.metadata.max.bytes` */
   readonly offsetMetadataMaxBytes: number;
   /** `offsets.retention.minutes`, in ms. */

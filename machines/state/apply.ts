@@ -11,6 +11,7 @@ import { type TargetState, trackAssignmentChange, trackTargetChanges } from './o
 import type {
   ClassicMemberRecord,
   CurrentAssignmentRecord,
+  DrainMarkRecord,
   GroupMetadataRecord,
   GroupRecord,
   MemberMetadataRecord,
@@ -88,6 +89,8 @@ function applyToGroup(group: Group, record: StreamsRecord): Group | undefined {
     }
     case 'classicMember':
       return applyClassicMember(group, record);
+    case 'drainMark':
+      return applyDrainMark(group, record);
     default:
       return unreachable(record);
   }
@@ -124,6 +127,12 @@ function applyClassicMember(group: Group, { memberId, value }: ClassicMemberReco
   if (before === undefined && value === null) return group;
   const { classic: _, ...member } = before ?? newMember(memberId);
   return withMember(group, value === null ? member : { ...member, classic: value });
+}
+
+function applyDrainMark(group: Group, { memberId, value }: DrainMarkRecord): Group {
+  const before = group.drainMarks;
+  const drainMarks = value === null ? before.delete(memberId) : before.set(memberId, value);
+  return drainMarks === before ? group : copyGroup(group, { drainMarks });
 }
 
 function applyCurrentAssignment(group: Group, { memberId, value }: CurrentAssignmentRecord): Group {

@@ -1,3 +1,4 @@
+import type { DrainMark } from '../model/drain.ts';
 import type { CommittedOffset } from '../model/group.ts';
 import type { CurrentAssignment, MemberMetadata } from '../model/member.ts';
 import type { ClassicMember, Migration } from '../model/migration.ts';
@@ -6,8 +7,8 @@ import type { KeyValue, Topology } from '../model/topology.ts';
 
 /**
  * A decoded record of the group log. A null value is a tombstone. The record types and their
- * encoding (`src/wire/records`) are those of Kafka's `__consumer_offsets` topic, except for the two
- * that Headgate adds for online migration.
+ * encoding (`src/wire/records`) are those of Kafka's `__consumer_offsets` topic, except for those
+ * that Headgate adds for online migration and drains.
  */
 export type GroupRecord =
   | GroupMetadataRecord
@@ -18,6 +19,7 @@ export type GroupRecord =
   | TopologyRecord
   | MigrationRecord
   | ClassicMemberRecord
+  | DrainMarkRecord
   | OffsetCommitRecord;
 
 /** Kafka record type 17. */
@@ -100,4 +102,12 @@ export type ClassicMemberRecord = {
   readonly groupId: string;
   readonly memberId: string;
   readonly value: ClassicMember | null;
+};
+
+/** Headgate record type 30102. */
+export type DrainMarkRecord = {
+  readonly type: 'drainMark';
+  readonly groupId: string;
+  readonly memberId: string;
+  readonly value: DrainMark | null;
 };

@@ -15,7 +15,7 @@ export function groupTombstones(entry: GroupEntry): readonly GroupRecord[] {
     ...(group.migration === undefined
       ? []
       : [{ type: 'migration', groupId, value: null } as const]),
-    ...members.flatMap((memberId) => classicTombstones(group, memberId)),
+    ...members.flatMap((memberId) => extensionTombstones(group, memberId)),
     ...members.map((memberId) => tombstone('currentAssignment', groupId, memberId)),
     ...targets.map((memberId) => tombstone('targetMember', groupId, memberId)),
     { type: 'targetMetadata', groupId, value: null },
@@ -34,18 +34,20 @@ export function memberTombstones(groupId: string, memberId: string): readonly Gr
   ];
 }
 
-/** Returns the additional tombstone that deleting a member requires if the member is classic. */
-export function classicTombstones(
-  { groupId, members }: Group,
+/** Returns the tombstones for the records of Headgate's own types that a member has. */
+export function extensionTombstones(
+  { groupId, members, drainMarks }: Group,
   memberId: string,
 ): readonly GroupRecord[] {
-  return members.get(memberId)?.classic === undefined
-    ? []
-    : [tombstone('classicMember', groupId, memberId)];
+  const records: GroupRecord[] = [];
+  if (members.get(memberId)?.classic !== undefined)
+    records.push(tombstone('classicMember', groupId, memberId));
+  if (drainMarks.has(memberId)) records.push(tombstone('drainMark', groupId, memberId));
+  return records;
 }
 
 function tombstone(
-  type: 'classicMember' | 'currentAssignment' | 'targetMember' | 'memberMetadata',
+  type: 'classicMember' | 'drainMark' | 'currentAssignment' | 'targetMember' | 'memberMetadata',
   groupId: string,
   memberId: string,
 ): GroupRecord {

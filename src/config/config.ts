@@ -173,6 +173,7 @@ export function buildConfig(
       fenceRemovesMember: values['fence.removes.member'],
       acceptStaleTopologyJoin: values['join.with.stale.topology'],
       resolveSourceTopicRegex: values['source.topic.regex'],
+      drains: values['drain.enable'],
       migrationPolicy: values['group.streams.migration.policy'],
     }),
     listen: { host: values.host, port: values.port },
@@ -221,6 +222,7 @@ export function buildConfig(
       assignorResponseWaitMs: values['assignor.answer.wait.ms'],
       handoverHeartbeatIntervalMs: values['handover.heartbeat.interval.ms'],
       warmupWaitMaxMs: values['warmup.wait.max.ms'],
+      drainExpiryMs: values['drain.expiry.ms'],
       offsetMetadataMaxBytes: clusterLimitsMetadata
         ? Number.MAX_SAFE_INTEGER
         : values['offset.metadata.max.bytes'],

@@ -106,6 +106,16 @@ export const headgateSettings = {
     {},
     "Whether a member may join with a topology epoch lower than the group's.",
   ),
+  'drain.enable': flag(
+    { kip: true, kafka: false },
+    {},
+    'Whether a process can be drained, which moves its tasks to other processes before it stops.',
+  ),
+  'drain.expiry.ms': int(
+    86_400_000,
+    ms,
+    'The time after which a drained process that is still running gets tasks again.',
+  ),
   'group.streams.migration.policy': choice(
     MIGRATION_POLICIES,
     { kip: 'bidirectional', kafka: 'disabled' },

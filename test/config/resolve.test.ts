@@ -36,6 +36,7 @@ describe('resolveConfig()', () => {
       assignorResponseWaitMs: 100,
       handoverHeartbeatIntervalMs: 300,
       warmupWaitMaxMs: 600_000,
+      drainExpiryMs: 86_400_000,
       offsetMetadataMaxBytes: 4096,
       offsetsRetentionMs: 7 * 24 * 60 * 60 * 1000,
       offsetsStoredUpstream: false,

@@ -17,6 +17,7 @@ export const COORDINATOR: CoordinatorSettings = {
   assignorResponseWaitMs: 0,
   handoverHeartbeatIntervalMs: 0,
   warmupWaitMaxMs: 600_000,
+  drainExpiryMs: 86_400_000,
   offsetMetadataMaxBytes: 4096,
   offsetsRetentionMs: 1_000,
 };

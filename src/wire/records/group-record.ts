@@ -93,6 +93,8 @@ function encodeKey(record: GroupRecord, prefix: Uint8Array | undefined): Buffer 
         { groupId, memberId: record.memberId },
         prefix,
       );
+    case 'drainMark':
+      return encodeRecordKey('HeadgateDrainMark', { groupId, memberId: record.memberId }, prefix);
     case 'offsetCommit': {
       const { topic, partition } = record;
       return encodeRecordKey('OffsetCommit', { group: groupId, topic, partition }, prefix);
@@ -136,6 +138,13 @@ function encodeValue(record: GroupRecord): Buffer | null {
     case 'classicMember':
       return (
         record.value && encodeRecordValue('HeadgateClassicMember', VALUE_VERSION, record.value)
+      );
+    case 'drainMark':
+      return (
+        record.value &&
+        encodeRecordValue('HeadgateDrainMark', VALUE_VERSION, {
+          expireTimestamp: BigInt(record.value.expiresAtMs),
+        })
       );
     case 'offsetCommit':
       return record.value && encodeOffset(record.value);
@@ -245,6 +254,15 @@ export function decodeRecord(
         ...decodeRecordKey(recordType.name, new Reader(key)),
         value: value && decodeRecordValue(recordType.name, new Reader(value)).value,
       };
+    case 'HeadgateDrainMark': {
+      const ids = decodeRecordKey(recordType.name, new Reader(key));
+      const mark = value && decodeRecordValue(recordType.name, new Reader(value)).value;
+      return {
+        type: 'drainMark',
+        ...ids,
+        value: mark && { expiresAtMs: Number(mark.expireTimestamp) },
+      };
+    }
     default:
       return decodeForeign(recordType, key, value);
   }

@@ -13,7 +13,7 @@ import {
   consumerGroupTargetAssignmentMemberValue,
   consumerGroupTargetAssignmentMetadataValue,
 } from './consumer-values.ts';
-import { classicMemberValue, groupMigrationValue } from './migration-values.ts';
+import { classicMemberValue, drainMarkValue, groupMigrationValue } from './headgate-values.ts';
 import {
   groupMetadataValue,
   legacyOffsetCommitValue,
@@ -116,6 +116,7 @@ const schemas = {
   StreamsGroupTopology: { type: 23, key: groupKey, value: streamsGroupTopologyValue },
   HeadgateGroupMigration: { type: 30100, key: groupKey, value: groupMigrationValue },
   HeadgateClassicMember: { type: 30101, key: memberKey, value: classicMemberValue },
+  HeadgateDrainMark: { type: 30102, key: memberKey, value: drainMarkValue },
 } as const;
 
 type Schemas = typeof schemas;

@@ -235,6 +235,7 @@ export class Harness {
         assignorResponseWaitMs: profile === 'kip' ? 100 : 10_000,
         handoverHeartbeatIntervalMs: profile === 'kip' ? 300 : 0,
         warmupWaitMaxMs: 600_000,
+        drainExpiryMs: 86_400_000,
         offsetMetadataMaxBytes: 4096,
         offsetsRetentionMs: 7 * 24 * 3_600_000,
         ...options.coordinator,

@@ -67,6 +67,7 @@ export const COORDINATOR_SETTINGS: CoordinatorSettings = {
   assignorResponseWaitMs: 100,
   handoverHeartbeatIntervalMs: 0,
   warmupWaitMaxMs: 600_000,
+  drainExpiryMs: 86_400_000,
   offsetMetadataMaxBytes: 4096,
   offsetsRetentionMs: 7 * 24 * 3600 * 1000,
 };

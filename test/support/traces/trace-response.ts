@@ -173,6 +173,7 @@ function showRecord(record: GroupRecord): string {
       return `${record.value === null ? '-' : ''}offset ${record.topic}-${record.partition}`;
     case 'migration':
     case 'classicMember':
+    case 'drainMark':
       return `${record.value === null ? '-' : ''}${record.type}`;
     case 'currentAssignment': {
       if (record.value === null) return `-current ${record.memberId}`;

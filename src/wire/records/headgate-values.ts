@@ -1,4 +1,4 @@
-/** Value schemas of the records that Headgate adds to Kafka's for online migration. */
+/** Value schemas of the records that Headgate adds to Kafka's. */
 
 import { i32, i64, message, str, struct } from '../schema.ts';
 
@@ -16,4 +16,10 @@ export const groupMigrationValue = message(
 export const classicMemberValue = message(
   { versions: [0, 0], flexibleSince: 0 },
   { sessionTimeoutMs: i32, metadataVersion: i32 },
+);
+
+/** Record type 30102. */
+export const drainMarkValue = message(
+  { versions: [0, 0], flexibleSince: 0 },
+  { expireTimestamp: i64 },
 );

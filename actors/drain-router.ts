@@ -1,0 +1,47 @@
+import { decideDrain, decideUndrain, unknownGroup } from '../machines/drain/drain.ts';
+import { drainProgress, type ProgressQuery } from '../machines/drain/progress.ts';
+import type { DrainOutcome, DrainRefusal, DrainRequest } from '../machines/model/drain.ts';
+import { ApiError, type ErrorName } from '../machines/model/errors.ts';
+import type { DrainCoordinator } from './group-coordinator.ts';
+import type { Router, RouterOptions } from './router.ts';
+
+/** Implements {@link DrainCoordinator} with decisions in the group's shard. */
+export class DrainRouter implements DrainCoordinator {
+  readonly #groups: Pick<Router, 'decide' | 'view' | 'streamsGroup'>;
+  readonly #options: Pick<RouterOptions, 'behaviour' | 'settings'>;
+
+  constructor(groups: Pick<Router, 'decide' | 'view' | 'streamsGroup'>, options: RouterOptions) {
+    this.#groups = groups;
+    this.#options = options;
+  }
+
+  start(request: DrainRequest): Promise<DrainOutcome> {
+    return this.#decide(request, decideDrain);
+  }
+
+  undo(request: DrainRequest): Promise<DrainOutcome> {
+    return this.#decide(request, decideUndrain);
+  }
+
+  async progress(groupId: string, query: ProgressQuery = {}): Promise<DrainOutcome> {
+    // A shard that is not loaded has no groups, which must not look as if a process had left.
+    const { error } = await this.#groups.streamsGroup(groupId);
+    if (error !== 'NONE') return unavailable(groupId, error);
+    const view = this.#groups.view(groupId);
+    if (view === undefined) return unknownGroup(groupId);
+    const { behaviour, settings } = this.#options;
+    return drainProgress(view, query, { behaviour, settings: settings.group(groupId) });
+  }
+
+  async #decide(request: DrainRequest, decide: typeof decideDrain): Promise<DrainOutcome> {
+    const outcome = await this.#groups.decide(request.groupId, 'drain', (entry, context) =>
+      decide(entry, request, context),
+    );
+    return outcome instanceof ApiError ? unavailable(request.groupId, outcome.error) : outcome;
+  }
+}
+
+function unavailable(groupId: string, error: ErrorName): DrainRefusal {
+  const message = `Group "${groupId}" is unavailable (${error}). Try again.`;
+  return { kind: 'refused', reason: 'unavailable', message };
+}

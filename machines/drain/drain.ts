@@ -1,0 +1,155 @@
+/** The decisions that start a drain and undo it. */
+
+import { delayOf, startRun } from '../assignment/assignment-run.ts';
+import { truncateList } from '../lib/truncate-list.ts';
+import { hasReceiver, markedProcesses } from '../membership/draining.ts';
+import { hasClassicMembers, isFrozen } from '../membership/migration-phase.ts';
+import { hasTemporarilyLeft } from '../membership/static-member.ts';
+import type { DrainOutcome, DrainRefusal, DrainRequest } from '../model/drain.ts';
+import { emptyGroupEntry } from '../model/empty.ts';
+import type { GroupEntry } from '../model/group.ts';
+import { byCodeUnits } from '../model/ids.ts';
+import type { DecisionContext, GroupDecision } from '../state/decision.ts';
+import { DecisionBuilder } from '../state/decision-builder.ts';
+import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
+import { drainProgress, isStateful, membersByProcess } from './progress.ts';
+import { selectProcesses } from './select-processes.ts';
+
+/**
+ * Marks the members of the selected processes. A process that is already marked or has shut down is
+ * left as it is, so a repeated request writes nothing. In particular, it does not mark the members
+ * that have joined since, which may belong to a restarted process.
+ */
+export function decideDrain(
+  entry: GroupEntry | undefined,
+  request: DrainRequest,
+  context: DecisionContext,
+): GroupDecision<DrainOutcome> {
+  return decideForProcesses(entry, request, context, (builder, processIds) => {
+    const { group } = builder;
+    const { groupId } = group;
+    const marked = markedProcesses(group);
+    const byProcess = membersByProcess(group);
+    const running = processIds.filter((id) => !byProcess.get(id)?.every(hasTemporarilyLeft));
+    const added = running.filter((id) => !marked.has(id));
+    const refusal =
+      (added.length > 0 ? findRefusal(builder) : undefined) ??
+      (running.length > 0 ? refuseIfLast(builder, new Set([...marked, ...added])) : undefined);
+    if (refusal !== undefined || added.length === 0) return refusal;
+    const value = { expiresAtMs: context.nowMs + context.coordinator.drainExpiryMs };
+    const memberIds = added.flatMap((id) => byProcess.get(id) ?? []).map((m) => m.memberId);
+    for (const memberId of memberIds.sort(byCodeUnits))
+      builder.write({ type: 'drainMark', groupId, memberId, value });
+    reassign(builder, `A drain of ${processesText(added)} was requested`);
+    return undefined;
+  });
+}
+
+/** Removes the marks of the selected processes. A process without a mark is left as it is. */
+export function decideUndrain(
+  entry: GroupEntry | undefined,
+  request: DrainRequest,
+  context: DecisionContext,
+): GroupDecision<DrainOutcome> {
+  return decideForProcesses(entry, request, context, (builder, processIds) => {
+    const { group } = builder;
+    const marked = markedProcesses(group);
+    const undone = processIds.filter((id) => marked.has(id));
+    if (undone.length === 0) return undefined;
+    if (isFrozen(group)) return refuseDuringMigration(builder);
+    for (const memberId of [...group.drainMarks.keys()].sort(byCodeUnits)) {
+      if (!undone.includes(builder.member(memberId).processId)) continue;
+      builder.write({ type: 'drainMark', groupId: group.groupId, memberId, value: null });
+    }
+    reassign(builder, `The drain of ${processesText(undone)} was undone`);
+    return undefined;
+  });
+}
+
+export function unknownGroup(groupId: string): DrainRefusal {
+  const message = `Cannot find streams group "${groupId}"`;
+  return { kind: 'refused', reason: 'unknownGroup', message };
+}
+
+/** Resolves the selectors and responds with the progress, unless `change` refuses before writing. */
+function decideForProcesses(
+  entry: GroupEntry | undefined,
+  { groupId, selectors, activeOnly }: DrainRequest,
+  context: DecisionContext,
+  change: (builder: DecisionBuilder, processIds: readonly string[]) => DrainRefusal | undefined,
+): GroupDecision<DrainOutcome> {
+  const builder = new DecisionBuilder(entry ?? emptyGroupEntry(groupId), context);
+  const respond = (value: DrainOutcome) => builder.build({ kind: 'response', value });
+  if (!builder.hasGroup) return respond(unknownGroup(groupId));
+  const processIds = selectProcesses(builder.group, selectors);
+  if ('kind' in processIds) return respond(processIds);
+  return respond(
+    change(builder, processIds) ?? drainProgress(builder, { processIds, activeOnly }, context),
+  );
+}
+
+/** Returns why the group's tasks cannot move without a pause, if that is so. */
+function findRefusal(builder: DecisionBuilder): DrainRefusal | undefined {
+  const { group, transient, context } = builder;
+  if (!context.behaviour.drains)
+    return refuse(builder, 'disabled', 'drains are disabled. Set drain.enable to true');
+  if (isFrozen(group) || hasClassicMembers(group)) return refuseDuringMigration(builder);
+  if (!isStateful(group)) return undefined;
+  if (!context.behaviour.warmups) {
+    const text = 'its state cannot be copied without warm-ups. Set protocol.profile to kip';
+    return refuse(builder, 'noWarmups', text);
+  }
+  if (context.settings.numWarmupReplicas === 0) {
+    const text =
+      'its state cannot be copied without warm-ups. Set the group config streams.num.warmup.replicas to 1 or more';
+    return refuse(builder, 'noWarmups', text);
+  }
+  const clientIds = [...transient.members]
+    .filter(
+      ([memberId, { heartbeatVersion }]) => heartbeatVersion === 0 && builder.hasMember(memberId),
+    )
+    .map(([memberId]) => `"${builder.member(memberId).clientId}"`);
+  if (clientIds.length === 0) return undefined;
+  const text = `some clients report no task offsets, so the end of a warm-up cannot be detected (${truncateList(clientIds.sort())}). Upgrade them to Kafka Streams 4.4 or later`;
+  return refuse(builder, 'noOffsets', text);
+}
+
+function refuseIfLast(
+  builder: DecisionBuilder,
+  marked: ReadonlySet<string>,
+): DrainRefusal | undefined {
+  if (hasReceiver(builder.group, marked, builder.context.behaviour)) return undefined;
+  const text =
+    'no other process can take the tasks. Start one, or stop without a drain. A process that is draining, has shut down or has a stale topology does not count';
+  return refuse(builder, 'lastProcess', text);
+}
+
+function refuseDuringMigration(builder: DecisionBuilder): DrainRefusal {
+  const text = 'it is being migrated. Wait until all its members use the streams protocol';
+  return refuse(builder, 'migration', text);
+}
+
+function refuse(
+  { group }: DecisionBuilder,
+  reason: DrainRefusal['reason'],
+  text: string,
+): DrainRefusal {
+  const message = `Cannot drain a process of group "${group.groupId}": ${text}.`;
+  return { kind: 'refused', reason, message };
+}
+
+/** Bumps the group epoch and starts the assignor. If it cannot run yet, a heartbeat starts it. */
+function reassign(builder: DecisionBuilder, reason: string): void {
+  bumpGroupEpoch(builder, [reason]);
+  const { group, transient, context } = builder;
+  const { configured, refreshDue } = transient;
+  if (configured === undefined || configured.problem !== undefined || refreshDue) return;
+  if (delayOf(group, transient, context.settings, context.nowMs) !== undefined) return;
+  const stored = group.lastAssignmentConfigs;
+  const settings = withStoredConfigs(context.settings, stored, context.behaviour);
+  startRun(builder, configured, settings, undefined);
+}
+
+function processesText(processIds: readonly string[]): string {
+  return `${processIds.length === 1 ? 'process' : 'processes'} ${truncateList(processIds)}`;
+}

@@ -1,0 +1,162 @@
+/** Decides whether draining processes are safe to stop, and lists what they wait for. */
+
+import { drainingProcesses, markedProcesses } from '../membership/draining.ts';
+import { hasTemporarilyLeft } from '../membership/static-member.ts';
+import type { DrainProgress, DrainTask, ProcessProgress } from '../model/drain.ts';
+import type { Group } from '../model/group.ts';
+import { byCodeUnits } from '../model/ids.ts';
+import type { Member } from '../model/member.ts';
+import { type TaskMove, UNREFINED } from '../model/refinement.ts';
+import { subtractTasks, taskKey, taskKeys, unionTasks } from '../model/task-list.ts';
+import { NO_TASKS, ROLES, type Role, type TaskList } from '../model/tasks.ts';
+import type { GroupTransientState } from '../model/transient-state.ts';
+import type { DecisionContext } from '../state/decision.ts';
+
+type GroupSnapshot = { readonly group: Group; readonly transient: GroupTransientState };
+
+export type ProgressQuery = {
+  /** The default is every marked process. An unknown process is reported as `left`. */
+  readonly processIds?: readonly string[] | undefined;
+  readonly activeOnly?: boolean | undefined;
+};
+
+/**
+ * Reports the progress of drains. A process is safe to stop when all of these hold:
+ *
+ * - Its members have confirmed the revocation of all their tasks.
+ * - The target is up to date and gives them none, so no earlier assignor run can give them any.
+ * - Every active task has an owner. Otherwise the assignment that follows the process's leave could
+ *   send a released task to a member that has not warmed it up.
+ */
+export function drainProgress(
+  snapshot: GroupSnapshot,
+  { processIds, activeOnly = false }: ProgressQuery,
+  { behaviour, settings }: Pick<DecisionContext, 'behaviour' | 'settings'>,
+): DrainProgress {
+  const { group } = snapshot;
+  const draining = drainingProcesses(group, behaviour);
+  const ids = processIds ?? [...markedProcesses(group)].sort(byCodeUnits);
+  if (ids.length === 0) return { kind: 'progress', isSafe: true, processes: [], warnings: [] };
+  const byProcess = membersByProcess(group);
+  let waits: TaskWaits | undefined;
+  const processes = ids.map((processId): ProcessProgress => {
+    const members = (byProcess.get(processId) ?? []).sort((a, b) =>
+      byCodeUnits(a.memberId, b.memberId),
+    );
+    const memberIds = members.map(({ memberId }) => memberId);
+    const expiresAtMs = memberIds
+      .map((memberId) => group.drainMarks.get(memberId)?.expiresAtMs)
+      .find((atMs) => atMs !== undefined);
+    const idle = { processId, memberIds, expiresAtMs, awaitsAssignment: false, tasks: [] };
+    if (members.every(hasTemporarilyLeft)) return { ...idle, state: 'left' };
+    if (expiresAtMs === undefined) return { ...idle, state: 'notDraining' };
+    if (!draining.has(processId)) return { ...idle, state: 'suspended' };
+    waits ??= new TaskWaits(snapshot);
+    const tasks = waits.of(members, activeOnly ? ['active'] : ROLES);
+    const awaitsAssignment = group.assignmentEpoch < group.groupEpoch;
+    const state = awaitsAssignment || tasks.length > 0 ? 'draining' : 'safe';
+    return { ...idle, state, awaitsAssignment, tasks };
+  });
+  const remaining = byProcess.size - draining.size;
+  const lacksStandbys =
+    draining.size > 0 && isStateful(group) && remaining <= settings.numStandbyReplicas;
+  return {
+    kind: 'progress',
+    isSafe: processes.every(({ state }) => state === 'safe' || state === 'left'),
+    processes,
+    warnings: lacksStandbys ? [standbyWarning(remaining, settings.numStandbyReplicas)] : [],
+  };
+}
+
+export function isStateful({ topology }: Group): boolean {
+  return topology?.subtopologies.some((sub) => sub.stateChangelogTopics.length > 0) === true;
+}
+
+export function membersByProcess({ members }: Group): ReadonlyMap<string, Member[]> {
+  const byProcess = new Map<string, Member[]>();
+  for (const member of members.values()) {
+    const others = byProcess.get(member.processId);
+    if (others === undefined) byProcess.set(member.processId, [member]);
+    else others.push(member);
+  }
+  return byProcess;
+}
+
+function standbyWarning(remaining: number, standbys: number): string {
+  const subject = remaining === 1 ? '1 process remains' : `${remaining} processes remain`;
+  return `Only ${subject}, so each stateful task will have ${remaining - 1} of its ${standbys} standby replicas.`;
+}
+
+/** Finds the tasks that keep a process from being safe. It reads only members that are off target. */
+class TaskWaits {
+  readonly #group: Group;
+  readonly #slices;
+  readonly #moves = new Map<string, TaskMove>();
+  /** For each role, the member whose target has a task that it does not have yet. */
+  readonly #destinations = {
+    active: new Map<string, string>(),
+    standby: new Map<string, string>(),
+    warmup: new Map<string, string>(),
+  };
+
+  constructor({ group, transient: { cachedRefinement, intermediate } }: GroupSnapshot) {
+    this.#group = group;
+    const frozen =
+      intermediate?.assignmentEpoch === group.assignmentEpoch ? intermediate.refinement : UNREFINED;
+    this.#slices = frozen.slices;
+    // The cached refinement has newer lags than the frozen one.
+    const { moves } =
+      cachedRefinement?.targets === group.targets ? cachedRefinement.refinement : frozen;
+    for (const move of moves) this.#moves.set(taskKey(move.subtopologyId, move.partition), move);
+    for (const memberId of [...group.offTarget.keys()].sort(byCodeUnits)) {
+      const [member, target] = [group.members.get(memberId), group.targets.get(memberId)];
+      if (member === undefined || target === undefined) continue;
+      for (const role of ROLES) {
+        for (const task of keysOf(subtractTasks(target[role], member.assigned[role])))
+          this.#destinations[role].set(task, memberId);
+      }
+    }
+  }
+
+  of(members: readonly Member[], roles: readonly Role[]): readonly DrainTask[] {
+    const held = roles.flatMap((role) => members.flatMap((member) => this.#held(member, role)));
+    const heldIds = new Set(held.filter(({ role }) => role === 'active').map(({ task }) => task));
+    const unowned = [...this.#destinations.active]
+      .filter(([task]) => !this.#group.holders.active.has(task) && !heldIds.has(task))
+      .map(
+        ([task, destination]): DrainTask => ({
+          task,
+          role: 'active',
+          memberId: undefined,
+          destination,
+          status: 'awaitingOwner',
+          lag: undefined,
+        }),
+      );
+    return [...held, ...unowned];
+  }
+
+  #held({ memberId, assigned, pendingRevocation }: Member, role: Role): readonly DrainTask[] {
+    const target = this.#group.targets.get(memberId)?.[role] ?? NO_TASKS;
+    const slice = this.#slices.get(memberId)?.[role] ?? NO_TASKS;
+    const [targetIds, sliceIds] = [new Set(keysOf(target)), new Set(keysOf(slice))];
+    const tasks = [assigned[role], pendingRevocation[role], slice].reduce<TaskList>(
+      unionTasks,
+      target,
+    );
+    return keysOf(tasks).map((task): DrainTask => {
+      const base = { task, role, memberId };
+      if (targetIds.has(task))
+        return { ...base, destination: undefined, status: 'unplanned', lag: undefined };
+      const destination = this.#destinations[role].get(task);
+      const move = role === 'active' ? this.#moves.get(task) : undefined;
+      const isKept = role === 'standby' && sliceIds.has(task);
+      const status = move?.kind === 'staged' ? move.warming : isKept ? 'kept' : 'revoking';
+      return { ...base, destination, status, lag: move?.lag };
+    });
+  }
+}
+
+function keysOf(tasks: TaskList): readonly string[] {
+  return taskKeys(tasks, Number.POSITIVE_INFINITY);
+}

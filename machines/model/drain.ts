@@ -1,0 +1,102 @@
+/** The types of a drain, which moves all tasks off a process so that it can stop without a pause. */
+
+import type { WarmupStatus } from './refinement.ts';
+import type { Role } from './tasks.ts';
+
+/** The value of record type 30102. A process drains while any of its members has a mark. */
+export type DrainMark = {
+  /** Wall-clock time after which the member's next heartbeat removes the mark. */
+  readonly expiresAtMs: number;
+};
+
+/** Identifies exactly one process of a group. */
+export type ProcessSelector = {
+  /**
+   * `clientId` is the application's `client.id`, `instanceId` its `group.instance.id`, and `host`
+   * the host of its `application.server`, with or without the port.
+   */
+  readonly kind: 'processId' | 'clientId' | 'instanceId' | 'host';
+  readonly value: string;
+};
+
+export type DrainRequest = {
+  readonly groupId: string;
+  /** At least one. The request applies to all of them or to none. */
+  readonly selectors: readonly ProcessSelector[];
+  /** Whether a process is safe to stop while it still has standbys. It is not stored. */
+  readonly activeOnly?: boolean | undefined;
+};
+
+/** A request that was refused and changed nothing. */
+export type DrainRefusal = {
+  readonly kind: 'refused';
+  /** Only `unavailable` is temporary: the group's shard is not loaded, or the write failed. */
+  readonly reason:
+    | 'unavailable'
+    | 'unknownGroup'
+    | 'unknownProcess'
+    | 'ambiguousProcess'
+    | 'disabled'
+    | 'lastProcess'
+    | 'migration'
+    | 'noWarmups'
+    | 'noOffsets';
+  /** Says what is wrong and what to do. It may quote a client's text. */
+  readonly message: string;
+};
+
+export type DrainProgress = {
+  readonly kind: 'progress';
+  /** Whether every listed process is `safe` or has `left`. */
+  readonly isSafe: boolean;
+  readonly processes: readonly ProcessProgress[];
+  readonly warnings: readonly string[];
+};
+
+export type DrainOutcome = DrainProgress | DrainRefusal;
+
+export type DrainState =
+  | 'draining'
+  /** The process has released its tasks to their new owners, and gets no others. */
+  | 'safe'
+  /** The process has no member in the group, apart from static members that have shut down. */
+  | 'left'
+  /** The process is marked, but keeps its tasks because no other process can take them. */
+  | 'suspended'
+  /** The process has no mark. A drain ends with an undo, its expiry or a restart of the process. */
+  | 'notDraining';
+
+export type ProcessProgress = {
+  readonly processId: string;
+  /** Sorted. */
+  readonly memberIds: readonly string[];
+  readonly state: DrainState;
+  /** Wall-clock time at which the drain expires. Undefined if the process has no mark. */
+  readonly expiresAtMs: number | undefined;
+  /** Whether the group's next target assignment has yet to be computed. */
+  readonly awaitsAssignment: boolean;
+  /** What the drain waits for, ordered by role and task. Empty unless the state is `draining`. */
+  readonly tasks: readonly DrainTask[];
+};
+
+export type DrainTask = {
+  /** A task id, such as `0_3`. */
+  readonly task: string;
+  readonly role: Role;
+  /** The member of the draining process that has the task. Undefined for `awaitingOwner`. */
+  readonly memberId: string | undefined;
+  /** The member that gets the task in this role, if there is one. */
+  readonly destination: string | undefined;
+  readonly status:
+    | WarmupStatus
+    /** The target assignment does not move the task yet. */
+    | 'unplanned'
+    /** The member has to release the task, or to confirm that it has. */
+    | 'revoking'
+    /** The standby is kept until its replacement has caught up. */
+    | 'kept'
+    /** The task has no owner until its destination sends a heartbeat. */
+    | 'awaitingOwner';
+  /** The lag of the destination's replica, if known. */
+  readonly lag: bigint | undefined;
+};
