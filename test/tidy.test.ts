@@ -49,6 +49,7 @@ const MACHINE_FOLDERS = [
   'assignment',
   'warmup',
   'membership',
+  'drain',
   'admin',
   'heartbeat',
   'migration',

@@ -1,6 +1,5 @@
 /** Decides when the assignor may run and builds its input. */
 
-import { drainingProcesses, membersOutside } from '../membership/draining.ts';
 import type { RunProblem } from '../model/assignment.ts';
 import type { Group } from '../model/group.ts';
 import type { GroupSettings } from '../model/settings.ts';
@@ -8,6 +7,7 @@ import type { ConfiguredTopology } from '../model/topology.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
 import type { AssignmentRun, DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { drainingProcesses, membersOutside } from '../state/draining.ts';
 import { assignorInUse } from './assignor-in-use.ts';
 
 /** Why a new target is not available yet. Clients see the ASSIGNMENT_DELAYED status. */

@@ -2,7 +2,6 @@
 
 import { delayOf, startRun } from '../assignment/assignment-run.ts';
 import { truncateList } from '../lib/truncate-list.ts';
-import { hasReceiver, markedProcesses } from '../membership/draining.ts';
 import { hasClassicMembers, isFrozen } from '../membership/migration-phase.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import type { DrainOutcome, DrainRefusal, DrainRequest } from '../model/drain.ts';
@@ -11,6 +10,7 @@ import type { GroupEntry } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
+import { hasReceiver, markedProcesses } from '../state/draining.ts';
 import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
 import { drainProgress, isStateful, membersByProcess } from './progress.ts';
 import { selectProcesses } from './select-processes.ts';

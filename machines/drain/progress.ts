@@ -1,6 +1,5 @@
 /** Decides whether draining processes are safe to stop, and lists what they wait for. */
 
-import { drainingProcesses, markedProcesses } from '../membership/draining.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import type { DrainProgress, DrainTask, ProcessProgress } from '../model/drain.ts';
 import type { Group } from '../model/group.ts';
@@ -11,6 +10,7 @@ import { subtractTasks, taskKey, taskKeys, unionTasks } from '../model/task-list
 import { NO_TASKS, ROLES, type Role, type TaskList } from '../model/tasks.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
 import type { DecisionContext } from '../state/decision.ts';
+import { drainingProcesses, markedProcesses } from '../state/draining.ts';
 
 type GroupSnapshot = { readonly group: Group; readonly transient: GroupTransientState };
 
