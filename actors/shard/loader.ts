@@ -1,10 +1,17 @@
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { emptyGroupEntry, newTransientState } from '../../machines/model/empty.ts';
 import { apply } from '../../machines/state/apply.ts';
+import type { DrainMarkRecord } from '../../machines/state/records.ts';
 import type { ShardEnvironment } from '../environment.ts';
 import type { GroupEntries } from './messages.ts';
 
 const HEAP_CHECK_RECORDS = 32;
+
+export type LoadedShard = {
+  readonly entries: GroupEntries;
+  /** For each group id with drain marks in the log, the ids of the marked members that are absent. */
+  readonly orphanedMarks: ReadonlyMap<string, readonly string[]>;
+};
 
 /**
  * Replays a shard's log into a new map of groups. It starts no timers and does not touch the shard,
@@ -15,15 +22,21 @@ const HEAP_CHECK_RECORDS = 32;
 export async function loadShard(
   shard: number,
   env: Pick<ShardEnvironment, 'recordLog' | 'nextIncarnation' | 'log' | 'findHeapShortage'>,
-): Promise<GroupEntries> {
+): Promise<LoadedShard> {
   let entries: GroupEntries = PersistentMap.empty();
   let recordCount = 0;
   const unknownTypeCounts = new Map<number, number>();
+  // An older release leaves marks behind, and those must not create a group or outlive a member.
+  const marks = new Map<string, DrainMarkRecord>();
   await env.recordLog.load(
     shard,
     (record) => {
       const shortage = recordCount++ % HEAP_CHECK_RECORDS === 0 && env.findHeapShortage?.();
       if (shortage) throw new Error(shortage);
+      if (record.type === 'drainMark') {
+        marks.set(JSON.stringify([record.groupId, record.memberId]), record);
+        return;
+      }
       const entry = apply(entries.get(record.groupId) ?? emptyGroupEntry(record.groupId), record);
       entries =
         entry.group === undefined && entry.offsets.size === 0
@@ -35,6 +48,16 @@ export async function loadShard(
   for (const [recordType, count] of unknownTypeCounts) {
     env.log.warn({ shard, recordType, count }, 'Skipped records of an unknown type');
   }
+  const orphanedMarks = new Map<string, string[]>();
+  for (const record of marks.values()) {
+    if (record.value === null) continue;
+    const { groupId, memberId } = record;
+    const orphanIds = orphanedMarks.get(groupId) ?? [];
+    orphanedMarks.set(groupId, orphanIds);
+    const entry = entries.get(groupId);
+    if (entry?.group?.members.has(memberId)) entries = entries.set(groupId, apply(entry, record));
+    else orphanIds.push(memberId);
+  }
   for (const entry of entries.values()) {
     if (entry.group !== undefined) {
       entries = entries.set(entry.groupId, {
@@ -43,5 +66,5 @@ export async function loadShard(
       });
     }
   }
-  return entries;
+  return { entries, orphanedMarks };
 }

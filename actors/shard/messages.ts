@@ -64,6 +64,11 @@ export type Message =
     }
   | { readonly kind: 'recordQuality'; readonly groupId: string; readonly update: QualityUpdate }
   | { readonly kind: 'searchFinished'; readonly groupId: string; readonly outcome: SearchOutcome }
+  | {
+      readonly kind: 'marksLoaded';
+      readonly groupId: string;
+      readonly orphanIds: readonly string[];
+    }
   | { readonly kind: 'topicsChanged'; readonly names: ReadonlySet<string> }
   | {
       readonly kind: 'topicsDeleted';

@@ -6,6 +6,7 @@ import {
   type ShardState,
   stepShard,
 } from '../../machines/charts/shard-machine.ts';
+import { decideLoadedMarks } from '../../machines/drain/marks.ts';
 import { decideExtendSession } from '../../machines/heartbeat/extend-session.ts';
 import { copyEntry } from '../../machines/model/copy.ts';
 import { ApiError, unreachable } from '../../machines/model/errors.ts';
@@ -26,7 +27,7 @@ import { DeletedTopics } from './deleted-topics.ts';
 import { Effects } from './effects.ts';
 import { Jobs } from './jobs.ts';
 import { LoadRetry } from './load-retry.ts';
-import { loadShard } from './loader.ts';
+import { type LoadedShard, loadShard } from './loader.ts';
 import { toClientError } from './log-errors.ts';
 import { type AnyCommand, type AnyQuery, costOf, type Message, queueKeyOf } from './messages.ts';
 import { countGroups } from './shard-groups.ts';
@@ -128,8 +129,10 @@ export class ShardActor implements Schedulable {
     const startedMs = this.#env.clock.monotonicMs();
     const loadNumber = ++this.#loadNumber;
     const isAbandoned = () => this.#state !== 'loading' || this.#loadNumber !== loadNumber;
+    let loaded: LoadedShard;
     try {
-      const entries = await loadShard(this.shard, this.#env);
+      loaded = await loadShard(this.shard, this.#env);
+      const { entries } = loaded;
       if (isAbandoned()) return;
       armLoadedTimers(entries, this.#timers, (groupId) =>
         createDecisionContext(groupId, this.#env),
@@ -143,6 +146,8 @@ export class ShardActor implements Schedulable {
       return;
     }
     this.#transition('LOADED');
+    for (const [groupId, orphanIds] of loaded.orphanedMarks)
+      this.#postInternal({ kind: 'marksLoaded', groupId, orphanIds });
     const topics = this.#deletedBeforeLoad.take();
     if (topics.length > 0) this.#postInternal({ kind: 'topicsDeleted', topics });
     this.#reportLoaded(this.#env.clock.monotonicMs() - startedMs);
@@ -350,6 +355,11 @@ export class ShardActor implements Schedulable {
       case 'searchFinished':
         this.#decideInternally(message.groupId, 'topics searched', null, (entry, context) =>
           decideSearchFinished(entry, message.outcome, context),
+        );
+        return;
+      case 'marksLoaded':
+        this.#decideInternally(message.groupId, 'drain', null, (entry, context) =>
+          decideLoadedMarks(entry, message, context),
         );
         return;
       case 'topicsChanged':

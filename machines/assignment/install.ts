@@ -2,13 +2,14 @@
 
 import { explainTargetChanges } from '../explain/explain-moves.ts';
 import { runToCompletion } from '../lib/run-to-completion.ts';
-import type { TargetChange } from '../model/assignment-analysis.ts';
+import type { PendingExplanation, TargetChange } from '../model/assignment-analysis.ts';
 import type { Group } from '../model/group.ts';
 import type { TasksByRole } from '../model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import type { RunInFlight } from '../model/transient-state.ts';
 import type { RunOutcome } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { drainingProcesses } from '../state/draining.ts';
 import type { NewTarget, PreparedTarget } from '../state/new-target.ts';
 import {
   type TargetState,
@@ -49,7 +50,13 @@ export function installResult(
   const prepared = outcome.prepared ?? runToCompletion(prepareTarget(problem.group, result));
   const assignor = result.fallback?.assignor ?? problem.assignor;
   const target = rebaseTarget(prepared, builder.group, run);
-  install(builder, groupEpoch, target, hasPendingAnalysis === true ? assignor : undefined);
+  const draining = drainingProcesses(problem.group, builder.context.behaviour);
+  install(
+    builder,
+    groupEpoch,
+    target,
+    hasPendingAnalysis === true ? { assignor, draining } : undefined,
+  );
 }
 
 /** Adjusts a prepared target for the changes to the group since its run started. */
@@ -121,13 +128,13 @@ function setTargets(
 /**
  * Writes a record for each changed target, then the assignment epoch, even if no target changed.
  *
- * @param assignor The assignor's name if an analysis of its run will follow.
+ * @param analyzed Describes the assignor run if its analysis will follow.
  */
 function install(
   builder: DecisionBuilder,
   assignmentEpoch: number,
   { changes, records, targetState }: NewTarget,
-  assignor?: string,
+  analyzed?: Pick<PendingExplanation, 'assignor' | 'draining'>,
 ): void {
   const { groupId } = builder.group;
   builder.writeTargets(records, targetState);
@@ -137,9 +144,9 @@ function install(
     value: { assignmentEpoch, assignmentTimestampMs: builder.context.nowMs },
   });
   builder.updateTransient({ targetQuality: undefined });
-  if (assignor === undefined) explainTargetChanges(builder, changes);
+  if (analyzed === undefined) explainTargetChanges(builder, changes);
   else {
     const { incarnation } = builder.transient;
-    builder.explainLater({ assignor, changes, incarnation, group: builder.group });
+    builder.explainLater({ ...analyzed, changes, incarnation, group: builder.group });
   }
 }

@@ -12,6 +12,7 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { hasReceiver, markedProcesses } from '../state/draining.ts';
 import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
+import { unmarkProcesses } from './marks.ts';
 import { drainProgress, isStateful, membersByProcess } from './progress.ts';
 import { selectProcesses } from './select-processes.ts';
 
@@ -56,11 +57,11 @@ export function decideUndrain(
     const marked = markedProcesses(group);
     const undone = processIds.filter((id) => marked.has(id));
     if (undone.length === 0) return undefined;
-    if (isFrozen(group)) return refuseDuringMigration(builder);
-    for (const memberId of [...group.drainMarks.keys()].sort(byCodeUnits)) {
-      if (!undone.includes(builder.member(memberId).processId)) continue;
-      builder.write({ type: 'drainMark', groupId: group.groupId, memberId, value: null });
+    if (isFrozen(group)) {
+      const message = `Cannot undo a drain while group "${group.groupId}" is being migrated. Try again.`;
+      return { kind: 'refused', reason: 'migration', message };
     }
+    unmarkProcesses(builder, new Set(undone));
     reassign(builder, `The drain of ${processesText(undone)} was undone`);
     return undefined;
   });
@@ -93,7 +94,10 @@ function findRefusal(builder: DecisionBuilder): DrainRefusal | undefined {
   const { group, transient, context } = builder;
   if (!context.behaviour.drains)
     return refuse(builder, 'disabled', 'drains are disabled. Set drain.enable to true');
-  if (isFrozen(group) || hasClassicMembers(group)) return refuseDuringMigration(builder);
+  if (isFrozen(group) || hasClassicMembers(group)) {
+    const text = 'it is being migrated. Wait until all its members use the streams protocol';
+    return refuse(builder, 'migration', text);
+  }
   if (!isStateful(group)) return undefined;
   if (!context.behaviour.warmups) {
     const text = 'its state cannot be copied without warm-ups. Set protocol.profile to kip';
@@ -122,11 +126,6 @@ function refuseIfLast(
   const text =
     'no other process can take the tasks. Start one, or stop without a drain. A process that is draining, has shut down or has a stale topology does not count';
   return refuse(builder, 'lastProcess', text);
-}
-
-function refuseDuringMigration(builder: DecisionBuilder): DrainRefusal {
-  const text = 'it is being migrated. Wait until all its members use the streams protocol';
-  return refuse(builder, 'migration', text);
 }
 
 function refuse(

@@ -25,7 +25,7 @@ type ClassicTriggerKind = 'requested' | 'probing' | 'followUp' | 'migration' | '
 /** What made a new assignment necessary. */
 export type Trigger = {
   /** `changed` covers topics, the topology, configs and member metadata. */
-  readonly kind: RemovalReason | 'joined' | 'changed' | 'warmup' | ClassicTriggerKind;
+  readonly kind: RemovalReason | 'joined' | 'changed' | 'warmup' | 'drain' | ClassicTriggerKind;
   readonly memberId: string | null;
   /** A clause that can follow "because", such as "orders-1 left the group". */
   readonly text: string;

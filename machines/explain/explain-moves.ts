@@ -15,6 +15,7 @@ import {
   type TargetChange,
   type TargetReport,
 } from '../model/assignment-analysis.ts';
+import type { Group } from '../model/group.ts';
 import { countTasks, formatTasks, hasTask, taskKeys } from '../model/task-list.ts';
 import { NO_TASKS, type TaskList } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
@@ -28,7 +29,10 @@ export const LINES_MAX = 20;
 const TASKS_PER_LINE = 20;
 
 /** The assignor that computed a target, and the analysis of its result. */
-export type AnalyzedRun = { readonly assignor: string; readonly analysis: AssignmentAnalysis };
+export type AnalyzedRun = {
+  readonly assignor: string;
+  readonly analysis: AssignmentAnalysis;
+} & Pick<PendingExplanation, 'draining'>;
 
 /** The journal lines (`because`) and the structured report for a target. */
 export type TargetExplanation = {
@@ -38,12 +42,16 @@ export type TargetExplanation = {
 
 /** Explains a target, with reasons if an analysis is available. Yields like {@link findMoves}. */
 export function* explainTarget(
-  { assignor, changes, group }: PendingExplanation,
+  { assignor, changes, group, draining }: PendingExplanation,
   analysis: AssignmentAnalysis | undefined,
 ): Generator<void, TargetExplanation> {
   const because: string[] = [];
   const collector = { group, explain: (line: string) => void because.push(line) };
-  const report = yield* explainMoves(collector, changes, analysis && { assignor, analysis });
+  const report = yield* explainMoves(
+    collector,
+    changes,
+    analysis && { assignor, analysis, draining },
+  );
   return { because, report };
 }
 
@@ -69,7 +77,8 @@ export function* explainMoves(
   const limits = { groups: LINES_MAX, tasks: MOVED_TASKS_MAX };
   const moves = yield* findMoves(changes, reasonLookupFor(builder, run), limits);
   const { taskCount } = moves;
-  const groups = taskCount === 0 ? [] : yield* splitByOwner(moves.groups, builder.group);
+  const owned = taskCount === 0 ? [] : yield* splitByOwner(moves.groups, builder.group);
+  const groups = owned.map((moveGroup) => withDrainReason(moveGroup, builder.group, run));
   const lines = groups.map(
     (moveGroup): JournalLine => ({
       tasks: moveGroup.tasks,
@@ -126,6 +135,19 @@ function reasonLookupFor(
     return (partition) =>
       reasonOf(partition) ?? (hasTask(held, subtopologyId, partition) ? 'held' : undefined);
   };
+}
+
+/** The analysis sees only the assignor's input, in which a draining process's tasks have no owner. */
+function withDrainReason(
+  moveGroup: OwnedMoveGroup,
+  { members }: Group,
+  run: AnalyzedRun | undefined,
+): OwnedMoveGroup {
+  const { reason, owner = moveGroup.from } = moveGroup;
+  const processId = owner === undefined ? undefined : members.get(owner)?.processId;
+  if (typeof reason !== 'object' || processId === undefined || !run?.draining?.has(processId))
+    return moveGroup;
+  return { ...moveGroup, reason: { ...reason, leaving: 'draining' } };
 }
 
 /** Returns the text before and after the task ids. */

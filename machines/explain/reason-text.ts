@@ -1,10 +1,6 @@
 /** Turns move reasons into text. `machines/model/assignment-analysis.ts` defines each reason. */
 
-import type {
-  DEPARTURE_REASONS,
-  MoveReason,
-  PLACEMENT_REASONS,
-} from '../model/assignment-analysis.ts';
+import type { MoveReason, PLACEMENT_REASONS } from '../model/assignment-analysis.ts';
 
 /** The values that reason texts refer to. */
 export type ReasonContext = {
@@ -34,7 +30,8 @@ export function reasonText({ leaving, landing }: MoveReason, context: ReasonCont
   return `${departure}; ${PLACEMENT_TEXT[landing](context)}`;
 }
 
-const DEPARTURE_TEXT: Phrases<(typeof DEPARTURE_REASONS)[number]> = {
+const DEPARTURE_TEXT: Phrases<MoveReason['leaving']> = {
+  draining: () => 'the process of the previous owner is draining',
   unheard: ({ isSingular, hasLeft }) =>
     hasLeft === true
       ? 'the previous owner left and no member reported local state'

@@ -1,4 +1,5 @@
 import { renewDescription } from '../description/solicit.ts';
+import { updateDrainMarks } from '../drain/marks.ts';
 import { ownsOnlyAssigned, rejectUnknownState, validateMemberEpoch } from '../membership/epoch.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
 import { classifyJoin } from '../membership/join.ts';
@@ -186,6 +187,8 @@ export function processHeartbeat(
   if (joined && !isNew && member.processId !== stored.processId)
     dropDuplicateReplicas(builder, memberId);
   const metadataHash = updateTopology(builder, request, wasEmpty, reasons);
+  const drainReason = isNew ? undefined : updateDrainMarks(builder, stored);
+  if (drainReason !== undefined) reasons.push(drainReason);
   validateTaskOffsets(request);
   validateOwnedTasks(request, member, builder.transient.configured, context.behaviour);
   recordTaskOffsets(builder, memberId, request, client);

@@ -79,7 +79,8 @@ export const PLACEMENT_REASONS = [
 
 /** Why a task moves: `leaving` is the departure reason and `landing` is the placement reason. */
 export type MoveReason = {
-  readonly leaving: (typeof DEPARTURE_REASONS)[number];
+  /** The journal uses `draining` if the previous owner was omitted from the assignor's input. */
+  readonly leaving: (typeof DEPARTURE_REASONS)[number] | 'draining';
   readonly landing: (typeof PLACEMENT_REASONS)[number];
 };
 
@@ -209,6 +210,8 @@ export type TargetChange = {
 
 /** An installed target whose journal lines are written once the assignment analysis arrives. */
 export type PendingExplanation = {
+  /** The ids of the processes that were draining when the run started. */
+  readonly draining?: ReadonlySet<string> | undefined;
   readonly assignor: string;
   readonly changes: readonly TargetChange[];
   /** Where to insert the explanation among the decision's other journal lines. */

@@ -17,6 +17,7 @@ import type { MemberTransientState } from './transient-state.ts';
 const GROUP_BYTES = 14_336;
 const SIMPLE_GROUP_BYTES = 2_048;
 const MEMBER_BYTES = 3_072;
+const DRAIN_MARK_BYTES = 512;
 const CONFIGS_BYTES = 1_024;
 const TASK_BYTES = 512;
 const STATEFUL_TASK_BYTES = 1_536;
@@ -57,6 +58,8 @@ export function storedGrowthBytes(
   const keyBytes =
     KEY_COPIES * CHARACTER_BYTES * (after === NO_ENTRY ? before : after).groupId.length;
   bytes += keyBytes * (membersOf(after).size - membersOf(before).size);
+  const addedMarks = (after.group?.drainMarks.size ?? 0) - (before.group?.drainMarks.size ?? 0);
+  bytes += (DRAIN_MARK_BYTES + keyBytes) * addedMarks;
   bytes += mapGrowth(before.offsets, after.offsets, topicOffsetsBytes);
   const [oldTopology, newTopology] = [before.group?.topology, after.group?.topology];
   const [oldTasks, newTasks] = [taskCount(before), taskCount(after)];

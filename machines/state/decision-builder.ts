@@ -55,6 +55,11 @@ export class DecisionBuilder {
     return builder;
   }
 
+  /** The entry before the decision. */
+  get original(): GroupEntry | undefined {
+    return this.#original;
+  }
+
   /** The group with all records written so far applied. */
   get group(): Group {
     const { group } = this.#entry;

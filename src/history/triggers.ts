@@ -62,7 +62,7 @@ export function isWarmupStep({ after, epochReasons }: GroupChange): boolean {
  * contain the join and removal events.
  */
 export function findTrigger(entry: JournalEntry, change: GroupChange): Trigger | undefined {
-  const { memberId, events = [], names } = entry;
+  const { memberId, events = [], names, processNames } = entry;
   if (change.epochReasons === undefined) return undefined;
   const removed = events.find((event) => event.type === 'memberRemoved');
   const joined = events.find((event) => event.type === 'memberJoined');
@@ -74,10 +74,11 @@ export function findTrigger(entry: JournalEntry, change: GroupChange): Trigger |
     return withNames(
       startsWithId ? reason : reason.charAt(0).toLowerCase() + reason.slice(1),
       names,
+      processNames,
     );
   });
   if (joined === undefined || removed?.reason === 'replaced') {
-    const kind = isWarmupStep(change) ? 'warmup' : 'changed';
+    const kind = entry.cause === 'drain' ? 'drain' : isWarmupStep(change) ? 'warmup' : 'changed';
     return { kind, memberId: null, text: clauses.join(' and ') };
   }
   // The first reason is the join itself. If the join created the group, omit the remaining reasons,

@@ -387,7 +387,7 @@ export class RandomHistory {
       [levelLog, new MemoryLog(this.#log.batches)].map(async (recordLog) => {
         let incarnations = 0;
         const { log } = this.#harness;
-        const entries = await loadShard(0, {
+        const { entries } = await loadShard(0, {
           recordLog,
           log,
           nextIncarnation: () => ++incarnations,

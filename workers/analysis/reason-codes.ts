@@ -36,18 +36,18 @@ const REASONS: readonly (MoveReason | undefined)[] = Array.from(
 );
 
 /** The departure reasons that assume nothing about the assignor's goals. */
-const OBSERVABLE_DEPARTURES: ReadonlySet<MoveReason['leaving']> = new Set([
+const OBSERVABLE_DEPARTURES = [
   'unheard',
   'unowned',
   'staleOwner',
   'tooFewCopies',
   'copyPromoted',
-]);
+] as const;
 
 /** The result of {@link decodeCustomAssignorReason} for each code. */
 const CUSTOM_ASSIGNOR_REASONS: readonly (MoveReason | undefined)[] = REASONS.map((reason) => {
   if (reason === undefined) return undefined;
-  const leaving = OBSERVABLE_DEPARTURES.has(reason.leaving) ? reason.leaving : 'assignor';
+  const leaving = OBSERVABLE_DEPARTURES.find((name) => name === reason.leaving) ?? 'assignor';
   return REASONS[DEPARTURE[leaving] + PLACEMENT.assignor];
 });
 

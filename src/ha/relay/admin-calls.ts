@@ -23,6 +23,8 @@ export type BufferedResponse = HttpResponse & { readonly body: Buffer };
 const TIMEOUT_MS = 10_000;
 /** A request to all instances waits this long for each, then omits those that have not responded. */
 export const SURVEY_TIMEOUT_MS = 3_000;
+/** How every release begins its failure for a route that it lacks. */
+export const NO_ROUTE = 'The instance has no route';
 
 /**
  * Runs admin routes on a given instance. The instance that received the HTTP request has already
@@ -79,7 +81,7 @@ export class AdminCalls {
 
   async #serve(params: Params<'admin'>): Promise<ResultInput<'admin'>> {
     const route = this.#local.routes.find((candidate) => routeName(candidate) === params.route);
-    if (route === undefined) throw new Error(`The instance has no route /${params.route}`);
+    if (route === undefined) throw new Error(`${NO_ROUTE} /${params.route}`);
     const { path, url, body }: RouteRequest = JSON.parse(params.request.toString());
     const query = new URLSearchParams(url.replace(/^[^?]*/, ''));
     const signal = AbortSignal.timeout(TIMEOUT_MS);

@@ -15,6 +15,7 @@ import type { Peers } from '../peer/peers.ts';
 import {
   type AdminCalls,
   type BufferedResponse,
+  NO_ROUTE,
   parseResponse,
   routeName,
   SURVEY_TIMEOUT_MS,
@@ -95,7 +96,12 @@ export class AdminRelay {
     const { parts } = await owners
       .gather([shard], (owner, shards) => calls.request(owner, shards, route, request))
       .catch((error: unknown) => {
-        throw error instanceof PeerError ? unavailable(error.message) : error;
+        if (!(error instanceof PeerError)) throw error;
+        if (!error.message.startsWith(NO_ROUTE)) throw unavailable(error.message);
+        throw new HttpError(
+          501,
+          `The instance that coordinates group "${groupId}" (shard ${shard}) runs an older release of Headgate, which does not support this request. Upgrade it first; "headgate instances" lists the instances.`,
+        );
       });
     if (parts[0] === undefined) throw unavailable('no reachable instance serves it');
     return parts[0].value;
