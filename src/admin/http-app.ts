@@ -21,6 +21,8 @@ const STREAM_IDLE_TIMEOUT_MS = 30_000;
 const STREAM_TIMEOUT_MS = 30 * 60_000;
 const COMMON_HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
 
+type PathParameters = { readonly groupId?: string };
+
 /** Attaches a Fastify application with the admin routes to a server that is not yet listening. */
 export async function attachApp(server: Server, options: AdminOptions): Promise<void> {
   const { listen, log, allowedHosts = [], scope = 'admin' } = options;
@@ -44,10 +46,10 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
   app.addHook('onRequest', validateRequest);
 
   // An event stream or a download must not outlast the token with which it began.
-  const authorized = new Set<ServerResponse>();
+  const authorized = new Map<ServerResponse, string | undefined>();
   options.tokens?.onChange((tokens) => {
-    for (const response of authorized) {
-      if (tokenRejection(response.req.headers.authorization, tokens)) response.destroy();
+    for (const [response, groupId] of authorized) {
+      if (tokenRejection(response.req.headers.authorization, tokens, groupId)) response.destroy();
     }
   });
 
@@ -66,8 +68,10 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
         onRequest: async (request, reply) => {
           if (checksHost && isPrivate) checkHost(request.hostname, [listen.host, ...allowedHosts]);
           if (route.isPublic) return;
-          checkToken(request, reply, options);
-          authorized.add(reply.raw.once('close', () => authorized.delete(reply.raw)));
+          const { groupId } = (route.acceptsGroupToken ? request.params : {}) as PathParameters;
+          checkToken(request, reply, groupId, options);
+          authorized.set(reply.raw, groupId);
+          reply.raw.once('close', () => authorized.delete(reply.raw));
         },
         handler: async (request, reply) =>
           send(reply, await handleWithTimeout(route, toRouteRequest(request, reply), options), log),
@@ -80,9 +84,10 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
 function checkToken(
   { headers, ip }: FastifyRequest,
   reply: FastifyReply,
+  groupId: string | undefined,
   { tokens, recorder }: AdminOptions,
 ): void {
-  const detail = tokens && tokenRejection(headers.authorization, tokens.current);
+  const detail = tokens && tokenRejection(headers.authorization, tokens.current, groupId);
   if (detail === undefined) return;
   const reason = headers.authorization === undefined ? 'protocol' : 'credentials';
   recorder?.authenticationFailed({ port: 'admin', reason, client: clientHost(ip), detail });
@@ -161,6 +166,14 @@ function toHttpError(error: FastifyError, url: string, log: Log): HttpError {
   if (error.code === 'FST_ERR_BAD_URL') {
     return new HttpError(400, `Invalid path ${url.split('?')[0]}: expected percent-encoded UTF-8`);
   }
+  if (error.code === 'FST_ERR_CTP_INVALID_MEDIA_TYPE')
+    return new HttpError(415, 'Unsupported Media Type. Send "Content-Type: application/json".');
+  const unknownField = error.validation?.[0]?.params['additionalProperty'];
+  if (unknownField !== undefined)
+    return new HttpError(
+      400,
+      `${error.message}: "${unknownField}". /openapi.json lists the fields.`,
+    );
   const { statusCode = 500 } = error;
   if (statusCode < 500) return new HttpError(statusCode, error.message);
   log.error({ error, url }, 'Admin request failed');

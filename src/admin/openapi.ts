@@ -20,12 +20,13 @@ export function describeApi(routes: readonly Route[], hasToken = false): object 
     info: {
       title: 'Headgate admin API',
       version: VERSION,
-      description: 'No operation changes state. Every GET operation also answers HEAD.',
+      description: 'No GET operation changes state, and each also answers HEAD.',
     },
     paths,
     components: {
       securitySchemes: {
         adminToken: { type: 'http', scheme: 'bearer', description: 'The admin.token setting' },
+        groupToken: { type: 'http', scheme: 'bearer', description: 'From "headgate groups token"' },
       },
       schemas: { Error: { type: 'object', properties: { error: { type: 'string' } } } },
     },
@@ -54,7 +55,9 @@ function describeOperation(route: Route, needsToken: boolean): object {
   });
   return {
     summary: description,
-    ...(needsToken && { security: [{ adminToken: [] }] }),
+    ...(needsToken && {
+      security: [{ adminToken: [] }, ...(route.acceptsGroupToken ? [{ groupToken: [] }] : [])],
+    }),
     parameters: [
       ...path
         .flatMap((segment) => parameterName(segment) ?? [])

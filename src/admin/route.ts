@@ -24,6 +24,8 @@ export type Route = {
   readonly description: string;
   /** If true, the route is served without the admin token. */
   readonly isPublic?: boolean;
+  /** If true, the token of the group in `:groupId` is accepted as well as the admin token. */
+  readonly acceptsGroupToken?: boolean;
   /** The meaning of each query parameter. */
   readonly query?: Readonly<Record<string, string>>;
   /** The meaning of each error status that is specific to this route. */

@@ -1,7 +1,7 @@
 /** The route table of the admin API and most of its handlers. */
 
 import type { Readable } from 'node:stream';
-import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
+import type { DrainCoordinator, GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
 import { type Chart, charts } from '../../machines/charts/index.ts';
 import { shardOf } from '../../machines/model/ids.ts';
@@ -17,6 +17,7 @@ import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file
 import type { TopicLookup } from '../topology-view/view.ts';
 import { type BackupSource, openBackupStream } from './backup-stream.ts';
 import { consoleAssetRoutes } from './console-assets.ts';
+import { drainRoutes } from './drain-routes.ts';
 import { HttpError } from './http-error.ts';
 import { instanceRoutes } from './instance-routes.ts';
 import { migrationRoutes } from './migration-routes.ts';
@@ -51,6 +52,7 @@ export interface JournalReader {
 /** The components from which the admin API reads its data. */
 export type AdminSources = {
   readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'problem' | 'shards'>;
+  readonly drains: DrainCoordinator;
   readonly journal: JournalReader;
   readonly topics: TopicLookup;
   /** Undefined in standalone mode. */
@@ -149,6 +151,7 @@ const routes: readonly Route[] = [
   ...instanceRoutes,
   ...topologyRoutes,
   ...migrationRoutes,
+  ...drainRoutes,
   ...consoleAssetRoutes,
   {
     path: ['charts', ':file'],

@@ -25,6 +25,7 @@ import {
 import type { KeyValue, TopologyProblem } from '../../machines/model/topology.ts';
 import type { GroupTransientState } from '../../machines/model/transient-state.ts';
 import { findMissingTags, type MissingTag, storedTags } from '../../machines/state/client-tags.ts';
+import { markedProcesses } from '../../machines/state/draining.ts';
 import type { JournalFilter } from '../history/search.ts';
 import { PendingTasks, taskIds, type WaitingFor } from './pending-tasks.ts';
 
@@ -70,6 +71,8 @@ export type MemberView = {
    * (`handover.heartbeat.interval.ms`).
    */
   readonly hurried: boolean;
+  /** Whether the member's process is marked for a drain. */
+  readonly draining: boolean;
 };
 
 /**
@@ -175,6 +178,7 @@ export function stateView({ group, transient }: GroupView): GroupStateResponse {
   const { groupId, state, groupEpoch, assignmentEpoch } = group;
   const members = [...group.members.values()].sort((a, b) => byCodeUnits(a.memberId, b.memberId));
   const pendingTasks = new PendingTasks(group, transient);
+  const marked = markedProcesses(group);
   return {
     groupId,
     state,
@@ -188,7 +192,10 @@ export function stateView({ group, transient }: GroupView): GroupStateResponse {
     targetFigures: transient.targetQuality ?? null,
     topology: topologyView(group, transient),
     lackedTags: findMissingTags(members, storedTags(group.lastAssignmentConfigs)),
-    members: members.map((member) => memberView(member, group, transient, pendingTasks)),
+    members: members.map((member) => ({
+      ...memberView(member, group, transient, pendingTasks),
+      draining: marked.has(member.processId),
+    })),
     pending: {
       initialDelay: transient.inInitialDelay,
       assignmentOfEpoch: transient.run?.groupEpoch ?? null,
@@ -212,7 +219,7 @@ function memberView(
   group: Group,
   transient: GroupTransientState,
   pendingTasks: PendingTasks,
-): MemberView {
+): Omit<MemberView, 'draining'> {
   const { memberId, assigned, pendingRevocation } = member;
   const target = group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
   const memberTransient = transient.members.get(memberId);

@@ -218,6 +218,8 @@ async function start(
     coordinator: router,
     shards: shards.all,
     settings,
+    behaviour: config.behaviour,
+    drainExpiryMs: config.values['drain.expiry.ms'],
     history,
     journal: storage.journal,
     topicCreator: mode.topicCreator,

@@ -34,6 +34,7 @@ export async function startAdmin(
 ): Promise<AdminServer | undefined> {
   const options = {
     coordinator: dependencies.router,
+    drains: dependencies.router.drains,
     descriptions: dependencies.descriptions,
     journal: dependencies.storage.journal,
     topics: dependencies.mode.topics,

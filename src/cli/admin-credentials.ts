@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { ADMIN_CA_VARIABLE, environmentKey } from '../config/entries.ts';
 import { decodeText } from '../lib/decode-text.ts';
 import { describeReadError } from '../lib/file-errors.ts';
@@ -20,10 +20,7 @@ type Flags = {
 export function addAdminCredentialOptions(command: Command): void {
   if (command.options.some((option) => option.name() === 'admin')) {
     command
-      .option(
-        '--admin-token-file <file>',
-        `file with the admin API's token (default: the token in ${TOKEN_VARIABLE})`,
-      )
+      .addOption(adminTokenOption())
       .option(
         '--admin-ca <file>',
         `use HTTPS and trust the PEM certificates in this file (default: ${ADMIN_CA_VARIABLE})`,
@@ -39,19 +36,31 @@ export function applyAdminCredentials(
 ): void {
   const { admin, adminTokenFile, adminCa = environment[ADMIN_CA_VARIABLE] } = command.opts<Flags>();
   if (admin === undefined) return;
-  const token =
-    adminTokenFile === undefined
-      ? environment[TOKEN_VARIABLE] || undefined
-      : read(adminTokenFile, '--admin-token-file');
+  const token = readAdminToken(adminTokenFile, environment);
   const endpoint: AdminEndpoint = {
     ...admin,
-    ...(token !== undefined && { token: parseToken(token) }),
+    ...(token !== undefined && { token }),
     ...(adminCa && { tls: { ca: read(adminCa, '--admin-ca') } }),
   };
   command.setOptionValueWithSource('admin', endpoint, command.getOptionValueSource('admin'));
 }
 
-function parseToken(text: string): Secret {
+export function adminTokenOption(): Option {
+  return new Option(
+    '--admin-token-file <file>',
+    `file with the admin API's token (default: the token in ${TOKEN_VARIABLE})`,
+  );
+}
+
+export function readAdminToken(
+  file: string | undefined,
+  environment: CommandIo['environment'],
+): Secret | undefined {
+  const text =
+    file === undefined
+      ? environment[TOKEN_VARIABLE] || undefined
+      : read(file, '--admin-token-file');
+  if (text === undefined) return undefined;
   if (/^[!-~]+$/.test(text.trim())) return new Secret(text.trim());
   throw new CommandError(
     `Invalid admin token: expected one line of ASCII characters without spaces (--admin-token-file or ${TOKEN_VARIABLE})`,

@@ -1,6 +1,7 @@
 import { type IncomingMessage, request } from 'node:http';
 import { request as requestSecurely } from 'node:https';
 import { text } from 'node:stream/consumers';
+import { claimedGroupId } from '../admin/group-token.ts';
 import { HEADER_BYTES_MAX } from '../admin/request-limits.ts';
 import type { ErrorResponse } from '../admin/views.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
@@ -27,10 +28,24 @@ type HttpResponse = { readonly status: number; readonly body: string };
  * @throws {CommandError} If the server is unreachable, times out or returns an error.
  */
 export async function fetchAdmin<T>(admin: AdminEndpoint, path: string, post?: object): Promise<T> {
-  const { status, body: json } = await exchangeWithTimeout(admin, path, post);
-  const body = tryParseJson(json);
+  const { status, body } = await requestAdmin(admin, path, post);
   if (status === 200 && body !== undefined) return body as T;
   throw responseError(admin, status, body);
+}
+
+/** Like {@link fetchAdmin}, but resolves with any status. The body is undefined unless it is JSON. */
+export async function requestAdmin(
+  admin: AdminEndpoint,
+  path: string,
+  post?: object,
+): Promise<{ readonly status: number; readonly body: unknown }> {
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  try {
+    const { status, body } = await exchange(admin, path, signal, post);
+    return { status, body: tryParseJson(body) };
+  } catch (error) {
+    throw connectionError(admin, error, signal);
+  }
 }
 
 /** Like {@link fetchAdmin}, but streams the body. The timeout applies to each pause in the data. */
@@ -55,8 +70,9 @@ export async function* streamAdmin(admin: AdminEndpoint, path: string): AsyncGen
   }
 }
 
-function responseError(admin: AdminEndpoint, status: number, body: unknown): CommandError {
-  if (status === 401) {
+export function responseError(admin: AdminEndpoint, status: number, body: unknown): CommandError {
+  // The server says why it rejects a group token.
+  if (status === 401 && claimedGroupId(admin.token?.reveal() ?? '') === undefined) {
     const problem = admin.token === undefined ? 'requires a token' : 'rejected the token';
     return new CommandError(
       `The admin server at ${formatHostPort(admin)} ${problem}. Pass the value of admin.token with --admin-token-file or HEADGATE_ADMIN_TOKEN.`,
@@ -71,19 +87,6 @@ function responseError(admin: AdminEndpoint, status: number, body: unknown): Com
     ? body.error
     : `Unexpected response with HTTP status ${status}`;
   return new CommandError(`${reason} (--admin ${formatHostPort(admin)})`);
-}
-
-async function exchangeWithTimeout(
-  admin: AdminEndpoint,
-  path: string,
-  post?: object,
-): Promise<HttpResponse> {
-  const signal = AbortSignal.timeout(TIMEOUT_MS);
-  try {
-    return await exchange(admin, path, signal, post);
-  } catch (error) {
-    throw connectionError(admin, error, signal);
-  }
 }
 
 function connectionError(admin: AdminEndpoint, error: unknown, signal: AbortSignal): CommandError {

@@ -15,6 +15,7 @@ import type { CommandIo } from './command-io.ts';
 import { type DemoFlags, demo } from './demo.ts';
 import { adminOption, applyAddressVariables, listOption, rejectDuplicateOptions } from './flags.ts';
 import { addClientCommand, type ClientFlags, withAdminClient } from './groups/client-command.ts';
+import { addDrainCommand } from './groups/drain.ts';
 import { configureGroup, type GroupConfigFlags, parseChanges } from './groups/group-config.ts';
 import {
   deleteGroups,
@@ -27,6 +28,7 @@ import {
 } from './groups/groups.ts';
 import { addMigrationCommand } from './groups/migration.ts';
 import { addResetOffsetsCommand } from './groups/reset-offsets.ts';
+import { addTokenCommand } from './groups/token.ts';
 import { addTopologyCommand } from './groups/topology.ts';
 import { addWhyCommand } from './groups/why.ts';
 import { addInstancesCommand } from './instances.ts';
@@ -124,7 +126,9 @@ function addConfig(program: Command, io: CommandIo): void {
 type GroupsContext = OutputOptions & LiveStateOptions & { readonly client: AdminClient };
 
 function addGroups(program: Command, io: CommandIo): void {
-  const groups = program.command('groups').description('inspect, configure and delete groups');
+  const groups = program
+    .command('groups')
+    .description('inspect, configure, drain and delete groups');
   const addSubcommand = (usage: string, description: string) =>
     addClientCommand(groups, usage, description);
   const withClient = (flags: ClientFlags, action: (context: GroupsContext) => Promise<void>) =>
@@ -167,6 +171,8 @@ function addGroups(program: Command, io: CommandIo): void {
   addWhyCommand(groups, io);
   addTopologyCommand(groups, io);
   addMigrationCommand(groups, io);
+  addDrainCommand(groups, io);
+  addTokenCommand(groups, io);
 }
 
 type VisualizeFlags = {

@@ -108,6 +108,7 @@ describe('admin API group routes', () => {
           waitingFor: [],
           taskOffsets: {},
           hurried: false,
+          draining: false,
         },
         {
           ...unregistered,
@@ -134,6 +135,7 @@ describe('admin API group routes', () => {
           ],
           taskOffsets: { '0_1': '1152921504606846976' },
           hurried: true,
+          draining: false,
         },
       ],
       pending: {

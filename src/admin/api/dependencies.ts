@@ -8,6 +8,7 @@ import type {
 } from '../../../actors/ports.ts';
 import type { ShardActor } from '../../../actors/shard/shard-actor.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
+import type { Behaviour } from '../../../machines/model/profile.ts';
 import type { MigrationAdmin } from '../../gateway/migration/status.ts';
 import type { ClassicHistory } from '../../history/classic/classic-history.ts';
 import type { HistoryRecorder } from '../../history/recorder.ts';
@@ -21,6 +22,8 @@ export type ApiDependencies = {
   readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'problem' | 'shards'>;
   readonly shards: readonly InspectedShard[];
   readonly settings: SettingsPort;
+  readonly behaviour: Behaviour;
+  readonly drainExpiryMs: number;
   readonly history: Pick<HistoryRecorder, 'subscribe'>;
   readonly journal: Pick<JournalReader, 'read'>;
   readonly topicCreator: Pick<TopicCreatorPort, 'failures'>;

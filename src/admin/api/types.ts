@@ -7,6 +7,7 @@
  */
 
 import type { MemberIdentity, MemberRef, Rebalance } from '../../../machines/explain/events.ts';
+import type { DrainState } from '../../../machines/model/drain.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import type { MemberProtocol, MemberState } from '../../../machines/model/member.ts';
 import type { WarmupStatus } from '../../../machines/model/refinement.ts';
@@ -34,6 +35,12 @@ export type FindingKind =
   | 'staleTopology'
   | 'missingTags'
   | 'migration'
+  | 'drain'
+  | 'drainStalled'
+  | 'drainSuspended'
+  | 'drained'
+  | 'drainForgotten'
+  | 'tooFewProcesses'
   | 'warmup';
 
 export type Finding = {
@@ -102,6 +109,8 @@ export type OverviewResponse = GroupRow & {
   readonly assignors: readonly string[];
   /** The number of tasks that members hold. */
   readonly held: Readonly<Record<Role, number>>;
+  /** The processes that are marked for a drain, sorted by name. */
+  readonly drains: readonly ProcessDrain[];
 };
 
 export type MemberRow = MemberIdentity & {
@@ -112,6 +121,8 @@ export type MemberRow = MemberIdentity & {
   readonly rackId: string | null;
   readonly held: Readonly<Record<Role, number>>;
   readonly revoking: number;
+  /** Whether the member's process is marked for a drain. */
+  readonly draining: boolean;
 };
 
 export type ProcessRow = {
@@ -120,6 +131,7 @@ export type ProcessRow = {
   readonly host: string;
   readonly tags: Readonly<Record<string, string>>;
   readonly members: number;
+  readonly draining: boolean;
 };
 
 /** `GET /api/members?group=`. Both lists are sorted by name. */
@@ -271,6 +283,58 @@ export type WhatIfResponse = {
   }[];
   /** The first 1,000 moves, active tasks first. */
   readonly moves: readonly WhatIfMove[];
+};
+
+/** The body of `POST /groups/{id}/undrain`. Each value must match exactly one process. */
+export type ProcessSelectors = {
+  readonly processIds?: readonly string[];
+  /** The `client.id` of the application, without the suffix of its threads. */
+  readonly clientIds?: readonly string[];
+  /** The `group.instance.id` of the application, without the number of its threads. */
+  readonly instanceIds?: readonly string[];
+  /** The host of `application.server`. */
+  readonly hosts?: readonly string[];
+};
+
+/** The body of `POST /groups/{id}/drain`. */
+export type DrainBody = ProcessSelectors & {
+  /** Whether stopping is safe before the standbys have been replaced. */
+  readonly activeOnly?: boolean;
+  /** Reports on `processIds` without marking them. A process that is not in the group has left. */
+  readonly checkOnly?: boolean;
+};
+
+export type DrainWait = {
+  readonly task: string;
+  readonly role: Role;
+  /** A phrase, such as "warming up on orders-2-t1 (5,000 records behind)". */
+  readonly reason: string;
+  readonly lag: number | null;
+};
+
+export type ProcessDrain = {
+  readonly processId: string;
+  readonly name: string;
+  readonly state: DrainState;
+  /** Follows the name in a sentence, such as "is draining, with 2 active tasks to go". */
+  readonly summary: string;
+  /** The number of tasks that the drain waits for. */
+  readonly remaining: Readonly<Record<Role, number>>;
+  /** The first 20 tasks that the drain waits for, active tasks first. */
+  readonly waitingFor: readonly DrainWait[];
+  /** When the mark expires, or null if there is none. */
+  readonly expiresAtMs: number | null;
+};
+
+/** The response of the drain routes. `POST /groups/{id}/drain` has status 503 until it is `safe`. */
+export type DrainResponse = {
+  /** Whether all of the processes can be stopped without pausing a task. */
+  readonly safe: boolean;
+  readonly groupId: string;
+  readonly processes: readonly ProcessDrain[];
+  readonly warnings: readonly string[];
+  /** Present with status 409. */
+  readonly error?: string;
 };
 
 /**

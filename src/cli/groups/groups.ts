@@ -288,7 +288,7 @@ function showLiveMembers(
   const names = nameMembers(members);
   const rows = members.map((member, index) => [
     ...identityCells(member, names[index]?.name),
-    member.state,
+    member.draining ? `${member.state} (draining)` : member.state,
     String(member.memberEpoch),
     formatTaskNames(member.assigned),
     formatTaskNames(member.pendingRevocation),

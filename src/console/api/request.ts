@@ -52,6 +52,8 @@ export async function request<Data>(
     if (ok) return { data: await response.json(), status };
     // An error page from a proxy is not JSON.
     const failure = await response.json().catch(() => undefined);
+    // A drain reports its progress with status 503.
+    if (status === 503 && failure?.safe === false) return { data: failure, status };
     return { error: String(failure?.error ?? `The request failed with status ${status}.`), status };
   } catch {
     return { error: 'Cannot load this data: the coordinator did not respond.' };

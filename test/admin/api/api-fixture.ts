@@ -10,6 +10,8 @@ export function dependenciesOf({ harness, recorder, entries }: RecordedGroup): A
     coordinator: harness.router,
     shards: harness.shards.all,
     settings: harness.routerOptions.settings,
+    behaviour: harness.routerOptions.behaviour,
+    drainExpiryMs: harness.routerOptions.coordinator.drainExpiryMs,
     history: recorder,
     journal: {
       read: async (_, { after = -1 }) =>

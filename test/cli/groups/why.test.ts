@@ -11,6 +11,7 @@ import { type AdminServer, openAdminServer } from '../../../src/admin/server.ts'
 import { FakeIo } from '../../support/fake-io.ts';
 import { topicsOf } from '../../support/machines/topology-samples.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
+import { NO_DRAINS } from '../../support/server/admin-fixture.ts';
 
 function entry(atMs: number, memberId: string | null, because: readonly string[]): JournalEntry {
   return {
@@ -54,6 +55,7 @@ describe('commands that use the admin API', () => {
         problem: () => undefined,
         shards: () => [],
       },
+      drains: NO_DRAINS,
       journal: {
         read: async () => journal,
         pruned: async (id) => (id === 'noisy' ? { count: 7, latestAtMs: 5 } : undefined),

@@ -132,6 +132,9 @@ export function entry(changes: Partial<JournalEntry>): JournalEntry {
   };
 }
 
+const unused = () => Promise.reject(new Error('The fixture has no drains'));
+export const NO_DRAINS = { start: unused, undo: unused, progress: unused };
+
 type RawResponse = { readonly status: number; readonly type: string; readonly body: string };
 
 /** An admin server and an HTTP client. Tests set the fields to control what the server returns. */
@@ -157,6 +160,7 @@ export class AdminFixture {
       problem: (id) => this.problems.get(id),
       shards: () => this.shards,
     },
+    drains: NO_DRAINS,
     journal: {
       read: async (groupId, { limit }) => {
         if (this.failure !== undefined) throw this.failure;

@@ -2,6 +2,7 @@ import type { Group } from '../../../../machines/model/group.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import type { Diagnosis, Severity } from '../types.ts';
 import { namesOf } from '../views/members.ts';
+import { drainFindings } from './drain-findings.ts';
 import { counted, type DiagnosisInput, toFinding } from './finding.ts';
 import { groupFindings } from './group-findings.ts';
 import { memberFindings } from './member-findings.ts';
@@ -25,6 +26,7 @@ export function* diagnose(input: DiagnosisInput): Work<Diagnosis> {
   const { blocking, degrading } = groupFindings(context);
   const findings = [
     ...blocking,
+    ...drainFindings(context),
     ...(yield* memberFindings(context)),
     yield* warmupFinding(context),
     ...degrading,

@@ -3,6 +3,7 @@
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import type { TopicCreatorPort } from '../../../../actors/ports.ts';
 import type { MemberRef } from '../../../../machines/explain/events.ts';
+import type { DrainProgress } from '../../../../machines/model/drain.ts';
 import type { Member } from '../../../../machines/model/member.ts';
 import type { GroupSettings } from '../../../../machines/model/settings.ts';
 import type { Blocker } from '../../../gateway/migration/status.ts';
@@ -17,6 +18,8 @@ export type DiagnosisInput = GroupView & {
   /** The member that requested a shutdown, if it has left and so has no name in the group. */
   readonly departedRequester: MemberRef | undefined;
   readonly migrationBlockers?: readonly Blocker[] | undefined;
+  readonly drains: DrainProgress;
+  readonly drainExpiryMs: number;
   readonly nowMs: number;
 };
 

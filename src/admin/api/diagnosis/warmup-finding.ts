@@ -16,7 +16,15 @@ const WAITING_FOR: readonly (readonly [WarmupStatus, string])[] = [
 
 /** Describes the stateful tasks that stay on their old owner until a replica has caught up. */
 export function* warmupFinding(context: Context): Work<Draft | undefined> {
-  const { staged } = new PendingTasks(context.group, context.transient, []);
+  // The findings of a drain describe its tasks.
+  const draining = new Set(
+    context.drains.processes.flatMap(({ state, memberIds }) =>
+      state === 'draining' ? memberIds : [],
+    ),
+  );
+  const staged = new PendingTasks(context.group, context.transient, []).staged.filter(
+    ({ runner }) => !draining.has(runner),
+  );
   if (staged.length === 0) return undefined;
   yield;
   const restoring = staged.filter(({ warming }) => warming === 'warmup' || warming === 'standby');
@@ -69,7 +77,7 @@ function lagText(moves: readonly TaskMove[]): string {
  * Describes the first stalled warm-up, if any. A warm-up counts as making progress only when it
  * gains more records than the acceptable recovery lag.
  */
-function stallText(
+export function stallText(
   moves: readonly TaskMove[],
   { transient, settings, nowMs }: Context,
 ): string | undefined {

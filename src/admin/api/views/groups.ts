@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto';
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
+import { drainProgress } from '../../../../machines/drain/progress.ts';
 import type { MemberRef } from '../../../../machines/explain/events.ts';
 import { ASSIGNORS } from '../../../../machines/model/assignors.ts';
+import type { DrainProgress } from '../../../../machines/model/drain.ts';
 import type { Group, GroupState } from '../../../../machines/model/group.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
@@ -10,8 +12,9 @@ import { type ApiDependencies, shardFor } from '../dependencies.ts';
 import { bySeverity, diagnose } from '../diagnosis/diagnose.ts';
 import type { Fingerprint } from '../live-updates.ts';
 import type { Diagnosis, GroupListResponse, GroupRow, OverviewResponse } from '../types.ts';
+import { drainView } from './drains.ts';
 import { LagCache } from './lag-cache.ts';
-import { countHeld } from './members.ts';
+import { countHeld, namesOf, sortNaturally } from './members.ts';
 
 /** What the journal has recorded about a group since the coordinator started. */
 type Activity = {
@@ -66,7 +69,10 @@ export class GroupViews {
   *overview(view: GroupView): Work<OverviewResponse> {
     const { coordinator, settings, clock } = this.#dependencies;
     const { groupId, groupEpoch, assignmentEpoch, topology, members } = view.group;
-    const diagnosis = yield* this.#diagnose(view);
+    const progress = this.#drains(view);
+    const diagnosis = yield* this.#diagnose(view, progress);
+    const names = yield* namesOf(view.group);
+    const drains = yield* mapInSteps(progress.processes, (process) => drainView(process, names));
     const held = { active: 0, standby: 0, warmup: 0 };
     for (const member of members.values()) {
       const counts = countHeld(member);
@@ -84,6 +90,7 @@ export class GroupViews {
       standbyReplicas: settings.group(groupId).numStandbyReplicas,
       assignors: ASSIGNORS,
       held,
+      drains: yield* sortNaturally(drains, ({ name }) => name),
     };
   }
 
@@ -179,7 +186,12 @@ export class GroupViews {
     return { ...row, lag: this.#lags?.get(row.groupId) ?? null };
   }
 
-  #diagnose(view: GroupView): Work<Diagnosis> {
+  #drains(view: GroupView): DrainProgress {
+    const { behaviour, settings } = this.#dependencies;
+    return drainProgress(view, {}, { behaviour, settings: settings.group(view.group.groupId) });
+  }
+
+  #diagnose(view: GroupView, drains = this.#drains(view)): Work<Diagnosis> {
     const { settings, shards, topicCreator, clock } = this.#dependencies;
     const { groupId } = view.group;
     return diagnose({
@@ -189,6 +201,8 @@ export class GroupViews {
       topicCreator,
       migrationBlockers: this.#dependencies.migrations?.blockers(groupId),
       departedRequester: this.#activity.get(groupId)?.departedRequester,
+      drains,
+      drainExpiryMs: this.#dependencies.drainExpiryMs,
       nowMs: clock.nowMs(),
     });
   }

@@ -5,6 +5,7 @@ import { byCodeUnits } from '../../../../machines/model/ids.ts';
 import { type Member, protocolOf } from '../../../../machines/model/member.ts';
 import { countTasks } from '../../../../machines/model/task-list.ts';
 import { ROLES, type Role, type TasksByRole } from '../../../../machines/model/tasks.ts';
+import { markedProcesses } from '../../../../machines/state/draining.ts';
 import { MemberNames } from '../../../history/member-names.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import type { MemberRow, MembersResponse, ProcessRow } from '../types.ts';
@@ -30,6 +31,7 @@ export function* namesOf({ members }: Group): Work<MemberNames> {
 /** Lists a group's members and processes for the console. */
 export function* membersView(group: Group): Work<MembersResponse> {
   const names = yield* namesOf(group);
+  const marked = markedProcesses(group);
   const rows = yield* mapInSteps(
     group.members.values(),
     (member): MemberRow => ({
@@ -40,6 +42,7 @@ export function* membersView(group: Group): Work<MembersResponse> {
       rackId: member.rackId,
       held: countHeld(member),
       revoking: countAllRoles(member.pendingRevocation),
+      draining: marked.has(member.processId),
     }),
   );
   const members = yield* sortNaturally(rows, ({ name }) => name);
@@ -81,10 +84,11 @@ function* processRows(group: Group, members: readonly MemberRow[]): Work<Process
     const tags = group.members.get(threads[0].memberId)?.clientTags ?? [];
     return {
       processId,
-      name: sharedName(threads) ?? shortId(processId),
+      name: sharedName(threads.map(({ name }) => name)) ?? shortId(processId),
       host: threads[0].clientHost,
       tags: Object.fromEntries(tags.map(({ key, value }) => [key, value])),
       members: threads.length,
+      draining: threads[0].draining,
     };
   });
   const uses = new Map<string, number>();
@@ -95,13 +99,20 @@ function* processRows(group: Group, members: readonly MemberRow[]): Work<Process
   return yield* sortNaturally(distinct, ({ name }) => name);
 }
 
+/** Names one process from its members' names, which have a suffix if they would not be unique. */
+export function nameProcess(processId: string, threads: readonly string[]): string {
+  const name = sharedName(threads);
+  if (name === undefined) return shortId(processId);
+  return threads.some((thread) => thread.includes('#')) ? `${name}#${shortId(processId)}` : name;
+}
+
 /**
  * Derives a process name by removing the thread number that Kafka Streams appends to client ids and
  * instance ids. Returns undefined if the threads have no name in common.
  */
-function sharedName(threads: Threads): string | undefined {
+function sharedName(threads: readonly string[]): string | undefined {
   const suffix = threads.length === 1 ? /-t\d+(#[\w-]+)?$/ : /-t?\d+(#[\w-]+)?$/;
-  const [name, ...others] = new Set(threads.map((thread) => thread.name.replace(suffix, '')));
+  const [name, ...others] = new Set(threads.map((thread) => thread.replace(suffix, '')));
   return others.length === 0 && name !== '' ? name : undefined;
 }
 

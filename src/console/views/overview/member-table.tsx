@@ -46,7 +46,12 @@ export function MemberTable({ groupId, members }: Props) {
     {
       title: 'State',
       sortKey: ({ state }) => STATES[state].label,
-      cell: ({ state }) => <span class={`badge ${STATES[state].tone}`}>{STATES[state].label}</span>,
+      cell: ({ state, draining }) => (
+        <div class="chips">
+          <span class={`badge ${STATES[state].tone}`}>{STATES[state].label}</span>
+          {draining && <span class="badge info">Draining</span>}
+        </div>
+      ),
     },
     {
       title: 'Host',

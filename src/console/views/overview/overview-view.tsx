@@ -5,6 +5,8 @@ import { Search } from '../../components/search.tsx';
 import { StateAge } from '../../components/state-age.tsx';
 import { Stats } from '../../components/stats.tsx';
 import { formatCount, formatNumber } from '../../lib/format.ts';
+import { Drains } from '../drains/drains.tsx';
+import { StartDrain } from '../drains/start-drain.tsx';
 import type { ViewProps } from '../view-props.ts';
 import { Findings } from './findings.tsx';
 import { MemberTable } from './member-table.tsx';
@@ -12,6 +14,12 @@ import { MemberTable } from './member-table.tsx';
 export function OverviewView({ group }: ViewProps) {
   const { groupId, held } = group;
   const resource = useResource('members', { group: groupId });
+  const actions = (
+    <>
+      <StartDrain groupId={groupId} processes={resource.data?.processes ?? []} />
+      <Search label="Search by name, id or host" />
+    </>
+  );
   return (
     <>
       <Stats
@@ -26,7 +34,8 @@ export function OverviewView({ group }: ViewProps) {
         }}
       />
       <Findings group={group} />
-      <Card title="Members" actions={<Search label="Search by name, id or host" />}>
+      <Drains group={group} />
+      <Card title="Members" actions={actions}>
         <Loaded resource={resource}>
           {({ members }) => <MemberTable groupId={groupId} members={members} />}
         </Loaded>

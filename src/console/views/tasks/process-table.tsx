@@ -17,11 +17,12 @@ const COLUMNS: readonly Column<Row>[] = [
     title: 'Process',
     class: 'narrow',
     sortKey: ({ name }) => name,
-    cell: ({ name, host, members, tags }) => (
+    cell: ({ name, host, members, tags, draining }) => (
       <>
         <strong>
           <Id>{name}</Id>
-        </strong>
+        </strong>{' '}
+        {draining && <span class="badge info">Draining</span>}
         <p class="detail">
           <Id>
             {[

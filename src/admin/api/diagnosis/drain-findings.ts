@@ -1,0 +1,76 @@
+/** Findings about the processes that are marked for a drain. */
+
+import type { ProcessProgress } from '../../../../machines/model/drain.ts';
+import { taskKey } from '../../../../machines/model/task-list.ts';
+import { PendingTasks } from '../../pending-tasks.ts';
+import { drainView } from '../views/drains.ts';
+import { type Context, type Draft, duration, LISTED_MAX } from './finding.ts';
+import { stallText } from './warmup-finding.ts';
+
+/** A drained process that still runs this long after its drain began was probably forgotten. */
+const FORGOTTEN_AFTER_MS = 30 * 60_000;
+
+export function drainFindings(context: Context): readonly Draft[] {
+  const { processes, warnings } = context.drains;
+  return [
+    // Another finding reports a static member that has shut down.
+    ...processes
+      .filter(({ state }) => state !== 'left')
+      .slice(0, LISTED_MAX)
+      .map((progress) => processFinding(progress, context)),
+    ...warnings.map(
+      (warning): Draft => ({
+        kind: 'tooFewProcesses',
+        severity: 'warning',
+        text: warning.replace(/^./, (letter) => letter.toLowerCase()).replace(/\.$/, ''),
+        advice: 'Start another process, or lower streams.num.standby.replicas.',
+      }),
+    ),
+  ];
+}
+
+function processFinding(progress: ProcessProgress, context: Context): Draft {
+  const { name, state, summary, waitingFor } = drainView(progress, context.names);
+  const base = {
+    text: `${name} ${summary}`,
+    members: progress.memberIds.map((memberId) => ({ memberId })),
+    tasks: waitingFor.map(({ task }) => task),
+  };
+  if (state === 'suspended') {
+    const advice = 'The drain resumes when another process joins, unless drain.enable is false.';
+    return { ...base, kind: 'drainSuspended', severity: 'warning', advice };
+  }
+  if (state === 'safe') {
+    const remainingMs = Math.max(0, (progress.expiresAtMs ?? 0) - context.nowMs);
+    const ageMs = context.drainExpiryMs - remainingMs;
+    if (ageMs < FORGOTTEN_AFTER_MS) return { ...base, kind: 'drained', severity: 'info' };
+    return {
+      ...base,
+      kind: 'drainForgotten',
+      severity: 'warning',
+      text: `${name} still runs without tasks, ${duration(ageMs)} after its drain began; the drain expires in ${duration(remainingMs)}`,
+      advice: 'Stop the process, or end the drain with "headgate groups drain --undo".',
+      remainingMs,
+    };
+  }
+  const taskIds = new Set(progress.tasks.map(({ task }) => task));
+  const restoring = new PendingTasks(context.group, context.transient, []).staged.filter(
+    ({ subtopologyId, partition, warming }) =>
+      (warming === 'warmup' || warming === 'standby') &&
+      taskIds.has(taskKey(subtopologyId, partition)),
+  );
+  const stall = stallText(restoring, context);
+  if (stall !== undefined) {
+    return {
+      ...base,
+      kind: 'drainStalled',
+      severity: 'warning',
+      text: `${base.text}; ${stall}`,
+      advice:
+        'A drain waits without limit. Check whether the next owner restores faster than the changelog grows, or stop the process and accept a pause.',
+    };
+  }
+  const [first] = waitingFor;
+  const text = first === undefined ? base.text : `${base.text}; ${first.task} is ${first.reason}`;
+  return { ...base, kind: 'drain', severity: 'info', text };
+}

@@ -1,0 +1,91 @@
+/** Puts the progress of a drain into words, for the drain routes, the diagnosis and the console. */
+
+import type { DrainState, DrainTask, ProcessProgress } from '../../../../machines/model/drain.ts';
+import type { MemberNames } from '../../../history/member-names.ts';
+import { counted, LISTED_MAX } from '../diagnosis/finding.ts';
+import type { ProcessDrain } from '../types.ts';
+import { nameProcess } from './members.ts';
+
+export function drainView(progress: ProcessProgress, names: MemberNames): ProcessDrain {
+  const { processId, memberIds, state, expiresAtMs = null } = progress;
+  const tasks = progress.tasks.toSorted(byUrgency);
+  const remaining = { active: 0, standby: 0, warmup: 0 };
+  for (const { role } of tasks) remaining[role]++;
+  return {
+    processId,
+    name: nameProcess(
+      processId,
+      memberIds.map((memberId) => names.nameOf(memberId)),
+    ),
+    state,
+    summary: summaryOf(state, remaining),
+    remaining,
+    waitingFor: tasks.slice(0, LISTED_MAX).map((wait) => ({
+      task: wait.task,
+      role: wait.role,
+      reason: reasonOf(wait, names),
+      lag: wait.lag === undefined ? null : Math.max(0, Number(wait.lag)),
+    })),
+    expiresAtMs,
+  };
+}
+
+/** Puts the tasks that occupy the warm-up slots before those that are queued behind them. */
+function byUrgency(a: DrainTask, b: DrainTask): number {
+  const rank = ({ role, status }: DrainTask) =>
+    role !== 'active' ? 2 : Number(status === 'noRoom');
+  return rank(a) - rank(b);
+}
+
+function summaryOf(
+  state: DrainState,
+  { active, standby, warmup }: ProcessDrain['remaining'],
+): string {
+  switch (state) {
+    case 'safe':
+      return 'is safe to stop';
+    case 'left':
+      return 'has left the group';
+    case 'notDraining':
+      return 'is not draining';
+    case 'suspended':
+      return 'keeps its tasks despite its drain, because no other process can take them';
+    case 'draining': {
+      const counts = [
+        ...(active > 0 ? [counted(active, 'active task')] : []),
+        ...(standby + warmup > 0 ? [counted(standby + warmup, 'replica')] : []),
+      ];
+      return counts.length === 0
+        ? 'is draining, and waits for the next assignment'
+        : `is draining, with ${counts.join(' and ')} to go`;
+    }
+  }
+}
+
+function reasonOf({ status, destination, lag }: DrainTask, names: MemberNames): string {
+  const owner = destination === undefined ? 'another member' : names.nameOf(destination);
+  const behind =
+    lag === undefined
+      ? 'no lag reported yet'
+      : `${counted(Math.max(0, Number(lag)), 'record')} behind`;
+  switch (status) {
+    case 'warmup':
+      return `warming up on ${owner} (${behind})`;
+    case 'standby':
+      return `waiting for the standby on the process of ${owner} (${behind})`;
+    case 'kept':
+      return `kept until its replacement on ${owner} has caught up${lag === undefined ? '' : ` (${behind})`}`;
+    case 'noRoom':
+      return 'waiting for a warm-up slot';
+    case 'measuring':
+      return 'waiting for a changelog measurement';
+    case 'unheard':
+    case 'awaitingOwner':
+      return `waiting for a heartbeat from ${owner}`;
+    case 'ownerGone':
+    case 'unplanned':
+      return 'waiting for the next assignment';
+    case 'revoking':
+      return 'waiting for the process to release it';
+  }
+}

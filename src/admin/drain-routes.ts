@@ -1,0 +1,125 @@
+/** The routes that start, follow and undo a drain. See docs/zero-downtime.md. */
+
+import type { DrainOutcome, DrainRefusal, ProcessSelector } from '../../machines/model/drain.ts';
+import { systemClock } from '../lib/clock.ts';
+import { TimeSlicer } from '../lib/time-slicer.ts';
+import type { DrainBody, DrainResponse, ProcessDrain } from './api/types.ts';
+import { drainView } from './api/views/drains.ts';
+import { namesOf } from './api/views/members.ts';
+import { HttpError } from './http-error.ts';
+import { json, type Route, type RouteRequest, requireGroup } from './route.ts';
+import type { AdminSources, HttpResponse } from './routes.ts';
+
+const BODY_BYTES_MAX = 64 * 1_024;
+const SELECTOR_KINDS = ['clientId', 'instanceId', 'host', 'processId'] as const;
+const SELECTOR_LIST = { type: 'array', maxItems: 100, items: { type: 'string', minLength: 1 } };
+const SELECTORS = Object.fromEntries(SELECTOR_KINDS.map((kind) => [`${kind}s`, SELECTOR_LIST]));
+const FLAG = { type: 'boolean' };
+
+/** `curl --retry` repeats a request only after 503, so a refusal does not hold up a shutdown. */
+const STATUSES: Readonly<Record<DrainRefusal['reason'], number>> = {
+  unavailable: 503,
+  unknownGroup: 404,
+  unknownProcess: 404,
+  ambiguousProcess: 400,
+  disabled: 409,
+  lastProcess: 409,
+  migration: 409,
+  noWarmups: 409,
+  noOffsets: 409,
+};
+
+const SELECTOR_ERRORS = {
+  400: 'The body is invalid, or a selector matches several processes',
+  404: 'The group does not exist, or a selector matches no process',
+};
+
+export const drainRoutes: readonly Route[] = [
+  {
+    path: ['groups', ':groupId', 'drain'],
+    description: 'drain of processes; succeeds when they are safe to stop',
+    acceptsGroupToken: true,
+    body: bodyWith({ ...SELECTORS, activeOnly: FLAG, checkOnly: FLAG }),
+    errors: {
+      ...SELECTOR_ERRORS,
+      409: 'The drain is refused, suspended or undone',
+      503: 'The group is unavailable, or the drain is in progress and the body is as for status 200',
+    },
+    handle: handleDrain,
+  },
+  {
+    path: ['groups', ':groupId', 'undrain'],
+    description: 'end of a drain, so that the processes get tasks again',
+    acceptsGroupToken: true,
+    body: bodyWith(SELECTORS),
+    errors: { ...SELECTOR_ERRORS, 409: 'The group is being migrated' },
+    handle: handleUndrain,
+  },
+];
+
+function bodyWith(properties: object): NonNullable<Route['body']> {
+  const schema = { type: 'object', properties, additionalProperties: false };
+  return { maxBytes: BODY_BYTES_MAX, schema };
+}
+
+async function handleDrain(request: RouteRequest, sources: AdminSources): Promise<HttpResponse> {
+  const [, groupId = ''] = request.path;
+  const { drains } = sources;
+  const { activeOnly, checkOnly, processIds = [] } = request.body as DrainBody;
+  const selectors = selectorsOf(request);
+  if (checkOnly && processIds.length < selectors.length)
+    throw new HttpError(400, 'With checkOnly, select the processes by "processIds" alone');
+  const outcome = await (checkOnly
+    ? drains.progress(groupId, { processIds: [...new Set(processIds)], activeOnly })
+    : drains.start({ groupId, selectors, activeOnly }));
+  const response = await toResponse(groupId, outcome, sources);
+  if (response.safe) return json(response);
+  const error = response.processes.map(failureOf).find((text) => text !== undefined);
+  if (error !== undefined) return { ...json({ ...response, error }), status: 409 };
+  // Without this header, curl doubles its delay after each attempt.
+  return { ...json(response), status: 503, headers: { 'retry-after': '1' } };
+}
+
+async function handleUndrain(request: RouteRequest, sources: AdminSources): Promise<HttpResponse> {
+  const [, groupId = ''] = request.path;
+  const selectors = selectorsOf(request);
+  const outcome = await sources.drains.undo({ groupId, selectors });
+  return json(await toResponse(groupId, outcome, sources));
+}
+
+function selectorsOf({ body }: RouteRequest): readonly ProcessSelector[] {
+  const selectors = SELECTOR_KINDS.flatMap(
+    (kind) => (body as DrainBody)[`${kind}s`]?.map((value) => ({ kind, value })) ?? [],
+  );
+  if (selectors.length > 0) return selectors;
+  throw new HttpError(
+    400,
+    'The request selects no process. Give "clientIds", "instanceIds", "hosts" or "processIds", as in {"clientIds":["orders-1"]}.',
+  );
+}
+
+async function toResponse(
+  groupId: string,
+  outcome: DrainOutcome,
+  sources: AdminSources,
+): Promise<DrainResponse> {
+  if (outcome.kind === 'refused') {
+    // For a classic group, this gives a more helpful message.
+    if (outcome.reason === 'unknownGroup') requireGroup(groupId, sources);
+    throw new HttpError(STATUSES[outcome.reason], outcome.message);
+  }
+  const view = sources.coordinator.view(groupId);
+  if (view === undefined) throw new HttpError(503, `Group "${groupId}" is unavailable. Try again.`);
+  const names = await new TimeSlicer(systemClock).run(namesOf(view.group));
+  const processes = outcome.processes.map((progress) => drainView(progress, names));
+  // `safe` comes first, so that a shell script can match the start of the body.
+  return { safe: outcome.isSafe, groupId, processes, warnings: outcome.warnings };
+}
+
+/** Returns why waiting for a process is pointless, if it is. */
+function failureOf({ name, state, summary }: ProcessDrain): string | undefined {
+  if (state === 'suspended') return `${name} ${summary}. Start another, or stop without a drain.`;
+  return state === 'notDraining'
+    ? `${name} is not draining: the drain was undone or has expired, or the process has restarted.`
+    : undefined;
+}

@@ -1,0 +1,105 @@
+import { useState } from 'preact/hooks';
+import type { ProcessDrain } from '../../../admin/api/types.ts';
+import { CappedList } from '../../components/capped-list.tsx';
+import { Card } from '../../components/card.tsx';
+import { countColumn } from '../../components/count-column.ts';
+import { type Column, Table } from '../../components/table.tsx';
+import { TaskLink } from '../../components/task-link.tsx';
+import { Id, Text } from '../../components/text.tsx';
+import { Time } from '../../components/time.tsx';
+import { ROLE_LABELS } from '../../lib/roles.ts';
+import { groupHref } from '../../lib/route.ts';
+import type { ViewProps } from '../view-props.ts';
+import { DrainDialog } from './drain-dialog.tsx';
+
+const DRAINING = { label: 'Draining', tone: 'info' };
+const STATES: Partial<Record<ProcessDrain['state'], typeof DRAINING>> = {
+  left: { label: 'Shut down', tone: 'neutral' },
+  safe: { label: 'Safe to stop', tone: 'ok' },
+  suspended: { label: 'Suspended', tone: 'warning' },
+};
+
+/** Shows the progress of each marked process. An older instance reports no `drains`. */
+export function Drains({ group: { groupId, drains = [] } }: ViewProps) {
+  const [undone, setUndone] = useState<ProcessDrain>();
+  const columns: Column<ProcessDrain>[] = [
+    {
+      title: 'Process',
+      cell: ({ name, processId, expiresAtMs }) => (
+        <>
+          <a href={groupHref(groupId, 'tasks', { q: processId })}>
+            <Id>{name}</Id>
+          </a>
+          {expiresAtMs !== null && (
+            <p class="detail">
+              Expires <Time atMs={expiresAtMs} />
+            </p>
+          )}
+        </>
+      ),
+    },
+    {
+      title: 'State',
+      cell({ state }) {
+        const { label, tone } = STATES[state] ?? DRAINING;
+        return <span class={`badge ${tone}`}>{label}</span>;
+      },
+    },
+    countColumn(ROLE_LABELS.active, ({ remaining }) => remaining.active),
+    countColumn(ROLE_LABELS.standby, ({ remaining }) => remaining.standby),
+    {
+      title: 'Waiting for',
+      class: 'prose',
+      cell: ({ waitingFor }) => (
+        <CappedList items={waitingFor} limit={4} layout="lines">
+          {({ task, role, reason }) => (
+            <div key={`${task} ${role}`} class="row">
+              <TaskLink task={task} class={role} note={ROLE_LABELS[role]} />
+              <Text>{reason}</Text>
+            </div>
+          )}
+        </CappedList>
+      ),
+    },
+    {
+      title: 'Action',
+      class: 'narrow',
+      cell: (drain) => (
+        <button type="button" onClick={() => setUndone(drain)}>
+          Undo…
+        </button>
+      ),
+    },
+  ];
+  return (
+    <>
+      {drains.length > 0 && (
+        <Card title="Drains">
+          <Table
+            label="Drains"
+            prefix="drains-"
+            columns={columns}
+            rows={drains}
+            rowKey={({ processId }) => processId}
+            empty=""
+          />
+        </Card>
+      )}
+      {undone !== undefined && (
+        <DrainDialog
+          groupId={groupId}
+          route="undrain"
+          processId={undone.processId}
+          title="Undo the drain"
+          action="Undo"
+          onClose={() => setUndone(undefined)}
+        >
+          <p>
+            <Id>{undone.name}</Id> gets tasks again, so stopping it is no longer safe. A command
+            that waits for this drain fails.
+          </p>
+        </DrainDialog>
+      )}
+    </>
+  );
+}
