@@ -67,6 +67,7 @@ export function withServer(settings: Readonly<Record<string, string>> = {}) {
 
   return {
     url: (path = '/') => `http://127.0.0.1:${adminPort}/console${path}`,
+    address: () => coordinator.running.address,
     connection: () => coordinator.connection,
     group: (
       groupId: string,

@@ -4,7 +4,7 @@ import { expectAccepted, ScriptedMember } from '../../../src/client/member.ts';
 import type { HostPort } from '../../../src/config/host-port.ts';
 import { waitFor } from '../wait-for.ts';
 
-const END_OFFSET = 1_000_000n;
+export const END_OFFSET = 1_000_000n;
 const TICK_MS = 20;
 
 /**

@@ -1,0 +1,67 @@
+import { expect } from 'chai';
+import { RecordedGroup } from '../../history/recorded-group.ts';
+import { overviewOf } from './api-fixture.ts';
+
+const LAG = 50_000;
+
+function findingsOf(group: RecordedGroup): string[] {
+  const { findings } = overviewOf(group).diagnosis;
+  return findings.map(({ severity, kind, text }) => `[${severity}] ${kind}: ${text}`);
+}
+
+/** Returns a group of two processes, of which orders-2 has just been marked. */
+async function draining(
+  settings?: Parameters<typeof RecordedGroup.start>[0],
+): Promise<RecordedGroup> {
+  const group = await RecordedGroup.start({ numWarmupReplicas: 2, ...settings });
+  await group.join(1);
+  await group.run(1, { lag: 0 });
+  await group.join(2);
+  await group.run(20, { lag: 0 });
+  const selectors = [{ kind: 'clientId', value: 'orders-2' }] as const;
+  const outcome = group.harness.router.drains.start({ groupId: 'g', selectors });
+  await group.harness.clock.settle();
+  expect((await outcome).kind).to.equal('progress');
+  return group;
+}
+
+describe('the diagnosis of a drain', () => {
+  it('shows its progress, then a stall, its end, and a process that nobody stops', async () => {
+    const group = await draining();
+    await group.run(5, { lag: LAG });
+    expect(findingsOf(group)).to.deep.equal([
+      '[info] drain: orders-2 is draining, with 3 active tasks to go; 0_3 is warming up on orders-1-t1 (50,000 records behind)',
+    ]);
+    await group.run(200, { lag: LAG });
+    expect(findingsOf(group)).to.deep.equal([
+      '[warning] drainStalled: orders-2 is draining, with 3 active tasks to go; 0_3 has shown little or no progress for 3 min',
+    ]);
+    await group.run(15, { lag: 0 });
+    expect(findingsOf(group)).to.deep.equal(['[info] drained: orders-2 is safe to stop']);
+    for (let step = 0; step < 45; step++) {
+      await group.harness.clock.advance(39_000);
+      await group.run(1);
+    }
+    expect(findingsOf(group)).to.deep.equal([
+      '[warning] drainForgotten: orders-2 still runs without tasks, 34 min after its drain began; the drain expires in 23 h',
+    ]);
+  });
+
+  it('warns when the last other process leaves', async () => {
+    const group = await draining();
+    await group.stop(1);
+    await group.run(5, { lag: 0 });
+    expect(findingsOf(group)).to.deep.equal([
+      '[warning] drainSuspended: orders-2 keeps its tasks despite its drain, because no other process can take them',
+    ]);
+  });
+
+  it('warns if too few processes remain for the standbys', async () => {
+    const group = await draining({ numStandbyReplicas: 1 });
+    await group.run(5, { lag: 0 });
+    expect(findingsOf(group)).to.deep.equal([
+      '[warning] tooFewProcesses: only 1 process remains, so each stateful task will have 0 of its 1 standby replicas',
+      '[info] drained: orders-2 is safe to stop',
+    ]);
+  });
+});

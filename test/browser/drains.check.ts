@@ -1,0 +1,59 @@
+import { expect } from 'chai';
+import type { Page } from 'playwright-core';
+import { DrainApplication } from '../support/server/drain-application.ts';
+import { createTopics } from '../support/server/open-coordinator.ts';
+import { expectAccessible, expectCount, link, rows, see, withPage } from './browser.ts';
+import { withServer } from './console-server.ts';
+
+describe('drains in the console', () => {
+  let page: Page;
+  let application: DrainApplication;
+  afterEach(() => application.stop());
+  withPage((opened) => {
+    page = opened;
+  });
+  const server = withServer();
+  const button = (name: string) => page.getByRole('button', { name, exact: true }).click();
+
+  async function select(name: string): Promise<void> {
+    await button('Drain a process…');
+    await page.getByRole('dialog').getByRole('combobox').selectOption({ label: name });
+  }
+
+  it('drains a process after a confirmation, shows progress and refusals, and undoes it', async () => {
+    await createTopics(server.connection(), { in: 6 });
+    const name = '<b>orders-2';
+    application = await new DrainApplication(server.address()).start('orders-1', name);
+    application.lag = 500_000n;
+    await page.goto(server.url('/#/groups/orders/overview'));
+    await select(name);
+    await expectAccessible(page, 'drain-confirmation');
+    await button('Cancel');
+    const overview = await fetch(server.url('/../api/group?group=orders'));
+    expect(await overview.json()).to.deep.include({ drains: [] });
+
+    await select(name);
+    await button('Drain');
+    await see(page.getByLabel('Diagnosis'), `${name} is draining, with 3 active tasks to go`);
+    await see(rows(page, 'Drains'), 'warming up on orders-1-t1 (500,000 records behind)');
+    await expectCount(rows(page, 'Members').getByText('Draining'), 1);
+    await expectAccessible(page, 'drain-progress');
+
+    await select('orders-1');
+    await button('Drain');
+    await see(page.getByRole('alert'), 'no other process can take the tasks');
+    await expectAccessible(page, 'drain-refusal');
+    await page.keyboard.press('Escape');
+    await link(page, 'Tasks').click();
+    await expectCount(rows(page, 'Processes').getByText('Draining'), 1);
+    await expectAccessible(page, 'drain-tasks');
+    await link(page, 'Overview').click();
+
+    application.lag = 0n;
+    await see(rows(page, 'Drains'), 'Safe to stop');
+    await button('Undo…');
+    await button('Undo');
+    await expectCount(rows(page, 'Drains'), 0);
+    await application.balanced();
+  });
+});
