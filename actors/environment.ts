@@ -39,6 +39,8 @@ export type ShardOptions = {
    * Absent if authentication does not depend on another system.
    */
   readonly msSinceLockout?: (() => number) | undefined;
+  /** Returns the time since the cluster or one of its brokers was last unreachable, in a gateway. */
+  readonly msSinceOutage?: (() => number) | undefined;
   readonly settings: SettingsPort;
   readonly journal: JournalPort;
   readonly watcher: GroupWatcher;

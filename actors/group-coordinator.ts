@@ -1,5 +1,6 @@
 import type { ShardState } from '../machines/charts/shard-machine.ts';
 import type { ProgressQuery } from '../machines/drain/progress.ts';
+import type { ClosedConnection } from '../machines/membership/closed-connections.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
 import type { DrainOutcome, DrainRequest } from '../machines/model/drain.ts';
 import type { ApiError, ErrorName } from '../machines/model/errors.ts';
@@ -71,6 +72,8 @@ export interface GroupCoordinator {
   validateFirstJoin(request: HeartbeatRequest, client: Client): Promise<ApiError | undefined>;
   /** Extends the session of a member whose heartbeat cannot be processed yet. */
   extendSession(groupId: string, memberId: string): void;
+  /** Reports the end of a connection whose id was passed with a member's heartbeats. */
+  connectionClosed(groupId: string, closed: ClosedConnection): void;
   /** Returns one entry per requested id, including duplicates, in any order. */
   describe(groupIds: readonly string[]): Promise<readonly DescribedGroup[]>;
   /** Lists the groups of all shards. An error from any shard becomes the top-level error. */

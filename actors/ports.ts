@@ -185,6 +185,8 @@ export type DecisionCause =
   | 'leave'
   | 'heard'
   | 'session expired'
+  | 'connection closed'
+  | 'process restarted'
   | 'rebalance timed out'
   | 'initial delay over'
   | 'target ready'

@@ -17,6 +17,7 @@ import {
 import { problemOf } from '../machines/assignment/assignment-run.ts';
 import { decideExtendSession } from '../machines/heartbeat/extend-session.ts';
 import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
+import type { ClosedConnection } from '../machines/membership/closed-connections.ts';
 import { decideConvertToClassic } from '../machines/migration/convert-to-classic.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
 import { ApiError, type ErrorName } from '../machines/model/errors.ts';
@@ -127,6 +128,10 @@ export class Router implements GroupCoordinator {
       errorResponse: () => undefined,
       reply: () => {},
     });
+  }
+
+  connectionClosed(groupId: string, closed: ClosedConnection): void {
+    this.#shardFor(groupId).notify({ kind: 'connectionClosed', groupId, closed });
   }
 
   describe(groupIds: readonly string[]): Promise<readonly DescribedGroup[]> {

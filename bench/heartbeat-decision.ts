@@ -174,6 +174,7 @@ export function idleContext(partitions: number): DecisionContext {
     nowMs: 1_000_000,
     settings: {
       sessionTimeoutMs: 45_000,
+      disconnectTimeoutMs: 10_000,
       heartbeatIntervalMs: 5_000,
       numStandbyReplicas: 0,
       numWarmupReplicas: 2,

@@ -5,7 +5,13 @@ import type { Effect } from '../../machines/state/decision.ts';
 import type { ChangelogsPort, PatternsPort, TopicCreatorPort } from '../ports.ts';
 import type { Timers } from '../runtime/timers.ts';
 import type { Jobs, RunCallback } from './jobs.ts';
-import { initialDelayKey, rebalanceKey, sessionKey } from './shard-timers.ts';
+import {
+  initialDelayKey,
+  predecessorKey,
+  rebalanceKey,
+  sessionKey,
+  suspectCheckKey,
+} from './shard-timers.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
 /** Executes a decision's effects: timers, assignor runs, pattern searches and cluster requests. */
@@ -56,6 +62,16 @@ export class Effects {
       case 'cancelMember':
         timers.cancel(sessionKey(groupId, effect.memberId));
         timers.cancel(rebalanceKey(groupId, effect.memberId));
+        return;
+      case 'armPredecessor': {
+        const { memberId, silenceMs } = effect;
+        const delayMs = silenceMs - (timers.elapsedMs(sessionKey(groupId, memberId)) ?? 0);
+        const purpose = { type: 'predecessor', groupId, memberId, silenceMs } as const;
+        timers.arm(predecessorKey(groupId, memberId), Math.max(0, delayMs), purpose);
+        return;
+      }
+      case 'armSuspectCheck':
+        timers.arm(suspectCheckKey(groupId), effect.delayMs, { type: 'suspectCheck', groupId });
         return;
       case 'armInitialDelay':
         timers.arm(initialDelayKey(groupId), effect.delayMs, { type: 'initialDelay', groupId });

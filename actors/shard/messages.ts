@@ -2,6 +2,7 @@
 
 import type { QualityUpdate } from '../../machines/assignment/record-quality.ts';
 import type { PersistentMap } from '../../machines/lib/persistent-map.ts';
+import type { ClosedConnection } from '../../machines/membership/closed-connections.ts';
 import type { ErrorName } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { SearchOutcome } from '../../machines/model/patterns.ts';
@@ -62,6 +63,11 @@ export type Message =
       readonly outcome: RunOutcome;
       readonly analysis: PendingAnalysis | undefined;
     }
+  | {
+      readonly kind: 'connectionClosed';
+      readonly groupId: string;
+      readonly closed: ClosedConnection;
+    }
   | { readonly kind: 'recordQuality'; readonly groupId: string; readonly update: QualityUpdate }
   | { readonly kind: 'searchFinished'; readonly groupId: string; readonly outcome: SearchOutcome }
   | {
@@ -106,6 +112,7 @@ export function costOf(message: Message): MessageCost {
     case 'command':
     case 'query':
       return message.cost;
+    case 'connectionClosed':
     case 'recordQuality':
     case 'topicsChanged':
     case 'topicsDeleted':

@@ -8,6 +8,7 @@ import {
 } from '../../machines/charts/shard-machine.ts';
 import { decideLoadedMarks } from '../../machines/drain/marks.ts';
 import { decideExtendSession } from '../../machines/heartbeat/extend-session.ts';
+import { decideConnectionClosed } from '../../machines/membership/closed-connections.ts';
 import { copyEntry } from '../../machines/model/copy.ts';
 import { ApiError, unreachable } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
@@ -32,7 +33,12 @@ import { toClientError } from './log-errors.ts';
 import { type AnyCommand, type AnyQuery, costOf, type Message, queueKeyOf } from './messages.ts';
 import { countGroups } from './shard-groups.ts';
 import { ShardLog } from './shard-log.ts';
-import { armLoadedTimers, postponeAfterLockout, restoreTimers } from './shard-timers.ts';
+import {
+  armLoadedTimers,
+  postponeAfterLockout,
+  reachabilityOf,
+  restoreTimers,
+} from './shard-timers.ts';
 import { commandForTimer } from './timer-expiry.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
@@ -178,10 +184,12 @@ export class ShardActor implements Schedulable {
   }
 
   /**
-   * Queues a topic change, even if the mailbox is full. A shard that is not active saves topic
+   * Queues a notification, even if the mailbox is full. A shard that is not active saves topic
    * deletions until it has loaded, and ignores other changes.
    */
-  notify(message: Extract<Message, { kind: 'topicsChanged' | 'topicsDeleted' }>): void {
+  notify(
+    message: Extract<Message, { kind: 'topicsChanged' | 'topicsDeleted' | 'connectionClosed' }>,
+  ): void {
     if (this.#state !== 'active' && message.kind === 'topicsDeleted') {
       this.#deletedBeforeLoad.add(message.topics);
     } else this.#postInternal(message);
@@ -349,6 +357,14 @@ export class ShardActor implements Schedulable {
       case 'runFinished':
         this.#deferred.onRunFinished(message.groupId, message.outcome, message.analysis);
         return;
+      case 'connectionClosed': {
+        const { groupId, closed } = message;
+        const reachability = reachabilityOf(groupId, this.#timers, this.#env);
+        this.#decideInternally(groupId, 'connection closed', closed.memberId, (entry, context) =>
+          decideConnectionClosed(entry, closed, reachability, context),
+        );
+        return;
+      }
       case 'recordQuality':
         this.#recordQuality(message.groupId, message.update);
         return;
@@ -438,7 +454,8 @@ export class ShardActor implements Schedulable {
     else if (purpose.type === 'deferral')
       this.#deferred.onDeferralExpired(purpose.groupId, purpose.run);
     else {
-      const { cause, memberId, decide } = commandForTimer(purpose);
+      const reachability = reachabilityOf(purpose.groupId, this.#timers, this.#env);
+      const { cause, memberId, decide } = commandForTimer(purpose, reachability);
       this.#decideInternally(
         purpose.groupId,
         cause,

@@ -1,6 +1,7 @@
 /** The keys of a shard's timers, and how the timers are rebuilt after a load or a rollback. */
 
 import { decideLoaded } from '../../machines/heartbeat/loaded.ts';
+import type { Reachability } from '../../machines/membership/closed-connections.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext } from '../../machines/state/decision.ts';
 import type { ShardOptions } from '../environment.ts';
@@ -20,6 +21,14 @@ export function sessionKey(
 // the group id, so that the ids ("ab", "c") and ("a", "bc") produce different keys.
 export function rebalanceKey(groupId: string, memberId: string): string {
   return `r${groupId.length}:${groupId}${memberId}`;
+}
+
+export function predecessorKey(groupId: string, memberId: string): string {
+  return `p${groupId.length}:${groupId}${memberId}`;
+}
+
+export function suspectCheckKey(groupId: string): string {
+  return `c${groupId}`;
 }
 
 export function initialDelayKey(groupId: string): string {
@@ -50,6 +59,8 @@ export function restoreTimers(
   timers: Timers<TimerPurpose>,
   context: DecisionContext,
 ): void {
+  // The rollback may have discarded the evidence that a suspect is alive.
+  timers.cancel(suspectCheckKey(groupId));
   for (const memberId of discarded?.group?.members.keys() ?? []) {
     if (entry?.group?.members.has(memberId)) continue;
     timers.cancel(sessionKey(groupId, memberId));
@@ -83,6 +94,18 @@ function armGroup(entry: GroupEntry, timers: Timers<TimerPurpose>, context: Deci
       timers.arm(rebalanceKey(groupId, memberId), effect.delayMs, purpose);
     }
   }
+}
+
+/** Reads the members' silences from their session timers. */
+export function reachabilityOf(
+  groupId: string,
+  timers: Timers<TimerPurpose>,
+  { msSinceOutage }: Pick<ShardOptions, 'msSinceOutage'>,
+): Reachability {
+  return {
+    silenceMs: (memberId) => timers.elapsedMs(sessionKey(groupId, memberId)) ?? 0,
+    msSinceOutage: msSinceOutage?.() ?? Number.POSITIVE_INFINITY,
+  };
 }
 
 /**

@@ -3,15 +3,23 @@ import {
   decideRebalanceExpired,
   decideSessionExpired,
 } from '../../machines/heartbeat/timeouts.ts';
+import {
+  decideSuspectCheck,
+  type Reachability,
+} from '../../machines/membership/closed-connections.ts';
+import { decidePredecessorExpired } from '../../machines/membership/predecessor.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
 import type { DecisionCause } from '../ports.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
-type GroupTimer = Extract<TimerPurpose, { type: 'session' | 'rebalance' | 'initialDelay' }>;
+type GroupTimer = Exclude<TimerPurpose, { type: 'deferral' | 'sweep' }>;
 
 /** Maps an expired group timer to its decision function and journal cause. */
-export function commandForTimer(purpose: GroupTimer): {
+export function commandForTimer(
+  purpose: GroupTimer,
+  reachability: Reachability,
+): {
   readonly cause: DecisionCause;
   readonly memberId: string | null;
   readonly decide: (
@@ -32,6 +40,24 @@ export function commandForTimer(purpose: GroupTimer): {
         memberId: purpose.memberId,
         decide: (entry, context) =>
           decideRebalanceExpired(entry, purpose.memberId, purpose.memberEpoch, context),
+      };
+    case 'predecessor': {
+      const { memberId, silenceMs } = purpose;
+      return {
+        cause: 'process restarted',
+        memberId,
+        // The timer's own rounding makes it late, never early, so a shorter silence means a heartbeat.
+        decide: (entry, context) =>
+          Math.ceil(reachability.silenceMs(memberId)) < silenceMs
+            ? undefined
+            : decidePredecessorExpired(entry, memberId, context),
+      };
+    }
+    case 'suspectCheck':
+      return {
+        cause: 'connection closed',
+        memberId: null,
+        decide: (entry, context) => decideSuspectCheck(entry, reachability, context),
       };
     case 'initialDelay':
       return { cause: 'initial delay over', memberId: null, decide: decideInitialDelayExpired };

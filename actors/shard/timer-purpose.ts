@@ -7,6 +7,13 @@ export type TimerPurpose =
       readonly memberId: string;
       readonly memberEpoch: number;
     }
+  | {
+      readonly type: 'predecessor';
+      readonly groupId: string;
+      readonly memberId: string;
+      readonly silenceMs: number;
+    }
+  | { readonly type: 'suspectCheck'; readonly groupId: string }
   | { readonly type: 'initialDelay'; readonly groupId: string }
   | { readonly type: 'deferral'; readonly groupId: string; readonly run: number }
   | { readonly type: 'sweep' };

@@ -10,6 +10,7 @@ export type BrokerGroupSettings = {
   readonly sessionTimeoutMs: number;
   readonly sessionTimeoutMsMin: number;
   readonly sessionTimeoutMsMax: number;
+  readonly disconnectTimeoutMs: number;
   readonly heartbeatIntervalMs: number;
   readonly heartbeatIntervalMsMin: number;
   readonly heartbeatIntervalMsMax: number;

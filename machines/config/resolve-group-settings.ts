@@ -11,6 +11,7 @@ import {
   ASSIGNMENT_INTERVAL,
   ASSIGNOR_NAME,
   configBounds,
+  DISCONNECT_TIMEOUT,
   HEARTBEAT_INTERVAL,
   INITIAL_REBALANCE_DELAY,
   NUM_STANDBY_REPLICAS,
@@ -58,6 +59,7 @@ export function resolveGroupSettings(
   }
   return {
     sessionTimeoutMs,
+    disconnectTimeoutMs: Number(resolveNumber(DISCONNECT_TIMEOUT, broker.disconnectTimeoutMs)),
     heartbeatIntervalMs,
     numStandbyReplicas: Number(resolveNumber(NUM_STANDBY_REPLICAS, broker.numStandbyReplicas)),
     numWarmupReplicas: Number(resolveNumber(NUM_WARMUP_REPLICAS, broker.numWarmupReplicas)),

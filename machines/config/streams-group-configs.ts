@@ -11,6 +11,7 @@ import {
 } from './group-config.ts';
 
 export const SESSION_TIMEOUT = 'streams.session.timeout.ms';
+export const DISCONNECT_TIMEOUT = 'streams.disconnect.timeout.ms';
 export const HEARTBEAT_INTERVAL = 'streams.heartbeat.interval.ms';
 export const NUM_STANDBY_REPLICAS = 'streams.num.standby.replicas';
 export const INITIAL_REBALANCE_DELAY = 'streams.initial.rebalance.delay.ms';
@@ -24,6 +25,7 @@ export const ASSIGNOR_NAME = 'streams.assignor.name';
 
 export type NumericGroupConfig =
   | typeof SESSION_TIMEOUT
+  | typeof DISCONNECT_TIMEOUT
   | typeof HEARTBEAT_INTERVAL
   | typeof NUM_STANDBY_REPLICAS
   | typeof INITIAL_REBALANCE_DELAY
@@ -40,6 +42,7 @@ export const configBounds: Readonly<
     min: broker.sessionTimeoutMsMin,
     max: broker.sessionTimeoutMsMax,
   }),
+  [DISCONNECT_TIMEOUT]: () => ({ min: -1 }),
   [HEARTBEAT_INTERVAL]: (broker) => ({
     min: broker.heartbeatIntervalMsMin,
     max: broker.heartbeatIntervalMsMax,
@@ -58,6 +61,10 @@ export const configBounds: Readonly<
 /** The definitions of the configs that a streams group can override. */
 export const streamsGroupConfigs: readonly GroupConfig[] = [
   intConfig(SESSION_TIMEOUT, (broker) => broker.sessionTimeoutMs),
+  {
+    ...intConfig(DISCONNECT_TIMEOUT, (broker) => broker.disconnectTimeoutMs),
+    listedOnlyWhenSet: true,
+  },
   intConfig(HEARTBEAT_INTERVAL, (broker) => broker.heartbeatIntervalMs),
   intConfig(NUM_STANDBY_REPLICAS, (broker) => broker.numStandbyReplicas),
   intConfig(INITIAL_REBALANCE_DELAY, (broker) => broker.initialRebalanceDelayMs),

@@ -17,8 +17,18 @@ export type MemberIdentity = MemberRef & {
   readonly processId: string;
 };
 
-/** Why a member was removed. `replaced` means that a static member restarted under a new id. */
-export type RemovalReason = 'left' | 'sessionTimeout' | 'rebalanceTimeout' | 'fenced' | 'replaced';
+/**
+ * Why a member was removed. `replaced` means that a static member restarted under a new id, and
+ * `restarted` that a dynamic one did. `disconnected` means that its process closed its connections.
+ */
+export type RemovalReason =
+  | 'left'
+  | 'sessionTimeout'
+  | 'rebalanceTimeout'
+  | 'fenced'
+  | 'replaced'
+  | 'restarted'
+  | 'disconnected';
 
 type ClassicTriggerKind = 'requested' | 'probing' | 'followUp' | 'migration' | 'unknown';
 

@@ -2,6 +2,7 @@ import type { Delay } from '../assignment/assignment-run.ts';
 import { isReconciledTo, reconcile } from '../assignment/reconcile.ts';
 import { solicitPush } from '../description/solicit.ts';
 import { explainReconciliation } from '../explain/explain-reconciliation.ts';
+import { intervalUntilRemovalMs } from '../membership/closed-connections.ts';
 import { ownedTasks } from '../membership/owned.ts';
 import { rebalanceTimerEffect } from '../membership/rebalance-timer.ts';
 import { resumeStaticMember } from '../membership/static-member.ts';
@@ -85,7 +86,10 @@ export function concludeHeartbeat(
     repeats: context.behaviour.repeatTasksUntilAcknowledged,
   });
   const { handoverHeartbeatIntervalMs } = context.coordinator;
-  const heartbeatIntervalMs = remainingIntervalMs(builder, request, statuses);
+  const heartbeatIntervalMs = Math.min(
+    remainingIntervalMs(builder, request, statuses),
+    intervalUntilRemovalMs(builder, after),
+  );
   const onShortInterval =
     handoverHeartbeatIntervalMs > 0 &&
     isInHandover(after, statuses, delay, expectsTasksSoon(builder, memberId)) &&

@@ -1,5 +1,6 @@
 import { renewDescription } from '../description/solicit.ts';
 import { updateDrainMarks } from '../drain/marks.ts';
+import { recordConnection } from '../membership/closed-connections.ts';
 import { ownsOnlyAssigned, rejectUnknownState, validateMemberEpoch } from '../membership/epoch.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
 import { classifyJoin } from '../membership/join.ts';
@@ -183,7 +184,7 @@ export function processHeartbeat(
   const member = updateMetadata(stored, request, client);
   validateMemberSize(isNew ? undefined : stored, member, context.limits);
   const reasons = registerMember(builder, stored, member, request, isNew);
-  if (isNew) reasons.push(...removePredecessor(builder, member, request.disconnectedMemberIds));
+  if (isNew) reasons.push(...removePredecessor(builder, member, request, client));
   if (joined && !isNew && member.processId !== stored.processId)
     dropDuplicateReplicas(builder, memberId);
   const metadataHash = updateTopology(builder, request, wasEmpty, reasons);
@@ -292,7 +293,7 @@ function missingTagsSuffix(member: Member, { rackAwareAssignmentTags }: GroupSet
     : ` (it lacks the client ${tags.length === 1 ? 'tag' : 'tags'} ${tags.join(', ')})`;
 }
 
-/** Stores the reported task offsets and the request version in the member's transient state. */
+/** Stores the reported task offsets, request version and connection in the member's transient state. */
 function recordTaskOffsets(
   builder: DecisionBuilder,
   memberId: string,
@@ -301,6 +302,7 @@ function recordTaskOffsets(
 ): void {
   const { taskOffsets, taskEndOffsets } = request;
   const previous = builder.transientOf(memberId);
+  if (previous.connection?.id !== client.connectionId) recordConnection(builder, memberId, client);
   const hasNoOffsets = taskOffsets === null && taskEndOffsets === null;
   if (hasNoOffsets && previous.heartbeatVersion === client.apiVersion) return;
   const { configured } = builder.transient;

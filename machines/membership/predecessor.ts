@@ -1,12 +1,17 @@
 /**
- * A classic client does not leave when it closes. If its process restarts with the streams protocol,
- * its old members are removed, so that their tasks do not stand still until their sessions expire.
+ * A client does not leave if it crashes, closes with REMAIN_IN_GROUP or uses the classic protocol.
+ * When its process restarts, the old members are removed, so that their tasks do not stand still
+ * until their sessions expire.
  */
 
-import type { Group } from '../model/group.ts';
+import type { Group, GroupEntry } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
-import type { DecisionBuilder } from '../state/decision-builder.ts';
-import { deleteMember } from './remove-member.ts';
+import type { Client, HeartbeatRequest } from '../state/commands.ts';
+import type { DecisionContext, GroupDecision } from '../state/decision.ts';
+import { DecisionBuilder } from '../state/decision-builder.ts';
+import { isClosedByClient } from './closed-connections.ts';
+import { isFrozen } from './migration-phase.ts';
+import { deleteMember, handleRemovalEvent } from './remove-member.ts';
 
 /** Returns the disconnected classic members that have the process id of a streams member. */
 export function findPredecessors(
@@ -35,10 +40,51 @@ export function findPredecessors(
 export function removePredecessor(
   builder: DecisionBuilder,
   successor: Member,
-  disconnectedMemberIds: readonly string[] = [],
+  { disconnectedMemberIds = [] }: HeartbeatRequest,
+  client: Client,
 ): string[] {
   const [predecessor] = findPredecessors(builder.group, successor, disconnectedMemberIds);
-  if (predecessor === undefined) return [];
+  if (predecessor === undefined) return supersedeThread(builder, successor, client);
   deleteMember(builder, predecessor.memberId);
   return [`it replaces classic member ${predecessor.memberId} of the same process`];
+}
+
+/**
+ * A Java client's id names its stream thread, so a second member with the same process id and client
+ * id is the thread's next run. It could also be a process with a copy of the state directory, so a
+ * member that may still be connected has two heartbeat intervals in which to show that it is alive.
+ */
+function supersedeThread(builder: DecisionBuilder, successor: Member, client: Client): string[] {
+  const { behaviour, settings } = builder.context;
+  if (!behaviour.restartRemovesMember || client.connectionId === undefined) return [];
+  let closedId: string | undefined;
+  for (const member of builder.group.members.values()) {
+    const { memberId } = member;
+    const isPredecessor =
+      member.processId === successor.processId &&
+      member.clientId === successor.clientId &&
+      memberId !== successor.memberId &&
+      member.instanceId === null &&
+      member.classic === undefined;
+    if (!isPredecessor) continue;
+    const silenceMs = 2 * settings.heartbeatIntervalMs;
+    if (closedId === undefined && isClosedByClient(builder, memberId)) closedId = memberId;
+    else builder.addEffect({ type: 'armPredecessor', memberId, silenceMs });
+  }
+  if (closedId === undefined) return [];
+  deleteMember(builder, closedId);
+  return [`it replaces ${closedId}, whose process has restarted`];
+}
+
+/** Removes a predecessor that has stayed silent. Returns undefined if it is gone or frozen. */
+export function decidePredecessorExpired(
+  entry: GroupEntry | undefined,
+  memberId: string,
+  context: DecisionContext,
+): GroupDecision<undefined> | undefined {
+  if (entry?.group?.members.has(memberId) !== true || isFrozen(entry.group)) return undefined;
+  const builder = new DecisionBuilder(entry, context);
+  const reason = `${memberId} was removed because its process has restarted`;
+  handleRemovalEvent(builder, memberId, { type: 'SESSION_EXPIRED' }, reason);
+  return builder.build({ kind: 'response', value: undefined });
 }

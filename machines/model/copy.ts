@@ -86,6 +86,7 @@ export function copyTransient(
     refreshDue: state.refreshDue,
     endpointEpoch: state.endpointEpoch,
     shutdownRequestedBy: state.shutdownRequestedBy,
+    connectionLoss: state.connectionLoss,
     inInitialDelay: state.inInitialDelay,
     run: state.run,
     nextRun: state.nextRun,
@@ -111,6 +112,7 @@ export function copyMemberTransient(
     taskEndOffsets: state.taskEndOffsets,
     reportedAtMs: state.reportedAtMs,
     heartbeatVersion: state.heartbeatVersion,
+    connection: state.connection,
     acknowledged: state.acknowledged,
     onShortInterval: state.onShortInterval,
   };

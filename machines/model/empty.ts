@@ -70,6 +70,7 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   taskEndOffsets: [],
   reportedAtMs: undefined,
   heartbeatVersion: undefined,
+  connection: undefined,
   acknowledged: true,
   onShortInterval: false,
 };
@@ -84,6 +85,7 @@ export function newTransientState(incarnation: number): GroupTransientState {
     refreshDue: false,
     endpointEpoch: 0,
     shutdownRequestedBy: undefined,
+    connectionLoss: undefined,
     inInitialDelay: false,
     run: undefined,
     nextRun: 1,

@@ -14,6 +14,8 @@ export type Behaviour = {
   readonly profile: Profile;
   /** Remove a member that gets FENCED_MEMBER_EPOCH. Setting: `fence.removes.member`. */
   readonly fenceRemovesMember: boolean;
+  /** Remove a member early once its thread has joined again. Setting: `restart.removes.member`. */
+  readonly restartRemovesMember: boolean;
   /**
    * Accept a join with an older topology and return the STALE_TOPOLOGY status, instead of rejecting
    * it. Setting: `join.with.stale.topology`.
@@ -90,6 +92,7 @@ export type Behaviour = {
 /** Overrides of individual flags. An undefined value keeps the profile's default. */
 export type BehaviourSwitches = {
   readonly fenceRemovesMember?: boolean | undefined;
+  readonly restartRemovesMember?: boolean | undefined;
   readonly acceptStaleTopologyJoin?: boolean | undefined;
   readonly resolveSourceTopicRegex?: boolean | undefined;
   readonly drains?: boolean | undefined;
@@ -102,6 +105,7 @@ export function resolveBehaviour(profile: Profile, switches: BehaviourSwitches =
   return {
     profile,
     fenceRemovesMember: switches.fenceRemovesMember ?? kip,
+    restartRemovesMember: switches.restartRemovesMember ?? kip,
     acceptStaleTopologyJoin: switches.acceptStaleTopologyJoin ?? !kip,
     assignToStaleMembers: !kip,
     placeAsKafka: !kip,

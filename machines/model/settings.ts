@@ -1,6 +1,8 @@
 /** A group's effective settings: its own overrides, with the broker's values as defaults. */
 export type GroupSettings = {
   readonly sessionTimeoutMs: number;
+  /** How long a process that has closed its connections may take to return. -1 disables it. */
+  readonly disconnectTimeoutMs: number;
   readonly heartbeatIntervalMs: number;
   readonly numStandbyReplicas: number;
   readonly numWarmupReplicas: number;

@@ -28,6 +28,31 @@ export type MemberTransientState = {
   readonly onShortInterval: boolean;
   /** Present once a classic member has sent JoinGroup. */
   readonly offer?: ClassicOffer;
+  /** The connection of the last heartbeat, if the server watches it. `lost` is any other end. */
+  readonly connection?:
+    | { readonly id: number; readonly state: 'open' | 'closedByClient' | 'lost' }
+    | undefined;
+};
+
+/** The latest end of a connection on which a member of the group had sent its last heartbeat. */
+export type ConnectionLoss = {
+  readonly processId: string;
+  readonly atMs: number;
+  /** Whether another process lost a connection shortly before. */
+  readonly isShared: boolean;
+  readonly suspect: Suspect | undefined;
+};
+
+/** A process that has closed all its members' connections. Times are wall-clock times. */
+export type Suspect = {
+  readonly memberIds: readonly string[];
+  /** The processes with a replica of one of its active tasks. */
+  readonly heirProcessIds: ReadonlySet<string>;
+  readonly membersAtClose: PersistentMap<MemberTransientState>;
+  readonly deadlineMs: number;
+  readonly checkAtMs: number;
+  /** Whether the deadline has passed without a removal. */
+  readonly isOverdue: boolean;
 };
 
 /** An assignor run that has started and not yet finished. */
@@ -82,6 +107,7 @@ export type GroupTransientState = {
   readonly endpointEpoch: number;
   /** The first member that requested an application shutdown. */
   readonly shutdownRequestedBy: string | undefined;
+  readonly connectionLoss: ConnectionLoss | undefined;
   /** Whether the initial rebalance delay is running. */
   readonly inInitialDelay: boolean;
   readonly run: RunInFlight | undefined;

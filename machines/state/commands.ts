@@ -12,6 +12,8 @@ export type Client = {
   /** The address in Java's format, with a leading slash: `/127.0.0.1`. */
   readonly clientHost: string;
   readonly apiVersion: number;
+  /** Present if the sender is a Java client, and the server will report the connection's end. */
+  readonly connectionId?: number | undefined;
   /** Returns the topics that the client is not authorized to create. If absent, all are allowed. */
   readonly mayNotCreate?: ((names: readonly string[]) => readonly string[]) | undefined;
 };

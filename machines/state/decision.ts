@@ -91,6 +91,9 @@ export type Effect =
   | { readonly type: 'cancelRebalance'; readonly memberId: string }
   /** Cancels the session and rebalance timers of a removed member. */
   | { readonly type: 'cancelMember'; readonly memberId: string }
+  /** Ends the member's session early if it stays silent for this long after its last heartbeat. */
+  | { readonly type: 'armPredecessor'; readonly memberId: string; readonly silenceMs: number }
+  | { readonly type: 'armSuspectCheck'; readonly delayMs: number }
   | { readonly type: 'armInitialDelay'; readonly delayMs: number }
   | { readonly type: 'cancelInitialDelay' }
   | { readonly type: 'startRun'; readonly run: AssignmentRun }

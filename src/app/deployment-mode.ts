@@ -48,6 +48,7 @@ export type DeploymentMode = {
   readonly authorizer?: Authorizer | undefined;
   /** Returns the time since an upstream outage last kept clients from authenticating. */
   readonly msSinceLockout?: (() => number) | undefined;
+  readonly msSinceOutage?: (() => number) | undefined;
   readonly watcher: GroupWatcher;
   /** The node that the first listener represents. */
   readonly nodeId: ListenerInfo['nodeId'];
@@ -157,6 +158,7 @@ export function createGatewayMode(dependencies: {
     saslBackend: gateway.security?.saslBackend,
     authorizer: gateway.security?.authorizer,
     msSinceLockout: config.security.sasl && gateway.reachableForMs,
+    msSinceOutage: gateway.msSinceOutage,
     watcher: gateway.groupWatcher,
     nodeId: 'bootstrap',
     handlers: ({ handlers }) => gateway.handlers(handlers),

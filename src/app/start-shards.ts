@@ -75,6 +75,7 @@ export async function startShards(
     patterns,
     topicCreator: mode.topicCreator,
     msSinceLockout: mode.msSinceLockout,
+    msSinceOutage: mode.msSinceOutage,
     changelogs: mode.changelogs,
     journal: history,
     watcher: {

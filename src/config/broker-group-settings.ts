@@ -15,6 +15,7 @@ export function brokerGroupSettings(
     sessionTimeoutMs: values['group.streams.session.timeout.ms'],
     sessionTimeoutMsMin: values['group.streams.min.session.timeout.ms'],
     sessionTimeoutMsMax: values['group.streams.max.session.timeout.ms'],
+    disconnectTimeoutMs: values['group.streams.disconnect.timeout.ms'],
     heartbeatIntervalMs: values['group.streams.heartbeat.interval.ms'],
     heartbeatIntervalMsMin: values['group.streams.min.heartbeat.interval.ms'],
     heartbeatIntervalMsMax: values['group.streams.max.heartbeat.interval.ms'],

@@ -171,6 +171,7 @@ export function buildConfig(
   return {
     behaviour: resolveBehaviour(values['protocol.profile'], {
       fenceRemovesMember: values['fence.removes.member'],
+      restartRemovesMember: values['restart.removes.member'],
       acceptStaleTopologyJoin: values['join.with.stale.topology'],
       resolveSourceTopicRegex: values['source.topic.regex'],
       drains: values['drain.enable'],

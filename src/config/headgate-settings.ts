@@ -101,6 +101,16 @@ export const headgateSettings = {
     {},
     'Whether a member that is fenced for an invalid member epoch is also removed from its group.',
   ),
+  'restart.removes.member': flag(
+    { kip: true, kafka: false },
+    {},
+    'Whether a Java member is removed before its session timeout when a member with the same process id and client id joins.',
+  ),
+  'group.streams.disconnect.timeout.ms': int(
+    { kip: 10_000, kafka: -1 },
+    { ...msOrZero, min: -1 },
+    'How long a Java process may take to reconnect after closing its connections, if standbys can take over its tasks. At least two heartbeat intervals are used. Set to -1 to wait for the session timeout.',
+  ),
   'join.with.stale.topology': flag(
     { kip: false, kafka: true },
     {},

@@ -1,4 +1,4 @@
-import type { Log } from '../../actors/ports.ts';
+import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { ClusterMap } from '../upstream/cluster-map.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
@@ -13,6 +13,7 @@ export type BrokerProblem = {
 type Dependencies = {
   readonly pool: UpstreamPool;
   readonly clusterMap: ClusterMap;
+  readonly clock: Clock;
   readonly log: Log;
 };
 
@@ -25,6 +26,7 @@ export class BrokerProblems {
   readonly #deps: Dependencies;
   /** How many consecutive polls have found each problem. */
   #pollCounts: ReadonlyMap<string, number> = new Map();
+  #lastUnreachableMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -41,6 +43,13 @@ export class BrokerProblems {
     });
   }
 
+  /** Returns the time since a live broker was last found unreachable, which is 0 while one is. */
+  msSinceUnreachable(): number {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (this.list().some(({ reason }) => reason === 'unreachable')) this.#lastUnreachableMs = nowMs;
+    return nowMs - this.#lastUnreachableMs;
+  }
+
   /** @throws UpstreamError (`unsupported`) if every live broker is too old. */
   requireSupportedBroker(): void {
     const errors = this.#deps.clusterMap.aliveIds.map((nodeId) => this.#versionError(nodeId));
@@ -51,6 +60,8 @@ export class BrokerProblems {
   report(): void {
     const pollCounts = new Map<string, number>();
     for (const problem of this.list()) {
+      if (problem.reason === 'unreachable')
+        this.#lastUnreachableMs = this.#deps.clock.monotonicMs();
       const key = `${problem.nodeId} ${problem.reason}`;
       const count = (this.#pollCounts.get(key) ?? 0) + 1;
       pollCounts.set(key, count);

@@ -137,6 +137,8 @@ export interface Gateway {
   readonly logins: UpstreamPool['logins'];
   /** How long the cluster has been reachable without interruption. */
   reachableForMs(): number;
+  /** How long the cluster and each of its live brokers have been reachable. */
+  msSinceOutage(): number;
   readonly brokerHealth: UpstreamPool['brokerHealth'];
   brokerProblems(): readonly BrokerProblem[];
   /** Counts the placeholders by status. */
@@ -221,7 +223,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
   const migrations = new Migrations({ ...deps, upstream, placeholders });
   const groupExpiry = new GroupExpiry({ ...deps, upstream, placeholders });
   const monitor = new ClusterMonitor({ pool, clusterMap, store: deps.clusterStore, clock, log });
-  const brokerProblems = new BrokerProblems({ pool, clusterMap, log });
+  const brokerProblems = new BrokerProblems({ pool, clusterMap, clock, log });
   const shardWatchers: ShardWatcher[] = [migrations, placeholders];
 
   function handlers(local: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
@@ -355,6 +357,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     isLockedOut: () => monitor.isLockedOut,
     logins: () => pool.logins(),
     reachableForMs: () => monitor.reachableForMs,
+    msSinceOutage: () => Math.min(monitor.reachableForMs, brokerProblems.msSinceUnreachable()),
     brokerHealth: () => pool.brokerHealth(),
     brokerProblems: () => brokerProblems.list(),
     placeholders: () => placeholders.counts(),

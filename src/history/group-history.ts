@@ -97,13 +97,16 @@ export class GroupHistory {
       for (const id of generatedIdsIn(said)) ids.add(id);
     }
     if (entry.memberId !== null) ids.add(entry.memberId);
-    const removed = events.find((event) => event.type === 'memberRemoved')?.member;
+    const removedNames = new Map(
+      events
+        .filter((event) => event.type === 'memberRemoved')
+        .map(({ member }) => [member.memberId, member.name]),
+    );
     return [...ids]
-      .map((memberId) =>
-        memberId === removed?.memberId
-          ? { memberId, name: removed.name }
-          : this.#names.refOf(memberId),
-      )
+      .map((memberId) => ({
+        memberId,
+        name: removedNames.get(memberId) ?? this.#names.refOf(memberId).name,
+      }))
       .filter(({ memberId, name }) => name !== memberId);
   }
 

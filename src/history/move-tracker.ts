@@ -57,9 +57,10 @@ export class MoveTracker {
    * move.
    */
   complete(events: readonly JournalEvent[]): JournalEvent[] {
-    const removal = events.find((event) => event.type === 'memberRemoved');
+    const removals = events.filter((event) => event.type === 'memberRemoved');
     return flatMap(events, (event) => {
       if (event.type !== 'tasksChanged') return [];
+      const removal = removals.find(({ member }) => member.memberId === event.member.memberId);
       const release = { from: event.member, removal };
       for (const task of event.removed.active ?? []) {
         if (this.#releases.size < RELEASES_MAX) this.#releases.set(task, release);

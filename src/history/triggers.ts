@@ -2,6 +2,7 @@
 
 import type { DecisionCause, GroupChange, JournalEntry } from '../../actors/ports.ts';
 import type { RemovalReason, Trigger } from '../../machines/explain/events.ts';
+import { disconnectTimeoutOf } from '../../machines/membership/closed-connections.ts';
 import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
 import type { Member } from '../../machines/model/member.ts';
 import type { GroupSettings } from '../../machines/model/settings.ts';
@@ -9,13 +10,17 @@ import { sessionTimeoutOf } from '../../machines/state/session-timer.ts';
 import { formatDuration } from './entry-text.ts';
 import { withNames } from './member-names.ts';
 
-/** A join that removes a classic member without inheriting its instance id is a migration step. */
+/**
+ * A join that removes a member without inheriting its instance id follows a restart. For a classic
+ * member, that is a migration step.
+ */
 export function removalCause(
   cause: DecisionCause,
   { classic, instanceId }: Member,
   { after }: GroupChange,
 ): DecisionCause {
-  if (cause !== 'join' || classic === undefined) return cause;
+  if (cause !== 'join') return cause;
+  if (classic === undefined) return instanceId === null ? 'process restarted' : cause;
   return instanceId !== null && after?.staticMembers.has(instanceId) ? cause : 'migration';
 }
 
@@ -36,6 +41,13 @@ export function describeRemoval(
       const predicate = `did not revoke its tasks within its rebalance timeout (${timeout})`;
       return { reason: 'rebalanceTimeout', predicate };
     }
+    case 'connection closed': {
+      const timeout = formatDuration(disconnectTimeoutOf(settings));
+      const predicate = `closed its connection and did not reconnect within ${timeout}`;
+      return { reason: 'disconnected', predicate };
+    }
+    case 'process restarted':
+      return { reason: 'restarted', predicate: 'restarted without leaving the group' };
     case 'leave':
       return { reason: 'left', predicate: 'left the group' };
     case 'migration':

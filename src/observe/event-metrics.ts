@@ -7,6 +7,8 @@ const REMOVAL_REASONS: readonly RemovalReason[] = [
   'rebalanceTimeout',
   'fenced',
   'replaced',
+  'restarted',
+  'disconnected',
 ];
 const PHASES = ['assignment', 'revocation', 'warmup'] as const;
 /**

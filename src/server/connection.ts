@@ -102,6 +102,7 @@ export class Connection implements ClientConnection, BufferHolder {
   readonly listener: ListenerInfo;
   session: Session;
   software = { name: '', version: '' };
+  isClosedByClient = false;
 
   private readonly socket: Socket;
   private readonly dispatch: Dispatch;
@@ -174,9 +175,10 @@ export class Connection implements ClientConnection, BufferHolder {
     socket.on('drain', () => this.handleDrain());
     socket.on('close', () => this.handleClose());
     // A peer reset is routine. The `close` event follows and does the cleanup.
-    socket.on('error', (error) =>
-      this.log.debug({ err: error, connection: this.id }, 'Socket error'),
-    );
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      if (error.code === 'ECONNRESET' || error.code === 'EPIPE') this.noteClientClose();
+      this.log.debug({ err: error, connection: this.id }, 'Socket error');
+    });
   }
 
   get principal(): string {
@@ -311,7 +313,12 @@ export class Connection implements ClientConnection, BufferHolder {
     this.proceed();
   }
 
+  private noteClientClose(): void {
+    if (this.lifecycle.name === 'open') this.isClosedByClient = true;
+  }
+
   private handleEnd(): void {
+    this.noteClientClose();
     this.drain(this.clock.monotonicMs() + HALF_CLOSED_MS);
     this.proceed();
   }

@@ -31,6 +31,8 @@ export interface ClientConnection {
   /** The client software reported in ApiVersions. Both strings are empty until then. */
   software: { readonly name: string; readonly version: string };
   readonly isClosed: boolean;
+  /** True if the client's side closed or reset the connection before Headgate began to close it. */
+  readonly isClosedByClient?: boolean;
   /** True while the client is not reading its responses as fast as they are written. */
   readonly isCongested: boolean;
   /** Calls back once the connection is uncongested or closed, immediately if it already is. */

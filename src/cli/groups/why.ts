@@ -119,6 +119,7 @@ function formatCause(cause: string, member: string | null): string {
   if (cause === 'target ready') return `target assignment ready (triggered by ${member})`;
   if (cause === 'migration') return `removal of ${member} during a migration`;
   if (cause === 'session expired') return `session timeout of ${member}`;
+  if (cause === 'process restarted') return `restart of ${member}`;
   if (cause === 'rebalance timed out') return `rebalance timeout of ${member}`;
   if (cause === 'join' || cause === 'leave') return `${cause} request from ${member}`;
   return `${cause} from ${member}`;

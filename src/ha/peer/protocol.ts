@@ -62,7 +62,16 @@ const METHODS = {
     result: { isServed: bool, response: bytes.nullable() },
   },
   /** Tells the other side that a client connection is closed or has to be closed. */
-  closeClient: { key: 3, params: { connectionId, reason: str }, result: {} },
+  closeClient: {
+    key: 3,
+    params: {
+      connectionId,
+      reason: str,
+      /** Earlier releases omit it, and give the same reason whichever side has closed. */
+      isClosedByClient: bool.tagged(0),
+    },
+    result: {},
+  },
   // The owner calls the next three methods to use the client's upstream connection.
   upstreamForward: {
     key: 4,

@@ -68,7 +68,11 @@ export class OwnerCheck {
       // The client's own request has not been sent, so it can be repeated.
       throw error instanceof PeerError ? new PeerError('unsent', error.message) : error;
     } finally {
-      channel.notify('closeClient', { connectionId, reason: 'The check is complete' });
+      channel.notify('closeClient', {
+        connectionId,
+        reason: 'The check is complete',
+        isClosedByClient: false,
+      });
     }
   }
 }

@@ -95,7 +95,8 @@ export class RelayedClients {
   #removeIfDone({ connection, sessions, requestsInFlight }: RelayedClient): void {
     if (!connection.isClosed || requestsInFlight > 0) return;
     this.#clients.delete(connection.id);
-    const params = { connectionId: connection.id, reason: 'The client has disconnected' };
+    const { id: connectionId, isClosedByClient = false } = connection;
+    const params = { connectionId, reason: 'The client has disconnected', isClosedByClient };
     for (const channel of sessions.keys()) channel.notify('closeClient', params);
   }
 }

@@ -45,9 +45,9 @@ export class RemoteClients {
           this.#connectionsOf(channel).get(params.connectionId) ?? this.#add(params, channel);
         return connection.inOrder(() => this.#serve(params, connection));
       },
-      closeClient: ({ connectionId }, channel) => {
+      closeClient: ({ connectionId, isClosedByClient }, channel) => {
         const connections = this.#connectionsOf(channel);
-        connections.get(connectionId)?.markClosed();
+        connections.get(connectionId)?.markClosed(isClosedByClient);
         connections.delete(connectionId);
         return {};
       },
@@ -74,7 +74,7 @@ export class RemoteClients {
       throw new Error('The owner has too many clients');
     const { identity = 'anonymous', log } = this.#deps;
     const connection = new RemoteConnection(client, identity, (reason) =>
-      channel.notify('closeClient', { connectionId, reason }),
+      channel.notify('closeClient', { connectionId, reason, isClosedByClient: false }),
     );
     const differs = connection.hasOtherIdentity && connectionId !== TRIAL_CONNECTION_ID;
     if (differs && !this.#differing.has(channel)) {

@@ -61,6 +61,7 @@ export class RemoteConnection implements ClientConnection {
   software: ClientConnection['software'];
   session: Session;
   isClosed = false;
+  isClosedByClient = false;
   /** The channel's limit on calls in flight bounds this queue. */
   readonly #waiting = new Fifo<() => void>();
   readonly #closeListeners: (() => void)[] = [];
@@ -114,7 +115,8 @@ export class RemoteConnection implements ClientConnection {
   }
 
   /** Records that the client has disconnected, or that the channel to its instance has closed. */
-  markClosed(): void {
+  markClosed(isClosedByClient = false): void {
+    this.isClosedByClient = isClosedByClient;
     this.isClosed = true;
     for (const listener of this.#closeListeners.splice(0)) listener();
   }

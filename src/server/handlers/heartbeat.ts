@@ -20,6 +20,7 @@ import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
+import { HeartbeatConnections } from '../heartbeat-connections.ts';
 import { logOncePerClient } from '../log-once-per-client.ts';
 import { hideTopics, lendRights, mayNameTopics } from './hidden-topics.ts';
 
@@ -66,6 +67,7 @@ export function handleHeartbeat(
   dependencies: HeartbeatDependencies,
 ): ApiHandler<'StreamsGroupHeartbeat'> {
   const { coordinator, topics, authorizer, behaviour, streamsEnabled, log } = dependencies;
+  const connections = new HeartbeatConnections(coordinator);
 
   return (request, incoming) => {
     const { apiVersion, clientId, connection } = incoming;
@@ -78,6 +80,7 @@ export function handleHeartbeat(
       clientId,
       clientHost: connection.clientHost,
       apiVersion,
+      connectionId: connections.watch(connection, request),
       mayNotCreate: hasOwnRights ? topicCreationCheck(authorizer, connection) : undefined,
     };
 

@@ -13,6 +13,7 @@ describe('describeGroupConfigs()', () => {
   const hiddenUnlessSet = [
     'streams.acceptable.recovery.lag',
     'streams.assignor.offload.enable',
+    'streams.disconnect.timeout.ms',
     'streams.num.warmup.replicas',
     'streams.task.offset.interval.ms',
   ];
@@ -32,9 +33,9 @@ describe('describeGroupConfigs()', () => {
     });
   }
 
-  it('lists all configs by name, but omits four unset ones in the kafka profile (GC-7)', () => {
+  it('lists all configs by name, but omits five unset ones in the kafka profile (GC-7)', () => {
     const all = [...groupConfigs.keys()].sort();
-    expect(all.filter((name) => name.startsWith('streams.'))).to.have.length(11);
+    expect(all.filter((name) => name.startsWith('streams.'))).to.have.length(12);
     const namesOf = (...[overrides, names, behaviour]: Parameters<typeof describeConfigs>) =>
       describeConfigs(overrides, names, behaviour).map((row) => row.name);
     expect(namesOf({}, null)).to.deep.equal(all);

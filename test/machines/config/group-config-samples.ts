@@ -3,6 +3,7 @@ import type { BrokerGroupSettings } from '../../../machines/config/group-config.
 /** A broker with Kafka's defaults. */
 export const BROKER: BrokerGroupSettings = {
   sessionTimeoutMs: 45_000,
+  disconnectTimeoutMs: 10_000,
   sessionTimeoutMsMin: 45_000,
   sessionTimeoutMsMax: 60_000,
   heartbeatIntervalMs: 5_000,

@@ -169,6 +169,7 @@ describe('resolveGroupSettings()', () => {
 
   const defaults = {
     sessionTimeoutMs: 45_000,
+    disconnectTimeoutMs: 10_000,
     heartbeatIntervalMs: 5_000,
     numStandbyReplicas: 0,
     numWarmupReplicas: 2,
@@ -188,6 +189,7 @@ describe('resolveGroupSettings()', () => {
   it('applies every override (GC-1)', () => {
     const overrides = {
       'streams.session.timeout.ms': '50000',
+      'streams.disconnect.timeout.ms': '-1',
       'streams.heartbeat.interval.ms': '6000',
       'streams.num.standby.replicas': '2',
       'streams.num.warmup.replicas': '20',
@@ -203,6 +205,7 @@ describe('resolveGroupSettings()', () => {
     expect(resolve(overrides)).to.deep.equal({
       settings: {
         sessionTimeoutMs: 50_000,
+        disconnectTimeoutMs: -1,
         heartbeatIntervalMs: 6_000,
         numStandbyReplicas: 2,
         numWarmupReplicas: 20,

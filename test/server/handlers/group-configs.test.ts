@@ -54,6 +54,7 @@ function numericConfig(
 const unnormalized: readonly string[] = [
   'streams.acceptable.recovery.lag',
   'streams.assignor.offload.enable',
+  'streams.disconnect.timeout.ms',
   'streams.num.warmup.replicas',
   'streams.task.offset.interval.ms',
 ];
@@ -62,6 +63,7 @@ const distinct = 'a comma-separated list of unique, non-empty names';
 
 /** Every streams group config under default broker settings, listed independently of the source. */
 const EXPECTED_CONFIGS: ReadonlyMap<string, Row> = new Map([
+  numericConfig('streams.disconnect.timeout.ms', 10_000, ['-1', INT_MAX]),
   numericConfig('streams.session.timeout.ms', 45_000, ['45000', '60000']),
   numericConfig('streams.heartbeat.interval.ms', 5_000, ['5000', '15000']),
   numericConfig('streams.num.standby.replicas', 0, ['0', '2']),

@@ -94,6 +94,7 @@ describe('handleHeartbeat()', () => {
             clientId: 'client-A',
             clientHost: '/127.0.0.1',
             apiVersion: 1,
+            connectionId: undefined,
             mayNotCreate: undefined,
           },
         ],

@@ -49,6 +49,7 @@ export type TestAssignor = (problem: AssignmentProblem) => AssignmentResult;
 /** Baseline test settings: no initial delay, assignment interval, standbys or warm-ups. */
 export const GROUP_SETTINGS: GroupSettings = {
   sessionTimeoutMs: 45_000,
+  disconnectTimeoutMs: 10_000,
   heartbeatIntervalMs: 5_000,
   numStandbyReplicas: 0,
   numWarmupReplicas: 0,

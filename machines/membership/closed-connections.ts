@@ -1,0 +1,289 @@
+/**
+ * Removes the members of a process that has died, without waiting for their session timeout. The
+ * operating system closes the connections of a killed process, whereas a live client reconnects and
+ * sends a heartbeat. See docs/protocol.md#closed-connections.
+ *
+ * A false removal is an outage, so every doubt leaves the members to their session timeout. In
+ * particular, processes that lose their connections together point to the network. A group therefore
+ * has at most one suspect.
+ */
+
+import { startRun } from '../assignment/assignment-run.ts';
+import type { Group, GroupEntry } from '../model/group.ts';
+import type { Member } from '../model/member.ts';
+import type { GroupSettings } from '../model/settings.ts';
+import { forEachTask, taskKey } from '../model/task-list.ts';
+import type { ConnectionLoss, Suspect } from '../model/transient-state.ts';
+import type { Client } from '../state/commands.ts';
+import type { DecisionContext, GroupDecision } from '../state/decision.ts';
+import { DecisionBuilder } from '../state/decision-builder.ts';
+import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
+import { isFrozen } from './migration-phase.ts';
+import { deleteMember } from './remove-member.ts';
+import { hasCaughtUpReplica } from './standby-lag.ts';
+import { hasTemporarilyLeft } from './static-member.ts';
+
+/** The end of a connection on which a member has sent heartbeats. */
+export type ClosedConnection = {
+  readonly memberId: string;
+  readonly connectionId: number;
+  /** False if Headgate closed the connection, or if it is unknown who did. */
+  readonly isClosedByClient: boolean;
+};
+
+/** What the shard knows about the members' ability to reach it. */
+export type Reachability = {
+  /** Returns the time since a member's session was last extended. */
+  readonly silenceMs: (memberId: string) => number;
+  /** The time since an upstream problem could last have kept a client from reconnecting. */
+  readonly msSinceOutage: number;
+};
+
+const NO_RESPONSE = { kind: 'response', value: undefined } as const;
+/** A suspect is checked this often, so that a stall of this process shows as a late check. */
+const CHECK_INTERVAL_MS = 500;
+/** A member that has been silent for more heartbeat intervals than this has missed a heartbeat. */
+const PUNCTUAL_INTERVALS = 1.5;
+/** The time that the removal and the assignor get before the heirs' next heartbeat. */
+const ASSIGNMENT_MARGIN_MS = 100;
+
+/** Records the connection of a heartbeat that did not arrive on the member's previous one. */
+export function recordConnection(
+  builder: DecisionBuilder,
+  memberId: string,
+  { connectionId: id }: Client,
+): void {
+  const connection = id === undefined ? undefined : ({ id, state: 'open' } as const);
+  builder.updateMemberTransient(memberId, { connection });
+}
+
+/** Records a closed connection, and starts the countdown if it was the last of its process. */
+export function decideConnectionClosed(
+  entry: GroupEntry | undefined,
+  { memberId, connectionId, isClosedByClient }: ClosedConnection,
+  { silenceMs }: Reachability,
+  context: DecisionContext,
+): GroupDecision<undefined> | undefined {
+  const member = entry?.group?.members.get(memberId);
+  if (entry === undefined || member === undefined || hasTemporarilyLeft(member)) return undefined;
+  const builder = new DecisionBuilder(entry, context);
+  if (builder.transientOf(memberId).connection?.id !== connectionId) return undefined;
+  const { settings, nowMs } = context;
+  // A close that follows a silence is a request timeout or an idle timeout, and no sign of death.
+  const isAbrupt = isClosedByClient && isPunctual(silenceMs(memberId), settings);
+  builder.updateMemberTransient(memberId, {
+    connection: { id: connectionId, state: isAbrupt ? 'closedByClient' : 'lost' },
+  });
+  const { processId } = member;
+  const previous = builder.transient.connectionLoss;
+  const isShared =
+    previous !== undefined &&
+    nowMs - previous.atMs < disconnectTimeoutOf(settings) &&
+    (previous.isShared || previous.processId !== processId);
+  const isEnabled = settings.disconnectTimeoutMs >= 0;
+  const suspect = isEnabled && !isShared ? findSuspect(builder, processId) : undefined;
+  watch(builder, { processId, atMs: nowMs, isShared, suspect });
+  return builder.build(NO_RESPONSE);
+}
+
+/**
+ * Checks the group's suspect, and removes its members once the deadline has passed and nothing
+ * stands in the way. The checks continue until then, or until a member returns or expires.
+ */
+export function decideSuspectCheck(
+  entry: GroupEntry | undefined,
+  reachability: Reachability,
+  context: DecisionContext,
+): GroupDecision<undefined> | undefined {
+  const loss = entry?.transient.connectionLoss;
+  if (entry?.group === undefined || loss?.suspect === undefined) return undefined;
+  const builder = new DecisionBuilder(entry, context);
+  const { nowMs, settings } = context;
+  const { suspect } = loss;
+  const memberIds = suspect.memberIds.filter((memberId) => builder.hasMember(memberId));
+  const isSuspected =
+    settings.disconnectTimeoutMs >= 0 &&
+    !isFrozen(entry.group) &&
+    memberIds.length > 0 &&
+    memberIds.every((memberId) => isClosedByClient(builder, memberId));
+  if (!isSuspected) {
+    watch(builder, { ...loss, suspect: undefined });
+    return builder.build(NO_RESPONSE);
+  }
+  // No client could reconnect while this process stalled, so that time does not count. The same
+  // correction absorbs a step of the wall clock.
+  const lateMs = nowMs - suspect.checkAtMs;
+  const deadlineMs = suspect.deadlineMs + (Math.abs(lateMs) > CHECK_INTERVAL_MS ? lateMs : 0);
+  if (nowMs < deadlineMs) {
+    watch(builder, { ...loss, suspect: { ...suspect, deadlineMs } });
+    return builder.build(NO_RESPONSE);
+  }
+  const members = memberIds.map((memberId) => builder.member(memberId));
+  const obstacle =
+    findDoubt(builder, loss.processId, { ...suspect, memberIds }, reachability) ??
+    findCost(builder, members);
+  if (obstacle === undefined) {
+    watch(builder, { ...loss, suspect: undefined });
+    removeProcess(builder, memberIds);
+  } else {
+    if (!suspect.isOverdue)
+      builder.explain(`Process ${loss.processId} has disconnected but stays, because ${obstacle}`);
+    watch(builder, { ...loss, suspect: { ...suspect, deadlineMs, isOverdue: true } });
+  }
+  return builder.build(NO_RESPONSE);
+}
+
+/**
+ * Returns the longest heartbeat interval with which a member learns at once of the tasks that it
+ * may inherit from the group's suspect. Infinite if there are none.
+ */
+export function intervalUntilRemovalMs(
+  { transient, context }: DecisionBuilder,
+  { processId }: Member,
+): number {
+  const suspect = transient.connectionLoss?.suspect;
+  if (suspect === undefined) return Number.POSITIVE_INFINITY;
+  const { handoverHeartbeatIntervalMs } = context.coordinator;
+  const remainingMs = suspect.deadlineMs - context.nowMs;
+  const isHeir =
+    handoverHeartbeatIntervalMs > 0 &&
+    suspect.heirProcessIds.has(processId) &&
+    remainingMs > -CHECK_INTERVAL_MS &&
+    // A client gives up on missing source topics after two heartbeat intervals.
+    transient.configured?.problem === undefined;
+  return isHeir
+    ? Math.max(Math.ceil(remainingMs) + ASSIGNMENT_MARGIN_MS, handoverHeartbeatIntervalMs)
+    : Number.POSITIVE_INFINITY;
+}
+
+/** Whether the client has closed the connection of the member's last heartbeat without warning. */
+export function isClosedByClient(builder: DecisionBuilder, memberId: string): boolean {
+  return builder.transientOf(memberId).connection?.state === 'closedByClient';
+}
+
+/** A live client notices a closed connection only when its next heartbeat is due. */
+export function disconnectTimeoutOf({
+  disconnectTimeoutMs,
+  heartbeatIntervalMs,
+}: GroupSettings): number {
+  return Math.max(disconnectTimeoutMs, 2 * heartbeatIntervalMs);
+}
+
+function isPunctual(silenceMs: number, { heartbeatIntervalMs }: GroupSettings): boolean {
+  return silenceMs <= PUNCTUAL_INTERVALS * heartbeatIntervalMs;
+}
+
+/** Stores the loss, and schedules the next check if it has a suspect. */
+function watch(builder: DecisionBuilder, loss: ConnectionLoss): void {
+  const { nowMs } = builder.context;
+  let { suspect } = loss;
+  if (suspect !== undefined) {
+    const remainingMs = suspect.deadlineMs - nowMs;
+    const delayMs = remainingMs > 0 ? Math.min(remainingMs, CHECK_INTERVAL_MS) : CHECK_INTERVAL_MS;
+    builder.addEffect({ type: 'armSuspectCheck', delayMs });
+    suspect = { ...suspect, checkAtMs: nowMs + delayMs };
+  }
+  builder.updateTransient({ connectionLoss: { ...loss, suspect } });
+}
+
+/** Suspects a process if all its members are dynamic and it has closed all their connections. */
+function findSuspect(builder: DecisionBuilder, processId: string): Suspect | undefined {
+  const { group, transient, context } = builder;
+  const members: Member[] = [];
+  for (const member of group.members.values()) {
+    if (member.processId !== processId) continue;
+    if (member.instanceId !== null || !isClosedByClient(builder, member.memberId)) return undefined;
+    members.push(member);
+  }
+  return {
+    memberIds: members.map(({ memberId }) => memberId),
+    heirProcessIds: findHeirs(group, members),
+    membersAtClose: transient.members,
+    deadlineMs: context.nowMs + disconnectTimeoutOf(context.settings),
+    checkAtMs: context.nowMs,
+    isOverdue: false,
+  };
+}
+
+function findHeirs({ holders }: Group, members: readonly Member[]): ReadonlySet<string> {
+  const heirs = new Set<string>();
+  forEachActiveTask(members, (subtopologyId, partition) => {
+    for (const replicas of [holders.standby, holders.warmup]) {
+      const processes = replicas.get(taskKey(subtopologyId, partition));
+      for (const processId of processes?.keys() ?? []) heirs.add(processId);
+    }
+  });
+  return heirs;
+}
+
+/** Returns why the suspect may be alive and merely unable to reconnect, if there is a reason. */
+function findDoubt(
+  builder: DecisionBuilder,
+  processId: string,
+  { memberIds, membersAtClose }: Suspect,
+  { silenceMs, msSinceOutage }: Reachability,
+): string | undefined {
+  const { settings } = builder.context;
+  if (msSinceOutage < disconnectTimeoutOf(settings)) return 'the cluster was not fully reachable';
+  // A heartbeat that is rejected or rolled back extends the session, but records no connection.
+  if (memberIds.some((memberId) => isPunctual(silenceMs(memberId), settings)))
+    return 'it is still sending heartbeats';
+  let hasWitness = false;
+  for (const member of builder.group.members.values()) {
+    const { memberId } = member;
+    const { connection } = builder.transientOf(memberId);
+    if (member.processId === processId || connection === undefined) continue;
+    if (connection.state !== 'open') return `${memberId} has lost its connection too`;
+    hasWitness ||=
+      connection.id === membersAtClose.get(memberId)?.connection?.id &&
+      isPunctual(silenceMs(memberId), settings);
+  }
+  return hasWitness ? undefined : 'no other process has stayed connected';
+}
+
+/**
+ * Returns why a false removal would be expensive, or a true one of little use. A fenced exactly-once
+ * member wipes the state of all its active tasks, so each of them needs a replica that can take over.
+ */
+function findCost(builder: DecisionBuilder, members: readonly Member[]): string | undefined {
+  const subtopologies = builder.group.topology?.subtopologies ?? [];
+  const statefulIds = new Set(
+    subtopologies
+      .filter(({ stateChangelogTopics }) => stateChangelogTopics.length > 0)
+      .map(({ subtopologyId }) => subtopologyId),
+  );
+  let isStateful = false;
+  let uncovered: string | undefined;
+  forEachActiveTask(members, (subtopologyId, partition, { processId }) => {
+    if (uncovered !== undefined || !statefulIds.has(subtopologyId)) return;
+    isStateful = true;
+    if (!hasCaughtUpReplica(builder, subtopologyId, partition, processId))
+      uncovered = `task ${taskKey(subtopologyId, partition)} has no caught-up standby`;
+  });
+  return isStateful ? uncovered : 'it has no stateful active task';
+}
+
+function forEachActiveTask(
+  members: readonly Member[],
+  visit: (subtopologyId: string, partition: number, member: Member) => void,
+): void {
+  for (const member of members) {
+    for (const { active } of [member.assigned, member.pendingRevocation])
+      forEachTask(active, (subtopologyId, partition) => visit(subtopologyId, partition, member));
+  }
+}
+
+/** Removes the members in one epoch, and runs the assignor regardless of the assignment interval. */
+function removeProcess(builder: DecisionBuilder, memberIds: readonly string[]): void {
+  const { settings, behaviour } = builder.context;
+  for (const memberId of memberIds) deleteMember(builder, memberId);
+  const cause = `its process closed its connections and did not reconnect within ${disconnectTimeoutOf(settings)} ms`;
+  bumpGroupEpoch(
+    builder,
+    memberIds.map((memberId) => `${memberId} was removed because ${cause}`),
+  );
+  const { configured, run } = builder.transient;
+  if (configured === undefined || configured.problem !== undefined || run !== undefined) return;
+  const stored = withStoredConfigs(settings, builder.group.lastAssignmentConfigs, behaviour);
+  startRun(builder, configured, stored, undefined);
+}

@@ -1,0 +1,467 @@
+import { expect } from 'chai';
+import type { JournalEntry } from '../../actors/ports.ts';
+import { taskKeys } from '../../machines/model/task-list.ts';
+import type { Topology } from '../../machines/model/topology.ts';
+import type { HeartbeatRequest } from '../../machines/state/commands.ts';
+import { HistoryRecorder } from '../../src/history/recorder.ts';
+import type { HarnessOptions } from '../support/actors/harness.ts';
+import { harnessOnFaultyLog } from '../support/actors/harness-on-faulty-log.ts';
+import { GROUP_ID, GROUP_SETTINGS } from '../support/machines/in-memory-coordinator.ts';
+import { SimulatedMember } from '../support/machines/simulated-member.ts';
+import { STATEFUL, STATELESS } from '../support/machines/topology-samples.ts';
+import { ManualClock } from '../support/manual-clock.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
+
+const TASKS = 12;
+const STEP_MS = 100;
+const SETTINGS = {
+  ...GROUP_SETTINGS,
+  numStandbyReplicas: 1,
+  numWarmupReplicas: 2,
+  assignmentIntervalMs: 1_000,
+};
+
+/** A stream thread that sends heartbeats at the interval that it is given, while it has a connection. */
+type Thread = {
+  readonly member: SimulatedMember;
+  readonly clientId: string;
+  readonly fields: Partial<HeartbeatRequest>;
+  readonly isJava: boolean;
+  connectionId: number | undefined;
+  dueMs: number;
+  heartbeats: number;
+};
+
+type Options = Partial<HarnessOptions> & {
+  readonly topology?: Topology;
+  readonly isJava?: boolean;
+  readonly isStatic?: boolean;
+};
+
+/** A clock whose timers can be late, as after a stall of the event loop. */
+class StallingClock extends ManualClock {
+  stalledMs = 0;
+  wallStepMs = 0;
+
+  override monotonicMs(): number {
+    return super.monotonicMs() + this.stalledMs;
+  }
+
+  override nowMs(): number {
+    return super.nowMs() + this.stalledMs + this.wallStepMs;
+  }
+}
+
+/** Starts a balanced group. The first letter of a member id is its process id. */
+async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Options = {}) {
+  const { topology = STATEFUL, isJava = true, isStatic = false } = options;
+  const clock = new StallingClock();
+  const entries: JournalEntry[] = [];
+  const journal = new HistoryRecorder({
+    journal: { write: (entry) => entries.push(entry) },
+    settings: { group: () => harness.settings },
+    log: new RecordingLogger(),
+  });
+  const { harness, log } = await harnessOnFaultyLog({
+    ...options,
+    clock,
+    settings: { ...SETTINGS, ...options.settings },
+    overrides: { journal, ...options.overrides },
+  });
+  harness.topics.set('in', TASKS);
+  for (const { name } of topology.subtopologies[0]?.stateChangelogTopics ?? [])
+    harness.topics.set(name, TASKS);
+  const threads = new Map<string, Thread>();
+  let lastConnectionId = 0;
+  const threadOf = (memberId: string) => threads.get(memberId) ?? expect.fail(memberId);
+
+  const group = {
+    harness,
+    clock,
+    log,
+    threadOf,
+    /** The lag that every replica reports, by partition. */
+    lagOf: (_partition: number): number => 0,
+    add(memberId: string, clientId = memberId): void {
+      threads.set(memberId, {
+        member: new SimulatedMember(memberId, memberId.charAt(0), topology),
+        clientId,
+        fields: isStatic ? { instanceId: memberId } : {},
+        isJava,
+        connectionId: ++lastConnectionId,
+        dueMs: 0,
+        heartbeats: 0,
+      });
+    },
+    async heartbeat(memberId: string): Promise<void> {
+      const thread = threadOf(memberId);
+      const { member, clientId, fields } = thread;
+      const { taskEndOffsets = null } = member.offsetReport(0);
+      const taskOffsets =
+        taskEndOffsets?.map((end) => ({
+          ...end,
+          offset: end.offset - BigInt(group.lagOf(end.partition)),
+        })) ?? null;
+      const response = await harness.heartbeat(
+        { ...member.request('told'), taskOffsets, taskEndOffsets, ...fields },
+        {
+          clientId,
+          clientHost: '/127.0.0.1',
+          apiVersion: 1,
+          connectionId: thread.isJava ? thread.connectionId : undefined,
+        },
+      );
+      member.receive(response);
+      thread.heartbeats += 1;
+      // A client acknowledges new tasks at once.
+      const intervalMs = response.activeTasks === null ? response.heartbeatIntervalMs : 0;
+      thread.dueMs = clock.monotonicMs() + intervalMs;
+    },
+    async run(durationMs: number): Promise<void> {
+      for (let ms = 0; ms < durationMs; ms += STEP_MS) {
+        await clock.advance(STEP_MS);
+        for (const [memberId, { connectionId, dueMs }] of threads) {
+          if (connectionId !== undefined && dueMs <= clock.monotonicMs())
+            await group.heartbeat(memberId);
+        }
+      }
+    },
+    /** Stops the member's heartbeats without closing its connection. Returns the connection's id. */
+    silence(memberId: string): number {
+      const thread = threadOf(memberId);
+      const { connectionId = expect.fail() } = thread;
+      thread.connectionId = undefined;
+      return connectionId;
+    },
+    async close(memberId: string, isClosedByClient = true, oldId?: number): Promise<void> {
+      const connectionId = oldId ?? group.silence(memberId);
+      harness.router.connectionClosed(GROUP_ID, { memberId, connectionId, isClosedByClient });
+      await clock.settle();
+    },
+    async reconnect(memberId: string): Promise<void> {
+      threadOf(memberId).connectionId = ++lastConnectionId;
+      await group.heartbeat(memberId);
+    },
+    /** Returns the removals of each journal entry that has any. */
+    removals: () =>
+      entries
+        .map(({ events = [] }) => events.filter((event) => event.type === 'memberRemoved'))
+        .filter((events) => events.length > 0)
+        .map((events) => events.map((e) => `${e.member.memberId} ${e.reason}`).sort()),
+    events: () => entries.flatMap(({ events = [] }) => events),
+    refusals: () =>
+      entries.flatMap(({ because }) => because).filter((line) => line.includes('but stays')),
+    activeTasks: (...ids: string[]) =>
+      ids.flatMap((id) => taskKeys(threadOf(id).member.assigned.active, TASKS)),
+    /** Runs until shortly before the session of a member that has just stopped can expire. */
+    async expectNoRemoval(...refusals: string[]): Promise<void> {
+      await group.run(22_000);
+      expect(group.removals()).to.deep.equal([]);
+      expect(group.refusals()).to.deep.equal(
+        refusals.map((reason) => `Process a has disconnected but stays, because ${reason}`),
+      );
+    },
+  };
+  for (const memberId of memberIds) group.add(memberId);
+  for (let round = 0; round < 30; round++) {
+    await clock.advance(1_000);
+    for (const memberId of memberIds) await group.heartbeat(memberId);
+  }
+  expect(harness.router.view(GROUP_ID)?.group.offTarget.size).to.equal(0);
+  expect(group.activeTasks(...memberIds)).to.have.length(TASKS);
+  await group.run(1_500);
+  return group;
+}
+
+describe('a process that closes its connections', () => {
+  it('is removed after 10 s in one decision, and its tasks run on standbys a second later', async () => {
+    const survivors = ['b1', 'b2', 'c1', 'c2'];
+    const group = await startGroup(['a1', 'a2', ...survivors]);
+    const heartbeatsBefore = group.threadOf('b1').heartbeats;
+    const appendsBefore = group.log.appendCount;
+    await group.close('a1');
+    await group.close('a2');
+    await group.run(9_900);
+    expect(group.removals()).to.deep.equal([]);
+    expect(group.threadOf('b1').heartbeats - heartbeatsBefore).to.equal(2);
+    expect(group.log.appendCount).to.equal(appendsBefore);
+    await group.run(1_100);
+    expect(group.removals()).to.deep.equal([['a1 disconnected', 'a2 disconnected']]);
+    expect(group.activeTasks(...survivors)).to.have.length(TASKS);
+    const causes = group
+      .events()
+      .filter((event) => event.type === 'tasksMoved')
+      .filter(({ from, cause }) => cause?.includes('reconnect') && cause.startsWith(from.name))
+      .flatMap(({ tasks }) => tasks);
+    expect(causes).to.have.members(group.activeTasks('a1', 'a2'));
+  });
+
+  it('does not wait for the assignment interval if a process joins just before the deadline', async () => {
+    const group = await startGroup(['a1', 'b1']);
+    await group.close('a1');
+    await group.run(9_700);
+    group.add('c1');
+    await group.run(200);
+    const { runs } = group.harness.assignor;
+    await group.run(100);
+    expect(group.harness.assignor.runs).to.equal(runs + 1);
+    await group.run(1_000);
+    expect(group.activeTasks('b1', 'c1')).to.have.length(TASKS);
+  });
+
+  it('has at least two heartbeat intervals', async () => {
+    const group = await startGroup(undefined, { settings: { disconnectTimeoutMs: 0 } });
+    await group.close('a1');
+    await group.run(9_900);
+    expect(group.removals()).to.deep.equal([]);
+    await group.run(100);
+    expect(group.removals()).to.deep.equal([['a1 disconnected']]);
+  });
+
+  it('is removed although it has restarted under another client id', async () => {
+    const group = await startGroup();
+    await group.close('a1');
+    group.add('a2');
+    await group.run(10_000);
+    expect(group.removals()).to.deep.equal([['a1 disconnected']]);
+  });
+
+  it('is removed as soon as its last standby has caught up', async () => {
+    const group = await startGroup();
+    const [task = ''] = group.activeTasks('a1');
+    group.lagOf = (partition) => (task === `0_${partition}` ? 15_000 : 0);
+    await group.close('a1');
+    await group.expectNoRemoval(`task ${task} has no caught-up standby`);
+    group.lagOf = () => 0;
+    await group.run(5_500);
+    expect(group.removals()).to.deep.equal([['a1 disconnected']]);
+  });
+
+  it('is removed after a failure of another process that has been dealt with', async () => {
+    const group = await startGroup(['a1', 'b1', 'c1', 'd1']);
+    await group.close('b1');
+    await group.run(20_000);
+    await group.close('a1');
+    await group.run(10_000);
+    expect(group.removals()).to.deep.equal([['b1 disconnected'], ['a1 disconnected']]);
+  });
+
+  describe('keeps its session', () => {
+    it('if it reconnects', async () => {
+      const group = await startGroup();
+      await group.close('a1');
+      await group.run(9_000);
+      await group.reconnect('a1');
+      await group.expectNoRemoval();
+    });
+
+    it('if it has reconnected and its heartbeats are only extending the session', async () => {
+      const group = await startGroup();
+      await group.close('a1');
+      await group.run(9_000);
+      group.harness.router.extendSession(GROUP_ID, 'a1');
+      await group.run(5_000);
+      await group.reconnect('a1');
+      await group.expectNoRemoval('it is still sending heartbeats');
+    });
+
+    it('if the connection was not that of its last heartbeat', async () => {
+      const group = await startGroup();
+      const oldId = group.silence('a1');
+      await group.reconnect('a1');
+      group.silence('a1');
+      await group.close('a1', true, oldId);
+      await group.expectNoRemoval();
+    });
+
+    it('if Headgate closed the connection, or lost the instance that held it', async () => {
+      const group = await startGroup();
+      await group.close('a1', false);
+      await group.expectNoRemoval();
+    });
+
+    it('if the close follows a silence, as a request timeout or an idle timeout does', async () => {
+      const group = await startGroup();
+      const connectionId = group.silence('a1');
+      await group.run(7_000);
+      await group.close('a1', true, connectionId);
+      await group.expectNoRemoval();
+    });
+
+    it('if another of its threads has an open connection', async () => {
+      const group = await startGroup(['a1', 'a2', 'b1', 'c1']);
+      group.silence('a2');
+      await group.close('a1');
+      await group.expectNoRemoval();
+    });
+
+    for (const order of [
+      ['a1', 'b1'],
+      ['b1', 'a1'],
+    ] as const) {
+      it(`if another process lost its connection and returned sooner (${order})`, async () => {
+        const group = await startGroup();
+        await group.close(order[0]);
+        await group.run(1_000);
+        await group.close(order[1]);
+        await group.reconnect('b1');
+        await group.expectNoRemoval();
+      });
+    }
+
+    it('if its threads lose their connections one by one, after another process', async () => {
+      const group = await startGroup(['a1', 'a2', 'b1', 'c1']);
+      await group.close('b1', false);
+      await group.reconnect('b1');
+      await group.close('a1');
+      await group.close('a2');
+      await group.expectNoRemoval();
+    });
+
+    it('if another process is still without a connection', async () => {
+      const group = await startGroup();
+      await group.close('b1', false);
+      await group.run(11_000);
+      await group.close('a1');
+      await group.expectNoRemoval('b1 has lost its connection too');
+    });
+
+    it('if the other processes have fallen silent', async () => {
+      const group = await startGroup(['a1', 'b1']);
+      await group.close('a1');
+      group.silence('b1');
+      await group.expectNoRemoval('no other process has stayed connected');
+    });
+
+    it('if the other processes are heard only on newer connections', async () => {
+      const group = await startGroup(['a1', 'b1']);
+      await group.close('a1');
+      await group.reconnect('b1');
+      await group.expectNoRemoval('no other process has stayed connected');
+    });
+
+    it('for as long as the coordinator has stalled', async () => {
+      const group = await startGroup();
+      await group.close('a1');
+      await group.run(3_000);
+      group.clock.stalledMs = 7_000;
+      await group.run(6_000);
+      expect(group.removals()).to.deep.equal([]);
+      await group.run(1_500);
+      expect(group.removals()).to.deep.equal([['a1 disconnected']]);
+    });
+
+    for (const wallStepMs of [-3_600_000, 3_600_000]) {
+      it(`for the same time if the wall clock steps by ${wallStepMs} ms`, async () => {
+        const group = await startGroup();
+        await group.close('a1');
+        await group.run(3_000);
+        group.clock.wallStepMs = wallStepMs;
+        await group.run(6_900);
+        expect(group.removals()).to.deep.equal([]);
+        await group.run(100);
+        expect(group.removals()).to.deep.equal([['a1 disconnected']]);
+      });
+    }
+
+    it('until the cluster has been reachable for the timeout', async () => {
+      let msSinceOutage = 9_999;
+      const overrides = { msSinceOutage: () => msSinceOutage };
+      const group = await startGroup(undefined, { overrides });
+      await group.close('a1');
+      await group.expectNoRemoval('the cluster was not fully reachable');
+      msSinceOutage = 10_000;
+      await group.run(500);
+      expect(group.removals()).to.deep.equal([['a1 disconnected']]);
+    });
+
+    it('if its shard is loaded again', async () => {
+      const group = await startGroup();
+      await group.close('a1');
+      for (const shard of group.harness.shards.all) shard.unload();
+      await group.harness.shards.load();
+      await group.expectNoRemoval();
+    });
+
+    it('if a write of the group fails, which may have discarded a sign of life', async () => {
+      const group = await startGroup();
+      await group.close('a1');
+      group.log.failAppend(group.log.appendCount + 1);
+      group.add('d1');
+      await group.expectNoRemoval();
+    });
+
+    it('if the rule is switched off during the countdown', async () => {
+      const group = await startGroup();
+      await group.close('a1');
+      group.harness.settings = { ...SETTINGS, disconnectTimeoutMs: -1 };
+      await group.expectNoRemoval();
+    });
+
+    const cases: readonly [string, Options, ...refusals: string[]][] = [
+      ['the rule is off', { settings: { disconnectTimeoutMs: -1 } }],
+      ['its members are static', { isStatic: true }],
+      ['it is not a Java client', { isJava: false }],
+      ['its tasks are stateless', { topology: STATELESS }, 'it has no stateful active task'],
+    ];
+    for (const [condition, options, ...refusals] of cases) {
+      it(`if ${condition}`, async () => {
+        const group = await startGroup(undefined, options);
+        await group.close('a1');
+        await group.expectNoRemoval(...refusals);
+      });
+    }
+  });
+});
+
+describe('a join with the process id and client id of another member', () => {
+  const withoutStandbys = { settings: { numStandbyReplicas: 0 } };
+
+  it('removes that member at once if it has closed its connection', async () => {
+    const group = await startGroup(['a1', 'a2', 'b1'], withoutStandbys);
+    await group.close('a1');
+    await group.close('a2');
+    group.add('a3', 'a1');
+    await group.heartbeat('a3');
+    expect(group.removals()).to.deep.equal([['a1 restarted']]);
+    group.add('a4', 'a2');
+    await group.run(7_000);
+    expect(group.removals()).to.deep.equal([['a1 restarted'], ['a2 restarted']]);
+    expect(group.activeTasks('a3', 'a4', 'b1')).to.have.length(TASKS);
+  });
+
+  it('otherwise removes it two heartbeat intervals after its last heartbeat', async () => {
+    const group = await startGroup(undefined, withoutStandbys);
+    await group.heartbeat('a1');
+    group.silence('a1');
+    await group.run(4_000);
+    group.add('a2', 'a1');
+    await group.run(5_900);
+    expect(group.removals()).to.deep.equal([]);
+    await group.run(100);
+    expect(group.removals()).to.deep.equal([['a1 restarted']]);
+  });
+
+  it('spares a live process with a copy of the state directory', async () => {
+    const group = await startGroup(undefined, withoutStandbys);
+    group.add('a2', 'a1');
+    await group.expectNoRemoval();
+  });
+
+  const cases: readonly [string, Options, memberId: string, clientId: string][] = [
+    ['of another thread', {}, 'a2', 'a2'],
+    ['of another process', {}, 'd1', 'a1'],
+    ['that is static', { isStatic: true }, 'a2', 'a1'],
+    ['that is not a Java client', { isJava: false }, 'a2', 'a1'],
+    ['in the kafka profile', { profile: 'kafka' }, 'a2', 'a1'],
+  ];
+  for (const [kind, options, memberId, clientId] of cases) {
+    it(`spares a member ${kind}`, async () => {
+      const settings = { numStandbyReplicas: 0, disconnectTimeoutMs: -1 };
+      const group = await startGroup(undefined, { ...options, settings });
+      await group.close('a1');
+      group.add(memberId, clientId);
+      await group.expectNoRemoval();
+    });
+  }
+});
