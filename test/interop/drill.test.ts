@@ -1,6 +1,8 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
+import { isLagAcceptable, lagBetween } from '../../machines/model/lag.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { readClientSecurity } from '../../src/config/client-properties.ts';
 import type { ApiName, RequestInput } from '../../src/wire/apis.ts';
@@ -24,11 +26,14 @@ import { rejectionOf } from '../support/rejection-of.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 const STEPS = [
+  'balancer-loss',
+  'balancer-outage',
   'high-node-id',
   'compression',
   'certificates',
   'passwords',
   'acls',
+  'instance-crash',
   'add-broker',
   'replace-broker',
   'remove-broker',
@@ -37,13 +42,18 @@ const STEPS = [
   'cleanup-policy',
   'stale-password',
 ] as const;
-const SHORT_STEPS = STEPS.slice(0, 5);
+const SHORT_STEPS = STEPS.slice(0, 7);
 const SELECTED: readonly string[] =
   process.env['TEST_DRILL']?.split(',') ??
   (process.env['TEST_EXTENDED'] === '1' ? STEPS : SHORT_STEPS);
 
 const GROUP_ID = 'counts';
 const THREADS = 2;
+const PROCESSES = 2;
+/** The subtopology that counts. */
+const STATEFUL_ID = '1';
+const STATEFUL_TASKS = 3;
+const DISCONNECT_TIMEOUT_MS = 10_000;
 const HOSTS = INSTANCE_HOSTS.slice(0, 2);
 const STORE_TOPICS = ['headgate-state', 'headgate-journal'];
 const GROUP_RESOURCE = { resourceType: 32, resourceName: GROUP_ID };
@@ -63,6 +73,7 @@ describe('an exactly-once application during ordinary cluster events', function 
   let memberIds: readonly string[];
   let sessionTimeoutMs = 45_000;
   let hasBroker4 = false;
+  let killSecondProcess: () => void;
 
   before(async function () {
     expect(STEPS, 'TEST_DRILL').to.include.members(SELECTED);
@@ -83,12 +94,19 @@ describe('an exactly-once application during ordinary cluster events', function 
       bootstrap: cluster.secureBootstrap,
       clientConfig: cluster.clientConfig('alice'),
     });
-    const flags = [...cluster.gatewayFlags, '--set', `ha.peer.secret=${'secret'.repeat(6)}`];
+    const flags = [
+      ...cluster.gatewayFlags,
+      ...['--set', `ha.peer.secret=${'secret'.repeat(6)}`],
+      ...['--set', 'group.streams.num.standby.replicas=1'],
+    ];
     instances = await rig.startInstances({ flags, hasBalancer: true }, HOSTS);
     workload = await rig.startWorkload(GROUP_ID, instances.bootstrap, {
       ...LONG_TRANSACTIONS,
       'num.stream.threads': THREADS,
     });
+    // Each process connects through a load balancer of its own.
+    instances.startBalancer();
+    killSecondProcess = workload.addProcess('second');
     memberIds = await stableMembers();
     watch = new InstanceWatch(instances);
   });
@@ -128,11 +146,40 @@ describe('an exactly-once application during ordinary cluster events', function 
     const poll = async () => {
       await instances.settled();
       const group = await describeGroup('alice');
-      if (group?.groupState !== 'Stable' || group.members.length !== THREADS) return undefined;
+      if (group?.groupState !== 'Stable' || group.members.length !== PROCESSES * THREADS)
+        return undefined;
       return group.members.map(({ memberId }) => memberId).sort();
     };
     return waitFor('a stable group', poll, TIMEOUT_MS);
   }
+
+  /**
+   * Waits until each process has a stateful task and every such task a caught-up standby. A process
+   * that is taken for dead is then removed early.
+   */
+  const standbysCatchUp = () =>
+    eventually('caught-up standbys', async () => {
+      const members = (await describeGroup('alice'))?.members ?? [];
+      const statefulIn = (
+        tasks: readonly { subtopologyId: string; partitions: readonly number[] }[],
+      ) => tasks.find(({ subtopologyId }) => subtopologyId === STATEFUL_ID)?.partitions ?? [];
+      const owners = members.filter(({ assignment }) => statefulIn(assignment.activeTasks).length);
+      const caughtUp = members.flatMap(({ assignment, taskOffsets, taskEndOffsets }) =>
+        statefulIn(assignment.standbyTasks).filter((partition) => {
+          const [offset, end] = [taskOffsets, taskEndOffsets].map(
+            (offsets) =>
+              offsets.find(
+                (task) => task.subtopologyId === STATEFUL_ID && task.partition === partition,
+              )?.offset,
+          );
+          return isLagAcceptable(lagBetween(offset, end), 10_000n);
+        }),
+      );
+      return (
+        new Set(owners.map(({ processId }) => processId)).size === PROCESSES &&
+        new Set(caughtUp).size === STATEFUL_TASKS
+      );
+    });
 
   const advertises = (...nodeIds: number[]) =>
     eventually(`Metadata with brokers ${nodeIds}`, async () => {
@@ -192,6 +239,7 @@ describe('an exactly-once application during ordinary cluster events', function 
   function step(name: (typeof STEPS)[number], title: string, run: () => Promise<void>): void {
     if (!SELECTED.includes(name)) return;
     it(`${name}: ${title}`, async () => {
+      await standbysCatchUp();
       const startMs = performance.now();
       await run();
       await writeState();
@@ -204,6 +252,21 @@ describe('an exactly-once application during ordinary cluster events', function 
       expect(await stableMembers()).to.deep.equal(memberIds);
     });
   }
+
+  step(
+    'balancer-loss',
+    'one of two load balancers dies with the connections of one process',
+    async () => {
+      await instances.balancers[0]?.stop();
+      await sleep(DISCONNECT_TIMEOUT_MS + 1_000);
+    },
+  );
+
+  step('balancer-outage', 'no load balancer runs for 20 s', async () => {
+    await instances.stopBalancers();
+    await sleep(20_000);
+    instances.startBalancer();
+  });
 
   step('high-node-id', 'a broker whose id maps to the admin port comes and goes', async () => {
     await cluster.add(1_000);
@@ -282,6 +345,23 @@ describe('an exactly-once application during ordinary cluster events', function 
     await workload.catchUp();
     await acl('--add', headgate);
   });
+
+  step(
+    'instance-crash',
+    "the group's coordinator is killed, and then the other instance",
+    async () => {
+      const { owner } = await instances.locate(GROUP_ID);
+      for (const host of [owner, ...HOSTS.filter((other) => other !== owner)]) {
+        await standbysCatchUp();
+        await instances.stop(host, 'SIGKILL');
+        await workload.catchUp();
+        await sleep(DISCONNECT_TIMEOUT_MS + 1_000);
+        expect(await watch.read(REMOVALS)).to.deep.equal([0]);
+        await instances.start(host);
+        await instances.settled();
+      }
+    },
+  );
 
   step('add-broker', 'a new broker takes over every partition and coordinator', async () => {
     await leadFromBroker4();
@@ -375,5 +455,19 @@ describe('an exactly-once application during ordinary cluster events', function 
   it('has counted every record exactly once', async () => {
     const { actual, expected } = await workload.finish();
     expect(actual).to.deep.equal(expected);
+  });
+
+  it('does remove a killed process long before its session timeout', async () => {
+    await standbysCatchUp();
+    const startMs = performance.now();
+    killSecondProcess();
+    await eventually('its tasks to move', async () => {
+      const group = await describeGroup('alice');
+      return group?.groupState === 'Stable' && group.members.length === THREADS;
+    });
+    const elapsedMs = Math.round(performance.now() - startMs);
+    console.log(`      the group was stable again ${elapsedMs} ms after the kill`);
+    expect(elapsedMs).to.be.within(DISCONNECT_TIMEOUT_MS, 3 * DISCONNECT_TIMEOUT_MS);
+    expect(await watch.read(`${REMOVALS}{reason="disconnected"}`)).to.have.members([0, THREADS]);
   });
 });

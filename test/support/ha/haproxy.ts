@@ -7,7 +7,12 @@ import { projectRoot } from '../oracle.ts';
 const CONFIG_FILE = join(projectRoot, 'docs/examples/deployment/haproxy.cfg');
 const PATH = [process.env['PATH'], '/usr/sbin'].join(delimiter);
 
-export type Haproxy = { readonly log: readonly string[]; stop(): Promise<void> };
+export type Haproxy = {
+  readonly log: readonly string[];
+  /** Closes the listeners, and keeps serving the open connections. */
+  stopListening(): void;
+  stop(): Promise<void>;
+};
 
 /** Returns why HAProxy cannot run on this machine, or undefined if it can. */
 export function haproxySkipReason(): string | undefined {
@@ -41,6 +46,7 @@ export function startHaproxy(addresses: {
   const closed = once(child, 'close');
   return {
     log,
+    stopListening: () => void child.kill('SIGUSR1'),
     async stop() {
       child.kill('SIGKILL');
       await closed;

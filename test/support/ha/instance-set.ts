@@ -33,18 +33,12 @@ export class InstanceSet {
   readonly #directory = mkdtempSync(join(tmpdir(), 'headgate-instances-'));
   readonly #started: { readonly host: string; readonly child: HeadgateProcess }[] = [];
   readonly #responsive = new Set<string>();
-  readonly #balancer: Haproxy | undefined;
+  readonly #balancers: Haproxy[] = [];
 
   private constructor(options: InstanceSetOptions, port: number) {
     this.#options = options;
     this.#port = port;
-    if (!options.hasBalancer) return;
-    this.#balancer = startHaproxy({
-      host: BALANCER_HOST,
-      ports: [port, port + PORT_OFFSETS.lastBroker],
-      metricsPort: port + PORT_OFFSETS.metrics,
-      instanceHosts: INSTANCE_HOSTS,
-    });
+    if (options.hasBalancer) this.startBalancer();
   }
 
   /** Starts the load balancer, if there is one, but no instances. */
@@ -54,7 +48,7 @@ export class InstanceSet {
   }
 
   get bootstrapAddresses(): readonly BrokerAddress[] {
-    const hosts = this.#balancer ? [BALANCER_HOST] : [...this.#responsive];
+    const hosts = this.#options.hasBalancer ? [BALANCER_HOST] : [...this.#responsive];
     return hosts.map((host) => ({ host, port: this.#port }));
   }
 
@@ -78,7 +72,30 @@ export class InstanceSet {
     const lines = this.#started.flatMap(({ host, child }) =>
       child.err.map((line) => `${host} ${line}`),
     );
-    return [...lines, ...(this.#balancer?.log ?? [])];
+    return [...lines, ...this.#balancers.flatMap(({ log }) => log)];
+  }
+
+  /** The load balancers that have run, oldest first. */
+  get balancers(): readonly Haproxy[] {
+    return this.#balancers;
+  }
+
+  /** Starts another load balancer on the same address. It receives all new connections. */
+  startBalancer(): void {
+    const port = this.#port;
+    this.#balancers.at(-1)?.stopListening();
+    this.#balancers.push(
+      startHaproxy({
+        host: BALANCER_HOST,
+        ports: [port, port + PORT_OFFSETS.lastBroker],
+        metricsPort: port + PORT_OFFSETS.metrics,
+        instanceHosts: INSTANCE_HOSTS,
+      }),
+    );
+  }
+
+  async stopBalancers(): Promise<void> {
+    await Promise.all(this.#balancers.map((balancer) => balancer.stop()));
   }
 
   /** Starts instances with new, empty data directories, and waits until they are ready. */
@@ -166,7 +183,7 @@ export class InstanceSet {
 
   async destroy(): Promise<void> {
     await Promise.all(this.#started.map(({ child }) => child.kill('SIGKILL')));
-    await this.#balancer?.stop();
+    await this.stopBalancers();
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
@@ -176,7 +193,7 @@ export class InstanceSet {
       'data.dir': mkdtempSync(join(this.#directory, 'data-')),
       host,
       port: this.#port,
-      'advertised.host': this.#balancer ? BALANCER_HOST : host,
+      'advertised.host': this.#options.hasBalancer ? BALANCER_HOST : host,
       'ha.peer.port': this.#port + PORT_OFFSETS.peer,
       'metrics.host': host,
       'metrics.port': this.#port + PORT_OFFSETS.metrics,

@@ -24,6 +24,7 @@ export class CountingWorkload {
   readonly #log: string[] = [];
   readonly #producing: NodeJS.Timeout;
   readonly #outputTimesMs: number[] = [];
+  readonly #settings: { readonly stateDir: string };
   #rounds = 0;
   #hasProcessExited = false;
 
@@ -60,6 +61,7 @@ export class CountingWorkload {
       shape: 'count',
       guarantee: 'exactly_once_v2',
     };
+    this.#settings = settings;
     this.#spawn(['app', JSON.stringify(settings)]);
     this.#spawn(
       [
@@ -88,6 +90,13 @@ export class CountingWorkload {
       producer.stdin.write(KEYS.map((key) => `${key}\tv\n`).join(''));
       this.#rounds += 1;
     }, ROUND_INTERVAL_MS);
+  }
+
+  /** Starts another process of the application. Returns a function that kills it. */
+  addProcess(name: string): () => void {
+    const settings = { ...this.#settings, stateDir: `${this.#settings.stateDir}-${name}` };
+    const { pid } = this.#spawn(['app', JSON.stringify(settings)]);
+    return () => void (pid !== undefined && process.kill(-pid, 'SIGKILL'));
   }
 
   /** Waits until a round that is produced after this call appears in the output. */
