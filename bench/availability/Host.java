@@ -1,0 +1,260 @@
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.io.*;
+import java.net.Socket;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.*;
+import java.util.concurrent.*;
+import java.util.stream.IntStream;
+import org.apache.kafka.clients.admin.*;
+import org.apache.kafka.clients.consumer.Consumer;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.compress.Compression;
+import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.message.ProduceRequestData;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.record.internal.MemoryRecords;
+import org.apache.kafka.common.record.internal.SimpleRecord;
+import org.apache.kafka.common.requests.*;
+import org.apache.kafka.common.serialization.*;
+import org.apache.kafka.common.utils.Utils;
+import org.apache.kafka.streams.CloseOptions;
+import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.Topology;
+import org.apache.kafka.streams.processor.StandbyUpdateListener;
+import org.apache.kafka.streams.processor.StateRestoreListener;
+import org.apache.kafka.streams.processor.TaskId;
+import org.apache.kafka.streams.processor.api.ContextualProcessor;
+import org.apache.kafka.streams.processor.api.ProcessorSupplier;
+import org.apache.kafka.streams.processor.api.Record;
+import org.apache.kafka.streams.processor.internals.DefaultKafkaClientSupplier;
+import org.apache.kafka.streams.state.KeyValueStore;
+import org.apache.kafka.streams.state.Stores;
+
+/** Runs Kafka Streams instances, their input and an output observer for host.ts. Commands and events are JSON lines. */
+public class Host {
+    static final ObjectMapper JSON = new ObjectMapper();
+    /** About the 16 KiB that a producer puts into a batch by default. */
+    static final int SEED_BATCH_RECORDS = 1000;
+    static final Map<String, KafkaStreams> instances = new ConcurrentHashMap<>();
+    /** For each group that has finished its setup, the records per second that one restoring thread may apply. */
+    static final Map<String, Integer> restoreRates = new ConcurrentHashMap<>();
+    static final Map<String, Future<?>> trickles = new ConcurrentHashMap<>();
+    static final ScheduledExecutorService scheduler = Executors.newSingleThreadScheduledExecutor();
+    static String broker;
+    static int seededRecords;
+    static Admin admin;
+    static KafkaProducer<String, String> producer;
+    static List<MemoryRecords> seedBatches;
+
+    public static void main(String[] args) throws Exception {
+        broker = args[0];
+        seededRecords = Integer.parseInt(args[1]);
+        var input = new BufferedReader(new InputStreamReader(System.in));
+        for (String line; (line = input.readLine()) != null; ) {
+            JsonNode command = JSON.readTree(line);
+            new Thread(() -> {
+                ObjectNode reply = event("reply").put("id", command.get("id").asInt());
+                try {
+                    execute(command);
+                } catch (Throwable e) {
+                    e.printStackTrace();
+                    reply.put("error", e.toString());
+                }
+                System.out.println(reply);
+            }).start();
+        }
+        Runtime.getRuntime().halt(0);
+    }
+
+    static void execute(JsonNode command) throws Exception {
+        String name = command.path("name").asText();
+        int partitions = command.path("partitions").asInt();
+        Map<String, String> config = new HashMap<>();
+        command.path("config").properties().forEach(entry -> config.put(entry.getKey(), entry.getValue().asText()));
+        switch (command.get("op").asText()) {
+            case "topic" -> admin().createTopics(List.of(new NewTopic(name, partitions, (short) 1).configs(config))).all().get();
+            case "seed" -> seed(name, partitions);
+            case "groupConfig" -> configureGroup(command.get("bootstrap").asText(), name, config);
+            case "trickle" -> trickles.put(name, trickle(command.get("perTick"), command.get("tickMs").asInt()));
+            case "stopTrickle" -> trickles.remove(name).cancel(false);
+            case "observe" -> new Thread(() -> observe(partitions)).start();
+            case "throttle" -> restoreRates.put(name, command.get("rate").asInt());
+            case "create" -> create(name, topology(name, command), config);
+            case "start" -> instances.get(name).start();
+            case "close" -> instances.remove(name).close();
+            case "leave" -> instances.remove(name).close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP));
+            default -> throw new IllegalArgumentException("Unknown command " + command);
+        }
+    }
+
+    static ObjectNode event(String type) {
+        return JSON.createObjectNode().put("type", type).put("at", System.currentTimeMillis());
+    }
+
+    static synchronized Admin admin() {
+        if (admin == null) admin = Admin.create(Map.<String, Object>of("bootstrap.servers", broker));
+        return admin;
+    }
+
+    static void configureGroup(String bootstrap, String group, Map<String, String> config) throws Exception {
+        Collection<AlterConfigOp> changes = new ArrayList<>();
+        config.forEach((key, value) -> changes.add(new AlterConfigOp(new ConfigEntry(key, value), AlterConfigOp.OpType.SET)));
+        try (Admin coordinator = Admin.create(Map.<String, Object>of("bootstrap.servers", bootstrap))) {
+            coordinator.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.GROUP, group), changes)).all().get();
+        }
+    }
+
+    static synchronized List<MemoryRecords> seedBatches() {
+        if (seedBatches != null) return seedBatches;
+        seedBatches = new ArrayList<>();
+        long now = System.currentTimeMillis();
+        for (int first = 0; first < seededRecords; first += SEED_BATCH_RECORDS)
+            seedBatches.add(MemoryRecords.withRecords(Compression.NONE, IntStream.range(first, Math.min(first + SEED_BATCH_RECORDS, seededRecords))
+                .mapToObj(i -> ByteBuffer.allocate(4).putInt(i).array()).map(key -> new SimpleRecord(now, key, key)).toArray(SimpleRecord[]::new)));
+        return seedBatches;
+    }
+
+    /** Writes state straight into a changelog. A producer would encode the same batches again for every partition. */
+    static void seed(String topic, int partitions) throws Exception {
+        Map<TopicPartition, OffsetSpec> ends = new HashMap<>();
+        for (int p = 0; p < partitions; p++) ends.put(new TopicPartition(topic, p), OffsetSpec.latest());
+        // The admin client waits for the partitions' leaders, but not for the broker to learn of the topic.
+        while (!admin().listTopics().names().get().contains(topic)) Utils.sleep(20);
+        admin().listOffsets(ends).all().get();
+        var header = new RequestHeader(ApiKeys.PRODUCE, (short) 12, "seed", 0);
+        try (var socket = new Socket(Utils.getHost(broker), Utils.getPort(broker))) {
+            socket.setTcpNoDelay(true);
+            var out = new DataOutputStream(socket.getOutputStream());
+            var in = new DataInputStream(socket.getInputStream());
+            for (MemoryRecords batch : seedBatches()) {
+                var topicData = new ProduceRequestData.TopicProduceData().setName(topic);
+                for (int p = 0; p < partitions; p++)
+                    topicData.partitionData().add(new ProduceRequestData.PartitionProduceData().setIndex(p).setRecords(batch));
+                var data = new ProduceRequestData().setAcks((short) 1).setTimeoutMs(30_000);
+                data.topicData().add(topicData);
+                byte[] request = Utils.toArray(new ProduceRequest(data, header.apiVersion()).serializeWithHeader(header));
+                out.writeInt(request.length);
+                out.write(request);
+                var errors = AbstractResponse.parseResponse(ByteBuffer.wrap(in.readNBytes(in.readInt())), header).errorCounts();
+                if (!errors.keySet().equals(Set.of(Errors.NONE))) throw new IOException("Cannot seed " + topic + ": " + errors);
+            }
+        }
+    }
+
+    /** @param perTick For each topic, the number of records for each of its partitions. */
+    static synchronized Future<?> trickle(JsonNode perTick, int tickMs) {
+        Map<String, Object> config = Map.of("bootstrap.servers", broker, "max.in.flight.requests.per.connection", 1, "linger.ms", 20);
+        if (producer == null) producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
+        return scheduler.scheduleAtFixedRate(() -> perTick.properties().forEach(topic -> {
+            for (int p = 0; p < topic.getValue().size(); p++)
+                for (int i = 0; i < topic.getValue().get(p).asInt(); i++) producer.send(new ProducerRecord<>(topic.getKey(), p, "count", "count"));
+        }), 0, tickMs, TimeUnit.MILLISECONDS);
+    }
+
+    /** Each group has its own output partition, so that its open transactions do not delay the output of other groups. */
+    static void observe(int partitions) {
+        var consumer = new KafkaConsumer<>(Map.<String, Object>of("bootstrap.servers", broker, "auto.offset.reset", "earliest",
+            "isolation.level", "read_committed", "fetch.min.bytes", 1_000_000, "fetch.max.wait.ms", 250), new StringDeserializer(), new StringDeserializer());
+        consumer.assign(IntStream.range(0, partitions).mapToObj(p -> new TopicPartition("output", p)).toList());
+        while (true) {
+            var lines = new StringBuilder();
+            for (var record : consumer.poll(Duration.ofSeconds(1)))
+                lines.append("{\"type\":\"output\",\"at\":").append(record.timestamp()).append(',').append(record.value()).append("}\n");
+            System.out.print(lines);
+        }
+    }
+
+    /** Builds one subtopology for each input topic. The store of subtopology N is named N. */
+    @SuppressWarnings("removal")
+    static Topology topology(String name, JsonNode command) {
+        var topology = new Topology();
+        var output = Optional.of(Set.of(command.get("outputPartition").asInt()));
+        for (int i = 0; i < command.get("inputs").size(); i++) {
+            String store = String.valueOf(i);
+            ProcessorSupplier<String, String, String, String> counter = () -> new Counter(name, store);
+            var supplier = command.get("inMemory").asBoolean() ? Stores.inMemoryKeyValueStore(store) : Stores.persistentKeyValueStore(store);
+            topology.addSource("source" + i, new StringDeserializer(), new StringDeserializer(), command.get("inputs").get(i).asText())
+                .addProcessor("count" + i, counter, "source" + i)
+                .addStateStore(Stores.keyValueStoreBuilder(supplier, Serdes.String(), Serdes.Long()), "count" + i)
+                .addSink("sink" + i, "output", new StringSerializer(), new StringSerializer(), (topic, key, value, count) -> output, "count" + i);
+        }
+        return topology;
+    }
+
+    static void create(String name, Topology topology, Map<String, String> config) {
+        Properties properties = new Properties();
+        properties.putAll(config);
+        String group = config.get("application.id");
+        KafkaStreams streams = new KafkaStreams(topology, properties, new SetupShortcut(group));
+        streams.setStateListener((state, before) -> System.out.println(event("state").put("name", name).put("state", state.name())));
+        streams.setGlobalStateRestoreListener(new Throttle(name, group));
+        streams.setStandbyUpdateListener(new Throttle(name, group));
+        instances.put(name, streams);
+    }
+
+    /** During setup, a restoration skips the seeded records, which nothing reads. The store ends at the same changelog offset. */
+    static class SetupShortcut extends DefaultKafkaClientSupplier {
+        final String group;
+
+        SetupShortcut(String group) {
+            this.group = group;
+        }
+
+        public Consumer<byte[], byte[]> getRestoreConsumer(Map<String, Object> config) {
+            return new KafkaConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer()) {
+                public void seekToBeginning(Collection<TopicPartition> partitions) {
+                    if (restoreRates.containsKey(group)) super.seekToBeginning(partitions);
+                    else partitions.forEach(partition -> seek(partition, seededRecords - 1));
+                }
+            };
+        }
+    }
+
+    static class Counter extends ContextualProcessor<String, String, String, String> {
+        final String name;
+        final String storeName;
+
+        Counter(String name, String storeName) {
+            this.name = name;
+            this.storeName = storeName;
+        }
+
+        public void process(Record<String, String> record) {
+            KeyValueStore<String, Long> store = context().getStateStore(storeName);
+            long count = Objects.requireNonNullElse(store.get(record.key()), 0L) + 1;
+            store.put(record.key(), count);
+            context().forward(record.withValue("\"name\":\"" + name + "\",\"task\":\"" + context().taskId() + "\",\"offset\":"
+                + context().recordMetadata().orElseThrow().offset() + ",\"inputAt\":" + record.timestamp() + ",\"count\":" + count));
+        }
+    }
+
+    /** Reports restoration, and slows it equally for active, standby and warm-up tasks. */
+    record Throttle(String name, String group) implements StateRestoreListener, StandbyUpdateListener {
+        static final long BATCH_NANOS_MAX = 200_000_000;
+        static final ThreadLocal<Long> due = ThreadLocal.withInitial(() -> Long.MIN_VALUE);
+
+        void report(String type, TopicPartition partition, String store, long offset, long records) {
+            System.out.println(event(type).put("name", name).put("task", store + "_" + partition.partition()).put("offset", offset).put("records", records));
+            if (!restoreRates.containsKey(group)) return;
+            // The time that the batch itself took counts, so that the rate does not depend on the machine.
+            long now = System.nanoTime();
+            due.set(Math.max(due.get(), now - BATCH_NANOS_MAX) + records * 1_000_000_000L / restoreRates.get(group));
+            if (due.get() > now) Utils.sleep((due.get() - now) / 1_000_000);
+        }
+
+        public void onRestoreStart(TopicPartition p, String store, long start, long end) { report("restoreStart", p, store, start, 0); }
+        public void onBatchRestored(TopicPartition p, String store, long offset, long records) { report("restoreBatch", p, store, offset, records); }
+        public void onRestoreEnd(TopicPartition p, String store, long total) { report("restoreEnd", p, store, -1, 0); }
+        public void onRestoreSuspended(TopicPartition p, String store, long total) { report("restoreSuspended", p, store, -1, 0); }
+        public void onUpdateStart(TopicPartition p, String store, long start) { report("replicaStart", p, store, start, 0); }
+        public void onBatchLoaded(TopicPartition p, String store, TaskId task, long offset, long records, long end) { report("replicaBatch", p, store, offset, records); }
+        public void onUpdateSuspended(TopicPartition p, String store, long offset, long end, SuspendReason reason) { report("replicaEnd", p, store, offset, 0); }
+    }
+}

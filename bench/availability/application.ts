@@ -1,0 +1,328 @@
+import { once } from 'node:events';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import { ambientEnvironment } from '../../test/support/headgate-process.ts';
+import type { Case } from './case.ts';
+import { Gateway } from './gateway.ts';
+import type { Host } from './host.ts';
+import { type Figures, Measurement, TASKS } from './measurement.ts';
+import type { Steps } from './scenarios.ts';
+import { INITIAL_DELAY_MS, type Testbed, type TestbedOptions } from './testbed.ts';
+
+const SETUP_TIMEOUT_MS = 180_000;
+const SETTLED_MS = 15_000;
+const CAP_S = { withDrain: 700, other: 300 };
+
+export type RunOptions = TestbedOptions & {
+  readonly mainFile: string;
+  readonly headgateSettings: readonly string[];
+  readonly beforeStop: string | undefined;
+  readonly capS: number | undefined;
+  readonly restS: number;
+  readonly restoreRate: number;
+};
+
+/** What the applications of a run share. */
+export type Run = {
+  readonly testbed: Testbed;
+  readonly options: RunOptions;
+  /** The gateways that several groups use, by their settings. */
+  readonly gateways: Map<string, Gateway>;
+  /** Whether only steady cases are left. */
+  isEnding(): boolean;
+};
+
+/** Applications that run at the same time, with the same scenario and input. */
+export type Batch = {
+  readonly id: string;
+  /** The input topic of each subtopology. */
+  readonly inputs: readonly string[];
+  readonly applications: readonly Application[];
+};
+
+export type CaseResult = Figures & {
+  readonly scenario: string;
+  readonly arm: string;
+  readonly group: string;
+  readonly error: string | undefined;
+  readonly capS: number;
+  readonly setup: Pick<Figures, 'placement' | 'moves'>;
+};
+
+/** Runs one case: a Kafka Streams application with its own group and changelogs. */
+export class Application implements Steps {
+  readonly id: string;
+  readonly case: Case;
+  readonly #index: number;
+  readonly #batch: Batch;
+  readonly #run: Run;
+  readonly #measurement: Measurement;
+  #gateway: Gateway | undefined;
+  #error: string | undefined;
+  #isFinished = false;
+
+  /** @param index The case's position in the run, which is also its output partition. */
+  constructor(spec: Case, index: number, batch: Batch, run: Run) {
+    this.id = `g${index}`;
+    this.case = spec;
+    this.#index = index;
+    this.#batch = batch;
+    this.#run = run;
+    this.#measurement = new Measurement({
+      seededRecords: run.options.records,
+      subtopologies: spec.subtopologies,
+      balancedThreads: spec.coordinator === 'kafka-streams' ? spec.threads : 1,
+    });
+  }
+
+  /** Starts the gateway, fills the changelogs and creates the instances. */
+  async prepare(): Promise<void> {
+    const { coordinator, groupConfig, standbys, plan } = this.case;
+    const host = this.#testbed.host();
+    if (coordinator === 'headgate') this.#gateway = this.#findGateway();
+    await this.#gateway?.ready();
+    for (const store of this.#batch.inputs.keys()) {
+      const partitions = TASKS / this.#batch.inputs.length;
+      const changelog = { name: `${this.id}-${store}-changelog`, partitions };
+      await host.call('topic', { ...changelog, config: { 'cleanup.policy': 'compact' } });
+      await host.call('seed', changelog);
+    }
+    const config = {
+      'streams.num.standby.replicas': standbys,
+      'streams.initial.rebalance.delay.ms': INITIAL_DELAY_MS,
+      ...groupConfig,
+    };
+    if (coordinator !== 'kafka-classic')
+      await host.call('groupConfig', { name: this.id, bootstrap: this.#bootstrap, config });
+    for (const instance of plan.instances) await this.#create(instance);
+  }
+
+  /** A group with a victim has its own gateway, which would otherwise see several crashes at once. */
+  #findGateway(): Gateway {
+    const { gateways, options } = this.#run;
+    const { headgateSettings, plan } = this.case;
+    const settings = [
+      ...options.headgateSettings.filter(
+        (setting) => !Object.hasOwn(headgateSettings, setting.replace(/=.*/, '')),
+      ),
+      ...Object.entries(headgateSettings).map((entry) => entry.join('=')),
+    ];
+    const key = plan.victim === undefined ? settings.join('\n') : this.id;
+    const name = `${this.id}-headgate`;
+    const port = options.port + 10 * (this.#index + 1);
+    const gateway =
+      gateways.get(key) ??
+      new Gateway(this.#testbed, { name, port, mainFile: options.mainFile, settings });
+    gateways.set(key, gateway);
+    return gateway;
+  }
+
+  /** Starts the instances and waits until they are balanced. */
+  async setUp(): Promise<void> {
+    await Promise.all(this.case.plan.instances.map((instance) => this.#call('start', instance)));
+    await this.#testbed.until(() => this.#isSettled || this.#hasFailed, SETUP_TIMEOUT_MS);
+    if (!this.#isSettled) this.#error = 'The group did not become balanced during setup.';
+    const throttle = { name: this.id, rate: this.#run.options.restoreRate };
+    await this.#testbed.host().call('throttle', throttle);
+    if (this.case.plan.victim !== undefined) await this.#victimHost.call('throttle', throttle);
+  }
+
+  async measure(): Promise<CaseResult> {
+    const { scenario, arm, plan, drain, standbys, exactlyOnce } = this.case;
+    const measurement = this.#measurement;
+    const capS = this.#run.options.capS ?? (drain ? CAP_S.withDrain : CAP_S.other);
+    const { placement, moves } = measurement.result({ isComplete: true, hasStandbys: false });
+    let actedAt = Infinity;
+    const act = async () => {
+      await plan.act(this);
+      actedAt = Date.now();
+    };
+    if (this.#error === undefined) {
+      measurement.begin();
+      act().catch((error) => {
+        this.#error ??= errorMessage(error);
+      });
+      // A steady group observes the whole run, and ends with the last of the other cases.
+      await this.#testbed.until(
+        () => {
+          measurement.sample();
+          const quietMs = Date.now() - Math.max(actedAt, measurement.changedAt);
+          if (this.#error !== undefined || this.#hasFailed) return true;
+          if (scenario === 'steady') return actedAt < Infinity;
+          return this.#isSettled && quietMs > SETTLED_MS;
+        },
+        scenario === 'steady' ? Infinity : capS * 1000,
+      );
+    }
+    this.#isFinished = true;
+    const isComplete = actedAt < Infinity;
+    const figures = measurement.result({ isComplete, hasStandbys: standbys > 0 });
+    if (this.#hasFailed) this.#error ??= 'An instance ended in state ERROR.';
+    if (figures.lost > 0) this.#error ??= `${figures.lost} records were lost.`;
+    if (exactlyOnce && figures.duplicates > 0)
+      this.#error ??= `${figures.duplicates} records were duplicated.`;
+    const setup = { placement, moves };
+    return { scenario, arm, group: this.id, error: this.#error, capS, setup, ...figures };
+  }
+
+  /** Writes the timeline, and the journal of a Headgate group, to the log folder. */
+  async save(result: CaseResult): Promise<void> {
+    const { scenario, arm, pauses, timeline } = result;
+    const paused = pauses.map(({ task, fromS, seconds }) => `${fromS} ${task} pauses ${seconds} s`);
+    const lines = [...timeline, ...paused].sort((a, b) => parseFloat(a) - parseFloat(b));
+    const file = join(this.#testbed.logDir, `${this.id}-timeline.txt`);
+    writeFileSync(file, `${scenario}:${arm}\n${lines.join('\n')}\n`);
+    await this.#gateway?.save(this.id, { ...result, timeline: lines });
+  }
+
+  /** Frees the CPU for the cases that are still running. */
+  async tearDown(): Promise<void> {
+    const live = [...this.#measurement.live].filter((name) => name !== this.case.plan.victim);
+    await Promise.allSettled(live.map((instance) => this.#call('close', instance)));
+    if (this.case.plan.victim !== undefined) this.#gateway?.stop();
+  }
+
+  async start(instance: string): Promise<void> {
+    if (this.#isFinished) return;
+    this.#measurement.note(`${instance} START`);
+    await this.#create(instance);
+    await this.#call('start', instance);
+  }
+
+  async stop(instance: string): Promise<void> {
+    await this.#drain(instance);
+    await this.#runHook(instance);
+    if (this.#isFinished) return;
+    this.#measurement.note(`${instance} STOP`);
+    await this.#call(this.case.leaves ? 'leave' : 'close', instance);
+    this.#measurement.remove(instance);
+  }
+
+  /** The victims of a batch share a JVM, so the first call kills all of them. */
+  killVictim(): void {
+    const { plan } = this.case;
+    if (plan.victim === undefined || this.#victimHost.isKilled) return;
+    this.#victimHost.kill();
+    for (const other of this.#batch.applications) {
+      other.#measurement.note(`${plan.victim} KILL`);
+      other.#measurement.remove(plan.victim);
+    }
+  }
+
+  wait(seconds: number): Promise<void> {
+    return sleep(seconds * 1000);
+  }
+
+  running(instance: string): Promise<boolean> {
+    return this.#testbed.until(() => this.#measurement.states.get(instance) === 'RUNNING');
+  }
+
+  async othersFinished(): Promise<void> {
+    await this.wait(SETTLED_MS / 1000);
+    await this.#testbed.until(() => this.#run.isEnding());
+  }
+
+  get #testbed(): Testbed {
+    return this.#run.testbed;
+  }
+
+  get #victimHost(): Host {
+    return this.#testbed.host(this.#batch.id);
+  }
+
+  get #bootstrap(): string {
+    return this.#gateway?.address ?? this.#testbed.broker;
+  }
+
+  get #isSettled(): boolean {
+    const measurement = this.#measurement;
+    return measurement.isBalanced && (this.case.standbys === 0 || measurement.unprotected === 0);
+  }
+
+  get #hasFailed(): boolean {
+    return [...this.#measurement.states.values()].includes('ERROR');
+  }
+
+  #call(op: string, instance: string, args: object = {}): Promise<void> {
+    const host = instance === this.case.plan.victim ? this.#victimHost : this.#testbed.host();
+    return host.call(op, { name: `${this.id}-${instance}`, ...args });
+  }
+
+  #create(instance: string): Promise<void> {
+    const { coordinator, standbys, threads, exactlyOnce, isStatic, inMemory } = this.case;
+    const name = `${this.id}-${instance}`;
+    const config: Record<string, string | number> = {
+      'application.id': this.id,
+      'client.id': name,
+      'bootstrap.servers': this.#bootstrap,
+      'state.dir': join(this.#testbed.dataDir, name),
+      'num.stream.threads': threads,
+      // Small fetches make the tasks of a thread restore side by side, as large changelogs do.
+      'restore.consumer.max.partition.fetch.bytes': 65_536,
+      // Registering metrics with JMX takes much of the time to create an instance.
+      'metric.reporters': '',
+      'group.protocol': coordinator === 'kafka-classic' ? 'classic' : 'streams',
+      ...(coordinator === 'kafka-classic' && { 'num.standby.replicas': standbys }),
+      ...(exactlyOnce && { 'processing.guarantee': 'exactly_once_v2' }),
+      ...(isStatic && { 'group.instance.id': name }),
+    };
+    for (const [key, value] of Object.entries(this.case.properties)) {
+      config[key] = value
+        .replaceAll('{instance}', name)
+        .replaceAll('{broker}', this.#testbed.broker)
+        .replaceAll('{gateway}', this.#bootstrap);
+    }
+    this.#testbed.listeners.set(name, (event) => this.#measurement.record(instance, event));
+    this.#measurement.live.add(instance);
+    const topology = { inputs: this.#batch.inputs, inMemory, outputPartition: this.#index };
+    return this.#call('create', instance, { ...topology, config });
+  }
+
+  async #drain(instance: string): Promise<void> {
+    const { drain } = this.case;
+    if (drain === undefined || this.#gateway === undefined) return;
+    await this.#runCommand(instance, 'drain', process.execPath, [
+      ...[this.#run.options.mainFile, 'groups', 'drain', this.id],
+      ...['--client-id', `${this.id}-${instance}`, '--admin', this.#gateway.admin],
+      ...(drain === 'active-only' ? ['--active-only'] : []),
+    ]);
+  }
+
+  async #runHook(instance: string): Promise<void> {
+    const { beforeStop, mainFile } = this.#run.options;
+    if (beforeStop === undefined) return;
+    const stateDir = join(this.#testbed.dataDir, `${this.id}-${instance}`, this.id);
+    // An application without persistent stores does not save its process id.
+    const file = join(stateDir, 'kafka-streams-process-metadata');
+    await this.#runCommand(instance, 'hook', 'sh', ['-c', beforeStop], {
+      ARM: this.case.arm,
+      GROUP: this.id,
+      CLIENT_ID: `${this.id}-${instance}`,
+      PROCESS_ID: existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')).processId : '',
+      STATE_DIR: stateDir,
+      BOOTSTRAP: this.#bootstrap,
+      ADMIN: this.#gateway?.admin ?? '',
+      MAIN_JS: mainFile,
+    });
+  }
+
+  async #runCommand(
+    instance: string,
+    step: 'drain' | 'hook',
+    command: string,
+    args: readonly string[],
+    variables: Readonly<Record<string, string>> = {},
+  ): Promise<void> {
+    if (this.#isFinished) return;
+    this.#measurement.note(`${instance} ${step.toUpperCase()}`);
+    const log = `${this.id}-${step}`;
+    const env = { ...ambientEnvironment, ...variables };
+    const child = this.#testbed.launch(log, command, args, { env, detached: step === 'hook' });
+    const [code] = await once(child, 'exit');
+    if (code === 0) return;
+    const output = readFileSync(this.#testbed.logFile(log), 'utf8').trim().slice(-300);
+    throw new Error(`The ${step} of ${instance} exited with ${code}: ${output}`);
+  }
+}

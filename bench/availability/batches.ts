@@ -1,0 +1,145 @@
+// Cases with the same workload form a batch and run at the same time, so that they can be compared.
+// A batch starts as soon as the machine has room for it.
+
+import { cpus } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import { Application, type Batch, type CaseResult, type Run } from './application.ts';
+import { type Case, workloadOf } from './case.ts';
+import { TASKS } from './measurement.ts';
+
+const TICK_MS = 500;
+const HOT_FACTOR = 10;
+const INSTANCES = 3;
+/** Groups act one after another, so that opening and closing stores does not delay the others. */
+const STAGGER_MS = 1300;
+const APPEND_TIME = { 'message.timestamp.type': 'LogAppendTime' };
+
+/** Estimates the CPU use of a case, in stream threads. Standbys and transactions cost extra. */
+function loadOf({ threads, standbys, exactlyOnce }: Case): number {
+  return INSTANCES * threads * (1 + standbys * 0.3 + (exactlyOnce ? 0.5 : 0));
+}
+
+const totalLoad = (applications: Iterable<Application>) =>
+  [...applications].reduce((total, application) => total + loadOf(application.case), 0);
+const isSteady = (application: Application) => application.case.scenario === 'steady';
+
+export async function runBatches(
+  cases: readonly Case[],
+  { testbed, options, concurrency }: Pick<Run, 'testbed' | 'options'> & { concurrency: number },
+  onResult: (result: CaseResult) => void,
+): Promise<void> {
+  const unfinished = new Set<Application>();
+  const running = new Set<Application>();
+  const isEnding = () => [...unfinished].every(isSteady);
+  const run: Run = { testbed, options, gateways: new Map(), isEnding };
+  const waiting = formBatches(cases, run);
+  for (const application of waiting.flatMap((batch) => batch.applications))
+    unfinished.add(application);
+
+  const measure = async (application: Application) => {
+    const result = await application.measure();
+    onResult(result);
+    if (options.keep !== undefined)
+      await application.save(result).catch((error) => log(errorMessage(error)));
+    unfinished.delete(application);
+    if (!testbed.isInterrupted) await application.tearDown();
+    running.delete(application);
+  };
+  const next = () =>
+    waiting.find(
+      ({ applications }) =>
+        [...running].every(isSteady) || totalLoad([...running, ...applications]) <= concurrency,
+    );
+
+  log(`Running ${cases.length} cases in ${waiting.length} batches, with logs in ${testbed.logDir}`);
+  testbed.start();
+  const output = { name: 'output', partitions: cases.length };
+  await testbed.host().call('topic', { ...output, config: APPEND_TIME });
+  await testbed.host().call('observe', output);
+  const started: Promise<void>[] = [];
+  while (waiting.length > 0 && (await testbed.until(() => next() !== undefined))) {
+    const batch = next();
+    if (batch === undefined) continue;
+    waiting.splice(waiting.indexOf(batch), 1);
+    for (const application of batch.applications) running.add(application);
+    const setUps = await startBatch(batch, run);
+    started.push(measureBatch(batch, setUps, run, measure));
+  }
+  await Promise.all(started);
+}
+
+/** Returns steady batches first, because they observe the others, and then the slow drains. */
+function formBatches(cases: readonly Case[], run: Run): Batch[] {
+  const batches = new Map<string, Batch & { applications: Application[] }>();
+  for (const [index, spec] of cases.entries()) {
+    const id = `batch${batches.size}`;
+    const inputs = Array.from({ length: spec.subtopologies }, (_, input) => `${id}-input-${input}`);
+    const batch = batches.get(workloadOf(spec)) ?? { id, inputs, applications: [] };
+    batch.applications.push(new Application(spec, index, batch, run));
+    batches.set(workloadOf(spec), batch);
+  }
+  const rank = ({ applications }: Batch) =>
+    applications.some(isSteady) ? 0 : applications.some((each) => each.case.drain) ? 1 : 2;
+  return [...batches.values()].sort((a, b) => rank(a) - rank(b));
+}
+
+/** Starts the input and the applications one by one. Returns each application's pending setup. */
+async function startBatch({ id, inputs, applications }: Batch, { testbed }: Run) {
+  log(`Starting ${id}: ${applications.map((application) => application.id).join(' ')}`);
+  const partitions = TASKS / inputs.length;
+  const hotTasks = applications[0]?.case.plan.hotTasks ?? [];
+  const perTick: Record<string, number[]> = {};
+  for (const [index, name] of inputs.entries()) {
+    await testbed.host().call('topic', { name, partitions, config: APPEND_TIME });
+    perTick[name] = Array.from({ length: partitions }, (_, partition) =>
+      hotTasks.includes(index * partitions + partition) ? HOT_FACTOR : 1,
+    );
+  }
+  await testbed.host().call('trickle', { name: id, perTick, tickMs: TICK_MS });
+  const setUps: Promise<void>[] = [];
+  for (const application of applications) {
+    if (testbed.isInterrupted) break;
+    await application.prepare();
+    setUps.push(application.setUp());
+  }
+  return setUps;
+}
+
+async function measureBatch(
+  { id, applications }: Batch,
+  setUps: readonly Promise<void>[],
+  { testbed, options }: Run,
+  measure: (application: Application) => Promise<void>,
+): Promise<void> {
+  await Promise.all(setUps);
+  await testbed.until(() => false, options.restS * 1000);
+  if (testbed.isInterrupted) return;
+  log(`Measuring ${id}`);
+  await Promise.all(
+    applications.map(async (application, index) => {
+      // Victims are killed together.
+      if (application.case.plan.victim === undefined) await sleep(index * STAGGER_MS);
+      await measure(application);
+    }),
+  );
+  if (!testbed.isInterrupted) await testbed.host().call('stopTrickle', { name: id });
+}
+
+let lastCpu = cpuTimes();
+
+function cpuTimes() {
+  const times = cpus().map((cpu) => cpu.times);
+  const idle = times.reduce((total, { idle }) => total + idle, 0);
+  const busy = times.reduce((total, { user, nice, sys }) => total + user + nice + sys, 0);
+  return { idle, busy };
+}
+
+/** Logs a line with the machine's CPU use since the previous line. */
+export function log(message: string): void {
+  const cpu = cpuTimes();
+  const busy = cpu.busy - lastCpu.busy;
+  const percent = Math.round((100 * busy) / (busy + cpu.idle - lastCpu.idle || 1));
+  lastCpu = cpu;
+  console.error(`[${Math.round(process.uptime())} s, CPU ${percent}%] ${message}`);
+}

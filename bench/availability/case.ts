@@ -1,0 +1,97 @@
+import { UsageError } from '../lib/command-line.ts';
+import { SCENARIOS, type Scenario } from './scenarios.ts';
+
+export const COORDINATORS = ['kafka-streams', 'kafka-classic', 'headgate'] as const;
+
+/** The valid values of the modifiers that the benchmark interprets. */
+const MODIFIERS: Readonly<Record<string, RegExp>> = {
+  drain: /^(true|active-only)$/,
+  standbys: /^[0-2]$/,
+  threads: /^[1-9]$/,
+  subtopologies: /^([1-46]|12)$/,
+  store: /^(rocksdb|memory)$/,
+  eos: /^true$/,
+  static: /^true$/,
+  leave: /^true$/,
+};
+
+type Settings = Readonly<Record<string, string>>;
+
+/** One application: a scenario on an arm, which is a coordinator with modifiers. */
+export type Case = {
+  readonly scenario: string;
+  readonly arm: string;
+  readonly plan: Scenario;
+  readonly coordinator: (typeof COORDINATORS)[number];
+  readonly drain: 'true' | 'active-only' | undefined;
+  readonly standbys: number;
+  readonly threads: number;
+  readonly subtopologies: number;
+  readonly inMemory: boolean;
+  readonly exactlyOnce: boolean;
+  readonly isStatic: boolean;
+  readonly leaves: boolean;
+  readonly groupConfig: Settings;
+  readonly headgateSettings: Settings;
+  readonly properties: Settings;
+};
+
+/** Cases with equal workloads can be compared. Static membership counts as a property of the arm. */
+export function workloadOf(spec: Case): string {
+  const { scenario, standbys, threads, subtopologies, inMemory, exactlyOnce } = spec;
+  return JSON.stringify([scenario, standbys, threads, subtopologies, inMemory, exactlyOnce]);
+}
+
+/** Parses `SCENARIO:COORDINATOR+KEY=VALUE+…#LABEL`. */
+export function parseCase(title: string): Case {
+  const invalid = (problem: string) => new UsageError(`Invalid case "${title}": ${problem}`);
+  const [scenario = '', arm = ''] = title.split(/:(.*)/);
+  const plan = Object.hasOwn(SCENARIOS, scenario) ? SCENARIOS[scenario] : undefined;
+  if (plan === undefined) throw invalid(`the scenarios are ${Object.keys(SCENARIOS).join(', ')}`);
+  const [base, ...modifiers] = arm.replace(/#.*/, '').split('+');
+  const coordinator = COORDINATORS.find((name) => name === base);
+  if (coordinator === undefined) throw invalid(`an arm starts with ${COORDINATORS.join(', ')}`);
+
+  const own: Record<string, string> = {};
+  const groupConfig: Record<string, string> = {};
+  const headgateSettings: Record<string, string> = {};
+  const properties: Record<string, string> = {};
+  for (const modifier of modifiers) {
+    const [key = '', value] = modifier.split(/=(.*)/);
+    if (value === undefined) throw invalid(`expected KEY=VALUE instead of "${modifier}"`);
+    if (key.startsWith('streams.')) groupConfig[key] = value;
+    else if (key.startsWith('headgate.')) headgateSettings[key.slice('headgate.'.length)] = value;
+    else if (key.includes('.')) properties[key] = value;
+    else if (!Object.hasOwn(MODIFIERS, key))
+      throw invalid(`the modifiers are ${Object.keys(MODIFIERS).join(', ')}`);
+    else if (MODIFIERS[key]?.test(value)) own[key] = value;
+    else throw invalid(`${key} must match ${MODIFIERS[key]?.source}`);
+  }
+  const drain = own['drain'] as Case['drain'];
+  if (coordinator !== 'headgate' && (drain || Object.keys(headgateSettings).length > 0))
+    throw invalid('only the headgate arm has a drain and Headgate settings');
+
+  // A shorthand and its application property mean the same.
+  const {
+    'processing.guarantee': guarantee,
+    'num.stream.threads': threads = own['threads'] ?? 1,
+    ...otherProperties
+  } = properties;
+  return {
+    scenario,
+    arm,
+    plan,
+    coordinator,
+    drain,
+    standbys: Number(own['standbys'] ?? plan.standbys ?? 0),
+    threads: Number(threads),
+    subtopologies: Number(own['subtopologies'] ?? 1),
+    inMemory: own['store'] === 'memory',
+    exactlyOnce: 'eos' in own || guarantee === 'exactly_once_v2',
+    isStatic: 'static' in own,
+    leaves: 'leave' in own,
+    groupConfig,
+    headgateSettings,
+    properties: otherProperties,
+  };
+}

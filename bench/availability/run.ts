@@ -1,0 +1,155 @@
+// `npm run bench:availability`: measures how long stateful tasks pause during routine operations.
+
+import { existsSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { dirname } from 'node:path';
+import { parseArgs } from 'node:util';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import { mainFile } from '../../test/support/headgate-process.ts';
+import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';
+import { oracleSkipReason } from '../../test/support/oracle.ts';
+import { UsageError } from '../lib/command-line.ts';
+import { describeMachine } from '../lib/output.ts';
+import type { CaseResult, RunOptions } from './application.ts';
+import { log, runBatches } from './batches.ts';
+import { type Case, COORDINATORS, parseCase } from './case.ts';
+import { SCENARIOS } from './scenarios.ts';
+import { SUITES } from './suites.ts';
+import { Testbed } from './testbed.ts';
+
+const THREADS_PER_CORE = 30;
+const HELP = `Usage: npm run bench:availability -- [options]
+
+Cases:
+  --suite A,B            ${Object.keys(SUITES).join(', ')}
+  --scenario A,B         ${Object.keys(SCENARIOS).join(', ')}
+  --arms A,B             the arms of --scenario (default: ${COORDINATORS.join()})
+  --case SCENARIO:ARM    one more case; repeatable
+  --only PATTERN         keep only the cases that match this regular expression
+  --list                 print the cases instead of running them
+
+Options:
+  --json FILE            write the results to this file instead of standard output
+  --keep DIR             keep logs, timelines and journals in this folder
+  --concurrency N        stream threads that may run at once (default: 30 per core)
+  --cap SECONDS          longest measurement of a case (default: 700 with a drain, otherwise 300)
+  --rest SECONDS         wait after setup until offset reports are current (default: 70)
+  --records N            changelog records per task (default: 100000)
+  --restore-rate N       records restored per second and thread (default: 6000)
+  --headgate MAIN_JS     the build to measure (default: this one)
+  --set KEY=VALUE        a Headgate setting; repeatable
+  --before-stop COMMAND  a shell command that must succeed before each graceful stop
+  --port PORT            the first port; the broker and each case take ten (default: 29000)
+
+bench/availability/README.md describes the arms and the results.`;
+
+function parseOptions() {
+  const text = { type: 'string' } as const;
+  const list = { type: 'string', multiple: true } as const;
+  const flag = { type: 'boolean' } as const;
+  try {
+    return parseArgs({
+      options: {
+        ...{ suite: text, scenario: text, arms: text, case: list, only: text, list: flag },
+        ...{ json: text, keep: text, cap: text, rest: text, records: text, 'restore-rate': text },
+        ...{ headgate: text, set: list, 'before-stop': text, port: text, help: flag },
+        concurrency: text,
+      },
+    }).values;
+  } catch (error) {
+    throw new UsageError(errorMessage(error));
+  }
+}
+
+type Flags = ReturnType<typeof parseOptions>;
+
+function integer(
+  flags: Flags,
+  name: 'cap' | 'rest' | 'records' | 'restore-rate' | 'port' | 'concurrency',
+) {
+  const text = flags[name];
+  const min = name === 'rest' ? 0 : 1;
+  if (text === undefined) return undefined;
+  if (/^\d{1,9}$/.test(text) && Number(text) >= min) return Number(text);
+  throw new UsageError(`Cannot use --${name} "${text}": expected an integer of at least ${min}`);
+}
+
+function selectCases({ suite, scenario, arms, only = '', ...flags }: Flags): Case[] {
+  const suites = (suite?.split(',') ?? []).flatMap((name) => {
+    if (Object.hasOwn(SUITES, name)) return [...(SUITES[name] ?? []), 'steady:headgate'];
+    throw new UsageError(`Unknown suite "${name}": expected ${Object.keys(SUITES).join(', ')}`);
+  });
+  const titles = [
+    ...new Set(suites),
+    ...(scenario?.split(',') ?? []).flatMap((name) =>
+      (arms?.split(',') ?? COORDINATORS).map((arm) => `${name}:${arm}`),
+    ),
+    ...(flags.case ?? []),
+  ].filter((title) => new RegExp(only).test(title));
+  if (titles.length === 0) throw new UsageError('No case is selected. Use --help for the options.');
+  return titles.map(parseCase);
+}
+
+function describeResult(result: CaseResult): string {
+  const { group, scenario, arm, error, restored, balancedS, observedS } = result;
+  const figures =
+    `${result.pauseTaskS} task-s paused, longest ${result.longestPauseS} s, ` +
+    `${restored.active + restored.replica} restored, ` +
+    (balancedS === null ? `not balanced after ${observedS} s` : `balanced after ${balancedS} s`);
+  return `${group} ${scenario}:${arm}: ${error ?? figures}`;
+}
+
+async function main(): Promise<number> {
+  const flags = parseOptions();
+  if (flags.help) {
+    console.log(HELP);
+    return 0;
+  }
+  const cases = selectCases(flags);
+  if (flags.list) {
+    for (const { scenario, arm } of cases) console.log(`${scenario}:${arm}`);
+    return 0;
+  }
+  const concurrency = integer(flags, 'concurrency') ?? THREADS_PER_CORE * availableParallelism();
+  const options: RunOptions = {
+    port: integer(flags, 'port') ?? 29_000,
+    records: integer(flags, 'records') ?? 100_000,
+    capS: integer(flags, 'cap'),
+    restS: integer(flags, 'rest') ?? 70,
+    restoreRate: integer(flags, 'restore-rate') ?? 6000,
+    keep: flags.keep,
+    mainFile: flags.headgate ?? mainFile,
+    headgateSettings: flags.set ?? [],
+    beforeStop: flags['before-stop'],
+  };
+  for (const path of [options.mainFile, dirname(flags.json ?? '.')])
+    if (!existsSync(path)) throw new UsageError(`${path} does not exist`);
+  const skipReason = oracleSkipReason();
+  if (skipReason !== undefined) throw new Error(skipReason);
+
+  const testbed = new Testbed(options);
+  for (const signal of ['SIGINT', 'SIGTERM']) {
+    process.on(signal, () => {
+      if (testbed.isInterrupted) process.exit(1);
+      testbed.isInterrupted = true;
+    });
+  }
+  const { records, restoreRate, restS } = options;
+  const run = { machine: describeMachine(), kafka: KAFKA_VERSION, records, restoreRate, restS };
+  const finished: CaseResult[] = [];
+  const format = () => `${JSON.stringify({ ...run, results: finished }, null, 1)}\n`;
+  await runBatches(cases, { testbed, options, concurrency }, (result) => {
+    finished.push(result);
+    log(describeResult(result));
+    if (flags.json !== undefined) writeFileSync(flags.json, format());
+  });
+  if (flags.json === undefined) await new Promise((done) => process.stdout.write(format(), done));
+  return testbed.isInterrupted || finished.some(({ error }) => error !== undefined) ? 1 : 0;
+}
+
+process.exit(
+  await main().catch((error) => {
+    console.error(errorMessage(error));
+    return error instanceof UsageError ? 2 : 1;
+  }),
+);

@@ -1,0 +1,65 @@
+/** What a scenario can do to its application. */
+export type Steps = {
+  start(instance: string): Promise<void>;
+  /** Stops an instance gracefully, after a drain if the arm has one. */
+  stop(instance: string): Promise<void>;
+  killVictim(): void;
+  wait(seconds: number): Promise<unknown>;
+  running(instance: string): Promise<unknown>;
+  othersFinished(): Promise<unknown>;
+};
+
+/** A scenario starts from a balanced group of `instances`. */
+export type Scenario = {
+  readonly instances: readonly string[];
+  readonly standbys?: number;
+  /** This instance runs in a separate JVM, so that it can be killed. */
+  readonly victim?: string;
+  /** These of the 12 tasks get ten times the input. */
+  readonly hotTasks?: readonly number[];
+  act(steps: Steps): unknown;
+};
+
+const DOWN_S = 10;
+const READY_S = 15;
+const THREE = ['a', 'b', 'c'];
+
+export const SCENARIOS: Readonly<Record<string, Scenario>> = {
+  steady: { instances: THREE, act: (steps) => steps.othersFinished() },
+  'scale-out': { instances: ['a', 'b'], act: (steps) => steps.start('c') },
+  'scale-in': { instances: THREE, act: (steps) => steps.stop('c') },
+  surge: {
+    instances: THREE,
+    async act(steps) {
+      for (const name of THREE) {
+        await steps.start(`${name}2`);
+        await steps.running(`${name}2`);
+        await steps.wait(READY_S);
+        await steps.stop(name);
+      }
+    },
+  },
+  'rolling-restart': {
+    instances: THREE,
+    async act(steps) {
+      for (const name of THREE) {
+        if (name !== 'a') await steps.wait(READY_S);
+        await steps.stop(name);
+        await steps.wait(DOWN_S);
+        await steps.start(name);
+        await steps.running(name);
+      }
+    },
+  },
+  kill: { instances: THREE, standbys: 1, victim: 'a', act: (steps) => steps.killVictim() },
+  'kill-during-scale-out': {
+    instances: ['a', 'b'],
+    standbys: 1,
+    victim: 'a',
+    async act(steps) {
+      await Promise.all([steps.start('c'), steps.wait(READY_S)]);
+      steps.killVictim();
+    },
+  },
+  skew: { instances: THREE, hotTasks: [0, 1, 6], act: (steps) => steps.wait(120) },
+};

@@ -1,0 +1,146 @@
+import { type ChildProcess, execFileSync, type SpawnOptions, spawn } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ambientEnvironment } from '../../test/support/headgate-process.ts';
+import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';
+import {
+  oracleEnvironment,
+  oracleHome,
+  oracleScript,
+  projectRoot,
+  SHORT_LIVED_JVM,
+} from '../../test/support/oracle.ts';
+import { Host } from './host.ts';
+import type { InstanceEvent } from './measurement.ts';
+
+/** The initial delay puts all instances into the first assignment, so setup leaves no extra state. */
+export const INITIAL_DELAY_MS = 10_000;
+const POLL_INTERVAL_MS = 200;
+/** The broker and the shared JVM run long enough to gain from the optimizing compiler. */
+const LONG_LIVED_JVM = ['-XX:+UseSerialGC', '-XX:+UseTransparentHugePages', '-Xmn128m'];
+/** More threads than cores would only add context switches. */
+const BROKER_SETTINGS = [
+  'num.network.threads=2',
+  'num.io.threads=3',
+  `group.initial.rebalance.delay.ms=${INITIAL_DELAY_MS}`,
+];
+const HOST_JVM = [
+  '-Xmx4g',
+  '-Dorg.slf4j.simpleLogger.showDateTime=true',
+  '-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS',
+  `-Dorg.slf4j.simpleLogger.defaultLogLevel=${ambientEnvironment['APP_LOG'] ?? 'warn'}`,
+];
+
+export type TestbedOptions = {
+  /** The broker's port. Each gateway takes ten of the following ports. */
+  readonly port: number;
+  readonly records: number;
+  /** The folder in which logs and journals are kept. */
+  readonly keep: string | undefined;
+};
+
+/** The broker, processes and folders of one run. They are removed when this process exits. */
+export class Testbed {
+  readonly broker: string;
+  readonly dataDir = mkdtempSync(join(tmpdir(), 'availability-'));
+  readonly logDir: string;
+  /** Receives the events of each application instance, by client id. */
+  readonly listeners = new Map<string, (event: InstanceEvent) => void>();
+  /** Ends every wait, so that the run reports what it has measured so far. */
+  isInterrupted = false;
+  readonly #options: TestbedOptions;
+  readonly #hosts = new Map<string, Host>();
+  /** Each child, and whether it leads a process group. */
+  readonly #children = new Map<ChildProcess, boolean>();
+  readonly #classes = join(this.dataDir, 'classes');
+  readonly #classPath = [this.#classes, join(oracleHome, KAFKA_VERSION, 'lib/*')].join(delimiter);
+
+  constructor(options: TestbedOptions) {
+    this.#options = options;
+    this.broker = `127.0.0.1:${options.port}`;
+    if (options.keep !== undefined) mkdirSync(options.keep, { recursive: true });
+    this.logDir =
+      options.keep === undefined ? this.dataDir : mkdtempSync(join(options.keep, 'availability-'));
+    process.on('exit', () => this.#destroy());
+  }
+
+  start(): void {
+    const env = { ...oracleEnvironment, KAFKA_VERSION, ORACLE_JVM: LONG_LIVED_JVM.join(' ') };
+    const run = (command: string, ...args: string[]) =>
+      execFileSync(command, args, { env, stdio: ['ignore', 2, 2] });
+    run('bash', oracleScript, 'fetch');
+    const source = join(projectRoot, 'bench/availability/Host.java');
+    const flags = ['-J-XX:TieredStopAtLevel=1', '-nowarn', '-proc:none'];
+    run('javac', ...flags, '-cp', this.#classPath, '-d', this.#classes, source);
+    const kafkaDir = join(this.dataDir, 'kafka');
+    run('bash', oracleScript, 'start', kafkaDir, `${this.#options.port}`, ...BROKER_SETTINGS);
+  }
+
+  logFile(name: string): string {
+    return join(this.logDir, `${name}.log`);
+  }
+
+  /** Starts a process whose output goes to the log file of this name. */
+  launch(log: string, command: string, args: readonly string[], options: SpawnOptions = {}) {
+    const file = openSync(this.logFile(log), 'a');
+    const child = spawn(command, args, {
+      env: ambientEnvironment,
+      stdio: ['ignore', file, file],
+      ...options,
+    });
+    this.#children.set(child, options.detached === true);
+    return child;
+  }
+
+  /** Returns the JVM with this name, and starts it if necessary. */
+  host(name = 'shared'): Host {
+    const running = this.#hosts.get(name);
+    if (running !== undefined) return running;
+    const log = `jvm-${name}`;
+    const compiler = name === 'shared' ? LONG_LIVED_JVM : SHORT_LIVED_JVM;
+    const flags = [
+      ...compiler,
+      ...HOST_JVM,
+      `-Djava.io.tmpdir=${this.dataDir}`,
+      '-cp',
+      this.#classPath,
+    ];
+    const args = [...flags, 'Host', this.broker, `${this.#options.records}`];
+    const child = this.launch(log, 'java', args, {
+      stdio: ['pipe', 'pipe', openSync(this.logFile(log), 'a')],
+    });
+    const host = new Host(name, child, (event) => this.listeners.get(event.name)?.(event));
+    this.#hosts.set(name, host);
+    return host;
+  }
+
+  /** Returns whether the condition became true in time. */
+  async until(condition: () => boolean, timeoutMs = Infinity): Promise<boolean> {
+    const deadline = Date.now() + timeoutMs;
+    while (!this.isInterrupted && Date.now() < deadline) {
+      if (condition()) return true;
+      await sleep(POLL_INTERVAL_MS);
+    }
+    return false;
+  }
+
+  #destroy(): void {
+    const pids = [...this.#children].flatMap(([{ pid, exitCode, signalCode }, leadsGroup]) =>
+      pid === undefined || exitCode !== null || signalCode !== null
+        ? []
+        : [leadsGroup ? -pid : pid],
+    );
+    const brokerPid = join(this.dataDir, 'kafka/pid');
+    if (existsSync(brokerPid)) pids.push(Number(readFileSync(brokerPid, 'utf8')));
+    for (const pid of pids) {
+      try {
+        process.kill(pid, 'SIGKILL');
+      } catch {
+        // The process has already exited.
+      }
+    }
+    rmSync(this.dataDir, { recursive: true, force: true, maxRetries: 5 });
+  }
+}
