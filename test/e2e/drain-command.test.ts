@@ -56,6 +56,11 @@ describe('the drain routes and commands', () => {
     writeFileSync(join(folder, 'previous'), previous);
   }
 
+  async function restart(): Promise<void> {
+    coordinator = await openCoordinator(join(folder, 'data'), settings);
+    application.address = coordinator.running.address;
+  }
+
   async function post(path: string, body: object, token = tokenOf('orders')) {
     const response = await fetch(`http://${admin}/groups/${path}`, {
       method: 'POST',
@@ -148,8 +153,7 @@ describe('the drain routes and commands', () => {
     await coordinator.close();
     await command.prints(/connection refused.*Retrying/);
     await command.io.clock.advance(60_000);
-    coordinator = await openCoordinator(join(folder, 'data'), settings);
-    application.address = coordinator.running.address;
+    await restart();
     await waitFor('both marks', async () => {
       const { processes } = await post('orders/drain', {
         processIds: ['p-orders-2', 'p-orders-3'],
@@ -180,6 +184,19 @@ describe('the drain routes and commands', () => {
     expect(code).to.equal(1);
     expect(err).to.contain('because no other process can take them');
     expect(await post('orders/drain', { clientIds: ['orders-2'] })).to.include({ status: 409 });
+  });
+
+  it('gives up on a server that has never responded, but waits for one that is starting', async () => {
+    await coordinator.close();
+    const abandoned = start('drain orders --client-id orders-2');
+    await abandoned.prints(/connection refused.*Retrying/);
+    await abandoned.io.clock.advance(20_000);
+    expect((await abandoned.exit()).code).to.equal(1);
+    const early = start('drain orders --client-id orders-2');
+    await early.prints(/Retrying/);
+    await restart();
+    application.lag = 0n;
+    expect((await early.exit()).code).to.equal(0);
   });
 
   it('rejects bad requests with the reason, and changes nothing', async () => {

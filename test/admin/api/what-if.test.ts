@@ -43,6 +43,21 @@ describe('what-if', () => {
     );
   });
 
+  it('gives no tasks to a draining process, and does not count it as a remaining one', async () => {
+    const group = await RecordedGroup.start({ numWarmupReplicas: 2 });
+    for (const n of [1, 2]) await group.join(n);
+    await group.run(20, { lag: 0 });
+    const selectors = [{ kind: 'processId', value: 'p2' }] as const;
+    void group.harness.router.drains.start({ groupId: 'g', selectors });
+    await group.run(2, { lag: 50_000 });
+    const simulator = simulatorOf(group);
+    const { moves, standbysMissing } = await simulator.run('g', { standbys: 1 });
+    expect([moves.length, standbysMissing]).to.deep.equal([3, 6]);
+    for (const { reason } of moves) expect(reason).to.contain('previous owner is draining');
+    const error = await simulator.run('g', { removeProcesses: ['p1'] }).catch((cause) => cause);
+    expect(error).to.include({ status: 422 });
+  });
+
   it('explains the moves after a removal', async () => {
     const { processes, moves } = await simulatorOf(await twoMembers()).run('g', {
       removeProcesses: ['p2'],

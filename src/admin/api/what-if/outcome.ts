@@ -110,7 +110,7 @@ function* findMoves(rows: readonly Row[], role: Move['role']): Work<Move[]> {
 
 function describeMove(
   { row, role, from, to }: Move,
-  { problem, memberNames }: Scenario,
+  { group, problem, draining, memberNames }: Scenario,
   { quality, reasons }: AssignmentAnalysis,
 ): WhatIfMove {
   const { task, subtopologyId, partition } = row;
@@ -119,7 +119,9 @@ function describeMove(
   if (to === undefined) return { ...move, to: null, reason: null };
   const reasonOf =
     role === 'active' ? reasons.forActives(subtopologyId) : reasons.forStandbys(to, subtopologyId);
-  const reason = reasonOf(partition);
+  const isDraining = draining.has(group.members.get(from ?? '')?.processId ?? '');
+  const analyzed = reasonOf(partition);
+  const reason = analyzed && isDraining ? { ...analyzed, leaving: 'draining' as const } : analyzed;
   const context = {
     to: nameOf(to),
     assignor: problem.assignor,

@@ -24,6 +24,8 @@ export type Scenario = {
   readonly group: Group;
   readonly problem: GroupProblem;
   readonly standbys: number;
+  /** The processes that are in the group, but not in the assignor's input. */
+  readonly draining: ReadonlySet<string>;
   /** The current and added processes, including those that the scenario removes. */
   readonly processes: readonly Omit<WhatIfResponse['processes'][number], 'before' | 'after'>[];
   /** The display names of the members of those processes, by member id. */
@@ -46,7 +48,11 @@ export function* buildScenario(
   const removed = new Set(request.removeProcesses);
   validateAssignor(assignor);
   validateRemovals(removed, current.processes);
-  const kept = current.processes.filter(({ processId }) => !removed.has(processId));
+  // The assignor's input omits draining processes.
+  const assignable = new Set(Array.from(live.members.values(), ({ processId }) => processId));
+  const kept = current.processes.filter(
+    ({ processId }) => assignable.has(processId) && !removed.has(processId),
+  );
   // Limit the standby count to what can be placed: each replica of a task needs its own process.
   // With a higher count, the simulation would log a warning.
   const numStandbyReplicas = Math.min(standbys, kept.length + addInstances - 1);
@@ -100,7 +106,12 @@ export function* buildScenario(
     reports,
     targets: PersistentMap.empty(),
   };
-  return { group, problem, standbys, processes, memberNames };
+  const draining = new Set(
+    processes.flatMap(({ processId, change }) =>
+      change === null && !assignable.has(processId) ? processId : [],
+    ),
+  );
+  return { group, problem, draining, standbys, processes, memberNames };
 }
 
 /**
