@@ -38,7 +38,7 @@ export type RefineResult = RefineCase & {
   readonly anewUs: number;
   /** A heartbeat that reports offsets of standbys that are not involved in a move. */
   readonly reportUs: number;
-  /** A heartbeat that updates the plan after a relevant offset report. */
+  /** A heartbeat that updates the plan after an offset report. */
   readonly againUs: number;
   /** A heartbeat that updates the plan, advances the epoch and explains the change. */
   readonly stepUs: number;
@@ -68,13 +68,10 @@ export async function benchRefine(
   const [destination, bystander] = [formatMemberId(2), formatMemberId(benchCase.members - 3)];
   const cached = { ...entry, transient: heartbeat(entry, bystander).transient };
   const uncached = { ...cached, transient: { ...cached.transient, cachedRefinement: undefined } };
-  const stale = {
-    ...cached,
-    transient: {
-      ...cached.transient,
-      changedReporters: PersistentMap.from([[destination, true as const]]),
-    },
-  };
+  const stale = { ...cached, transient: { ...cached.transient, hasNewReports: true } };
+  // A large group collects reports for a while before it plans again.
+  const later = { ...context, nowMs: context.nowMs + 60_000 };
+  const replan = (memberId: string) => decideHeartbeat(stale, idleRequest(memberId), CLIENT, later);
   const standbys = cached.group?.members.get(bystander)?.assigned.standby ?? [];
   const report = { ...idleRequest(bystander), taskOffsets: toTaskOffsets(standbys, 100_000n) };
   const medianUs = async (run: () => unknown): Promise<number> =>
@@ -82,8 +79,8 @@ export async function benchRefine(
   const idleUs = await medianUs(() => heartbeat(cached, bystander));
   const anewUs = await medianUs(() => heartbeat(uncached, bystander));
   const reportUs = await medianUs(() => decideHeartbeat(cached, report, CLIENT, context));
-  const againUs = await medianUs(() => heartbeat(stale, bystander));
-  const stepUs = await medianUs(() => heartbeat(stale, destination));
+  const againUs = await medianUs(() => replan(bystander));
+  const stepUs = await medianUs(() => replan(destination));
   const scanUs = await medianUs(() => scan(entry));
   const { cachedRefinement } = heartbeat(uncached, bystander).transient;
   const moves = cachedRefinement?.refinement.moves ?? [];

@@ -3,7 +3,7 @@
  * owner now, and "staged" if it must wait. `machines/warmup/refine.ts` defines the other terms.
  */
 
-import type { GrantReason, TaskMove, WarmupStatus } from '../model/refinement.ts';
+import type { GrantReason, InterimReason, TaskMove, WarmupStatus } from '../model/refinement.ts';
 import { appendTask, type MutableTaskList } from '../model/task-list.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { type JournalLine, LINES_MAX, writeLines } from './explain-moves.ts';
@@ -71,7 +71,12 @@ function isUnchanged(before: TaskMove | undefined, move: TaskMove): boolean {
 
 function hasSameOutcome(a: TaskMove, b: TaskMove): boolean {
   if (a.kind === 'granted') return b.kind === 'granted' && a.reason === b.reason;
-  return b.kind === 'staged' && a.runner === b.runner && a.warming === b.warming;
+  return (
+    b.kind === 'staged' &&
+    a.runner === b.runner &&
+    a.warming === b.warming &&
+    a.interim === b.interim
+  );
 }
 
 /** Whether both moves produce the same text after the task ids. */
@@ -125,13 +130,31 @@ function phrasesFor(move: TaskMove, limits: Limits): readonly [string, string] {
     return [text, text];
   }
   const until = WAIT_TEXT[move.warming](move, limits);
-  return move.runner === holder
-    ? [`stays with ${holder} ${until}`, `stay with ${holder} ${until}`]
-    : [
-        `runs on ${move.runner}, which has a caught-up replica, ${until}`,
-        `run on ${move.runner}, which has caught-up replicas, ${until}`,
-      ];
+  if (move.runner === holder)
+    return [`stays with ${holder} ${until}`, `stay with ${holder} ${until}`];
+  const [one, several] = INTERIM_TEXT[move.interim ?? 'replica'](move);
+  return [
+    `runs on ${move.runner}, ${one}, ${until}`,
+    `run on ${move.runner}, ${several}, ${until}`,
+  ];
 }
+
+const INTERIM_TEXT: Readonly<Record<InterimReason, (move: TaskMove) => readonly [string, string]>> =
+  {
+    replica: () => ['which has a caught-up replica', 'which has caught-up replicas'],
+    onDisk: () => [
+      'whose process has its most advanced state on disk',
+      'whose process has their most advanced state on disk',
+    ],
+    mostAdvanced: () => [
+      'which has the most advanced replica',
+      'which has the most advanced replicas',
+    ],
+    drain: ({ holder }) => [
+      `which has a caught-up replica and relieves the draining ${holder}`,
+      `which has caught-up replicas and relieves the draining ${holder}`,
+    ],
+  };
 
 type Phrase = (move: TaskMove, limits: Limits) => string;
 
@@ -162,6 +185,8 @@ const WAIT_TEXT: Readonly<Record<WarmupStatus, Phrase>> = {
   measuring: ({ owner }) => `until the changelog size shows whether ${owner} needs a warm-up`,
   unheard: ({ owner }) => `until ${owner} sends its first heartbeat since the group was loaded`,
   ownerGone: () => 'until the next target is computed: the target owner has left the group',
+  handover: ({ owner }) => `until ${owner}, which has caught up, can continue without a pause`,
+  replanning: ({ holder }) => `instead of waiting for the restoration on ${holder}`,
 };
 
 function lagText(move: TaskMove, { settings }: Limits): string {

@@ -15,14 +15,19 @@ import type { DeferredHeartbeat } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentOf } from '../state/member-fields.ts';
 import { sessionTimerEffect } from '../state/session-timer.ts';
+import { invalidateRefinement } from '../warmup/cached-refinement.ts';
+import { intermediateTarget, isIntermediateKnown } from '../warmup/intermediate.ts';
 import {
   expectsTasksSoon,
-  intermediateTarget,
-  isIntermediateKnown,
-} from '../warmup/intermediate.ts';
+  isRestoring,
+  mustAwaitReceivers,
+  RESTORING_HEARTBEAT_INTERVAL_MS,
+  taskOffsetIntervalOf,
+} from '../warmup/pace.ts';
 import { endpointMap } from './endpoints.ts';
 import { remainingIntervalMs } from './initial-delay.ts';
 import {
+  allowsProgress,
   deniedTopics,
   heartbeatResponse,
   isInHandover,
@@ -90,19 +95,36 @@ export function concludeHeartbeat(
     remainingIntervalMs(builder, request, statuses),
     intervalUntilRemovalMs(builder, after),
   );
+  const { tracksLag } = context.behaviour.placement;
+  const expectsTasks =
+    expectsTasksSoon(builder, memberId) ||
+    (tracksLag && delay === 'interval') ||
+    // The member is draining, and waits for the others to hear of the epoch.
+    (after.state === 'stable' && after.memberEpoch < builder.group.assignmentEpoch);
+  const isHandingOver = isInHandover(after, statuses, delay, expectsTasks);
+  const isAwaited = isRestoring(builder, memberId);
   const onShortInterval =
     handoverHeartbeatIntervalMs > 0 &&
-    isInHandover(after, statuses, delay, expectsTasksSoon(builder, memberId)) &&
+    (isHandingOver || (isAwaited && allowsProgress(statuses))) &&
     (memberTransient.onShortInterval || context.mayShortenInterval);
+  const shortIntervalMs = isHandingOver
+    ? handoverHeartbeatIntervalMs
+    : Math.max(handoverHeartbeatIntervalMs, RESTORING_HEARTBEAT_INTERVAL_MS);
 
+  if (tasksChanged && tracksLag) recordTaskChange(builder, memberId);
   if (bumpsEndpointEpoch && storesEndpointEpoch) builder.updateTransient({ endpointEpoch });
   recordResponse(builder, memberId, { acknowledged, onShortInterval });
   requestInternalTopics(builder, client);
   return heartbeatResponse({
     member: after,
     heartbeatIntervalMs: onShortInterval
-      ? Math.min(handoverHeartbeatIntervalMs, heartbeatIntervalMs)
+      ? Math.min(shortIntervalMs, heartbeatIntervalMs)
       : heartbeatIntervalMs,
+    taskOffsetIntervalMs: taskOffsetIntervalOf(
+      builder,
+      tasksChanged ? builder.transientOf(memberId) : memberTransient,
+      isAwaited,
+    ),
     statuses,
     lists,
     endpointEpoch: storesEndpointEpoch ? endpointEpoch : 0,
@@ -129,6 +151,8 @@ function reconcileMember(
   const { group } = builder;
   // Fast path: in a stable group, the member has nothing to reconcile.
   if (isReconciledTo(before, group.assignmentEpoch) && isIntermediateKnown(builder)) return before;
+  const target = intermediateTarget(builder, before.memberId);
+  if (mustAwaitReceivers(builder, before, target)) return before;
   const {
     member: after,
     waitingFor,
@@ -136,7 +160,7 @@ function reconcileMember(
   } = reconcile({
     member: before,
     assignmentEpoch: group.assignmentEpoch,
-    target: intermediateTarget(builder, before.memberId),
+    target,
     owned,
     holders: group.holders,
   });
@@ -173,10 +197,15 @@ function recordResponse(
     return;
   builder.updateMemberTransient(memberId, { acknowledged, onShortInterval });
   const delta = Number(onShortInterval) - Number(memberTransient.onShortInterval);
-  if (delta !== 0)
-    builder.updateTransient({
-      shortIntervalMembers: builder.transient.shortIntervalMembers + delta,
-    });
+  if (delta === 0) return;
+  builder.updateTransient({ shortIntervalMembers: builder.transient.shortIntervalMembers + delta });
+  invalidateRefinement(builder);
+}
+
+/** Only stateful tasks have offsets to report. */
+function recordTaskChange(builder: DecisionBuilder, memberId: string): void {
+  if (builder.transient.configured?.subtopologies.some(({ stateful }) => stateful))
+    builder.updateMemberTransient(memberId, { tasksChangedAtMs: builder.context.nowMs });
 }
 
 /**

@@ -42,8 +42,8 @@ import {
 } from '../state/member-fields.ts';
 import { awaitPatterns, refreshPatterns } from '../topology/patterns.ts';
 import { adoptTopology, refreshTopology, validatedEpoch } from '../topology/topology-refresh.ts';
-import { recordReport } from '../warmup/cached-refinement.ts';
 import { maybeAdvanceWarmups } from '../warmup/intermediate.ts';
+import { recordReport } from '../warmup/record-report.ts';
 import { concludeHeartbeat } from './conclude.ts';
 import { startInitialDelay } from './initial-delay.ts';
 import { decideLeave, recordShutdownRequest } from './leave.ts';
@@ -303,7 +303,9 @@ function recordTaskOffsets(
   const { taskOffsets, taskEndOffsets } = request;
   const previous = builder.transientOf(memberId);
   if (previous.connection?.id !== client.connectionId) recordConnection(builder, memberId, client);
-  const hasNoOffsets = taskOffsets === null && taskEndOffsets === null;
+  // A null list means that it is unchanged, except in a join.
+  const hasNoOffsets =
+    taskOffsets === null && taskEndOffsets === null && request.memberEpoch !== JOIN_EPOCH;
   if (hasNoOffsets && previous.heartbeatVersion === client.apiVersion) return;
   const { configured } = builder.transient;
   const report = {

@@ -169,7 +169,12 @@ export function isInHandover(
     member.state === 'unreleasedTasks' ||
     member.state === 'unrevokedTasks' ||
     delay === 'runInFlight';
-  return isMoving && statuses.every(({ status }) => NON_BLOCKING_STATUSES.has(status));
+  return isMoving && allowsProgress(statuses);
+}
+
+/** A shorter heartbeat interval is of no use while a status prevents progress. */
+export function allowsProgress(statuses: readonly Status[]): boolean {
+  return statuses.every(({ status }) => NON_BLOCKING_STATUSES.has(status));
 }
 
 const NON_BLOCKING_STATUSES: ReadonlySet<Status['status']> = new Set([
@@ -182,6 +187,7 @@ const NON_BLOCKING_STATUSES: ReadonlySet<Status['status']> = new Set([
 export function heartbeatResponse(input: {
   readonly member: Member;
   readonly heartbeatIntervalMs: number;
+  readonly taskOffsetIntervalMs: number;
   readonly statuses: readonly Status[];
   readonly lists: TaskLists;
   readonly endpointEpoch: number;
@@ -197,7 +203,7 @@ export function heartbeatResponse(input: {
     memberEpoch: input.member.memberEpoch,
     heartbeatIntervalMs: input.heartbeatIntervalMs,
     acceptableRecoveryLag: settings.acceptableRecoveryLag,
-    taskOffsetIntervalMs: settings.taskOffsetIntervalMs,
+    taskOffsetIntervalMs: input.taskOffsetIntervalMs,
     statuses: input.statuses,
     activeTasks: input.lists.activeTasks,
     standbyTasks: input.lists.standbyTasks,

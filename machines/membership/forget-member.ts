@@ -6,6 +6,7 @@ export function forgetMember(builder: DecisionBuilder, memberId: string): void {
   const wasOnShortInterval = transient.members.get(memberId)?.onShortInterval === true;
   builder.updateTransient({
     members: transient.members.delete(memberId),
+    restoringMembers: transient.restoringMembers.delete(memberId),
     shortIntervalMembers: transient.shortIntervalMembers - (wasOnShortInterval ? 1 : 0),
   });
   cancelDeferral(builder, memberId);

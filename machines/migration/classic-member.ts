@@ -20,7 +20,7 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { sessionTimerEffect } from '../state/session-timer.ts';
 import { awaitPatterns } from '../topology/patterns.ts';
-import { recordReport } from '../warmup/cached-refinement.ts';
+import { recordReport } from '../warmup/record-report.ts';
 import type { ClassicLeaveRequest, ClassicRequest, ClassicSender } from './commands.ts';
 import { mustRejoin } from './offer.ts';
 import { clientOf, unchangedHeartbeat } from './subscription.ts';

@@ -1,4 +1,7 @@
-/** Types for measuring changelog topics, so that tasks with little state can skip their warm-up. */
+/**
+ * Types for measuring changelog topics. A task with little state can skip its warm-up, and an end
+ * offset gives the lag of a copy for which the client reports none.
+ */
 
 /** The result of a {@link ChangelogQuery}. */
 export type ChangelogSizes = {
@@ -9,6 +12,8 @@ export type ChangelogSizes = {
    * number of records. Every queried partition has an entry.
    */
   readonly byTopic: ReadonlyMap<string, ReadonlyMap<number, bigint | 'unknown'>>;
+  /** The end offsets, by topic and partition, of the partitions whose size is known. */
+  readonly endOffsets?: ReadonlyMap<string, ReadonlyMap<number, bigint>>;
 };
 
 export const NOT_MEASURED: ChangelogSizes = { measuredAtMs: 0, byTopic: new Map() };
@@ -29,3 +34,9 @@ export type ChangelogQuery = {
 export type TaskSize = 'small' | 'large' | 'unmeasured';
 
 export type TaskSizeLookup = (subtopologyId: string, partition: number) => TaskSize;
+
+/** Returns the sum of the end offsets of a task's changelogs, or `unknown` if the request failed. */
+export type TaskEndLookup = (
+  subtopologyId: string,
+  partition: number,
+) => bigint | 'unknown' | 'unmeasured';

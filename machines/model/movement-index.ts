@@ -22,6 +22,14 @@ export type RefinerMember = {
    * is `unknown` until the member's first heartbeat.
    */
   readonly reportsOffsets: 'yes' | 'no' | 'unknown';
+  /** Wall-clock time until which a report about the member's latest tasks may still be on its way. */
+  readonly reportDueAtMs: number;
+  /** Whether the member's process is being drained. */
+  readonly isDraining: boolean;
+  /** Whether the member may be given a task of which it has no replica. */
+  readonly acceptsNewTasks: boolean;
+  /** Whether the member's next heartbeat is imminent, so that it would pick up a task at once. */
+  readonly isAttentive: boolean;
 };
 
 /** The sentinel for a missing index. */
@@ -72,15 +80,13 @@ export type Processes = {
 };
 
 /**
- * The current and target placement of every movement: a stateful task that is not active on its
- * target owner. Placements do not depend on offsets, so they stay valid when new offsets arrive.
+ * The current and target placement of every movement.
  *
  * Members, processes, tasks, movements and replicas are identified by zero-based indexes. This
  * avoids allocating tens of thousands of objects for each refinement of a large group.
  */
 export type MovementIndex = {
   readonly taskIndex: TaskIndex;
-  /** The indexed members, with their offsets as of the latest refinement. */
   readonly members: readonly RefinerMember[];
   readonly memberIndexById: ReadonlyMap<string, number>;
   readonly processes: Processes;
@@ -90,6 +96,8 @@ export type MovementIndex = {
   readonly targetRows: TaskRows;
   /** The movement of each task, or {@link NONE}. Movements are numbered in task order. */
   readonly movementByTask: Int32Array;
+  /** The task of each movement. */
+  readonly tasks: Int32Array;
   /** The holder of each movement, or {@link NONE}. If there are two, the lower member id wins. */
   readonly holders: Int32Array;
   /** The target owner of each movement, or {@link NONE}. */

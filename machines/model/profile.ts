@@ -83,10 +83,34 @@ export type Behaviour = {
   readonly listAllConfigs: boolean;
   /** Use warm-up tasks to restore state on the new owner before a stateful task moves. */
   readonly warmups: boolean;
+  /** The rules that shorten pauses. They apply only together with `warmups`. */
+  readonly placement: PlacementRules;
   /** Let an operator move all tasks off a process before it stops. Setting: `drain.enable`. */
   readonly drains: boolean;
   /** The allowed directions of online migration. Setting: `group.streams.migration.policy`. */
   readonly migrationPolicy: MigrationPolicy;
+};
+
+/** `machines/warmup/refine.ts` describes these rules. */
+export type PlacementRules = {
+  /**
+   * Keep the lag of every copy up to date, and hand a running task over only when its new owner can
+   * continue at once. Setting: `placement.track.lag`.
+   */
+  readonly tracksLag: boolean;
+  /**
+   * Give a task that is not processing to its most advanced copy, and reuse current state on disk.
+   * Setting: `placement.prefer.best.copy`.
+   */
+  readonly prefersBestCopy: boolean;
+  /** Keep a replica until its replacement has caught up. Setting: `placement.keep.standbys`. */
+  readonly keepsStandbys: boolean;
+};
+
+export const NO_PLACEMENT_RULES: PlacementRules = {
+  tracksLag: false,
+  prefersBestCopy: false,
+  keepsStandbys: false,
 };
 
 /** Overrides of individual flags. An undefined value keeps the profile's default. */
@@ -97,6 +121,7 @@ export type BehaviourSwitches = {
   readonly resolveSourceTopicRegex?: boolean | undefined;
   readonly drains?: boolean | undefined;
   readonly migrationPolicy?: MigrationPolicy | undefined;
+  readonly placement?: PlacementRules | undefined;
 };
 
 /** Resolves a profile and its overrides to behaviour flags. */
@@ -129,6 +154,9 @@ export function resolveBehaviour(profile: Profile, switches: BehaviourSwitches =
     processIdDefaultsToMemberId: kip,
     listAllConfigs: kip,
     warmups: kip,
+    placement: kip
+      ? (switches.placement ?? { tracksLag: true, prefersBestCopy: true, keepsStandbys: true })
+      : NO_PLACEMENT_RULES,
     drains: switches.drains ?? kip,
     migrationPolicy: switches.migrationPolicy ?? (kip ? 'bidirectional' : 'disabled'),
   };

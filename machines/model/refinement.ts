@@ -3,9 +3,9 @@
  * `machines/warmup/refine.ts` defines the terms used here, such as staged, slot and runner.
  */
 
-import type { TaskSize } from './changelog-sizes.ts';
 import type { MovementIndex } from './movement-index.ts';
-import type { TasksByRole } from './tasks.ts';
+import type { PlacementRules } from './profile.ts';
+import type { TaskList, TasksByRole } from './tasks.ts';
 
 /** How a staged task is being warmed up, or why it is not. The admin API exposes these values. */
 export type WarmupStatus =
@@ -23,7 +23,22 @@ export type WarmupStatus =
    */
   | 'unheard'
   /** The target owner has left the group. */
-  | 'ownerGone';
+  | 'ownerGone'
+  /** The target owner has caught up, and the task moves as soon as it could continue at once. */
+  | 'handover'
+  /** The task was taken from a member that was restoring it, so the assignor will run again. */
+  | 'replanning';
+
+/** Why a member other than the holder runs a staged task. */
+export type InterimReason =
+  /** It has a caught-up replica, and no member is processing the task. */
+  | 'replica'
+  /** Its process has the most advanced state on disk, and no member is processing the task. */
+  | 'onDisk'
+  /** Its replica is behind but the most advanced, and no member is processing the task. */
+  | 'mostAdvanced'
+  /** It has a caught-up replica, and the holder is being drained. */
+  | 'drain';
 
 /** Why a task is handed to its target owner now. */
 export type GrantReason =
@@ -39,9 +54,9 @@ export type GrantReason =
   | 'neverReports'
   /** The replica made no progress for `warmup.wait.max.ms`. */
   | 'waited'
-  /** The task has no holder, and the target process has state for it on disk. */
+  /** No member is processing the task, and the target process has state for it on disk. */
   | 'onDisk'
-  /** No member is processing the task or has a caught-up replica, so waiting gains nothing. */
+  /** No member is processing the task or has a better copy, so waiting gains nothing. */
   | 'cold';
 
 /** The outcome of one movement, with member ids instead of indexes. */
@@ -57,8 +72,27 @@ export type TaskMove = {
 } & (
   | { readonly kind: 'granted'; readonly reason: GrantReason }
   /** `runner` runs the task until the target owner is ready. */
-  | { readonly kind: 'staged'; readonly runner: string; readonly warming: WarmupStatus }
+  | {
+      readonly kind: 'staged';
+      readonly runner: string;
+      readonly warming: WarmupStatus;
+      /** Undefined if the runner is the holder. */
+      readonly interim?: InterimReason | undefined;
+    }
 );
+
+/** A replica that the target drops, but that a member keeps as a standby for now. */
+export type KeptStandby = {
+  readonly subtopologyId: string;
+  readonly partition: number;
+  readonly memberId: string;
+  /** The member whose replica has yet to catch up, or undefined if none has been started. */
+  readonly replacement: string | undefined;
+  /** The replacement's lag, if known. */
+  readonly lag: bigint | undefined;
+  /** True if the standby is released after all, because its replacement makes no progress. */
+  readonly hasTimedOut: boolean;
+};
 
 /** Tracks the progress of a replica on the target process, to detect a stalled warm-up. */
 export type WarmupWait = {
@@ -78,6 +112,18 @@ export type WarmupWait = {
    * while the target owner is restoring active tasks, which pauses the replica.
    */
   readonly baseline: { readonly offset: bigint; readonly atMs: number | undefined };
+  /** Present while the lag is acceptable. */
+  readonly approach?: Approach | undefined;
+};
+
+/** Tracks a replica from the time at which its lag became acceptable. */
+export type Approach = {
+  readonly sinceMs: number;
+  /** The latest offset and the lag at that offset. */
+  readonly offset: bigint;
+  readonly lag: bigint;
+  /** Whether the replica has applied records without reducing its lag. */
+  readonly hasLevelledOff: boolean;
 };
 
 /** A sparse array of waits for each subtopology id, indexed by partition. */
@@ -86,14 +132,20 @@ export type WarmupWaits = ReadonlyMap<string, readonly (WarmupWait | undefined)[
 /** A replica's offset and the wall-clock time at which it was reported. */
 export type OffsetSample = { readonly offset: bigint; readonly atMs: number };
 
-/** `unassigned` means that the task has no target owner, holder or caught-up replica. */
-export type MovementOutcome = 'staged' | 'unassigned' | GrantReason;
+/**
+ * `unassigned` means that the task has no target owner, holder or usable copy. `stays` means that
+ * the holder is the target owner and keeps the task.
+ */
+export type MovementOutcome = 'staged' | 'unassigned' | 'stays' | GrantReason;
+
+/** A member other than the holder that runs a staged task. */
+export type Interim = { readonly member: number; readonly reason: InterimReason };
 
 /** The decision for one movement, before slots are allocated. Common plans are shared constants. */
 export type MovementPlan = {
   readonly outcome: MovementOutcome;
-  /** The replica promoted to run a staged task, or `NONE` if the holder keeps the task. */
-  readonly interimReplica: number;
+  /** Undefined if the holder runs the staged task. */
+  readonly interim: Interim | undefined;
   /** The lag of the most advanced replica on the target process, if known. */
   readonly lag: bigint | undefined;
   readonly wait: WarmupWait | undefined;
@@ -101,8 +153,8 @@ export type MovementPlan = {
   readonly expiresAtMs: number;
   /** The status of a staged task if it gets no warm-up slot. */
   readonly warming: Exclude<WarmupStatus, 'warmup'>;
-  /** The standby replica that warms the task up if it gets no slot, or `NONE`. */
-  readonly standby: number;
+  /** The member that warms the task up with a standby if it gets no slot, or `NONE`. */
+  readonly standbyHost: number;
   /**
    * The kind of warm-up for which the task needs a slot: a `new` one, an `existing` one that has
    * not begun restoring, or one that has `started` restoring.
@@ -124,7 +176,11 @@ export type Refinement = {
   readonly slices: Slices;
   /** Sorted by task. */
   readonly moves: readonly TaskMove[];
+  /** Sorted by task. */
+  readonly keptStandbys: readonly KeptStandby[];
   readonly waits: WarmupWaits;
+  /** The progress of the replicas that kept standbys wait for, by task key. */
+  readonly standbyWaits: ReadonlyMap<string, WarmupWait>;
   /**
    * The ids of the members that get a slot as soon as the warm-up that occupies it has been
    * promoted or revoked.
@@ -145,33 +201,34 @@ export type RefinerLimits = {
   readonly waitMaxMs: number;
   /** The longest that a member takes to report a changed offset. */
   readonly reportIntervalMs: number;
+  readonly heartbeatIntervalMs: number;
+  readonly rules: PlacementRules;
 };
 
-/** The working data of a refinement, retained so that new reports can be applied incrementally. */
+/** The working data of a refinement, from which slices are built on demand. */
 export type RefinerState = {
   readonly index: MovementIndex;
   /** The plan for each movement. */
   readonly plans: readonly MovementPlan[];
-  /** The size of each movement's task. Empty if changelogs cannot be measured. */
-  readonly sizes: readonly TaskSize[];
   /** The movements that have a warm-up slot. */
   readonly allocated: ReadonlySet<number>;
   /** The runner of each movement, or `NONE` if the movement is not staged. */
   readonly runners: Int32Array;
-  /** For each movement, the member whose standby serves as its warm-up, or `NONE`. */
-  readonly standbyHosts: Int32Array;
-  /** Whether any staged task runs on a promoted replica instead of on its holder. */
-  readonly hasInterimReplicas: boolean;
-  readonly hasWarmingStandbys: boolean;
-  /** The restoring lag of each member, computed on demand. */
-  readonly restoringLags: readonly (bigint | undefined)[];
+  /** For each movement, whether the first standby that is new to its process must wait. */
+  readonly postponesStandby: Uint8Array;
+  /** The tasks that each member runs as an interim runner. */
+  readonly interimTasks: ReadonlyMap<number, TaskList>;
+  /** The standbys that each member has in addition to its target. */
+  readonly extraStandbys: ReadonlyMap<number, TaskList>;
 };
 
 /** The refinement whose intermediate assignment equals the target. */
 export const UNREFINED: Refinement = {
   slices: new Map(),
   moves: [],
+  keptStandbys: [],
   waits: new Map(),
+  standbyWaits: new Map(),
   nextInLine: new Set(),
   expiresAtMs: Number.POSITIVE_INFINITY,
 };

@@ -48,6 +48,18 @@ export class TaskIndex {
     return range.first + partition;
   }
 
+  /** The inverse of {@link indexOf}. */
+  taskAt(task: number): { readonly subtopologyId: string; readonly partition: number } {
+    let [low, high] = [0, this.ranges.length - 1];
+    while (low < high) {
+      const middle = (low + high + 1) >> 1;
+      if ((this.ranges[middle] as TaskRange).first <= task) low = middle;
+      else high = middle - 1;
+    }
+    const { subtopologyId, first } = this.ranges[low] as TaskRange;
+    return { subtopologyId, partition: task - first };
+  }
+
   /** Returns undefined if the subtopology is unknown or stateless. */
   rangeOf(subtopologyId: string): TaskRange | undefined {
     if (subtopologyId === this.#last?.subtopologyId) return this.#last;

@@ -9,8 +9,9 @@ import type { AssignorFallback } from './assignors.ts';
 import type { ChangelogQuery, ChangelogSizes } from './changelog-sizes.ts';
 import type { Group } from './group.ts';
 import type { ClassicOffer } from './migration.ts';
+import type { MovementIndex } from './movement-index.ts';
 import type { GroupPatterns } from './patterns.ts';
-import type { Refinement, RefinerLimits, RefinerState } from './refinement.ts';
+import type { Refinement, RefinerLimits } from './refinement.ts';
 import type { TaskOffset } from './tasks.ts';
 import type { ConfiguredTopology } from './topology.ts';
 
@@ -20,11 +21,15 @@ export type MemberTransientState = {
   readonly taskEndOffsets: readonly TaskOffset[];
   /** Wall-clock time at which either offset list last arrived, if any has. */
   readonly reportedAtMs: number | undefined;
+  /** Whether the last report showed a replica that is not known to be caught up. */
+  readonly hasLaggingReplica: boolean;
+  /** Wall-clock time at which the member's tasks last changed, in a stateful topology. */
+  readonly tasksChangedAtMs: number | undefined;
   /** The API version of the last heartbeat. Clients report replica offsets from version 1 on. */
   readonly heartbeatVersion: number | undefined;
   /** Whether the member has reported back the task lists that it was last sent. */
   readonly acknowledged: boolean;
-  /** Whether the last response set the short interval (`handover.heartbeat.interval.ms`). */
+  /** Whether the last response shortened the heartbeat interval. */
   readonly onShortInterval: boolean;
   /** Present once a classic member has sent JoinGroup. */
   readonly offer?: ClassicOffer;
@@ -72,8 +77,9 @@ export type RunInFlight = {
  */
 export type CachedRefinement = {
   readonly refinement: Refinement;
-  /** Undefined if there are no movements, in which case reports cannot change the result. */
-  readonly state: RefinerState | undefined;
+  /** Undefined if there are no movements. */
+  readonly index: MovementIndex | undefined;
+  readonly draining: ReadonlySet<string>;
   readonly members: Group['members'];
   readonly targets: Group['targets'];
   readonly configured: ConfiguredTopology | undefined;
@@ -87,7 +93,15 @@ export type CachedRefinement = {
 /** The assignment that members reconcile to. It is fixed for the duration of its epoch. */
 export type IntermediateAssignment = {
   readonly assignmentEpoch: number;
-  readonly refinement: Pick<Refinement, 'slices' | 'moves' | 'nextInLine'>;
+  /** Wall-clock time at which the assignment was derived. */
+  readonly frozenAtMs: number;
+  readonly refinement: Pick<Refinement, 'slices' | 'moves' | 'keptStandbys' | 'nextInLine'>;
+  /** The ids of the target owners that are catching up with a staged task. */
+  readonly catchingUp: ReadonlySet<string>;
+  /** The ids of the target owners that are about to take over a staged task. */
+  readonly takingOver: ReadonlySet<string>;
+  /** Whether the assignor must run again once all members have reconciled. */
+  readonly needsNewTarget: boolean;
   /** The ids of the target owners whose warm-ups wait until their changelogs are measured. */
   readonly awaitingSizes: ReadonlySet<string>;
   /** The changelog sizes that the assignment is based on. */
@@ -121,8 +135,10 @@ export type GroupTransientState = {
   readonly fallback: AssignorFallback | undefined;
   /** The quality of the installed target. Undefined unless this process computed it. */
   readonly targetQuality: QualityMetrics | undefined;
-  /** The ids of members whose newly reported offsets may change the cached refinement. */
-  readonly changedReporters: PersistentMap<true>;
+  /** Whether members have reported something that the cached refinement does not reflect. */
+  readonly hasNewReports: boolean;
+  /** The ids of the members whose last report showed an active task that is being restored. */
+  readonly restoringMembers: PersistentMap<true>;
   readonly cachedRefinement: CachedRefinement | undefined;
   readonly intermediate: IntermediateAssignment | undefined;
   /** The number of members on the short heartbeat interval. */

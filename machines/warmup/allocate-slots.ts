@@ -37,10 +37,10 @@ export function allocateSlots(
       const movement = findBest(index, plans, loads, { ranks, rank });
       if (movement === NONE) break;
       ranks[movement] = NO_CLAIM;
-      const { claim, standby } = plans[movement] ?? {};
+      const { claim, standbyHost } = plans[movement] ?? {};
       const targetOwner = index.targetOwners[movement] ?? NONE;
       // The load grows only if the target process has no replica of the task yet.
-      if (claim === 'new' && standby === NONE) loads.add(targetOwner, 1);
+      if (claim === 'new' && standbyHost === NONE) loads.add(targetOwner, 1);
       if (claim !== 'new' || freeSlots-- > 0) allocated.add(movement);
       else nextInLine.add(index.members[targetOwner]?.memberId ?? '');
     }
@@ -88,7 +88,8 @@ function applyGrants(
 ): Uint8Array {
   const mustRestore = new Uint8Array(index.members.length);
   plans.forEach(({ outcome }, movement) => {
-    if (outcome === 'staged' || outcome === 'unassigned' || outcome === 'sameProcess') return;
+    if (outcome === 'staged' || outcome === 'unassigned') return;
+    if (outcome === 'stays' || outcome === 'sameProcess') return;
     const targetOwner = index.targetOwners[movement] ?? NONE;
     const holder = index.holders[movement] ?? NONE;
     if (replicasOn(index, movement, processOf(index, targetOwner)).length === 0)
@@ -101,8 +102,8 @@ function applyGrants(
 }
 
 const NO_CLAIM = 0;
-/** Four tiers with two ranks each; see {@link rankClaims}. */
-const RANKS = 8;
+/** Four tiers with four ranks each; see {@link rankClaims}. */
+const RANKS = 16;
 
 /**
  * Ranks each movement's claim to a slot, starting from 1 (the highest priority). A target owner is
@@ -113,8 +114,8 @@ const RANKS = 8;
  * 2. Other existing warm-ups.
  * 3. Other new warm-ups.
  *
- * Within a tier, tasks with a standby on the target process rank last, because they can warm up
- * without a slot.
+ * Within a tier, the tasks of a draining process rank first. Tasks with a standby on the target
+ * process rank last, because they can warm up without a slot.
  */
 function rankClaims(
   index: MovementIndex,
@@ -132,11 +133,12 @@ function rankClaims(
     }
     return progress[targetOwner] === 1;
   };
-  plans.forEach(({ claim, standby }, movement) => {
+  plans.forEach(({ claim, standbyHost }, movement) => {
     if (claim === 'none') return;
     const isPreferred = claim === 'started' || canProgress(index.targetOwners[movement] ?? NONE);
     const tier = claim === 'new' ? (isPreferred ? 1 : 3) : isPreferred ? 0 : 2;
-    ranks[movement] = 1 + 2 * tier + (standby === NONE ? 0 : 1);
+    const isDraining = index.members[index.holders[movement] ?? NONE]?.isDraining === true;
+    ranks[movement] = 1 + 4 * tier + (standbyHost === NONE ? 0 : 2) + (isDraining ? 0 : 1);
   });
   return ranks;
 }
@@ -146,7 +148,7 @@ function rankClaims(
  * runner with the most loaded process, and then to the first task.
  */
 function findBest(
-  { holders, targetOwners, replicas }: MovementIndex,
+  { holders, targetOwners }: MovementIndex,
   plans: readonly MovementPlan[],
   loads: ProcessLoads,
   { ranks, rank }: { readonly ranks: Uint8Array; readonly rank: number },
@@ -158,8 +160,7 @@ function findBest(
     if (ranks[movement] !== rank) continue;
     const load = loads.loadOf(targetOwners[movement] ?? NONE);
     if (load > bestOwnerLoad) continue;
-    const replica = plans[movement]?.interimReplica ?? NONE;
-    const runner = replica === NONE ? holders[movement] : replicas.members[replica];
+    const runner = plans[movement]?.interim?.member ?? holders[movement];
     const runnerLoad = loads.loadOf(runner ?? NONE);
     if (load === bestOwnerLoad && runnerLoad <= bestRunnerLoad) continue;
     best = movement;

@@ -10,52 +10,74 @@ import {
   ROWS_PER_MEMBER,
   STANDBY,
   type TaskRows,
-  WARMUP,
 } from '../model/movement-index.ts';
-import type { RefinerState } from '../model/refinement.ts';
-import { appendTask, type MutableTaskList, unionTasks } from '../model/task-list.ts';
+import type { PlacementRules } from '../model/profile.ts';
+import type { KeptStandby, MovementPlan, RefinerState } from '../model/refinement.ts';
+import { appendTask, countTasks, type MutableTaskList, unionTasks } from '../model/task-list.ts';
 import { NO_TASKS, type TaskIds, type TaskList, type TasksByRole } from '../model/tasks.ts';
-import { membersOf, movementOf, processOf, replicasOn } from './find-movements.ts';
-import type { Reports } from './reports.ts';
+import { membersOf, movementOf, processOf, replicasOn, taskOf } from './find-movements.ts';
 
-/** Resolves the runner of each staged task and the standby, if any, that serves as its warm-up. */
-export function buildState(
-  index: MovementIndex,
-  { restoringLags }: Reports,
-  { plans, sizes, allocated }: Pick<RefinerState, 'plans' | 'sizes' | 'allocated'>,
-): RefinerState {
-  const { holders, replicas } = index;
+/** Returns the runner of each movement, or `NONE` if it is not staged. */
+export function findRunners(
+  { holders }: MovementIndex,
+  plans: readonly MovementPlan[],
+): Int32Array {
   const runners = new Int32Array(holders.length).fill(NONE);
-  const standbyHosts = new Int32Array(holders.length).fill(NONE);
-  let hasInterimReplicas = false;
-  let hasWarmingStandbys = false;
-  plans.forEach(({ outcome, interimReplica, standby }, movement) => {
-    if (outcome !== 'staged') return;
-    const runner = interimReplica === NONE ? holders[movement] : replicas.members[interimReplica];
-    runners[movement] = runner ?? NONE;
-    hasInterimReplicas ||= interimReplica !== NONE;
-    if (standby === NONE || allocated.has(movement)) return;
-    standbyHosts[movement] = replicas.members[standby] ?? NONE;
-    hasWarmingStandbys = true;
+  plans.forEach(({ outcome, interim }, movement) => {
+    if (outcome === 'staged') runners[movement] = interim?.member ?? holders[movement] ?? NONE;
   });
-  return {
+  return runners;
+}
+
+/** Collects the tasks that each member gets in addition to its target and the tasks that it holds. */
+export function buildState(
+  {
     index,
     plans,
-    sizes,
     allocated,
     runners,
-    standbyHosts,
-    hasInterimReplicas,
-    hasWarmingStandbys,
-    restoringLags,
-  };
+  }: Pick<RefinerState, 'index' | 'plans' | 'allocated' | 'runners'>,
+  keptStandbys: readonly KeptStandby[],
+  { keepsStandbys }: PlacementRules,
+): RefinerState {
+  const interimTasks: TasksByMember = new Map();
+  const warmingStandbys: TasksByMember = new Map();
+  const postponesStandby = new Uint8Array(plans.length);
+  plans.forEach(({ interim, standbyHost }, movement) => {
+    if (interim !== undefined) append(interimTasks, interim.member, taskOf(index, movement));
+    if (standbyHost === NONE || allocated.has(movement)) return;
+    append(warmingStandbys, standbyHost, taskOf(index, movement));
+    if (!keepsStandbys) postponesStandby[movement] = 1;
+  });
+  const kept: TasksByMember = new Map();
+  for (const standby of keptStandbys) {
+    const member = index.memberIndexById.get(standby.memberId) ?? NONE;
+    if (!standby.hasTimedOut) append(kept, member, standby);
+  }
+  const extraStandbys = new Map<number, TaskList>(warmingStandbys);
+  for (const [member, tasks] of kept)
+    extraStandbys.set(member, add(tasks, warmingStandbys.get(member)));
+  return { index, plans, allocated, runners, postponesStandby, interimTasks, extraStandbys };
+}
+
+type TasksByMember = Map<number, MutableTaskList>;
+
+/** Tasks must be appended in order. */
+function append(
+  byMember: TasksByMember,
+  member: number,
+  { subtopologyId, partition }: { readonly subtopologyId: string; readonly partition: number },
+): void {
+  const tasks = byMember.get(member) ?? [];
+  appendTask(tasks, subtopologyId, partition);
+  byMember.set(member, tasks);
 }
 
 /**
  * Builds a member's slice by adjusting its target. No task appears in two roles.
  *
  * - Active: remove staged tasks, then add those for which the member is the runner.
- * - Standby: remove withheld standbys, then add those that serve as warm-ups.
+ * - Standby: remove withheld standbys, then add kept standbys and those that serve as warm-ups.
  * - Warm-up: add the member's incoming tasks that have a slot.
  *
  * @returns Undefined if the slice equals the target.
@@ -64,33 +86,26 @@ export function buildSlice(state: RefinerState, member: number): TasksByRole | u
   const refinerMember = state.index.members[member];
   if (refinerMember === undefined || !hasSlice(state, member)) return undefined;
   const { assigned, target } = refinerMember;
-  const { hasInterimReplicas, hasWarmingStandbys } = state;
   const retained = pickMoving(state, assigned.active, isRunner, member);
-  const replicas = hasInterimReplicas ? unionTasks(assigned.standby, assigned.warmup) : NO_TASKS;
-  const stagedHere = add(retained, pickMoving(state, replicas, isRunner, member));
-  const warmingStandbys = hasWarmingStandbys
-    ? pickMoving(state, assigned.standby, hostsWarmingStandby, member)
-    : NO_TASKS;
+  const stagedHere = add(retained, state.interimTasks.get(member));
+  const standbys = filterMoving(state, target.standby, isStandbyAllowed, member);
   return {
     active: add(filterMoving(state, target.active, isNotStaged, member), stagedHere),
-    standby: add(filterMoving(state, target.standby, isStandbyAllowed, member), warmingStandbys),
+    standby: add(standbys, state.extraStandbys.get(member)),
     warmup: add(target.warmup, warmupsOf(state, member)),
   };
 }
 
 /** Whether a member's slice differs from its target. Does not build the slice. */
 export function hasSlice(state: RefinerState, member: number): boolean {
-  const { index, hasInterimReplicas, hasWarmingStandbys } = state;
-  const { assignedRows, targetRows } = index;
+  const { assignedRows, targetRows } = state.index;
   const row = ROWS_PER_MEMBER * member;
   return (
+    state.interimTasks.has(member) ||
+    state.extraStandbys.has(member) ||
     countMatches(state, targetRows, row + ACTIVE, isStaged) > 0 ||
     countMatches(state, assignedRows, row + ACTIVE, isRunner) > 0 ||
-    countMatches(state, targetRows, row + ACTIVE, hasSlot) > 0 ||
-    countMatches(state, targetRows, row + STANDBY, isStandbyWithheld) > 0 ||
-    (hasInterimReplicas && countInterimReplicas(state, row) > 0) ||
-    (hasWarmingStandbys &&
-      countMatches(state, assignedRows, row + STANDBY, hostsWarmingStandby) > 0)
+    countMatches(state, targetRows, row + STANDBY, isStandbyWithheld) > 0
   );
 }
 
@@ -100,16 +115,8 @@ export function surplusOf(state: RefinerState, member: number): number {
   const row = ROWS_PER_MEMBER * member;
   return (
     countMatches(state, assignedRows, row + ACTIVE, isRunner) +
-    (state.hasInterimReplicas ? countInterimReplicas(state, row) : 0) -
+    countTasks(state.interimTasks.get(member) ?? NO_TASKS) -
     countMatches(state, targetRows, row + ACTIVE, isStaged)
-  );
-}
-
-function countInterimReplicas(state: RefinerState, row: number): number {
-  const { assignedRows } = state.index;
-  return (
-    countMatches(state, assignedRows, row + STANDBY, isRunner) +
-    countMatches(state, assignedRows, row + WARMUP, isRunner)
   );
 }
 
@@ -134,12 +141,8 @@ function countMatches(
 type MovementPredicate = (state: RefinerState, movement: number, member: number) => boolean;
 
 const isRunner: MovementPredicate = ({ runners }, movement, member) => runners[movement] === member;
-const hostsWarmingStandby: MovementPredicate = ({ standbyHosts }, movement, member) =>
-  standbyHosts[movement] === member;
 const isNotStaged: MovementPredicate = ({ runners }, movement) => runners[movement] === NONE;
 const isStaged: MovementPredicate = ({ runners }, movement) => runners[movement] !== NONE;
-const hasSlot: MovementPredicate = ({ index, allocated }, movement, member) =>
-  index.targetOwners[movement] === member && allocated.has(movement);
 
 /** Returns only the moving tasks that satisfy `predicate`. */
 function pickMoving(
@@ -211,7 +214,7 @@ function selectPartitions(
 const NO_PARTITIONS: TaskIds['partitions'] = [];
 
 /** Returns the union, or `tasks` itself if `extra` is empty. */
-function add(tasks: TaskList, extra: TaskList): TaskList {
+function add(tasks: TaskList, extra: TaskList = NO_TASKS): TaskList {
   return extra.length === 0 ? tasks : unionTasks(tasks, extra);
 }
 
@@ -231,11 +234,12 @@ function warmupsOf({ index, allocated }: RefinerState, member: number): TaskList
  * Whether a member can have a standby from its target now. While the task is staged:
  *
  * - A standby on the process that runs the task is withheld.
- * - An old standby that is kept as the warm-up would be an extra replica. To compensate, the first
- *   standby on a new process is withheld, unless the previous rule already withholds one.
+ * - An old standby that serves as the warm-up would be an extra replica. Unless standbys move
+ *   make-before-break, the first standby on a new process is withheld to compensate, if the previous
+ *   rule does not already withhold one.
  */
 const isStandbyAllowed: MovementPredicate = (
-  { index, runners, standbyHosts },
+  { index, runners, postponesStandby },
   movement,
   member,
 ) => {
@@ -243,7 +247,7 @@ const isStandbyAllowed: MovementPredicate = (
   if (runner === NONE) return true;
   const runningProcess = processOf(index, runner);
   if (processOf(index, member) === runningProcess) return false;
-  if (standbyHosts[movement] === NONE) return true;
+  if (postponesStandby[movement] === 0) return true;
   const targetMembers = membersOf(index.standbyTargets, movement);
   if (targetMembers.some((candidate) => processOf(index, candidate) === runningProcess))
     return true;

@@ -1,54 +1,35 @@
 /**
- * Caches a group's refinement (its warm-up plan) and updates it when reported offsets or changelog
+ * Caches a group's refinement (its warm-up plan) and recomputes it when reported offsets or changelog
  * sizes change. `refine.ts` defines the terms.
  */
 
-import { PersistentMap } from '../lib/persistent-map.ts';
+import { JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { RefinerMember } from '../model/movement-index.ts';
+import { NO_PLACEMENT_RULES } from '../model/profile.ts';
 import { type Refinement, type RefinerLimits, UNREFINED } from '../model/refinement.ts';
 import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import type { CachedRefinement, MemberTransientState } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { drainingProcesses } from '../state/draining.ts';
 import { findAffectedMembers } from './affected-members.ts';
-import { NOTHING_MOVES, type RefinerResult, refine, refineIncrementally } from './refine.ts';
-import { isReportRelevant, type Reporter } from './relevant-reports.ts';
-import { changelogQuery, hasFreshSizes, taskSizeLookup } from './task-sizes.ts';
+import { NOTHING_MOVES, type RefinerResult, refine } from './refine.ts';
+import { changelogQuery, hasFreshSizes, taskEndLookup, taskSizeLookup } from './task-sizes.ts';
 
 /** The first StreamsGroupHeartbeat version in which clients report replica offsets. */
 const MIN_VERSION_WITH_OFFSETS = 1;
 
 /**
- * Stores a member's reported offsets and heartbeat version. Most reports cannot affect the
- * refinement, so the cache is marked stale only for those that can.
+ * After a refinement, reports are collected for 1 ms for each of this many tasks that it covered.
+ * However many members report, refinements then take a few percent of the event loop's time.
  */
-export function recordReport(
-  builder: DecisionBuilder,
-  memberId: string,
-  report: Partial<MemberTransientState>,
-): void {
-  const before = builder.transientOf(memberId);
-  builder.updateMemberTransient(memberId, report);
-  const after = builder.transientOf(memberId);
-  const { cachedRefinement, changedReporters } = builder.transient;
-  if (cachedRefinement?.state === undefined) return;
-  const { acceptableRecoveryLag } = builder.context.settings;
-  const { processId, assigned } = builder.member(memberId);
-  const target = builder.group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
-  const reporter = (memberState: MemberTransientState): Reporter => {
-    const { taskOffsets, taskEndOffsets } = memberState;
-    return {
-      processId,
-      assigned,
-      target,
-      taskOffsets,
-      taskEndOffsets,
-      reportsOffsets: reportsOffsets(memberState),
-    };
-  };
-  const { index } = cachedRefinement.state;
-  if (!isReportRelevant(index, reporter(before), reporter(after), acceptableRecoveryLag)) return;
-  builder.updateTransient({ changedReporters: changedReporters.set(memberId, true) });
+const TASKS_PER_MS_OF_DELAY = 20;
+
+/** Notes that something other than a record has changed the input of the cached refinement. */
+export function invalidateRefinement(builder: DecisionBuilder): void {
+  const { cachedRefinement, restoringMembers, hasNewReports } = builder.transient;
+  const dependsOnReports = cachedRefinement?.index !== undefined || restoringMembers.size > 0;
+  if (dependsOnReports && !hasNewReports) builder.updateTransient({ hasNewReports: true });
 }
 
 /**
@@ -61,21 +42,14 @@ export function currentRefinement(builder: DecisionBuilder): Refinement {
   return refinement;
 }
 
-/**
- * Reuses the cached refinement if nothing changed, updates it incrementally if only reports or the
- * time changed, and otherwise recomputes it.
- */
 function updateCache(builder: DecisionBuilder): CachedRefinement {
   const { group, transient, context } = builder;
+  const { cachedRefinement: cached, configured } = transient;
+  const draining = drainingProcesses(group, context.behaviour);
+  if (cached?.draining === draining && hasSameInputs(builder, cached) && !isDue(builder, cached))
+    return cached;
   const limits = limitsOf(builder);
-  const cached = hasSameInputs(builder, limits, transient.cachedRefinement)
-    ? transient.cachedRefinement
-    : undefined;
-  if (cached !== undefined && isUpToDate(builder, cached)) return cached;
-  const result =
-    cached?.state === undefined
-      ? refineFromScratch(builder, limits)
-      : refineIncrementally({ ...cached, state: cached.state }, reportersOf(builder), limits);
+  const result = refineGroup(builder, limits, draining);
   if (result === undefined) {
     builder.explain(
       'Warm-ups were skipped because of an internal error: the plan would lose or duplicate an active task',
@@ -83,19 +57,17 @@ function updateCache(builder: DecisionBuilder): CachedRefinement {
   }
   const cachedRefinement: CachedRefinement = {
     refinement: result?.refinement ?? UNREFINED,
-    state: result?.state,
+    index: result?.index,
+    draining,
     members: group.members,
     targets: group.targets,
-    configured: transient.configured,
+    configured,
     limits,
     changelogSizes: context.changelogSizes,
     hasFreshSizes: hasFreshSizes(context),
-    query:
-      result &&
-      transient.configured &&
-      changelogQuery(result, transient.configured, context.settings),
+    query: result && configured && changelogQuery(result.toMeasure, configured, context.settings),
   };
-  builder.updateTransient({ cachedRefinement, changedReporters: PersistentMap.empty() });
+  builder.updateTransient({ cachedRefinement, hasNewReports: false });
   return cachedRefinement;
 }
 
@@ -108,6 +80,8 @@ function limitsOf({ context }: DecisionBuilder): RefinerLimits {
     waitMaxMs: coordinator.warmupWaitMaxMs,
     // Members send offsets in the first heartbeat after the task offset interval has elapsed.
     reportIntervalMs: settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs,
+    heartbeatIntervalMs: settings.heartbeatIntervalMs,
+    rules: context.behaviour.placement,
   };
 }
 
@@ -117,74 +91,97 @@ function limitsOf({ context }: DecisionBuilder): RefinerLimits {
  */
 function hasSameInputs(
   { group, transient, context }: DecisionBuilder,
-  limits: RefinerLimits,
-  cachedRefinement: CachedRefinement | undefined,
+  cached: CachedRefinement,
 ): boolean {
+  const { settings } = context;
+  const { limits } = cached;
   return (
-    cachedRefinement !== undefined &&
-    cachedRefinement.members === group.members &&
-    cachedRefinement.targets === group.targets &&
-    cachedRefinement.configured === transient.configured &&
-    cachedRefinement.changelogSizes === context.changelogSizes &&
-    cachedRefinement.hasFreshSizes === hasFreshSizes(context) &&
-    cachedRefinement.limits.warmupsMax === limits.warmupsMax &&
-    cachedRefinement.limits.acceptableRecoveryLag === limits.acceptableRecoveryLag &&
-    cachedRefinement.limits.waitMaxMs === limits.waitMaxMs &&
-    cachedRefinement.limits.reportIntervalMs === limits.reportIntervalMs &&
-    cachedRefinement.limits.nowMs <= limits.nowMs
+    cached.members === group.members &&
+    cached.targets === group.targets &&
+    cached.configured === transient.configured &&
+    cached.changelogSizes === context.changelogSizes &&
+    cached.hasFreshSizes === hasFreshSizes(context) &&
+    limits.warmupsMax === settings.numWarmupReplicas &&
+    limits.acceptableRecoveryLag === settings.acceptableRecoveryLag &&
+    limits.waitMaxMs === context.coordinator.warmupWaitMaxMs &&
+    limits.reportIntervalMs === settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs &&
+    limits.nowMs <= context.nowMs
   );
 }
 
-/** Whether no relevant report has arrived and no plan has expired. */
-function isUpToDate(
-  { transient, context }: DecisionBuilder,
-  { refinement }: CachedRefinement,
+/** Whether a report has arrived or a plan has expired, and the refinement is not too recent. */
+function isDue(
+  { group, transient, context: { nowMs } }: DecisionBuilder,
+  { refinement, limits, index }: CachedRefinement,
 ): boolean {
-  return transient.changedReporters.size === 0 && context.nowMs < refinement.expiresAtMs;
+  if (!transient.hasNewReports && nowMs < refinement.expiresAtMs) return false;
+  // Finding the affected members reads the reports of the whole group, even if few tasks move.
+  const size = Math.max(index?.assignedRows.tasks.length ?? 0, group.members.size);
+  return nowMs - limits.nowMs >= Math.floor(size / TASKS_PER_MS_OF_DELAY);
 }
 
-/** Runs a full refinement. Nothing is staged if warm-ups are off or the topology is not ready. */
-function refineFromScratch(
+/** Nothing is staged if warm-ups are off or the topology is not ready. */
+function refineGroup(
   builder: DecisionBuilder,
   limits: RefinerLimits,
+  draining: ReadonlySet<string>,
 ): RefinerResult | undefined {
-  const { group, transient } = builder;
-  const { configured } = transient;
+  const { group, transient, context } = builder;
+  const { configured, cachedRefinement } = transient;
   if (limits.warmupsMax === 0 || configured === undefined || configured.problem !== undefined) {
     return NOTHING_MOVES;
   }
-  const { members, isSubset } = findAffectedMembers(group, configured);
+  const { members, isSubset } = findAffectedMembers(group, configured, transient, limits.rules);
+  if (members.length === 0) return NOTHING_MOVES;
+  const { waits, standbyWaits } = cachedRefinement?.refinement ?? UNREFINED;
+  // Each change costs a classic member a rebalance, and it reports offsets only when it rejoins.
+  const isMixed = members.some(({ classic }) => classic !== undefined);
   return refine({
     ...limits,
+    rules: isMixed ? NO_PLACEMENT_RULES : limits.rules,
     subtopologies: configured.subtopologies,
-    members: members.map((member) => toRefinerMember(builder, member)),
+    members: members.map((member) => toRefinerMember(builder, member, draining)),
     isSubset,
-    sizeOf: taskSizeLookup(configured, builder.context),
-    waits: transient.cachedRefinement?.refinement.waits ?? UNREFINED.waits,
-    previousIndex: transient.cachedRefinement?.state?.index,
+    sizeOf: taskSizeLookup(configured, context),
+    measuredEndOf: taskEndLookup(configured, context),
+    waits,
+    standbyWaits,
+    previousIndex: cachedRefinement?.index,
   });
 }
 
-function reportersOf(builder: DecisionBuilder): readonly RefinerMember[] {
-  const { members } = builder.group;
-  return Array.from(builder.transient.changedReporters.keys(), (memberId) => members.get(memberId))
-    .filter((member) => member !== undefined)
-    .map((member) => toRefinerMember(builder, member));
-}
-
-function toRefinerMember({ group, transient }: DecisionBuilder, member: Member): RefinerMember {
-  const { memberId, processId, assigned, pendingRevocation } = member;
-  const memberState = transient.members.get(memberId);
+function toRefinerMember(
+  { group, transient, context }: DecisionBuilder,
+  member: Member,
+  draining: ReadonlySet<string>,
+): RefinerMember {
+  const { memberId, memberEpoch, processId, assigned, pendingRevocation } = member;
+  const state = transient.members.get(memberId);
+  const isDraining = draining.has(processId);
+  // A static member that has left for now cannot run a task, whatever state it has.
+  const isAway = memberEpoch === STATIC_LEAVE_EPOCH;
+  const isStale = member.topologyEpoch < (group.topology?.epoch ?? 0);
   return {
     memberId,
     processId,
     assigned,
     revokedWarmups: pendingRevocation.warmup,
     target: group.targets.get(memberId) ?? NO_TASKS_BY_ROLE,
-    taskOffsets: memberState?.taskOffsets ?? [],
-    taskEndOffsets: memberState?.taskEndOffsets ?? [],
-    reportedAtMs: memberState?.reportedAtMs,
-    reportsOffsets: reportsOffsets(memberState),
+    taskOffsets: isAway ? [] : (state?.taskOffsets ?? []),
+    taskEndOffsets: isAway ? [] : (state?.taskEndOffsets ?? []),
+    reportedAtMs: state?.reportedAtMs,
+    reportsOffsets: reportsOffsets(state),
+    reportDueAtMs:
+      state?.reportedAtMs === undefined
+        ? Number.POSITIVE_INFINITY
+        : (state.tasksChangedAtMs ?? Number.NEGATIVE_INFINITY) +
+          3 * context.settings.heartbeatIntervalMs,
+    isDraining,
+    acceptsNewTasks: !isDraining && !isAway && !isStale && group.targets.has(memberId),
+    isAttentive:
+      state?.onShortInterval === true ||
+      memberEpoch === JOIN_EPOCH ||
+      context.coordinator.handoverHeartbeatIntervalMs === 0,
   };
 }
 

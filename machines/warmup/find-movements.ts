@@ -15,21 +15,23 @@ import {
   type TaskRows,
   WARMUP,
 } from '../model/movement-index.ts';
+import type { PlacementRules } from '../model/profile.ts';
 import { type Subtopologies, TaskIndex } from '../model/task-index.ts';
 import { forEachTaskIn } from '../model/task-list.ts';
 import { NO_TASKS, type TasksByRole } from '../model/tasks.ts';
 
 /**
- * Indexes the stateful tasks that are not active on their target owner, along with their holders
- * and replicas. `RefinerInput` in `refine.ts` describes the input.
+ * Indexes the movements along with their holders and replicas. `RefinerInput` in `refine.ts`
+ * describes the input.
  */
 export function findMovements(input: {
   readonly subtopologies: Subtopologies;
   readonly members: readonly RefinerMember[];
   readonly isSubset: boolean;
+  readonly rules: PlacementRules;
   readonly previousIndex?: MovementIndex | undefined;
 }): MovementIndex {
-  const { members, isSubset, subtopologies } = input;
+  const { members, isSubset, subtopologies, rules } = input;
   const previous =
     input.previousIndex?.taskIndex.subtopologies === subtopologies
       ? input.previousIndex
@@ -48,10 +50,11 @@ export function findMovements(input: {
     ({ target }) => target,
     previous && { rows: previous.targetRows, previousIndexes, members: previous.members },
   );
-  const { movementByTask, holders, targetOwners } = diffActives(taskIndex, members, {
+  const { movementByTask, tasks, holders, targetOwners } = selectMovements(taskIndex, members, {
     assignedRows,
     targetRows,
     isSubset,
+    rules,
   });
   const replicas = new MemberListsBuilder(members, movementByTask, targetOwners.length);
   const standbyCount = replicas.add(assignedRows, STANDBY);
@@ -72,6 +75,7 @@ export function findMovements(input: {
     assignedRows,
     targetRows,
     movementByTask,
+    tasks,
     holders,
     targetOwners,
     // An object spread would create a new V8 hidden class each time and slow the inner loops.
@@ -168,33 +172,74 @@ function rowLength({ starts }: TaskRows, member: number, role: number): number {
   return (starts[row + 1] as number) - (starts[row] as number);
 }
 
-/** Compares current and target active tasks, and numbers the differences as movements. */
-function diffActives(
+type Rows = Pick<MovementIndex, 'assignedRows' | 'targetRows'>;
+
+/** Numbers the tasks that need a plan. */
+function selectMovements(
   taskIndex: TaskIndex,
   members: readonly RefinerMember[],
-  {
-    assignedRows,
-    targetRows,
-    isSubset,
-  }: Pick<MovementIndex, 'assignedRows' | 'targetRows'> & { readonly isSubset: boolean },
-): Pick<MovementIndex, 'movementByTask' | 'holders' | 'targetOwners'> {
-  const holders = findHolders(taskIndex, members, assignedRows);
-  const targetOwners = findHolders(taskIndex, members, targetRows);
+  input: Rows & { readonly isSubset: boolean; readonly rules: PlacementRules },
+): Pick<MovementIndex, 'movementByTask' | 'tasks' | 'holders' | 'targetOwners'> {
+  const { isSubset, rules } = input;
+  const holders = findHolders(taskIndex, members, input.assignedRows);
+  const targetOwners = findHolders(taskIndex, members, input.targetRows);
+  const isMarked = new Uint8Array(taskIndex.count);
+  if (rules.keepsStandbys) markDroppedReplicas(isMarked, members.length, input);
+  if (rules.prefersBestCopy) markRestoring(isMarked, taskIndex, members, holders);
   const movementByTask = new Int32Array(taskIndex.count).fill(NONE);
+  const tasks = new Int32Array(taskIndex.count);
   let count = 0;
   for (let task = 0; task < taskIndex.count; task++) {
     const targetOwner = targetOwners[task];
-    if (holders[task] === targetOwner && (isSubset || targetOwner !== NONE)) continue;
+    const isMoving = targetOwner === NONE ? !isSubset : isMarked[task] === 1;
+    if (holders[task] === targetOwner && !isMoving) continue;
     // Compact both arrays in place, so that they end up indexed by movement instead of by task.
     holders[count] = holders[task] ?? NONE;
     targetOwners[count] = targetOwner ?? NONE;
+    tasks[count] = task;
     movementByTask[task] = count++;
   }
   return {
     movementByTask,
+    tasks: tasks.slice(0, count),
     holders: holders.slice(0, count),
     targetOwners: targetOwners.slice(0, count),
   };
+}
+
+/** Marks the tasks of which a member has a replica, but no standby in its target. */
+function markDroppedReplicas(
+  isMarked: Uint8Array,
+  memberCount: number,
+  { assignedRows, targetRows }: Rows,
+): void {
+  const lastStandbyTarget = new Int32Array(isMarked.length).fill(NONE);
+  for (let member = 0; member < memberCount; member++) {
+    const row = ROWS_PER_MEMBER * member;
+    const targetEnd = targetRows.starts[row + WARMUP] as number;
+    for (let i = targetRows.starts[row + STANDBY] as number; i < targetEnd; i++)
+      lastStandbyTarget[targetRows.tasks[i] as number] = member;
+    const assignedEnd = assignedRows.starts[row + ROWS_PER_MEMBER] as number;
+    for (let i = assignedRows.starts[row + STANDBY] as number; i < assignedEnd; i++) {
+      const task = assignedRows.tasks[i] as number;
+      if (lastStandbyTarget[task] !== member) isMarked[task] = 1;
+    }
+  }
+}
+
+/** Marks the active tasks with an end offset, which clients report only during a restoration. */
+function markRestoring(
+  isMarked: Uint8Array,
+  taskIndex: TaskIndex,
+  members: readonly RefinerMember[],
+  holders: Int32Array,
+): void {
+  members.forEach(({ taskEndOffsets }, member) => {
+    for (const { subtopologyId, partition } of taskEndOffsets) {
+      const task = taskIndex.indexOf(subtopologyId, partition);
+      if (task !== undefined && holders[task] === member) isMarked[task] = 1;
+    }
+  });
 }
 
 /** Returns the member that has each task as active in `rows`, or `NONE`. The lowest id wins. */
@@ -343,6 +388,33 @@ export function movementOf(
 ): number {
   const task = taskIndex.indexOf(subtopologyId, partition);
   return task === undefined ? NONE : (movementByTask[task] ?? NONE);
+}
+
+/** Returns the id of a movement's task. */
+export function taskOf(
+  { taskIndex, tasks }: MovementIndex,
+  movement: number,
+): ReturnType<TaskIndex['taskAt']> {
+  return taskIndex.taskAt(tasks[movement] ?? NONE);
+}
+
+/** Returns the members of a process. */
+export function membersIn({ processes }: MovementIndex, process: number): number[] {
+  const members: number[] = [];
+  let member = processes.firstMember[process] ?? NONE;
+  for (; member !== NONE; member = processes.nextMember[member] ?? NONE) members.push(member);
+  return members;
+}
+
+/** Returns all replicas of a moving task, sorted by member id. */
+export function replicasOf(
+  { replicas: { heads, next } }: MovementIndex,
+  movement: number,
+): number[] {
+  const result: number[] = [];
+  for (let replica = heads[movement] ?? NONE; replica !== NONE; replica = next[replica] ?? NONE)
+    result.push(replica);
+  return result;
 }
 
 /** Returns the members in a movement's list, sorted by member id. */

@@ -7,11 +7,12 @@
  *   that all members act on the same plan. Replacing it requires a new epoch.
  */
 
+import { explainKeptStandbys } from '../explain/explain-kept-standbys.ts';
 import { explainRefinement } from '../explain/explain-refinement.ts';
-import { isLagAcceptable, lagBetween, offsetsByTask } from '../model/lag.ts';
-import type { Refinement, TaskMove } from '../model/refinement.ts';
-import { hasTask, sameTasksByRole, subtractTasks, unionTasks } from '../model/task-list.ts';
+import { type Refinement, type TaskMove, UNREFINED } from '../model/refinement.ts';
+import { sameTasksByRole, subtractTasks } from '../model/task-list.ts';
 import { NO_TASKS, NO_TASKS_BY_ROLE, type TasksByRole } from '../model/tasks.ts';
+import type { IntermediateAssignment } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
 import { currentRefinement } from './cached-refinement.ts';
@@ -39,12 +40,19 @@ export function intermediateTarget(builder: DecisionBuilder, memberId: string): 
  * Starts a new epoch with the latest refinement if one is due. The assignor does not run, and the
  * target and its timestamp are unchanged. All members' slices change in the same epoch.
  *
+ * If tasks were taken from a restoring member, bumps only the group epoch, so that the assignor runs.
+ *
  * Call this only if the current heartbeat has not already bumped the group epoch.
  */
 export function maybeAdvanceWarmups(builder: DecisionBuilder, memberId: string): void {
   const { group, context } = builder;
   if (!context.behaviour.warmups) return;
   if (group.state !== 'Stable' && group.state !== 'Reconciling') return;
+  if (group.state === 'Stable' && frozenAssignment(builder)?.needsNewTarget === true) {
+    // The assignor took the restoring member for the owner of the state, so its target is outdated.
+    bumpGroupEpoch(builder, ['Tasks that were being restored moved to a better copy']);
+    return;
+  }
   const reason = reasonToAdvance(builder, memberId);
   if (reason === undefined) return;
   const refinement = currentRefinement(builder);
@@ -73,8 +81,10 @@ function reasonToAdvance(builder: DecisionBuilder, memberId: string): string | u
   // The intermediate assignment is not persisted, so it is recomputed after the group is loaded.
   // Without a new epoch, members that have already reconciled would ignore the result, and might
   // never release tasks that other members are waiting for.
-  if (isIntermediateLost(builder) && currentRefinement(builder).moves.length > 0) {
-    return 'Warm-ups were replanned after the group was loaded';
+  if (isIntermediateLost(builder)) {
+    const { moves, keptStandbys } = currentRefinement(builder);
+    if (moves.length + keptStandbys.length > 0)
+      return 'Warm-ups were replanned after the group was loaded';
   }
   return canStartWarmup(builder, memberId)
     ? `A warm-up slot became free for ${memberId}`
@@ -105,7 +115,10 @@ function canStartWarmup(builder: DecisionBuilder, memberId: string): boolean {
 }
 
 /** Returns the current epoch's intermediate assignment, if it has been derived. */
-function frozenAssignment({ group, transient: { intermediate } }: DecisionBuilder) {
+export function frozenAssignment({
+  group,
+  transient: { intermediate },
+}: DecisionBuilder): IntermediateAssignment | undefined {
   return intermediate?.assignmentEpoch === group.assignmentEpoch ? intermediate : undefined;
 }
 
@@ -119,37 +132,6 @@ function isIntermediateLost(builder: DecisionBuilder): boolean {
 export function isIntermediateKnown({ group, transient, context }: DecisionBuilder): boolean {
   const { warmups } = context.behaviour;
   return !warmups || transient.intermediate?.assignmentEpoch === group.assignmentEpoch;
-}
-
-/**
- * Whether a member should heartbeat at the short interval because its tasks are about to change. It
- * may be waiting for changelog sizes, for a warm-up slot or for a replica's promotion.
- */
-export function expectsTasksSoon(builder: DecisionBuilder, memberId: string): boolean {
-  const frozen = frozenAssignment(builder);
-  if (frozen?.awaitingSizes.has(memberId) || frozen?.refinement.nextInLine.has(memberId))
-    return true;
-  return isAboutToTakeOver(builder, memberId);
-}
-
-/** Whether a member has a caught-up replica of a task that is moving to it. */
-function isAboutToTakeOver(builder: DecisionBuilder, memberId: string): boolean {
-  const { group, transient, context } = builder;
-  // A member that is waiting for a staged task always has a slice.
-  if (transient.intermediate?.refinement.slices.has(memberId) !== true) return false;
-  const { assigned } = builder.member(memberId);
-  const target = group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
-  const incoming = subtractTasks(target.active, assigned.active);
-  const replicas = unionTasks(assigned.standby, assigned.warmup);
-  const { taskOffsets, taskEndOffsets } = builder.transientOf(memberId);
-  const isIncomingReplica = (subtopologyId: string, partition: number) =>
-    hasTask(incoming, subtopologyId, partition) && hasTask(replicas, subtopologyId, partition);
-  const offsets = offsetsByTask(taskOffsets, isIncomingReplica);
-  const { acceptableRecoveryLag } = context.settings;
-  for (const [task, end] of offsetsByTask(taskEndOffsets, isIncomingReplica)) {
-    if (isLagAcceptable(lagBetween(offsets.get(task), end), acceptableRecoveryLag)) return true;
-  }
-  return false;
 }
 
 /** Transfers a static member's slice to the member id that replaces it. */
@@ -173,27 +155,42 @@ export function renameInIntermediate(
  * Granted moves are dropped to save memory, because there can be one for every task in the group.
  */
 function freeze(builder: DecisionBuilder, refinement: Refinement): Refinement {
-  const before = builder.transient.intermediate?.refinement.moves ?? [];
+  const before = builder.transient.intermediate?.refinement ?? UNREFINED;
   const isStaged = ({ kind }: TaskMove) => kind === 'staged';
   // Usually every move is staged, so avoid the copy.
   const moves = refinement.moves.every(isStaged)
     ? refinement.moves
     : refinement.moves.filter(isStaged);
   const { assignmentEpoch } = builder.group;
-  const { slices, nextInLine } = refinement;
-  const { changelogSizes } = builder.context;
-  const awaitingSizes = new Set<string>();
+  const { slices, keptStandbys, nextInLine } = refinement;
+  const { changelogSizes, nowMs } = builder.context;
+  const [awaitingSizes, catchingUp, takingOver] = [
+    new Set<string>(),
+    new Set<string>(),
+    new Set<string>(),
+  ];
+  let needsNewTarget = false;
   for (const move of moves) {
-    if (move.kind === 'staged' && move.warming === 'measuring') awaitingSizes.add(move.owner ?? '');
+    if (move.kind !== 'staged') continue;
+    const { warming, owner = '' } = move;
+    if (warming === 'measuring') awaitingSizes.add(owner);
+    else if (warming === 'handover') takingOver.add(owner);
+    else if (warming === 'warmup' || warming === 'standby') catchingUp.add(owner);
+    else if (warming === 'replanning') needsNewTarget = true;
   }
   builder.updateTransient({
     intermediate: {
       assignmentEpoch,
-      refinement: { slices, moves, nextInLine },
+      frozenAtMs: nowMs,
+      refinement: { slices, moves, keptStandbys, nextInLine },
       awaitingSizes,
+      catchingUp,
+      takingOver,
+      needsNewTarget,
       changelogSizes,
     },
   });
-  explainRefinement(builder, before, refinement.moves);
+  explainRefinement(builder, before.moves, refinement.moves);
+  explainKeptStandbys(builder, before.keptStandbys, keptStandbys);
   return refinement;
 }

@@ -1,10 +1,26 @@
+import type { TaskEndLookup } from '../model/changelog-sizes.ts';
 import { isLagAcceptable, lagBetween, NOT_STARTED, offsetsByTask } from '../model/lag.ts';
 import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
 import type { OffsetSample } from '../model/refinement.ts';
 import { hasTask } from '../model/task-list.ts';
-import { movementOf, processOf, replicasOn } from './find-movements.ts';
+import {
+  membersIn,
+  movementOf,
+  processOf,
+  replicasOf,
+  replicasOn,
+  taskOf,
+} from './find-movements.ts';
 
 type Offsets = (bigint | undefined)[];
+
+/**
+ * How far a copy can be beyond an end offset in any case. For each changelog, clients report the
+ * next offset to read but the offset of the last record as the end.
+ */
+const END_OFFSET_SLACK = 100n;
+
+const NO_DISK_COPIES: ReadonlyMap<number, bigint> = new Map();
 
 /**
  * Looks up the reported offsets of moving tasks. Each member's report is indexed on first use, so
@@ -12,65 +28,97 @@ type Offsets = (bigint | undefined)[];
  */
 export class Reports {
   readonly acceptableRecoveryLag: bigint;
-  /** The restoring lag of each member, computed on demand. */
-  readonly restoringLags: Offsets;
+  /** The movements for which a measured end offset was looked up. */
+  readonly withEnd = new Set<number>();
+  /** Whether one of those end offsets has not been measured recently. */
+  lacksEnd = false;
   readonly #index: MovementIndex;
+  readonly #estimatesEnds: boolean;
+  readonly #measuredEndOf: TaskEndLookup | undefined;
+  /** The restoring lag of each member, computed on demand. */
+  readonly #restoringLags: Offsets;
   /** For each member, 1 if its report has been indexed. */
   readonly #isIndexed: Uint8Array;
   /** For each member, 1 if it reported an end offset that may belong to an active task. */
   readonly #mayBeRestoringActives: Uint8Array;
-  /** For each process, 1 if the reports of all its members have been indexed. */
-  readonly #isProcessIndexed: Uint8Array;
+  /** For each process, 1 if its state on disk has been indexed. */
+  readonly #isDiskIndexed: Uint8Array;
+  #areAllDisksIndexed = false;
   /** The holder's offsets, keyed by movement. Holders report none for most tasks. */
   readonly #holderOffsets = new Map<number, bigint>();
   readonly #holderEndOffsets = new Map<number, bigint>();
   /** Offsets and end offsets, indexed by replica. */
   readonly #offsets: Offsets;
   readonly #endOffsets: Offsets;
-  /** For each movement, whether an indexed member of the target process reported state for it. */
-  readonly #hasLocalState: Uint8Array;
+  /** For each movement, the offset on each process that has state on disk but no replica. */
+  readonly #diskOffsets = new Map<number, Map<number, bigint>>();
 
-  /** @param restoringLags Previously computed lags. Missing entries are filled in place. */
+  /**
+   * @param ends If present, a copy without an end offset of its own gets one from `measuredEndOf`
+   *   or from the reports of other members.
+   */
   constructor(
     index: MovementIndex,
     acceptableRecoveryLag: bigint,
-    restoringLags: Offsets = new Array(index.members.length),
+    ends?: { readonly measuredEndOf: TaskEndLookup | undefined },
   ) {
     this.#index = index;
     this.acceptableRecoveryLag = acceptableRecoveryLag;
-    const { members, holders, replicas, processes } = index;
+    this.#estimatesEnds = ends !== undefined;
+    this.#measuredEndOf = ends?.measuredEndOf;
+    const { members, replicas, processes } = index;
+    this.#restoringLags = new Array(members.length);
     this.#isIndexed = new Uint8Array(members.length);
     this.#mayBeRestoringActives = new Uint8Array(members.length);
-    this.restoringLags = restoringLags;
-    this.#isProcessIndexed = new Uint8Array(processes.memberCounts.length);
+    this.#isDiskIndexed = new Uint8Array(processes.memberCounts.length);
     this.#offsets = new Array(replicas.members.length);
     this.#endOffsets = new Array(replicas.members.length);
-    this.#hasLocalState = new Uint8Array(holders.length);
+  }
+
+  /** Returns a replica's offset, or undefined if it has reported none. */
+  offsetOf(replica: number): bigint | undefined {
+    this.#indexMember(this.#memberOf(replica));
+    return known(this.#offsets[replica]);
+  }
+
+  /** Whether the client has opened the replica, which it shows by listing an end offset. */
+  isOpen(replica: number): boolean {
+    this.#indexMember(this.#memberOf(replica));
+    return this.#endOffsets[replica] !== undefined;
   }
 
   /** Returns a replica's lag, or undefined if it is unknown. */
-  lagOf(replica: number): bigint | undefined {
-    this.#indexMember(this.#memberOf(replica));
-    return lagBetween(this.#offsets[replica], this.#endOffsets[replica]);
+  lagOf(movement: number, replica: number): bigint | undefined {
+    const offset = this.offsetOf(replica);
+    return lagBetween(offset, this.#endOffsets[replica]) ?? this.lagAt(movement, offset);
   }
 
   /** Whether a replica's lag is known and acceptable. */
-  isCaughtUp(replica: number): boolean {
-    return isLagAcceptable(this.lagOf(replica), this.acceptableRecoveryLag);
+  isCaughtUp(movement: number, replica: number): boolean {
+    return isLagAcceptable(this.lagOf(movement, replica), this.acceptableRecoveryLag);
   }
 
-  /** Whether a replica has begun restoring. */
-  hasStarted(replica: number): boolean {
-    this.#indexMember(this.#memberOf(replica));
-    const offset = this.#offsets[replica];
-    return offset !== undefined && offset !== NOT_STARTED;
+  /**
+   * Returns the lag of a copy for which the client reports no end offset. The lag of a copy that is
+   * far beyond the end is unknown: it belongs to a changelog that was truncated or recreated.
+   */
+  lagAt(movement: number, offset: bigint | undefined): bigint | undefined {
+    if (offset === undefined || !this.#estimatesEnds) return undefined;
+    const lag = lagBetween(offset, this.#endOf(movement));
+    return lag === undefined || this.#isBeyondEnd(lag) ? undefined : lag;
+  }
+
+  /** Whether an offset is not contradicted by the end of the task's changelogs. */
+  isPlausible(movement: number, offset: bigint): boolean {
+    const lag = lagBetween(offset, this.#endOf(movement));
+    return lag === undefined || !this.#isBeyondEnd(lag);
   }
 
   /** Returns the smallest known lag among the replicas, if any. */
-  minLagOf(replicas: readonly number[]): bigint | undefined {
+  minLagOf(movement: number, replicas: readonly number[]): bigint | undefined {
     let min: bigint | undefined;
     for (const replica of replicas) {
-      const lag = this.lagOf(replica);
+      const lag = this.lagOf(movement, replica);
       if (lag !== undefined && (min === undefined || lag < min)) min = lag;
     }
     return min;
@@ -82,10 +130,10 @@ export class Reports {
    */
   sampleWithUnknownEnd(replicas: readonly number[]): OffsetSample | undefined {
     for (const replica of replicas) {
-      if (!this.hasStarted(replica) || this.#endOffsets[replica] !== NOT_STARTED) continue;
-      const offset = this.#offsets[replica];
+      const offset = this.offsetOf(replica);
+      if (offset === undefined || this.#endOffsets[replica] !== NOT_STARTED) continue;
       const atMs = this.#index.members[this.#memberOf(replica)]?.reportedAtMs;
-      if (offset !== undefined && atMs !== undefined) return { offset, atMs };
+      if (atMs !== undefined) return { offset, atMs };
     }
     return undefined;
   }
@@ -108,40 +156,97 @@ export class Reports {
     return isLagAcceptable(lagBetween(offset, end), this.acceptableRecoveryLag);
   }
 
+  /** Returns how far a holder that is not running has restored the task. */
+  holderOffsetOf(movement: number): bigint {
+    return known(this.#holderOffsets.get(movement)) ?? 0n;
+  }
+
   /** Returns how much a member has left to restore for its active tasks. */
   restoringLagOf(member: number): bigint {
-    const cached = this.restoringLags[member];
+    const cached = this.#restoringLags[member];
     if (cached !== undefined) return cached;
     this.#indexMember(member);
     const reporter =
       this.#mayBeRestoringActives[member] === 1 ? this.#index.members[member] : undefined;
     const remaining =
       reporter === undefined ? 0n : sumRestoringLags(reporter, this.acceptableRecoveryLag);
-    this.restoringLags[member] = remaining;
+    this.#restoringLags[member] = remaining;
     return remaining;
   }
 
-  /** Whether a task without a holder has state on disk, but no replica, on the target process. */
-  isOnDisk(movement: number): boolean {
-    const { holders, targetOwners } = this.#index;
-    const targetOwner = targetOwners[movement] ?? NONE;
-    if (holders[movement] !== NONE || targetOwner === NONE) return false;
-    const process = processOf(this.#index, targetOwner);
-    if (replicasOn(this.#index, movement, process).length > 0) return false;
-    this.#indexProcess(process);
-    return this.#hasLocalState[movement] === 1;
+  /** Returns the offset of the state that a process has on disk without holding the task. */
+  diskOffsetOn(movement: number, process: number): bigint | undefined {
+    this.#indexDisk(process);
+    return this.#diskOffsets.get(movement)?.get(process);
+  }
+
+  /** Returns {@link diskOffsetOn} for every process that has such state. */
+  diskOffsetsOf(movement: number): ReadonlyMap<number, bigint> {
+    if (!this.#areAllDisksIndexed)
+      for (const process of this.#isDiskIndexed.keys()) this.#indexDisk(process);
+    this.#areAllDisksIndexed = true;
+    return this.#diskOffsets.get(movement) ?? NO_DISK_COPIES;
+  }
+
+  #isBeyondEnd(lag: bigint): boolean {
+    return -lag > this.acceptableRecoveryLag + END_OFFSET_SLACK;
+  }
+
+  /**
+   * Returns the end of a task's changelogs. Nothing is appended while the holder restores, so its
+   * end offset is exact. Otherwise a measurement is preferred, because reports can be a minute old.
+   */
+  #endOf(movement: number): bigint | undefined {
+    const holder = this.#index.holders[movement] ?? NONE;
+    if (holder !== NONE && !this.isHolderRunning(movement)) {
+      const end = known(this.#holderEndOffsets.get(movement));
+      if (end !== undefined) return end;
+    }
+    if (this.#measuredEndOf !== undefined) {
+      const { subtopologyId, partition } = taskOf(this.#index, movement);
+      const measured = this.#measuredEndOf(subtopologyId, partition);
+      this.withEnd.add(movement);
+      if (typeof measured === 'bigint') return measured;
+      if (measured === 'unmeasured') {
+        this.lacksEnd = true;
+        return undefined;
+      }
+    }
+    let max: bigint | undefined;
+    for (const replica of replicasOf(this.#index, movement)) {
+      const end = this.isOpen(replica) ? known(this.#endOffsets[replica]) : undefined;
+      if (end !== undefined && (max === undefined || end > max)) max = end;
+    }
+    return max;
   }
 
   #memberOf(replica: number): number {
     return this.#index.replicas.members[replica] ?? NONE;
   }
 
-  #indexProcess(process: number): void {
-    if (this.#isProcessIndexed[process] === 1) return;
-    this.#isProcessIndexed[process] = 1;
-    const { firstMember, nextMember } = this.#index.processes;
-    let member = firstMember[process] ?? NONE;
-    for (; member !== NONE; member = nextMember[member] ?? NONE) this.#indexMember(member);
+  /**
+   * Every member reports the whole state directory of its process. Only the latest reports count,
+   * because earlier ones can list state that has since been deleted.
+   */
+  #indexDisk(process: number): void {
+    if (this.#isDiskIndexed[process] === 1) return;
+    this.#isDiskIndexed[process] = 1;
+    const index = this.#index;
+    const members = membersIn(index, process).flatMap((member) => index.members[member] ?? []);
+    const latestMs = members.reduce((max, { reportedAtMs = 0 }) => Math.max(max, reportedAtMs), 0);
+    for (const { reportedAtMs = 0, taskOffsets } of members) {
+      if (reportedAtMs !== latestMs) continue;
+      for (const { subtopologyId, partition, offset } of taskOffsets) {
+        const movement = movementOf(index, subtopologyId, partition);
+        if (movement === NONE || offset === NOT_STARTED) continue;
+        if (processOf(index, index.holders[movement] ?? NONE) === process) continue;
+        if (replicasOn(index, movement, process).length > 0) continue;
+        const offsets = this.#diskOffsets.get(movement) ?? new Map<number, bigint>();
+        const other = offsets.get(process);
+        if (other === undefined || offset > other) offsets.set(process, offset);
+        this.#diskOffsets.set(movement, offsets);
+      }
+    }
   }
 
   #indexMember(member: number): void {
@@ -152,7 +257,6 @@ export class Reports {
     for (const { subtopologyId, partition, offset } of reporter.taskOffsets) {
       const movement = movementOf(this.#index, subtopologyId, partition);
       if (movement === NONE) continue;
-      if (this.#provesLocalState(member, movement, offset)) this.#hasLocalState[movement] = 1;
       if (this.#index.holders[movement] === member) this.#holderOffsets.set(movement, offset);
       const replica = this.#replicaOf(member, movement);
       if (replica !== NONE) this.#offsets[replica] = offset;
@@ -175,16 +279,10 @@ export class Reports {
     while (replica !== NONE && members[replica] !== member) replica = next[replica] ?? NONE;
     return replica;
   }
+}
 
-  /** Whether an offset shows state on the target process. Only tasks without a holder count. */
-  #provesLocalState(member: number, movement: number, offset: bigint): boolean {
-    const { holders, targetOwners } = this.#index;
-    if (holders[movement] !== NONE || targetOwners[movement] === NONE || offset === NOT_STARTED)
-      return false;
-    return (
-      processOf(this.#index, targetOwners[movement] ?? NONE) === processOf(this.#index, member)
-    );
-  }
+function known(offset: bigint | undefined): bigint | undefined {
+  return offset === NOT_STARTED ? undefined : offset;
 }
 
 /** Sums the lags of a member's active tasks, ignoring tasks within the acceptable lag. */

@@ -8,12 +8,10 @@ import { buildSlice, hasSlice } from './assemble.ts';
  */
 export class LazySlices implements Slices {
   readonly #state: RefinerState;
-  readonly #cache: Map<string, TasksByRole>;
+  readonly #cache = new Map<string, TasksByRole>();
 
-  /** @param cache Slices from an earlier state that are still valid. */
-  constructor(state: RefinerState, cache: Map<string, TasksByRole> = new Map()) {
+  constructor(state: RefinerState) {
     this.#state = state;
-    this.#cache = cache;
   }
 
   has(memberId: string): boolean {
@@ -35,15 +33,5 @@ export class LazySlices implements Slices {
       const slice = this.get(memberId);
       if (slice !== undefined) yield [memberId, slice];
     }
-  }
-
-  /**
-   * Returns the slices for a later refiner state with the same members. Cached slices are carried
-   * over, except for the members whose indexes are in `affected`.
-   */
-  with(nextState: RefinerState, affected: Iterable<number>): LazySlices {
-    const cache = new Map(this.#cache);
-    for (const member of affected) cache.delete(nextState.index.members[member]?.memberId ?? '');
-    return new LazySlices(nextState, cache);
   }
 }

@@ -1,13 +1,13 @@
 /**
- * Classifies moving tasks by the size of their changelogs, and decides when to measure them. A
- * small task restores quickly, so it moves without a warm-up. `refine.ts` defines the terms.
+ * Looks up the measured sizes and end offsets of moving tasks. A small task restores quickly, so it
+ * moves without a warm-up. `refine.ts` defines the terms.
  */
 
-import type { ChangelogQuery, TaskSizeLookup } from '../model/changelog-sizes.ts';
+import type { ChangelogQuery, TaskEndLookup, TaskSizeLookup } from '../model/changelog-sizes.ts';
 import type { GroupSettings } from '../model/settings.ts';
+import type { TaskList } from '../model/tasks.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
 import type { DecisionContext } from '../state/decision.ts';
-import type { RefinerResult } from './refine.ts';
 
 /** The longest that a warm-up is held back for a measurement. */
 const TIMEOUT_MS = 2000;
@@ -20,7 +20,7 @@ function maxAgeMs({ heartbeatIntervalMs }: GroupSettings): number {
   return TIMEOUT_MS + heartbeatIntervalMs + HEARTBEAT_SLACK_MS;
 }
 
-/** Whether the group's measurement is recent enough to skip a warm-up. */
+/** Whether the group's measurement is recent enough to skip a warm-up or to give a lag. */
 export function hasFreshSizes({ changelogSizes, nowMs, settings }: DecisionContext): boolean {
   if (changelogSizes === undefined) return false;
   const ageMs = nowMs - changelogSizes.measuredAtMs;
@@ -49,26 +49,39 @@ export function taskSizeLookup(
   };
 }
 
-/**
- * Returns the changelog partitions to measure, if any staged task is unmeasured. The query includes
- * tasks that were already measured, because each result replaces the previous one.
- */
+/** Returns a lookup of recent end offsets, or undefined if changelogs cannot be measured. */
+export function taskEndLookup(
+  configured: ConfiguredTopology,
+  context: DecisionContext,
+): TaskEndLookup | undefined {
+  const { changelogSizes } = context;
+  if (changelogSizes === undefined) return undefined;
+  const changelogs = changelogsBySubtopology(configured);
+  const isFresh = hasFreshSizes(context);
+  return (subtopologyId, partition) => {
+    let total = 0n;
+    for (const { name } of changelogs.get(subtopologyId) ?? []) {
+      if (changelogSizes.byTopic.get(name)?.has(partition) !== true) return 'unmeasured';
+      const end = changelogSizes.endOffsets?.get(name)?.get(partition);
+      if (end === undefined) return 'unknown';
+      total += end;
+    }
+    return isFresh ? total : 'unmeasured';
+  };
+}
+
+/** Returns the query for the changelogs of the tasks, or undefined if there are none. */
 export function changelogQuery(
-  { state, refinement }: RefinerResult,
+  tasks: TaskList,
   configured: ConfiguredTopology,
   settings: GroupSettings,
 ): ChangelogQuery | undefined {
-  const isDue = state?.sizes.some((size, movement) => {
-    const plan = state.plans[movement];
-    return size === 'unmeasured' && plan?.outcome === 'staged' && plan.warming !== 'ownerGone';
-  });
-  if (!isDue) return undefined;
-  const tasks = refinement.moves.filter((move) =>
-    move.kind === 'staged' ? move.owner !== undefined : move.reason === 'small',
-  );
+  if (tasks.length === 0) return undefined;
   const changelogs = changelogsBySubtopology(configured);
-  const partitions = tasks.flatMap(({ subtopologyId, partition }) =>
-    (changelogs.get(subtopologyId) ?? []).map(({ name }) => ({ topic: name, partition })),
+  const partitions = tasks.flatMap(({ subtopologyId, partitions: numbers }) =>
+    numbers.flatMap((partition) =>
+      (changelogs.get(subtopologyId) ?? []).map(({ name }) => ({ topic: name, partition })),
+    ),
   );
   return { partitions, timeoutMs: TIMEOUT_MS, ttlMs: Math.max(REMEASURE_MS, maxAgeMs(settings)) };
 }

@@ -19,12 +19,14 @@ type Dependencies = {
   readonly log: Log;
 };
 
-/** Returns a partition's size, or why it is unknown. */
-type SizeLookup = (partition: TopicPartition) => ListedOffset;
+/** Returns a partition's start and end offsets, or why they are unknown. */
+type RangeLookup = (
+  partition: TopicPartition,
+) => { readonly start: bigint; readonly end: bigint } | Exclude<ListedOffset, bigint>;
 
 /**
- * Measures the size of changelog partitions in the upstream cluster, so that a task with little
- * state can move without a warm-up. Each group's result is cached until it expires.
+ * Measures the sizes and end offsets of changelog partitions in the upstream cluster. Each group's
+ * result is cached until it expires.
  */
 export class UpstreamChangelogs implements ChangelogsPort {
   readonly #deps: Dependencies;
@@ -70,22 +72,25 @@ export class UpstreamChangelogs implements ChangelogsPort {
   async #measure(groupId: string, query: ChangelogQuery): Promise<void> {
     const { clock } = this.#deps;
     const measuredAtMs = clock.nowMs();
-    const sizeOf = await withTimeout(clock, query.timeoutMs, this.#fetchSizes(query.partitions));
+    const rangeOf = await withTimeout(clock, query.timeoutMs, this.#fetchRanges(query.partitions));
     if (this.#isClosed) return;
     const byTopic = new Map<string, Map<number, bigint | 'unknown'>>();
+    const endOffsets = new Map<string, Map<number, bigint>>();
     for (const entry of query.partitions) {
-      const size = sizeOf?.(entry) ?? { reason: `no response within ${query.timeoutMs} ms` };
-      if (typeof size !== 'bigint') this.#log.warn({ groupId, ...entry, ...size }, UNKNOWN_SIZE);
-      const sizes = byTopic.get(entry.topic) ?? new Map<number, bigint | 'unknown'>();
-      sizes.set(entry.partition, typeof size === 'bigint' ? size : 'unknown');
-      byTopic.set(entry.topic, sizes);
+      const { topic, partition } = entry;
+      const range = rangeOf?.(entry) ?? { reason: `no response within ${query.timeoutMs} ms` };
+      const size = 'end' in range ? range.end - range.start : 'unknown';
+      byTopic.set(topic, (byTopic.get(topic) ?? new Map()).set(partition, size));
+      if ('end' in range)
+        endOffsets.set(topic, (endOffsets.get(topic) ?? new Map()).set(partition, range.end));
+      else this.#log.warn({ groupId, ...entry, ...range }, UNKNOWN_SIZE);
     }
     this.#results.get(groupId)?.cancelExpiry();
     const cancelExpiry = clock.after(query.ttlMs, () => this.#results.delete(groupId));
-    this.#results.set(groupId, { sizes: { measuredAtMs, byTopic }, cancelExpiry });
+    this.#results.set(groupId, { sizes: { measuredAtMs, byTopic, endOffsets }, cancelExpiry });
   }
 
-  async #fetchSizes(partitions: readonly TopicPartition[]): Promise<SizeLookup> {
+  async #fetchRanges(partitions: readonly TopicPartition[]): Promise<RangeLookup> {
     try {
       // Read the start first, so that writes and deletions in between cannot understate the size.
       const startOf = await listOffsets(this.#deps.upstream, partitions, EARLIEST);
@@ -94,7 +99,7 @@ export class UpstreamChangelogs implements ChangelogsPort {
         const [start, end] = [startOf(partition), endOf(partition)];
         if (typeof start !== 'bigint') return start;
         if (typeof end !== 'bigint') return end;
-        return end >= start ? end - start : { reason: 'the log was truncated' };
+        return end >= start ? { start, end } : { reason: 'the log was truncated' };
       };
     } catch (error) {
       return () => ({ reason: errorMessage(error) });

@@ -176,6 +176,11 @@ export function buildConfig(
       resolveSourceTopicRegex: values['source.topic.regex'],
       drains: values['drain.enable'],
       migrationPolicy: values['group.streams.migration.policy'],
+      placement: {
+        tracksLag: values['placement.track.lag'],
+        prefersBestCopy: values['placement.prefer.best.copy'],
+        keepsStandbys: values['placement.keep.standbys'],
+      },
     }),
     listen: { host: values.host, port: values.port },
     advertised: { host: values['advertised.host'], port: values['advertised.port'] },

@@ -29,6 +29,8 @@ const WARMUP_STATUSES: readonly WarmupStatus[] = [
   'measuring',
   'unheard',
   'ownerGone',
+  'handover',
+  'replanning',
 ];
 
 /** Gauges that reveal stuck groups. They aggregate over groups to bound label cardinality. */

@@ -56,10 +56,15 @@ function inputOf(
           taskEndOffsets: memberState.taskEndOffsets.toReversed(),
           reportedAtMs: memberState.reportedAtMs,
           reportsOffsets: memberState.heartbeatVersion === undefined ? 'unknown' : 'yes',
+          reportDueAtMs: Number.POSITIVE_INFINITY,
+          isDraining: false,
+          acceptsNewTasks: true,
+          isAttentive: true,
         };
       }),
     isSubset: false,
     waits,
+    standbyWaits: new Map(),
     ...limits,
   };
 }

@@ -179,6 +179,8 @@ function formatStagedTasks(staged: readonly StagedTask[]): readonly string[] {
       measuring: 'its changelogs are being measured',
       unheard: `${owner} has not sent a heartbeat since the group was loaded`,
       ownerGone: 'its target owner has left the group',
+      handover: `${owner} has caught up and is about to take over`,
+      replanning: 'its target is being computed again',
     }[warming];
     return `${task} is still running on ${runner}: ${reason}`;
   });

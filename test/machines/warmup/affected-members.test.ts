@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { emptyGroupEntry, newMember } from '../../../machines/model/empty.ts';
+import { emptyGroupEntry, newMember, newTransientState } from '../../../machines/model/empty.ts';
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
+import { NO_PLACEMENT_RULES } from '../../../machines/model/profile.ts';
 import { withEpoch } from '../../../machines/model/task-list.ts';
 import { NO_HELD_TASKS } from '../../../machines/model/tasks.ts';
 import { apply } from '../../../machines/state/apply.ts';
@@ -119,13 +120,18 @@ function affectedMembersOf(members: readonly RefinerMember[]): AffectedMembers {
     stateChangelogTopics: [],
     repartitionSourceTopics: [],
   };
-  return findAffectedMembers(group, {
-    topologyEpoch: 0,
-    metadataHash: 0n,
-    problem: undefined,
-    subtopologies: [subtopology],
-    missingInternalTopics: [],
-  });
+  return findAffectedMembers(
+    group,
+    {
+      topologyEpoch: 0,
+      metadataHash: 0n,
+      problem: undefined,
+      subtopologies: [subtopology],
+      missingInternalTopics: [],
+    },
+    newTransientState(1),
+    NO_PLACEMENT_RULES,
+  );
 }
 
 describe('findAffectedMembers()', () => {

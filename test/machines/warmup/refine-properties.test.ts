@@ -2,26 +2,13 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
 import type { Refinement } from '../../../machines/model/refinement.ts';
-import {
-  countTasks,
-  forEachTask,
-  sameTasksByRole,
-  taskKey,
-} from '../../../machines/model/task-list.ts';
+import { forEachTask, sameTasksByRole, taskKey } from '../../../machines/model/task-list.ts';
 import type { TaskOffset } from '../../../machines/model/tasks.ts';
-import { surplusOf } from '../../../machines/warmup/assemble.ts';
 import { type RefinerInput, refine } from '../../../machines/warmup/refine.ts';
-import { isReportRelevant } from '../../../machines/warmup/relevant-reports.ts';
 import { times } from '../../support/times.ts';
 import { materialize, refineOrThrow, refineWithState } from '../../support/warmup/refiner.ts';
 import { checkRefinement } from '../../support/warmup/refiner-invariants.ts';
-import {
-  groupSpec,
-  inputOf,
-  LAG,
-  PROCESSES,
-  STATEFUL_TASKS,
-} from '../../support/warmup/refiner-states.ts';
+import { groupSpec, inputOf, PROCESSES } from '../../support/warmup/refiner-states.ts';
 
 /** Returns the members after reconciling to a refinement, with replica lags from `lagOf`. */
 function reconciled(
@@ -141,10 +128,10 @@ describe('refine(): properties', () => {
             0,
             1 + (shift % PROCESSES.length) + 3,
           );
-          const { state } = refineWithState(before);
+          const { index } = refineWithState(before);
           const input = { ...other, members, subtopologies };
           const full = refine(input);
-          const reused = refine({ ...input, previousIndex: state?.index });
+          const reused = refine({ ...input, previousIndex: index });
           expect(reused && materialize(reused.refinement)).to.deep.equal(
             full && materialize(full.refinement),
           );
@@ -154,58 +141,18 @@ describe('refine(): properties', () => {
     );
   });
 
-  it('computes slice presence and active task surplus consistently with the built slice (WU-15)', () => {
+  it('computes slice presence consistently with the built slice (WU-15)', () => {
     fc.assert(
       fc.property(groupSpec, (spec) => {
-        const { state, refinement } = refineWithState(inputOf(spec));
-        state?.index.members.forEach(({ memberId, target }, member) => {
+        const { index, refinement } = refineWithState(inputOf(spec));
+        index?.members.forEach(({ memberId }) => {
           const hasSlice = refinement.slices.has(memberId);
           const slice = refinement.slices.get(memberId);
           expect(hasSlice).to.equal(slice !== undefined);
-          expect(surplusOf(state, member)).to.equal(
-            countTasks(slice?.active ?? target.active) - countTasks(target.active),
-          );
         });
       }),
       { numRuns: times(300) },
     );
-  });
-
-  it('is unaffected by reports that isReportRelevant() rejects (WU-2)', () => {
-    let irrelevant = 0;
-    const reports = fc.uniqueArray(
-      fc.record({
-        subtopologyId: fc.constant('0'),
-        partition: fc.nat({ max: STATEFUL_TASKS - 1 }),
-        offset: fc.constantFrom(0n, 9_950n, 10_000n, 2n ** 63n - 1n),
-      }),
-      { selector: ({ partition }) => partition, maxLength: 3 },
-    );
-    const memberIndex = fc.nat({ max: PROCESSES.length - 1 });
-    fc.assert(
-      fc.property(
-        groupSpec,
-        memberIndex,
-        reports,
-        reports,
-        (spec, i, taskOffsets, taskEndOffsets) => {
-          // Exclude tasks with neither a holder nor a target owner: they also count as movements.
-          const taskCount = spec.tasks.length;
-          const subtopologies = [{ subtopologyId: '0', taskCount, stateful: true }];
-          const input = { ...inputOf(spec), subtopologies };
-          const before = input.members[i];
-          if (before === undefined) throw new Error('Member index out of range');
-          const after = { ...before, taskOffsets, taskEndOffsets, reportedAtMs: 5_000 };
-          const { refinement, state } = refineWithState(input);
-          if (state !== undefined && isReportRelevant(state.index, before, after, LAG)) return;
-          irrelevant++;
-          const recomputed = refineOrThrow({ ...input, members: input.members.with(i, after) });
-          expect(materialize(recomputed)).to.deep.equal(materialize(refinement));
-        },
-      ),
-      { numRuns: 1_000 },
-    );
-    expect(irrelevant).to.be.greaterThan(100);
   });
 
   it('reaches the target in a number of steps bounded by the slots if replicas catch up', () => {

@@ -90,11 +90,17 @@ function orders(): GroupView {
         taskEndOffsets: [],
         reportedAtMs: 1,
         heartbeatVersion: 1,
+        hasLaggingReplica: false,
+        tasksChangedAtMs: undefined,
         acknowledged: true,
         onShortInterval: true,
       }),
       intermediate: {
+        frozenAtMs: 0,
         awaitingSizes: new Set(),
+        catchingUp: new Set(),
+        takingOver: new Set(),
+        needsNewTarget: false,
         changelogSizes: undefined,
         assignmentEpoch: 3,
         refinement: {

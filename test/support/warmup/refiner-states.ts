@@ -2,6 +2,7 @@
 
 import fc from 'fast-check';
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
+import { NO_PLACEMENT_RULES } from '../../../machines/model/profile.ts';
 import type { Role, TaskOffset, TasksByRole } from '../../../machines/model/tasks.ts';
 import type { RefinerInput } from '../../../machines/warmup/refine.ts';
 import { listOf } from '../assignors/keeping-assignor.ts';
@@ -93,11 +94,18 @@ export function inputOf({ tasks, versions, warmupsMax }: GroupSpec): RefinerInpu
       taskEndOffsets: ends,
       reportedAtMs: 0,
       reportsOffsets: versions[memberIndex] ?? 'yes',
+      reportDueAtMs: Number.NEGATIVE_INFINITY,
+      isDraining: false,
+      acceptsNewTasks: true,
+      isAttentive: true,
     })),
     isSubset: false,
     warmupsMax,
     acceptableRecoveryLag: LAG,
     waits: new Map(),
+    standbyWaits: new Map(),
+    heartbeatIntervalMs: 5_000,
+    rules: NO_PLACEMENT_RULES,
     nowMs: 0,
     waitMaxMs: 600_000,
     reportIntervalMs: 65_000,

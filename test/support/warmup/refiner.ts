@@ -1,6 +1,7 @@
 /** A compact text notation for refiner inputs and results. */
 
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
+import { NO_PLACEMENT_RULES } from '../../../machines/model/profile.ts';
 import type { Refinement, TaskMove } from '../../../machines/model/refinement.ts';
 import { taskKey } from '../../../machines/model/task-list.ts';
 import type { TaskOffset, TasksByRole } from '../../../machines/model/tasks.ts';
@@ -39,8 +40,12 @@ export type MemberSpec = {
   readonly target?: string;
   readonly reports?: string;
   readonly reportedAtMs?: number;
-  readonly reportsOffsets?: RefinerMember['reportsOffsets'];
-};
+} & Partial<
+  Pick<
+    RefinerMember,
+    'reportsOffsets' | 'reportDueAtMs' | 'isDraining' | 'acceptsNewTasks' | 'isAttentive'
+  >
+>;
 
 /** Builds an input. By default, subtopology `0` is stateful and `1` is stateless. */
 export function refinerInput(
@@ -63,6 +68,10 @@ export function refinerInput(
         ...readReports(spec.reports),
         reportedAtMs: spec.reportedAtMs ?? (spec.reports === undefined ? undefined : 0),
         reportsOffsets: spec.reportsOffsets ?? 'yes',
+        reportDueAtMs: spec.reportDueAtMs ?? Number.NEGATIVE_INFINITY,
+        isDraining: spec.isDraining ?? false,
+        acceptsNewTasks: spec.acceptsNewTasks ?? spec.isDraining !== true,
+        isAttentive: spec.isAttentive ?? true,
       })),
     isSubset: false,
     warmupsMax: 2,
@@ -71,6 +80,9 @@ export function refinerInput(
     nowMs: 0,
     waitMaxMs: 600_000,
     reportIntervalMs: 65_000,
+    heartbeatIntervalMs: 5_000,
+    standbyWaits: new Map(),
+    rules: NO_PLACEMENT_RULES,
     ...options,
   };
 }

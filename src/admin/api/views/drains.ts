@@ -73,6 +73,10 @@ function reasonOf({ status, destination, lag }: DrainTask, names: MemberNames): 
       return `warming up on ${owner} (${behind})`;
     case 'standby':
       return `waiting for the standby on the process of ${owner} (${behind})`;
+    case 'handover':
+      return `about to move to ${owner}, which has caught up`;
+    case 'replanning':
+      return 'waiting for a new target';
     case 'kept':
       return `kept until its replacement on ${owner} has caught up${lag === undefined ? '' : ` (${behind})`}`;
     case 'noRoom':

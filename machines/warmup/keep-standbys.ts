@@ -1,0 +1,167 @@
+/**
+ * Moves standbys make-before-break. A process that the target relieves of a current copy keeps it as
+ * a standby until the task has as many other caught-up replicas as the target has standbys.
+ * `refine.ts` defines the terms.
+ */
+
+import { NONE, type RefinerMember } from '../model/movement-index.ts';
+import type { KeptStandby, MovementPlan, WarmupWait } from '../model/refinement.ts';
+import { taskKey } from '../model/task-list.ts';
+import { membersOf, processOf, replicasOf, replicasOn, taskOf } from './find-movements.ts';
+import type { Planner } from './plan-movement.ts';
+import { timeoutAtMs, updateWait } from './waits.ts';
+
+export type KeptStandbys = {
+  /** Sorted by task. */
+  readonly standbys: readonly KeptStandby[];
+  readonly waits: ReadonlyMap<string, WarmupWait>;
+  readonly expiresAtMs: number;
+};
+
+export const NONE_KEPT: KeptStandbys = {
+  standbys: [],
+  waits: new Map(),
+  expiresAtMs: Number.POSITIVE_INFINITY,
+};
+
+/** A copy that the target drops. */
+type Dropped = {
+  readonly member: number;
+  /** Undefined for the holder, and for a replica that has not been reported. */
+  readonly offset: bigint | undefined;
+  /** False if the lag is unknown. */
+  readonly isCaughtUp: boolean;
+  readonly expiresAtMs: number;
+};
+
+/** A member that is to have a replica, and the replica that its process has now, or `NONE`. */
+type Replacement = { readonly member: number; readonly replica: number };
+
+/**
+ * @param runners The runner of each staged movement.
+ * @param before The progress that the previous refinement recorded.
+ */
+export function keepStandbys(
+  planner: Planner,
+  plans: readonly MovementPlan[],
+  runners: Int32Array,
+  before: KeptStandbys['waits'],
+): KeptStandbys {
+  const { index, reports, limits } = planner;
+  const standbys: KeptStandby[] = [];
+  const waits = new Map<string, WarmupWait>();
+  let expiresAtMs = Number.POSITIVE_INFINITY;
+  plans.forEach((plan, movement) => {
+    // A small task is restored at once wherever it goes.
+    if (index.standbyTargets.heads[movement] === NONE || plan.outcome === 'small') return;
+    const selected = selectCopies(planner, movement, plan, runners[movement] ?? NONE);
+    if (selected === undefined) return;
+    const { subtopologyId, partition } = taskOf(index, movement);
+    const { member = NONE, replica = NONE } = selected.awaited ?? {};
+    const lag = replica === NONE ? undefined : reports.lagOf(movement, replica);
+    const replacement = index.members[member];
+    let hasTimedOut = false;
+    if (replacement !== undefined) {
+      const key = taskKey(subtopologyId, partition);
+      const { acceptableRecoveryLag, nowMs } = limits;
+      const restoringLag = reports.restoringLagOf(member);
+      const progress = { lag, restoringLag, sample: undefined, acceptableRecoveryLag };
+      const wait = updateWait(before.get(key), replacement.processId, progress, nowMs);
+      waits.set(key, wait);
+      hasTimedOut = timeoutAtMs(wait, limits) <= nowMs;
+      if (!hasTimedOut) expiresAtMs = Math.min(expiresAtMs, timeoutAtMs(wait, limits));
+    }
+    for (const copy of selected.kept) {
+      const { memberId } = index.members[copy.member] as RefinerMember;
+      standbys.push({
+        subtopologyId,
+        partition,
+        memberId,
+        replacement: replacement?.memberId,
+        lag,
+        hasTimedOut,
+      });
+      expiresAtMs = Math.min(expiresAtMs, copy.expiresAtMs);
+    }
+  });
+  return { standbys, waits, expiresAtMs };
+}
+
+/** Returns the copies to keep and the first replacement that is not ready, unless none is kept. */
+function selectCopies(
+  planner: Planner,
+  movement: number,
+  plan: MovementPlan,
+  runner: number,
+): { readonly kept: readonly Dropped[]; readonly awaited: Replacement | undefined } | undefined {
+  const { index } = planner;
+  const targetOwner = index.targetOwners[movement] ?? NONE;
+  const standbyTargets = membersOf(index.standbyTargets, movement);
+  const remaining = [runner, targetOwner, ...standbyTargets].map((member) =>
+    processOf(index, member),
+  );
+  const dropped = currentCopies(planner, movement, plan, remaining);
+  const [best] = dropped;
+  if (best === undefined) return undefined;
+  const replacements = standbyTargets
+    .filter((member) => processOf(index, member) !== processOf(index, runner))
+    .map((member) => replacementOn(planner, movement, member));
+  // Until the task is handed over, the replica on the target process protects it as well.
+  const warmup = runner === NONE ? undefined : replacementOn(planner, movement, targetOwner);
+  if (warmup !== undefined && warmup.replica !== NONE) replacements.push(warmup);
+  const pending = replacements.filter((entry) => !isReady(planner, movement, entry, best));
+  const missing = standbyTargets.length - (replacements.length - pending.length);
+  return missing > 0 ? { kept: dropped.slice(0, missing), awaited: pending[0] } : undefined;
+}
+
+function replacementOn({ index }: Planner, movement: number, member: number): Replacement {
+  return { member, replica: replicasOn(index, movement, processOf(index, member))[0] ?? NONE };
+}
+
+/** Returns the copies outside the `remaining` processes that may be current, the best first. */
+function currentCopies(
+  { index, reports, limits }: Planner,
+  movement: number,
+  { outcome }: MovementPlan,
+  remaining: readonly number[],
+): Dropped[] {
+  const never = Number.POSITIVE_INFINITY;
+  const copies: Dropped[] = [];
+  const isDropped = (member: number): boolean =>
+    !remaining.includes(processOf(index, member)) && index.members[member]?.reportsOffsets !== 'no';
+  for (const replica of replicasOf(index, movement)) {
+    const member = index.replicas.members[replica] ?? NONE;
+    if (!isDropped(member)) continue;
+    const offset = reports.offsetOf(replica);
+    const isCaughtUp = reports.isCaughtUp(movement, replica);
+    if (!isCaughtUp && reports.lagOf(movement, replica) !== undefined) continue;
+    // A replica that its member does not report has no state, or its client reports no progress.
+    const { reportDueAtMs } = index.members[member] as RefinerMember;
+    const expiresAtMs = offset === undefined ? reportDueAtMs : never;
+    if (expiresAtMs > limits.nowMs) copies.push({ member, offset, isCaughtUp, expiresAtMs });
+  }
+  const holder = index.holders[movement] ?? NONE;
+  if (outcome !== 'neverReports' && isDropped(holder) && reports.isHolderRunning(movement))
+    copies.push({ member: holder, offset: undefined, isCaughtUp: true, expiresAtMs: never });
+  const rank = ({ member, isCaughtUp }: Dropped): number =>
+    (isCaughtUp ? 0 : 2) + Number(index.members[member]?.isDraining);
+  return copies.sort((a, b) => rank(a) - rank(b));
+}
+
+/** Whether a replacement protects the task as well as the `best` dropped copy does. */
+function isReady(
+  { index, reports }: Planner,
+  movement: number,
+  { member, replica }: Replacement,
+  best: Dropped,
+): boolean {
+  if (index.members[member]?.reportsOffsets === 'no') return true;
+  if (processOf(index, member) === processOf(index, index.holders[movement] ?? NONE))
+    return reports.isHolderRunning(movement);
+  if (replica === NONE) return false;
+  if (reports.lagOf(movement, replica) !== undefined) return reports.isCaughtUp(movement, replica);
+  // Without an end offset, as for an empty changelog, the two copies can still be compared.
+  const offset = reports.offsetOf(replica);
+  if (offset === undefined || best.offset === undefined) return false;
+  return best.offset - offset <= reports.acceptableRecoveryLag;
+}

@@ -1,0 +1,105 @@
+/**
+ * Decides how often a member sends heartbeats and reports while stateful tasks move. `refine.ts`
+ * defines the terms.
+ */
+
+import { JOIN_EPOCH } from '../model/ids.ts';
+import { isLagAcceptable, lagBetween, offsetsByTask } from '../model/lag.ts';
+import type { Member } from '../model/member.ts';
+import { hasTask, subtractTasks, unionTasks } from '../model/task-list.ts';
+import { NO_TASKS_BY_ROLE, type TasksByRole } from '../model/tasks.ts';
+import type { MemberTransientState } from '../model/transient-state.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { drainingProcesses } from '../state/draining.ts';
+import { frozenAssignment } from './intermediate.ts';
+
+/** The heartbeat interval of a member whose progress decides where a task runs. */
+export const RESTORING_HEARTBEAT_INTERVAL_MS = 1000;
+/** Shorter than that heartbeat interval, so that every such heartbeat can carry a report. */
+const RESTORING_REPORT_INTERVAL_MS = 500;
+
+/**
+ * Whether a member should heartbeat at the handover interval because its tasks are about to change.
+ * It may be waiting for changelog sizes, for a warm-up slot or for a replica's promotion.
+ */
+export function expectsTasksSoon(builder: DecisionBuilder, memberId: string): boolean {
+  const frozen = frozenAssignment(builder);
+  const isListed =
+    frozen !== undefined &&
+    (frozen.awaitingSizes.has(memberId) ||
+      frozen.takingOver.has(memberId) ||
+      frozen.refinement.nextInLine.has(memberId));
+  return isListed || isAboutToTakeOver(builder, memberId);
+}
+
+/** Whether a member is restoring an active task, or a replica of a task that is moving to it. */
+export function isRestoring(builder: DecisionBuilder, memberId: string): boolean {
+  if (!builder.context.behaviour.placement.tracksLag) return false;
+  const { restoringMembers } = builder.transient;
+  if (restoringMembers.size > 0 && restoringMembers.has(memberId)) return true;
+  return frozenAssignment(builder)?.catchingUp.has(memberId) === true;
+}
+
+/**
+ * Returns the task offset interval for a response. A client acknowledges new tasks before it opens
+ * them, so without a short interval their offsets would stay unknown for a whole regular one.
+ *
+ * @param isAwaited Whether the member's progress decides where a task runs.
+ */
+export function taskOffsetIntervalOf(
+  { context: { settings, nowMs, behaviour } }: DecisionBuilder,
+  { hasLaggingReplica, tasksChangedAtMs = Number.NEGATIVE_INFINITY }: MemberTransientState,
+  isAwaited: boolean,
+): number {
+  const { taskOffsetIntervalMs } = settings;
+  const hasNewTasks = Math.abs(nowMs - tasksChangedAtMs) < taskOffsetIntervalMs;
+  return behaviour.placement.tracksLag && (isAwaited || hasLaggingReplica || hasNewTasks)
+    ? Math.min(RESTORING_REPORT_INTERVAL_MS, taskOffsetIntervalMs)
+    : taskOffsetIntervalMs;
+}
+
+/**
+ * Whether a draining member must keep its active tasks until the other members have heard of the
+ * epoch. Those that receive a task then wait for it on the handover interval. Otherwise a task could
+ * stand still for a whole heartbeat interval. A member that stays silent delays the drain no longer.
+ */
+export function mustAwaitReceivers(
+  builder: DecisionBuilder,
+  member: Member,
+  target: TasksByRole,
+): boolean {
+  const { group, context } = builder;
+  if (group.drainMarks.size === 0 || !context.behaviour.placement.tracksLag) return false;
+  const isBehind = ({ state, memberEpoch }: Member): boolean =>
+    state === 'stable' && memberEpoch > JOIN_EPOCH && memberEpoch < group.assignmentEpoch;
+  const draining = drainingProcesses(group, context.behaviour);
+  if (!draining.has(member.processId) || !isBehind(member)) return false;
+  if (subtractTasks(member.assigned.active, target.active).length === 0) return false;
+  const waitedMs = context.nowMs - (frozenAssignment(builder)?.frozenAtMs ?? Number.NaN);
+  const waitMaxMs = context.settings.heartbeatIntervalMs + RESTORING_HEARTBEAT_INTERVAL_MS;
+  if (!(waitedMs >= 0 && waitedMs < waitMaxMs)) return false;
+  for (const other of group.members.values()) {
+    if (isBehind(other) && !draining.has(other.processId)) return true;
+  }
+  return false;
+}
+
+/** Whether a member has a caught-up replica of a task that is moving to it. */
+function isAboutToTakeOver(builder: DecisionBuilder, memberId: string): boolean {
+  const { group, transient, context } = builder;
+  // A member that is waiting for a staged task always has a slice.
+  if (transient.intermediate?.refinement.slices.has(memberId) !== true) return false;
+  const { assigned } = builder.member(memberId);
+  const target = group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
+  const incoming = subtractTasks(target.active, assigned.active);
+  const replicas = unionTasks(assigned.standby, assigned.warmup);
+  const { taskOffsets, taskEndOffsets } = builder.transientOf(memberId);
+  const isIncomingReplica = (subtopologyId: string, partition: number) =>
+    hasTask(incoming, subtopologyId, partition) && hasTask(replicas, subtopologyId, partition);
+  const offsets = offsetsByTask(taskOffsets, isIncomingReplica);
+  const { acceptableRecoveryLag } = context.settings;
+  for (const [task, end] of offsetsByTask(taskEndOffsets, isIncomingReplica)) {
+    if (isLagAcceptable(lagBetween(offsets.get(task), end), acceptableRecoveryLag)) return true;
+  }
+  return false;
+}

@@ -1,0 +1,174 @@
+/**
+ * Chooses the member that runs a task while its target owner is not ready. `refine.ts` defines the
+ * terms.
+ */
+
+import { isLagAcceptable } from '../model/lag.ts';
+import { type MovementIndex, NONE } from '../model/movement-index.ts';
+import type { PlacementRules } from '../model/profile.ts';
+import type { Interim } from '../model/refinement.ts';
+import {
+  loadOf,
+  membersIn,
+  membersOf,
+  processOf,
+  replicasOf,
+  replicasOn,
+} from './find-movements.ts';
+import type { Reports } from './reports.ts';
+
+/** `targetOwner` means that no other member would get the task processing sooner. */
+export type Runner = Interim | 'holder' | 'targetOwner';
+
+/** A copy outside the holder's and the target process. */
+type Copy = Interim & { readonly offset: bigint; readonly isCaughtUp: boolean };
+
+/** Returns the runner of a movement whose target process has no caught-up replica. */
+export function pickRunner(
+  index: MovementIndex,
+  reports: Reports,
+  movement: number,
+  { prefersBestCopy }: PlacementRules,
+): Runner {
+  if (reports.isHolderRunning(movement)) {
+    const isDraining = index.members[index.holders[movement] ?? NONE]?.isDraining === true;
+    const replica = isDraining ? findCaughtUpReplica(index, reports, movement) : undefined;
+    return replica === undefined ? 'holder' : { member: replica.member, reason: 'drain' };
+  }
+  if (prefersBestCopy) return pickBestCopy(index, reports, movement);
+  return findCaughtUpReplica(index, reports, movement) ?? 'targetOwner';
+}
+
+/**
+ * Picks the most advanced copy of a task that is not processing. The holder keeps the task unless
+ * another copy is clearly ahead, and the target owner gets it unless it is clearly behind. A task
+ * therefore gains progress with every interim runner, and cannot move back and forth.
+ */
+function pickBestCopy(index: MovementIndex, reports: Reports, movement: number): Runner {
+  const { acceptableRecoveryLag } = reports;
+  const hasHolder = index.holders[movement] !== NONE;
+  const holderOffset = reports.holderOffsetOf(movement);
+  const targetOffset = targetOffsetOf(index, reports, movement);
+  if (targetOffset === 'unreported') return 'targetOwner';
+  if (
+    targetOffset > 0n &&
+    isLagAcceptable(reports.lagAt(movement, targetOffset), acceptableRecoveryLag)
+  )
+    return 'targetOwner';
+  const best =
+    findCaughtUpReplica(index, reports, movement) ?? findMostAdvanced(index, reports, movement);
+  if (best !== undefined && (!hasHolder || isWorthInterrupting(reports, movement, best))) {
+    // The offset of a caught-up replica can be a minute old, so it is not compared.
+    const isAhead = best.reason === 'replica' || best.offset - targetOffset > acceptableRecoveryLag;
+    return isAhead ? { member: best.member, reason: best.reason } : 'targetOwner';
+  }
+  return hasHolder && holderOffset - targetOffset > acceptableRecoveryLag
+    ? 'holder'
+    : 'targetOwner';
+}
+
+/** Returns the offset of the copy on the target process, which is 0 if there is none. */
+function targetOffsetOf(
+  index: MovementIndex,
+  reports: Reports,
+  movement: number,
+): bigint | 'unreported' {
+  const process = processOf(index, index.targetOwners[movement] ?? NONE);
+  if (process === NONE) return 0n;
+  if (process === processOf(index, index.holders[movement] ?? NONE))
+    return reports.holderOffsetOf(movement);
+  const [replica] = replicasOn(index, movement, process);
+  if (replica === undefined) {
+    const offset = reports.diskOffsetOn(movement, process) ?? 0n;
+    return offset > 0n && reports.isPlausible(movement, offset) ? offset : 0n;
+  }
+  // After a group is loaded, a standby is more likely to be current than any copy that was reported.
+  const member = index.members[index.replicas.members[replica] ?? NONE];
+  return reports.offsetOf(replica) ?? (member?.reportedAtMs === undefined ? 'unreported' : 0n);
+}
+
+/** Two copies that are both being restored would otherwise trade a task whenever one pulls ahead. */
+function isWorthInterrupting(reports: Reports, movement: number, copy: Copy): boolean {
+  const gain = copy.offset - reports.holderOffsetOf(movement);
+  if (gain <= reports.acceptableRecoveryLag) return false;
+  if (copy.isCaughtUp) return true;
+  const remaining = reports.lagAt(movement, copy.offset);
+  return remaining === undefined || remaining <= gain;
+}
+
+/** Returns the replicas that may run the task, other than those on the target process. */
+function candidateReplicas(index: MovementIndex, movement: number): number[] {
+  const targetProcess = processOf(index, index.targetOwners[movement] ?? NONE);
+  return replicasOf(index, movement).filter((replica) => {
+    const member = index.replicas.members[replica] ?? NONE;
+    return processOf(index, member) !== targetProcess && !index.members[member]?.isDraining;
+  });
+}
+
+/**
+ * Prefers a replica that the target does not keep as a standby, then the least loaded process, and
+ * then the lowest member id.
+ */
+function findCaughtUpReplica(
+  index: MovementIndex,
+  reports: Reports,
+  movement: number,
+): Copy | undefined {
+  if (index.replicas.heads[movement] === NONE) return undefined;
+  const standbyTargets = membersOf(index.standbyTargets, movement);
+  const [best] = candidateReplicas(index, movement)
+    .filter((replica) => reports.isCaughtUp(movement, replica))
+    .map((replica) => {
+      const member = index.replicas.members[replica] ?? NONE;
+      const load = loadOf(index, processOf(index, member));
+      return { replica, member, isTargetStandby: Number(standbyTargets.includes(member)), load };
+    })
+    .sort((a, b) => a.isTargetStandby - b.isTargetStandby || a.load - b.load);
+  if (best === undefined) return undefined;
+  const offset = reports.offsetOf(best.replica) ?? 0n;
+  return { member: best.member, reason: 'replica', offset, isCaughtUp: true };
+}
+
+/** Returns the replica or state on disk with the highest offset. The lowest member id wins a tie. */
+function findMostAdvanced(
+  index: MovementIndex,
+  reports: Reports,
+  movement: number,
+): Copy | undefined {
+  let best: Copy | undefined;
+  const idOf = (member: number): string => index.members[member]?.memberId ?? '';
+  const consider = (member: number, offset: bigint, reason: Copy['reason']): void => {
+    if (member === NONE || offset <= 0n || !reports.isPlausible(movement, offset)) return;
+    const isBetter =
+      best === undefined ||
+      offset > best.offset ||
+      (offset === best.offset && idOf(member) < idOf(best.member));
+    if (!isBetter) return;
+    const lag = reports.lagAt(movement, offset);
+    best = {
+      member,
+      reason,
+      offset,
+      isCaughtUp: isLagAcceptable(lag, reports.acceptableRecoveryLag),
+    };
+  };
+  for (const replica of candidateReplicas(index, movement)) {
+    const member = index.replicas.members[replica] ?? NONE;
+    consider(member, reports.offsetOf(replica) ?? 0n, 'mostAdvanced');
+  }
+  const targetProcess = processOf(index, index.targetOwners[movement] ?? NONE);
+  for (const [process, offset] of reports.diskOffsetsOf(movement)) {
+    if (process !== targetProcess) consider(pickMember(index, movement, process), offset, 'onDisk');
+  }
+  return best;
+}
+
+/** Spreads tasks over the members of a process. Returns `NONE` if none accepts new tasks. */
+function pickMember(index: MovementIndex, movement: number, process: number): number {
+  const memberIds = membersIn(index, process)
+    .flatMap((member) => index.members[member] ?? [])
+    .flatMap(({ memberId, acceptsNewTasks }) => (acceptsNewTasks ? [memberId] : []))
+    .sort();
+  const memberId = memberIds[(index.tasks[movement] ?? 0) % memberIds.length];
+  return memberId === undefined ? NONE : (index.memberIndexById.get(memberId) ?? NONE);
+}

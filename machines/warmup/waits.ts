@@ -1,0 +1,120 @@
+/** Tracks the progress of a replica that a task or a standby waits for. */
+
+import type { Approach, OffsetSample, RefinerLimits, WarmupWait } from '../model/refinement.ts';
+
+/** The latest reported progress of the replicas on the target process. */
+export type Progress = {
+  readonly lag: bigint | undefined;
+  /** The target owner's restoring lag. */
+  readonly restoringLag: bigint;
+  /** The offset of a replica whose end offset is unknown, if there is one. */
+  readonly sample: OffsetSample | undefined;
+  readonly acceptableRecoveryLag: bigint;
+};
+
+/**
+ * Starts or updates the wait for a replica on the target process.
+ *
+ * The wait restarts on progress: a new low in the replica's lag or in the target owner's restoring
+ * lag. The improvement must exceed the acceptable lag, so that a very slow replica still times out.
+ * The wait also restarts if the target process changes or the clock moves backward.
+ *
+ * The passage of time alone never changes the result.
+ */
+export function updateWait(
+  before: WarmupWait | undefined,
+  processId: string,
+  { lag, restoringLag, sample, acceptableRecoveryLag: threshold }: Progress,
+  nowMs: number,
+): WarmupWait {
+  const isBlocked = restoringLag > 0n;
+  if (before === undefined || before.processId !== processId || before.sinceMs > nowMs) {
+    const baseline = { offset: sample?.offset ?? 0n, atMs: isBlocked ? undefined : nowMs };
+    return { processId, sinceMs: nowMs, minLag: lag, restoringLag, baseline };
+  }
+  const { minLag } = before;
+  // Test for equality first, to skip bigint arithmetic in the common unchanged case.
+  const lagImproved =
+    lag !== undefined && lag !== minLag && (minLag === undefined || lag + threshold < minLag);
+  const restoreImproved =
+    restoringLag !== before.restoringLag && restoringLag + threshold < before.restoringLag;
+  const baseline = isBlocked
+    ? pauseBaseline(before.baseline)
+    : advanceBaseline(before.baseline, sample, threshold, nowMs);
+  if (!lagImproved && !restoreImproved && baseline === before.baseline) return before;
+  return {
+    processId,
+    sinceMs: lagImproved || restoreImproved ? nowMs : before.sinceMs,
+    minLag: lagImproved ? lag : minLag,
+    restoringLag: restoreImproved ? restoringLag : before.restoringLag,
+    baseline,
+  };
+}
+
+/** Stops the idle timer, because a replica cannot advance while active tasks are being restored. */
+function pauseBaseline(baseline: WarmupWait['baseline']): WarmupWait['baseline'] {
+  return baseline.atMs === undefined ? baseline : { offset: baseline.offset, atMs: undefined };
+}
+
+/**
+ * Updates the baseline, the offset and time from which a replica's idleness is measured. The sample
+ * becomes the baseline if it is more than `threshold` ahead. Otherwise, a paused timer restarts.
+ */
+function advanceBaseline(
+  baseline: WarmupWait['baseline'],
+  sample: OffsetSample | undefined,
+  threshold: bigint,
+  nowMs: number,
+): WarmupWait['baseline'] {
+  if (sample !== undefined && sample.offset - baseline.offset > threshold) return sample;
+  return baseline.atMs === undefined ? { offset: baseline.offset, atMs: nowMs } : baseline;
+}
+
+/**
+ * A replica that is still restoring should advance by more than the acceptable lag in this time.
+ */
+const IDLE_MS = 10_000;
+
+/**
+ * Returns the time from which a replica with an unknown end offset counts as caught up, because it
+ * advanced by no more than the acceptable lag in {@link IDLE_MS}.
+ *
+ * Kafka Streams clients never report an end offset while one of the task's changelogs is empty.
+ * They also do not resend unchanged offsets, so silence for a report interval counts as idle.
+ */
+export function idleDeadlineMs(
+  { baseline }: WarmupWait,
+  { sample, acceptableRecoveryLag }: Progress,
+  { reportIntervalMs }: RefinerLimits,
+): number {
+  if (sample === undefined || baseline.atMs === undefined) return Number.POSITIVE_INFINITY;
+  if (sample.offset - baseline.offset > acceptableRecoveryLag) return Number.POSITIVE_INFINITY;
+  return sample.atMs - baseline.atMs >= IDLE_MS
+    ? sample.atMs
+    : baseline.atMs + IDLE_MS + reportIntervalMs;
+}
+
+/** Returns the time at which a wait ends for lack of progress. */
+export function timeoutAtMs({ sinceMs }: WarmupWait, { waitMaxMs }: RefinerLimits): number {
+  return waitMaxMs === 0 ? Number.POSITIVE_INFINITY : sinceMs + waitMaxMs;
+}
+
+/**
+ * Starts or updates the approach of a replica whose lag is acceptable. A client reads its changelogs
+ * in turns, so an unchanged offset does not show that the lag has stopped falling.
+ */
+export function updateApproach(
+  before: Approach | undefined,
+  offset: bigint,
+  lag: bigint,
+  nowMs: number,
+): Approach {
+  if (before === undefined || before.sinceMs > nowMs)
+    return { sinceMs: nowMs, offset, lag, hasLevelledOff: false };
+  if (before.hasLevelledOff || offset === before.offset) return before;
+  return { sinceMs: before.sinceMs, offset, lag, hasLevelledOff: lag >= before.lag };
+}
+
+export function withApproach(wait: WarmupWait, approach: Approach | undefined): WarmupWait {
+  return wait.approach === approach ? wait : { ...wait, approach };
+}
