@@ -112,6 +112,8 @@ export class ShardGroups {
         refreshDue: true,
         incarnation,
         run: undefined,
+        // The evidence that a suspect is alive may have been undone.
+        connectionLoss: undefined,
         // Search again: a running search will be ignored, and a topic change may have been undone.
         patterns:
           patterns === NO_PATTERNS ? patterns : { ...patterns, due: true, searching: false },

@@ -59,8 +59,6 @@ export function restoreTimers(
   timers: Timers<TimerPurpose>,
   context: DecisionContext,
 ): void {
-  // The rollback may have discarded the evidence that a suspect is alive.
-  timers.cancel(suspectCheckKey(groupId));
   for (const memberId of discarded?.group?.members.keys() ?? []) {
     if (entry?.group?.members.has(memberId)) continue;
     timers.cancel(sessionKey(groupId, memberId));

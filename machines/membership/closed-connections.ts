@@ -126,9 +126,9 @@ export function decideSuspectCheck(
     watch(builder, { ...loss, suspect: undefined });
     removeProcess(builder, memberIds);
   } else {
-    if (!suspect.isOverdue)
+    if (suspect.obstacle === undefined)
       builder.explain(`Process ${loss.processId} has disconnected but stays, because ${obstacle}`);
-    watch(builder, { ...loss, suspect: { ...suspect, deadlineMs, isOverdue: true } });
+    watch(builder, { ...loss, suspect: { ...suspect, deadlineMs, obstacle } });
   }
   return builder.build(NO_RESPONSE);
 }
@@ -201,7 +201,7 @@ function findSuspect(builder: DecisionBuilder, processId: string): Suspect | und
     membersAtClose: transient.members,
     deadlineMs: context.nowMs + disconnectTimeoutOf(context.settings),
     checkAtMs: context.nowMs,
-    isOverdue: false,
+    obstacle: undefined,
   };
 }
 

@@ -56,8 +56,8 @@ export type Suspect = {
   readonly membersAtClose: PersistentMap<MemberTransientState>;
   readonly deadlineMs: number;
   readonly checkAtMs: number;
-  /** Whether the deadline has passed without a removal. */
-  readonly isOverdue: boolean;
+  /** Why the process is still in the group after the deadline, as a clause that follows "because". */
+  readonly obstacle: string | undefined;
 };
 
 /** An assignor run that has started and not yet finished. */

@@ -3,9 +3,11 @@ import type { JournalEntry } from '../../actors/ports.ts';
 import { taskKeys } from '../../machines/model/task-list.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
+import { DecisionBuilder } from '../../machines/state/decision-builder.ts';
 import { HistoryRecorder } from '../../src/history/recorder.ts';
 import type { HarnessOptions } from '../support/actors/harness.ts';
 import { harnessOnFaultyLog } from '../support/actors/harness-on-faulty-log.ts';
+import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
 import { GROUP_ID, GROUP_SETTINGS } from '../support/machines/in-memory-coordinator.ts';
 import { SimulatedMember } from '../support/machines/simulated-member.ts';
 import { STATEFUL, STATELESS } from '../support/machines/topology-samples.ts';
@@ -82,11 +84,15 @@ async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Options = {})
     threadOf,
     /** The lag that every replica reports, by partition. */
     lagOf: (_partition: number): number => 0,
-    add(memberId: string, clientId = memberId): void {
+    add(
+      memberId: string,
+      clientId = memberId,
+      fields = isStatic ? { instanceId: memberId } : {},
+    ): void {
       threads.set(memberId, {
         member: new SimulatedMember(memberId, memberId.charAt(0), topology),
         clientId,
-        fields: isStatic ? { instanceId: memberId } : {},
+        fields,
         isJava,
         connectionId: ++lastConnectionId,
         dueMs: 0,
@@ -207,6 +213,34 @@ describe('a process that closes its connections', () => {
     expect(group.harness.assignor.runs).to.equal(runs + 1);
     await group.run(1_000);
     expect(group.activeTasks('b1', 'c1')).to.have.length(TASKS);
+  });
+
+  it('costs extra heartbeats only around the deadline, and only of processes with its replicas', async () => {
+    const group = await startGroup();
+    const intervalOf = async (memberId: string) => {
+      await group.heartbeat(memberId);
+      return group.threadOf(memberId).dueMs - group.clock.monotonicMs();
+    };
+    // Without a new target, the newcomer has no tasks and no handover.
+    group.harness.settings = { ...SETTINGS, assignmentIntervalMs: 600_000 };
+    group.add('d1');
+    group.lagOf = () => 15_000;
+    await group.close('a1');
+    await group.run(6_000);
+    expect([await intervalOf('b1'), await intervalOf('d1')]).to.deep.equal([4_100, 5_000]);
+    await group.run(5_000);
+    expect(await intervalOf('b1')).to.equal(5_000);
+  });
+
+  it('is removed although a static member has shut down at the same time', async () => {
+    const group = await startGroup();
+    group.add('d1', 'd1', { instanceId: 'd1' });
+    await group.heartbeat('d1');
+    await group.harness.heartbeat({ ...idleHeartbeat(GROUP_ID, 'd1', -2), instanceId: 'd1' });
+    await group.close('d1');
+    await group.close('a1');
+    await group.run(10_000);
+    expect(group.removals()).to.deep.equal([['a1 disconnected']]);
   });
 
   it('has at least two heartbeat intervals', async () => {
@@ -389,6 +423,21 @@ describe('a process that closes its connections', () => {
       group.log.failAppend(group.log.appendCount + 1);
       group.add('d1');
       await group.expectNoRemoval();
+    });
+
+    it('if a migration freezes the group', async () => {
+      const group = await startGroup();
+      await group.close('a1');
+      await group.harness.settle(
+        group.harness.router.decide(GROUP_ID, 'migration', (entry, context) => {
+          const builder = new DecisionBuilder(entry ?? expect.fail(), context);
+          const value = { phase: 'HandingBack', sinceMs: 0, placeholder: null } as const;
+          builder.write({ type: 'migration', groupId: GROUP_ID, value });
+          return builder.build({ kind: 'response', value: undefined });
+        }),
+      );
+      await group.clock.advance(20_000);
+      expect([group.removals(), group.refusals()]).to.deep.equal([[], []]);
     });
 
     it('if the rule is switched off during the countdown', async () => {
