@@ -1,0 +1,167 @@
+// Compares each Headgate arm with the Kafka arms that ran at the same time.
+
+import { formatNumber } from '../lib/output.ts';
+import type { CaseResult } from './application.ts';
+import { type Case, parseCase, workloadOf } from './case.ts';
+
+export type Outcome = Pick<CaseResult, 'scenario' | 'arm' | 'pauseTaskS' | 'balancedS'> & {
+  readonly error?: string | undefined;
+};
+
+/** The median of the groups that count, in paused task-seconds. */
+export type Cell = {
+  readonly pauseTaskS: number | undefined;
+  readonly counted: number;
+  readonly groups: number;
+  readonly isBalanced: boolean;
+};
+
+export type Row = {
+  readonly operation: string;
+  /** How the application differs from the default one. Empty if it does not. */
+  readonly variant: string;
+  readonly headgate: Cell;
+  readonly streams: Cell;
+  readonly classic: Cell;
+  readonly staticStreams: Cell;
+};
+
+type Entry = Outcome & { readonly spec: Case };
+
+/** In the order of the table. */
+const OPERATIONS: Readonly<Record<string, string>> = {
+  'scale-out': 'Scale-out',
+  'scale-in': 'Scale-in',
+  surge: 'Surge deployment',
+  'rolling-restart': 'Rolling restart',
+  kill: 'Crash',
+  'kill-during-scale-out': 'Crash during a scale-out',
+  skew: 'Skewed input',
+};
+export const UNBALANCED_NOTE = '† Not balanced when the measurement ended.';
+
+/** Returns the rows of several runs. A row never mixes figures of different runs. */
+export function rowsOf(runs: readonly (readonly Outcome[])[]): Row[] {
+  const rows = runs.flatMap((outcomes) => {
+    const entries = outcomes
+      .filter(({ scenario }) => Object.hasOwn(OPERATIONS, scenario))
+      .map((outcome) => ({ ...outcome, spec: parseCase(`${outcome.scenario}:${outcome.arm}`) }));
+    const headgate = entries.filter(({ spec }) => spec.coordinator === 'headgate');
+    const specs = new Map(headgate.map(({ spec }) => [titleOf(spec), spec]));
+    return [...specs].map(([title, spec]) => {
+      const kafka = (coordinator: Case['coordinator'], isStatic: boolean) =>
+        cellOf(
+          entries.filter(
+            ({ spec: other }) =>
+              other.coordinator === coordinator &&
+              other.isStatic === isStatic &&
+              workloadOf(other) === workloadOf(spec) &&
+              applicationSettings(other).every((each) => applicationSettings(spec).includes(each)),
+          ),
+        );
+      return {
+        spec,
+        operation: operationOf(spec),
+        variant: variantOf(spec),
+        headgate: cellOf(headgate.filter((entry) => titleOf(entry.spec) === title)),
+        streams: kafka('kafka-streams', spec.isStatic),
+        classic: kafka('kafka-classic', spec.isStatic),
+        staticStreams: spec.isStatic ? cellOf([]) : kafka('kafka-streams', true),
+      };
+    });
+  });
+  const rank = ({ scenario }: Case) => Object.keys(OPERATIONS).indexOf(scenario);
+  return rows
+    .sort(
+      (a, b) =>
+        a.variant.localeCompare(b.variant, 'en') ||
+        rank(a.spec) - rank(b.spec) ||
+        Number(!a.spec.drain) - Number(!b.spec.drain) ||
+        a.spec.standbys - b.spec.standbys,
+    )
+    .map(({ spec: _, ...row }) => row);
+}
+
+const titleOf = (spec: Case) => `${operationOf(spec)}; ${variantOf(spec)}`;
+const pairs = (settings: Case['properties']) =>
+  Object.entries(settings).map((entry) => entry.join('='));
+const applicationSettings = ({ leaves, groupConfig, properties }: Case) => [
+  ...(leaves ? ['leave=true'] : []),
+  ...pairs({ ...groupConfig, ...properties }),
+];
+
+function operationOf({ scenario, standbys, drain }: Case): string {
+  return [
+    OPERATIONS[scenario],
+    standbys > 0 && (standbys === 1 ? 'one standby' : `${standbys} standbys`),
+    drain && (drain === 'true' ? 'with a drain' : 'with a drain of active tasks'),
+  ]
+    .filter(Boolean)
+    .join(', ');
+}
+
+function variantOf(spec: Case): string {
+  return [
+    spec.threads > 1 && `${spec.threads} threads`,
+    spec.subtopologies > 1 && `${spec.subtopologies} subtopologies`,
+    spec.exactlyOnce && 'exactly-once',
+    spec.isStatic && 'static members',
+    spec.inMemory && 'in-memory stores',
+    ...applicationSettings(spec),
+    ...pairs(spec.headgateSettings),
+  ]
+    .filter(Boolean)
+    .join(', ');
+}
+
+/** A Kafka group counts even if it is not balanced, because finishing could only add pauses. */
+function cellOf(entries: readonly Entry[]): Cell {
+  const counted = entries.filter(
+    ({ error, balancedS, spec }) =>
+      error === undefined && (balancedS !== null || spec.coordinator !== 'headgate'),
+  );
+  const sorted = counted.map(({ pauseTaskS }) => pauseTaskS).sort((a, b) => a - b);
+  const [lower, upper] = [sorted[(sorted.length - 1) >> 1], sorted[sorted.length >> 1]];
+  return {
+    pauseTaskS: lower === undefined || upper === undefined ? undefined : (lower + upper) / 2,
+    counted: counted.length,
+    groups: entries.length,
+    isBalanced: counted.every(({ balancedS }) => balancedS !== null),
+  };
+}
+
+/** Headgate relative to the better of Kafka's two coordinators, if both ran and both paused. */
+export function ratioOf({ headgate, streams, classic }: Row): number | undefined {
+  const kafka = Math.min(streams.pauseTaskS ?? 0, classic.pauseTaskS ?? 0);
+  return headgate.pauseTaskS === undefined || kafka === 0 ? undefined : headgate.pauseTaskS / kafka;
+}
+
+export function formatCell({ pauseTaskS, counted, groups, isBalanced }: Cell): string {
+  if (groups === 0) return '-';
+  if (pauseTaskS === undefined) return 'no result';
+  const share = counted < groups ? ` (${counted} of ${groups} groups)` : '';
+  return `${formatNumber(pauseTaskS)}${isBalanced ? '' : '†'}${share}`;
+}
+
+/** Formats one Markdown table for each variant. */
+export function formatTables(rows: readonly Row[]): string {
+  const tables = [...new Set(rows.map(({ variant }) => variant))].map((variant) => {
+    const own = rows.filter((row) => row.variant === variant);
+    const hasStatic = own.some(({ staticStreams }) => staticStreams.groups > 0);
+    const header = [
+      variant === '' ? 'Operation' : `With ${variant}`,
+      ...['Headgate', 'Kafka, streams', 'Kafka, classic', 'Ratio'],
+      ...(hasStatic ? ['Kafka, static members'] : []),
+    ];
+    const lines = own.map((row) => [
+      row.operation,
+      ...[row.headgate, row.streams, row.classic].map(formatCell),
+      formatNumber(ratioOf(row), 2),
+      ...(hasStatic ? [formatCell(row.staticStreams)] : []),
+    ]);
+    const format = (cells: readonly string[]) => `| ${cells.join(' | ')} |\n`;
+    return `${format(header)}|---${'|--:'.repeat(header.length - 1)}|\n${lines.map(format).join('')}`;
+  });
+  const text = tables.join('\n');
+  return text.includes('†') ? `${text}\n${UNBALANCED_NOTE}\n` : text;
+}

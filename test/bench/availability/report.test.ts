@@ -1,0 +1,106 @@
+import { expect } from 'chai';
+import { parseCase } from '../../../bench/availability/case.ts';
+import { drawChart } from '../../../bench/availability/chart.ts';
+import { SUITES } from '../../../bench/availability/suites.ts';
+import { formatTables, type Outcome, rowsOf } from '../../../bench/availability/table.ts';
+
+function outcome(title: string, pauseTaskS: number, other: Partial<Outcome> = {}): Outcome {
+  const { scenario, arm } = parseCase(title);
+  return { scenario, arm, pauseTaskS, balancedS: 60, ...other };
+}
+
+const bodyOf = (...runs: Outcome[][]) => formatTables(rowsOf(runs)).trim().split('\n').slice(2);
+
+describe('the availability report', () => {
+  const restarts = [
+    outcome('rolling-restart:headgate#1', 300),
+    outcome('rolling-restart:headgate#2', 90),
+    outcome('rolling-restart:headgate#3', 100),
+    outcome('rolling-restart:headgate+drain=true', 0),
+    outcome('rolling-restart:kafka-streams', 500),
+    outcome('rolling-restart:kafka-classic', 400, { balancedS: null }),
+    outcome('rolling-restart:kafka-streams+static=true', 150),
+    outcome('rolling-restart:kafka-streams+standbys=1', 1),
+    outcome('steady:headgate', 0),
+  ];
+
+  it("divides Headgate's median by the better Kafka coordinator with the same workload", () => {
+    expect(formatTables(rowsOf([restarts])).split('\n')).to.deep.equal([
+      '| Operation | Headgate | Kafka, streams | Kafka, classic | Ratio | Kafka, static members |',
+      '|---|--:|--:|--:|--:|--:|',
+      '| Rolling restart, with a drain | 0 | 500 | 400† | 0.00 | 150 |',
+      '| Rolling restart | 100 | 500 | 400† | 0.25 | 150 |',
+      '',
+      '† Not balanced when the measurement ended.',
+      '',
+    ]);
+  });
+
+  it('leaves out failed groups and unbalanced Headgate groups, and says so', () => {
+    expect(
+      bodyOf([
+        outcome('kill:headgate#1', 1, { balancedS: null }),
+        outcome('kill:headgate#2', 2, { error: '1 records were lost.' }),
+        outcome('kill:headgate#3', 50),
+        outcome('kill:kafka-streams', 100),
+        outcome('kill:kafka-classic', 3, { error: 'An instance ended in state ERROR.' }),
+        outcome('scale-out:headgate', 0, { balancedS: null }),
+      ]),
+    ).to.deep.equal([
+      '| Scale-out | no result | - | - | - |',
+      '| Crash, one standby | 50 (1 of 3 groups) | 100 | no result | - |',
+    ]);
+  });
+
+  it('never compares figures of different runs', () => {
+    const kafka = [outcome('kill:kafka-streams', 100), outcome('kill:kafka-classic', 100)];
+    expect(bodyOf([outcome('kill:headgate', 50)], kafka)).to.deep.equal([
+      '| Crash, one standby | 50 | - | - | - |',
+    ]);
+  });
+
+  it('has a ratio for every row of the suites, except for the drains of the small ones', () => {
+    const titles = new Set(Object.values(SUITES).flat());
+    const rows = formatTables(rowsOf([[...titles].map((title) => outcome(title, 10))])).split('\n');
+    expect(rows.filter((row) => row.includes('| 1.00 |'))).to.have.length(2 * 8 + 3 * 6);
+    expect(rows.filter((row) => row.startsWith('| With')).map((row) => row.split(' | ')[0])).to.eql(
+      [
+        '| With 2 threads, 3 subtopologies',
+        '| With exactly-once',
+        '| With in-memory stores',
+        '| With static members',
+      ],
+    );
+  });
+
+  it('draws all bars to one linear scale, and escapes text', () => {
+    const svg = drawChart(rowsOf([restarts]), '<caption>');
+    const widths = [...svg.matchAll(/x="216" y="\d+" width="(\d+)"/g)].map(([, width]) => width);
+    expect(widths.join(' ')).to.equal('1 570 456 171 114 570 456 171');
+    expect(svg).to.include('&#60;caption&#62; † Not balanced');
+  });
+});
+
+describe('an availability case', () => {
+  it("separates the benchmark's modifiers from settings", () => {
+    const arm = 'headgate+threads=2+headgate.a.b=1+streams.c=2+poll.ms=3+drain=active-only#x';
+    expect(parseCase(`kill:${arm}`)).to.deep.include({
+      ...{ threads: 2, standbys: 1, drain: 'active-only' },
+      headgateSettings: { 'a.b': '1' },
+      groupConfig: { 'streams.c': '2' },
+      properties: { 'poll.ms': '3' },
+    });
+  });
+
+  for (const [title, message] of [
+    ['constructor:headgate', 'the scenarios are'],
+    ['kill:kafka', 'an arm starts with'],
+    ['kill:headgate+thread=2', 'the modifiers are'],
+    ['kill:headgate+subtopologies=5', 'subtopologies must match'],
+    ['scale-in:kafka-streams+drain=true', 'only the headgate arm'],
+  ] as const) {
+    it(`rejects ${title}`, () => {
+      expect(() => parseCase(title)).to.throw(message);
+    });
+  }
+});
