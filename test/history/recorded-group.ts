@@ -68,6 +68,7 @@ export class RecordedGroup {
       clientId: `orders-${n}-StreamThread-1-consumer`,
       clientHost: `/192.0.2.${n}`,
       apiVersion: 1,
+      connectionId: n,
     };
     member.receive(await this.harness.heartbeat({ ...member.request(report), ...fields }, client));
     for (const draft of this.harness.journal.splice(0)) this.recorder.write(draft);

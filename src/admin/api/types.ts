@@ -27,6 +27,7 @@ export type FindingKind =
   | 'assignorFallback'
   | 'initialDelay'
   | 'assigning'
+  | 'disconnectedProcess'
   | 'silentMember'
   | 'staticMemberAway'
   | 'revocation'

@@ -164,6 +164,22 @@ describe('diagnosis', () => {
     expect(overviewOf(group).severity).to.equal('ok');
   });
 
+  it('counts down to the removal of a disconnected process, or says why it stays', async () => {
+    const group = await twoMembers();
+    const memberId = group.members.get(2)?.memberId ?? '';
+    group.members.delete(2);
+    group.harness.router.connectionClosed('g', { memberId, connectionId: 2, isClosedByClient: true });
+    await group.run(3);
+    const closed = '[warning] Stable: orders-2 has closed its connections and holds 3 active tasks';
+    expect(diagnosisOf(group)).to.deep.equal([
+      `${closed}; it is removed in 7 s if standbys can take over.`,
+    ]);
+    await group.run(12);
+    expect(diagnosisOf(group)).to.deep.equal([
+      `${closed}; it stays until its session ends in 30 s, because task 0_3 has no caught-up standby.`,
+    ]);
+  });
+
   it('follows warm-ups, and warns when they stall', async () => {
     const group = await scalingOut({ numWarmupReplicas: 2, taskOffsetIntervalMs: 15_000 });
     await group.run(3, { lag: 15_000 });

@@ -1,14 +1,15 @@
 /** Diagnoses which members a group is waiting for, and why. */
 
-import { rebalanceKey, sessionKey } from '../../../../actors/shard/shard-timers.ts';
+import { predecessorKey, rebalanceKey, sessionKey } from '../../../../actors/shard/shard-timers.ts';
 import { hasTemporarilyLeft } from '../../../../machines/membership/static-member.ts';
 import { byCodeUnits } from '../../../../machines/model/ids.ts';
 import type { Member } from '../../../../machines/model/member.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
+import { generatedIdsIn, withNames } from '../../../history/member-names.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
-import { countAllRoles, countHeld } from '../views/members.ts';
+import { countAllRoles, countHeld, nameProcess } from '../views/members.ts';
 import { type Context, counted, type Draft, duration, LISTED_MAX, who } from './finding.ts';
 
 const REVOCATION_OVERDUE_MS = 30_000;
@@ -29,7 +30,9 @@ export function* memberFindings(context: Context): Work<readonly (Draft | undefi
   const { group } = context;
   const waits: Wait[] = [];
   const behind: Member[] = [];
+  const disconnected = disconnectedMembers(context);
   for (const member of group.members.values()) {
+    if (disconnected.includes(member)) continue;
     const wait = waitFor(member, context);
     if (wait !== undefined) waits.push(wait);
     else if (member.state !== 'stable' || member.memberEpoch !== group.assignmentEpoch)
@@ -40,6 +43,7 @@ export function* memberFindings(context: Context): Work<readonly (Draft | undefi
   behind.sort((a, b) => byCodeUnits(a.memberId, b.memberId));
   const select = (reason: Wait['reason']) => waits.filter((wait) => wait.reason === reason);
   return [
+    disconnection(disconnected, context),
     silence(select('silent'), context),
     absence(select('away'), context),
     revocation(select('revoking'), context),
@@ -50,7 +54,10 @@ export function* memberFindings(context: Context): Work<readonly (Draft | undefi
 function waitFor(member: Member, { group, timers, settings }: Context): Wait | undefined {
   const session = sessionKey(group.groupId, member.memberId);
   const elapsedMs = timers.elapsedMs(session) ?? 0;
-  const expiresInMs = timers.remainingMs(session) ?? 0;
+  const expiresInMs = Math.min(
+    timers.remainingMs(session) ?? 0,
+    timers.remainingMs(predecessorKey(group.groupId, member.memberId)) ?? Number.POSITIVE_INFINITY,
+  );
   if (hasTemporarilyLeft(member))
     return { reason: 'away', member, elapsedMs, remainingMs: expiresInMs };
   // The timer is absent only while the end of the revocation is being committed.
@@ -85,6 +92,40 @@ function silenceThresholdMs({
 }: Context['settings']): number {
   const graceMs = Math.max(heartbeatIntervalMs, HEARTBEAT_GRACE_MIN_MS);
   return heartbeatIntervalMs + Math.min(graceMs, (sessionTimeoutMs - heartbeatIntervalMs) / 2);
+}
+
+/** Returns the members of the process that has closed its connections and may have died. */
+function disconnectedMembers({ group, transient }: Context): readonly Member[] {
+  const memberIds = transient.connectionLoss?.suspect?.memberIds ?? [];
+  const members = memberIds.flatMap((memberId) => group.members.get(memberId) ?? []);
+  const hasReturned = members.some(
+    ({ memberId }) => transient.members.get(memberId)?.connection?.state === 'open',
+  );
+  return hasReturned ? [] : members;
+}
+
+function disconnection(members: readonly Member[], context: Context): Draft | undefined {
+  const { group, transient, timers, names, nowMs } = context;
+  const suspect = transient.connectionLoss?.suspect;
+  if (members[0] === undefined || suspect === undefined) return undefined;
+  const { processId, memberId } = members[0];
+  const name = nameProcess(processId, members.map((member) => names.nameOf(member.memberId)));
+  const { obstacle, deadlineMs } = suspect;
+  const expiresInMs = timers.remainingMs(sessionKey(group.groupId, memberId)) ?? 0;
+  const remainingMs = obstacle === undefined ? Math.max(0, deadlineMs - nowMs) : expiresInMs;
+  const outcome =
+    obstacle === undefined
+      ? `it is removed in ${duration(remainingMs)} if standbys can take over`
+      : `it stays until its session ends in ${duration(remainingMs)}, because ${withNames(obstacle, generatedIdsIn(obstacle).map((id) => names.refOf(id)))}`;
+  return {
+    kind: 'disconnectedProcess',
+    severity: 'warning',
+    text: `${name} has closed its connections and holds ${activeCount(members)}; ${outcome}`,
+    advice: 'Check whether the process has crashed, or has stopped without leaving the group.',
+    members,
+    tasks: activeTasks(members),
+    remainingMs,
+  };
 }
 
 function silence(waits: readonly Wait[], context: Context): Draft | undefined {
