@@ -1,6 +1,12 @@
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
-import { type Refinement, type TaskMove, UNREFINED } from '../../machines/model/refinement.ts';
+import {
+  type InterimReason,
+  type KeptStandby,
+  type Refinement,
+  type TaskMove,
+  UNREFINED,
+} from '../../machines/model/refinement.ts';
 import { subtractTasks, taskKey } from '../../machines/model/task-list.ts';
 import {
   NO_TASKS_BY_ROLE,
@@ -26,6 +32,14 @@ export type WaitingFor = {
   readonly heldBy: readonly { readonly memberId: string; readonly processId: string }[];
 };
 
+/** Why a member runs a task in place of its holder. Each follows the name of that member. */
+export const INTERIM_REASONS: Readonly<Record<InterimReason, string>> = {
+  replica: 'where a caught-up replica could resume processing at once',
+  onDisk: 'where the most advanced state was on disk',
+  mostAdvanced: 'where the most advanced replica was',
+  drain: 'where a caught-up replica could relieve a draining process',
+};
+
 type StagedMove = Extract<TaskMove, { readonly kind: 'staged' }>;
 
 /** A member's ownership of a task, which lasts until the member confirms the revocation. */
@@ -37,7 +51,7 @@ type Ownership = { readonly member: Member; readonly role: Role; readonly isRevo
  */
 export class PendingTasks {
   readonly #group: Group;
-  readonly #refinement: Pick<Refinement, 'slices' | 'moves'>;
+  readonly #refinement: Pick<Refinement, 'slices' | 'moves' | 'keptStandbys'>;
   readonly #owners = new Map<string, Ownership[]>();
 
   /** @param owners The members to index now. Add the others before asking what blocks a task. */
@@ -59,6 +73,13 @@ export class PendingTasks {
   /** The task moves that are waiting for a warm-up. */
   get staged(): readonly StagedMove[] {
     return this.#refinement.moves.filter((move) => move.kind === 'staged');
+  }
+
+  /** The standbys that the target drops, but that stay until their replacements have caught up. */
+  get keptStandbys(): readonly KeptStandby[] {
+    return this.#refinement.keptStandbys.filter(
+      ({ memberId, hasTimedOut }) => !hasTimedOut && this.#group.members.has(memberId),
+    );
   }
 
   /** Returns the member's pending tasks, ordered by role and then by task. */
@@ -127,7 +148,7 @@ export class PendingTasks {
 export function currentRefinement(
   { targets, assignmentEpoch }: Group,
   { cachedRefinement, intermediate }: GroupTransientState,
-): Pick<Refinement, 'slices' | 'moves'> {
+): Pick<Refinement, 'slices' | 'moves' | 'keptStandbys'> {
   if (cachedRefinement?.targets === targets) return cachedRefinement.refinement;
   return intermediate?.assignmentEpoch === assignmentEpoch ? intermediate.refinement : UNREFINED;
 }

@@ -14,7 +14,7 @@ import type { Group, GroupState } from '../../machines/model/group.ts';
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import type { Endpoint, Member, MemberState } from '../../machines/model/member.ts';
 import { type MemberProtocol, protocolOf } from '../../machines/model/member.ts';
-import type { WarmupStatus } from '../../machines/model/refinement.ts';
+import type { InterimReason, KeptStandby, WarmupStatus } from '../../machines/model/refinement.ts';
 import { taskKey } from '../../machines/model/task-list.ts';
 import {
   NO_TASKS_BY_ROLE,
@@ -87,6 +87,17 @@ export type StagedTask = {
   readonly warming: WarmupStatus;
   /** The lag of the target owner's most up-to-date replica, or null if unknown. */
   readonly lag: string | null;
+  /** Present if `runner` is about to take the task from its holder, or the task has no holder. */
+  readonly interim?: InterimReason;
+};
+
+/** A standby that the target drops, but that stays until its replacement has caught up. */
+export type KeptStandbyView = {
+  readonly task: string;
+  readonly memberId: string;
+  /** The member whose replica has yet to catch up, or null if none has been started. */
+  readonly replacement: string | null;
+  readonly lag: string | null;
 };
 
 /** The topology resolved against the cluster's topics. Resolving it requires a heartbeat. */
@@ -134,6 +145,7 @@ export type GroupStateResponse = Omit<GroupSummary, 'members'> & {
     /** Whether topics have changed since the topology was last resolved. */
     readonly topicsChanged: boolean;
     readonly staged: readonly StagedTask[];
+    readonly keptStandbys: readonly KeptStandbyView[];
     /** The member that requested an application shutdown. */
     readonly shutdownBy: string | null;
   };
@@ -202,6 +214,7 @@ export function stateView({ group, transient }: GroupView): GroupStateResponse {
       assignmentFailedAtMs: transient.runFailedAtMs ?? null,
       topicsChanged: transient.refreshDue,
       staged: pendingTasks.staged.map(stagedTask),
+      keptStandbys: pendingTasks.keptStandbys.map(keptStandbyView),
       shutdownBy: transient.shutdownRequestedBy ?? null,
     },
     endpointEpoch: transient.endpointEpoch,
@@ -209,9 +222,22 @@ export function stateView({ group, transient }: GroupView): GroupStateResponse {
 }
 
 function stagedTask(move: PendingTasks['staged'][number]): StagedTask {
-  const { subtopologyId, partition, runner, owner = null, warming, lag } = move;
+  const { subtopologyId, partition, runner, owner = null, warming, lag, interim } = move;
   const task = taskKey(subtopologyId, partition);
-  return { task, runner, owner, warming, lag: lag === undefined ? null : String(lag) };
+  return {
+    task,
+    runner,
+    owner,
+    warming,
+    lag: lag === undefined ? null : String(lag),
+    ...(interim && { interim }),
+  };
+}
+
+function keptStandbyView(kept: KeptStandby): KeptStandbyView {
+  const { subtopologyId, partition, memberId, replacement = null, lag } = kept;
+  const task = taskKey(subtopologyId, partition);
+  return { task, memberId, replacement, lag: lag === undefined ? null : String(lag) };
 }
 
 function memberView(

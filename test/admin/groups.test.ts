@@ -153,6 +153,7 @@ describe('admin API group routes', () => {
           },
           { task: '0_3', runner: 'A', owner: null, warming: 'ownerGone', lag: null },
         ],
+        keptStandbys: [],
         shutdownBy: null,
       },
       endpointEpoch: 0,

@@ -10,7 +10,7 @@ import type { MemberIdentity, MemberRef, Rebalance } from '../../../machines/exp
 import type { DrainState } from '../../../machines/model/drain.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import type { MemberProtocol, MemberState } from '../../../machines/model/member.ts';
-import type { WarmupStatus } from '../../../machines/model/refinement.ts';
+import type { InterimReason, WarmupStatus } from '../../../machines/model/refinement.ts';
 import type { Role } from '../../../machines/model/tasks.ts';
 import type { ClassicRebalance } from '../../history/classic/timeline.ts';
 
@@ -42,6 +42,8 @@ export type FindingKind =
   | 'drained'
   | 'drainForgotten'
   | 'tooFewProcesses'
+  | 'interimOwner'
+  | 'keptStandby'
   | 'warmup';
 
 export type Finding = {
@@ -157,7 +159,11 @@ export type TaskRow = {
     readonly lag: number | null;
     /** The restored share of the changelog, from 0 to 1. */
     readonly progress: number | null;
+    /** Present while the task is being handed to a member other than its target owner. */
+    readonly interim?: InterimReason;
   };
+  /** Present while a standby is kept until its replacement, which has this lag, has caught up. */
+  readonly keptStandby?: { readonly lag: number | null };
 };
 
 /** `GET /api/tasks?group=`. Includes unassigned tasks, and is sorted by task. */

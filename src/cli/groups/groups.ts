@@ -4,8 +4,14 @@ import { fallbackText } from '../../../machines/model/assignors.ts';
 import { unreachable } from '../../../machines/model/errors.ts';
 import { taskKeys } from '../../../machines/model/task-list.ts';
 import { missingTagText } from '../../../machines/state/client-tags.ts';
-import type { WaitingFor } from '../../admin/pending-tasks.ts';
-import type { GroupStateResponse, MemberView, StagedTask, TaskNames } from '../../admin/views.ts';
+import { INTERIM_REASONS, type WaitingFor } from '../../admin/pending-tasks.ts';
+import type {
+  GroupStateResponse,
+  KeptStandbyView,
+  MemberView,
+  StagedTask,
+  TaskNames,
+} from '../../admin/views.ts';
 import type {
   AdminClient,
   CommittedOffset,
@@ -153,6 +159,7 @@ function formatPending(live: GroupStateResponse): string {
     standIn !== null && fallbackText(standIn),
     ...live.lackedTags.map((missingTag) => missingTagText(missingTag, members)),
     ...formatStagedTasks(pending.staged),
+    ...formatKeptStandbys(pending.keptStandbys),
     pending.shutdownBy !== null && `${pending.shutdownBy} requested an application shutdown`,
     ...members.map(
       (member) =>
@@ -170,24 +177,38 @@ function formatPending(live: GroupStateResponse): string {
 const STAGED_LINES_MAX = 20;
 
 function formatStagedTasks(staged: readonly StagedTask[]): readonly string[] {
-  const lines = staged.slice(0, STAGED_LINES_MAX).map(({ task, runner, owner, warming, lag }) => {
-    const progress = lag === null ? 'has not reported its lag yet' : `has a lag of ${lag}`;
-    const reason = {
-      warmup: `the warm-up task on ${owner} ${progress}`,
-      standby: `the standby task on the process of ${owner} ${progress}`,
-      noRoom: `no warm-up slot is available for ${owner}`,
-      measuring: 'its changelogs are being measured',
-      unheard: `${owner} has not sent a heartbeat since the group was loaded`,
-      ownerGone: 'its target owner has left the group',
-      handover: `${owner} has caught up and is about to take over`,
-      replanning: 'its target is being computed again',
-    }[warming];
-    return `${task} is still running on ${runner}: ${reason}`;
-  });
+  const lines = staged
+    .slice(0, STAGED_LINES_MAX)
+    .map(({ task, runner, owner, warming, lag, interim }) => {
+      const progress = lag === null ? 'has not reported its lag yet' : `has a lag of ${lag}`;
+      const reason = {
+        warmup: `the warm-up task on ${owner} ${progress}`,
+        standby: `the standby task on the process of ${owner} ${progress}`,
+        noRoom: `no warm-up slot is available for ${owner}`,
+        measuring: 'its changelogs are being measured',
+        unheard: `${owner} has not sent a heartbeat since the group was loaded`,
+        ownerGone: 'its target owner has left the group',
+        handover: `${owner} has caught up and is about to take over`,
+        replanning: 'its target is being computed again',
+      }[warming];
+      return interim === undefined
+        ? `${task} is still running on ${runner}: ${reason}`
+        : `${task} goes to ${runner} for now, ${INTERIM_REASONS[interim]}: ${reason}`;
+    });
   const omitted = staged.length - lines.length;
   return omitted === 0
     ? lines
     : [...lines, `Tasks not shown that are also waiting for a warm-up: ${omitted}`];
+}
+
+/** An older server reports no kept standbys. */
+function formatKeptStandbys(kept: readonly KeptStandbyView[] = []): readonly string[] {
+  const lines = kept.slice(0, STAGED_LINES_MAX).map(({ task, memberId, replacement, lag }) => {
+    const where = replacement === null ? '' : ` on ${replacement}`;
+    return `The standby of ${task} is kept on ${memberId} until its replacement${where} has caught up (lag ${lag ?? 'not reported yet'})`;
+  });
+  const omitted = kept.length - lines.length;
+  return omitted === 0 ? lines : [...lines, `Standbys not shown that are also kept: ${omitted}`];
 }
 
 function formatWaitingFor({ memberId, waitingFor }: MemberView): string {

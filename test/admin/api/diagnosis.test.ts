@@ -168,7 +168,11 @@ describe('diagnosis', () => {
     const group = await twoMembers();
     const memberId = group.members.get(2)?.memberId ?? '';
     group.members.delete(2);
-    group.harness.router.connectionClosed('g', { memberId, connectionId: 2, isClosedByClient: true });
+    group.harness.router.connectionClosed('g', {
+      memberId,
+      connectionId: 2,
+      isClosedByClient: true,
+    });
     await group.run(3);
     const closed = '[warning] Stable: orders-2 has closed its connections and holds 3 active tasks';
     expect(diagnosisOf(group)).to.deep.equal([

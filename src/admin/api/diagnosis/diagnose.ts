@@ -7,6 +7,7 @@ import { counted, type DiagnosisInput, toFinding } from './finding.ts';
 import { groupFindings } from './group-findings.ts';
 import { memberFindings } from './member-findings.ts';
 import { migrationFinding } from './migration-finding.ts';
+import { placementFindings } from './placement-findings.ts';
 import { warmupFinding } from './warmup-finding.ts';
 
 const RANKS: Readonly<Record<Severity, number>> = { error: 0, warning: 1, info: 2, ok: 3 };
@@ -29,6 +30,7 @@ export function* diagnose(input: DiagnosisInput): Work<Diagnosis> {
     ...drainFindings(context),
     ...(yield* memberFindings(context)),
     yield* warmupFinding(context),
+    ...placementFindings(context),
     ...degrading,
     migrationFinding(context),
   ]

@@ -109,14 +109,18 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
   const suspect = transient.connectionLoss?.suspect;
   if (members[0] === undefined || suspect === undefined) return undefined;
   const { processId, memberId } = members[0];
-  const name = nameProcess(processId, members.map((member) => names.nameOf(member.memberId)));
+  const name = nameProcess(
+    processId,
+    members.map((member) => names.nameOf(member.memberId)),
+  );
   const { obstacle, deadlineMs } = suspect;
+  const mentioned = generatedIdsIn(obstacle ?? '').map((id) => names.refOf(id));
   const expiresInMs = timers.remainingMs(sessionKey(group.groupId, memberId)) ?? 0;
   const remainingMs = obstacle === undefined ? Math.max(0, deadlineMs - nowMs) : expiresInMs;
   const outcome =
     obstacle === undefined
       ? `it is removed in ${duration(remainingMs)} if standbys can take over`
-      : `it stays until its session ends in ${duration(remainingMs)}, because ${withNames(obstacle, generatedIdsIn(obstacle).map((id) => names.refOf(id)))}`;
+      : `it stays until its session ends in ${duration(remainingMs)}, because ${withNames(obstacle, mentioned)}`;
   return {
     kind: 'disconnectedProcess',
     severity: 'warning',

@@ -8,6 +8,8 @@ import { type Context, counted, type Draft, duration, LISTED_MAX, who } from './
 const STALLED_AFTER_REPORTS = 3;
 
 const WAITING_FOR: readonly (readonly [WarmupStatus, string])[] = [
+  ['handover', 'the handover to a replica that has caught up'],
+  ['replanning', 'a new target'],
   ['noRoom', 'a warm-up slot'],
   ['measuring', 'a changelog measurement'],
   ['unheard', 'a heartbeat from the next owner'],
@@ -59,11 +61,17 @@ export function* warmupFinding(context: Context): Work<Draft | undefined> {
   };
 }
 
+export function stalledAfterMs(settings: Context['settings']): number {
+  return (
+    STALLED_AFTER_REPORTS * Math.max(settings.taskOffsetIntervalMs, settings.heartbeatIntervalMs)
+  );
+}
+
 function tasksAre(count: number): string {
   return `${counted(count, 'task')} ${count === 1 ? 'is' : 'are'}`;
 }
 
-function lagText(moves: readonly TaskMove[]): string {
+export function lagText(moves: readonly Pick<TaskMove, 'lag'>[]): string {
   const lags = moves.flatMap(({ lag }) => (lag === undefined ? [] : Math.max(0, Number(lag))));
   if (lags.length === 0) return 'no lag reported yet';
   const total = counted(
@@ -82,10 +90,9 @@ export function stallText(
   { transient, settings, nowMs }: Context,
 ): string | undefined {
   const waits = transient.cachedRefinement?.refinement.waits;
-  const reportIntervalMs = Math.max(settings.taskOffsetIntervalMs, settings.heartbeatIntervalMs);
   for (const { subtopologyId, partition } of moves) {
     const stalledMs = nowMs - (waits?.get(subtopologyId)?.[partition]?.sinceMs ?? nowMs);
-    if (stalledMs > STALLED_AFTER_REPORTS * reportIntervalMs)
+    if (stalledMs > stalledAfterMs(settings))
       return `${taskKey(subtopologyId, partition)} has shown little or no progress for ${duration(stalledMs)}`;
   }
   return undefined;

@@ -38,14 +38,26 @@ export function* tasksView(view: GroupView, settings: GroupSettings): Work<Tasks
       : yield* findOwnership(view);
   ownershipCache.set(view.group, { configured, ownership });
   const warmups = yield* findWarmups(view);
-  const withWarmup = (row: TaskRow): TaskRow => {
-    const warmup = warmups.get(row.task);
-    return warmup === undefined ? row : { ...row, warmup };
+  const kept = new Map(
+    new PendingTasks(view.group, view.transient, []).keptStandbys.map(
+      ({ subtopologyId, partition, lag }) => [
+        taskKey(subtopologyId, partition),
+        { lag: lag === undefined ? null : Math.max(0, Number(lag)) },
+      ],
+    ),
+  );
+  const withWaits = (row: TaskRow): TaskRow => {
+    const [warmup, keptStandby] = [warmups.get(row.task), kept.get(row.task)];
+    if (warmup === undefined && keptStandby === undefined) return row;
+    return { ...row, ...(warmup && { warmup }), ...(keptStandby && { keptStandby }) };
   };
   return {
     ...ownership,
     acceptableRecoveryLag: Number(settings.acceptableRecoveryLag),
-    tasks: warmups.size === 0 ? ownership.tasks : yield* mapInSteps(ownership.tasks, withWarmup),
+    tasks:
+      warmups.size + kept.size === 0
+        ? ownership.tasks
+        : yield* mapInSteps(ownership.tasks, withWaits),
   };
 }
 
@@ -109,7 +121,8 @@ function* findWarmups(view: GroupView): Work<ReadonlyMap<string, Warmup>> {
     const lag = move.lag === undefined ? null : Math.max(0, Number(move.lag));
     const end = ends.get(task);
     const progress = lag === null || end === undefined ? null : Math.max(0, 1 - lag / Number(end));
-    warmups.set(task, { status: move.warming, lag, progress });
+    const { warming: status, interim } = move;
+    warmups.set(task, { status, lag, progress, ...(interim && { interim }) });
     yield;
   }
   return warmups;

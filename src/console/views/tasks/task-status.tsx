@@ -5,9 +5,10 @@ import { isOnTarget } from './placements.ts';
 type Props = { readonly row: TaskRow; readonly members: readonly MemberRow[] };
 
 export function TaskStatus({ row, members }: Props) {
-  const { current, target, revoking, warmup } = row;
+  const { current, target, revoking, warmup, keptStandby } = row;
   if (revoking?.active) return <span class="badge warning">Being revoked</span>;
   if (current.active === undefined) return <span class="badge warning">Unassigned</span>;
+  if (warmup?.status === 'handover') return <span class="badge warmup">About to move</span>;
   if (warmup?.status === 'noRoom') return <span class="badge neutral">Queued for warm-up</span>;
   if (warmup?.status === 'warmup' || warmup?.status === 'standby') {
     const { lag, progress } = warmup;
@@ -18,6 +19,18 @@ export function TaskStatus({ row, members }: Props) {
         <span class="detail">
           {progress !== null && `${Math.floor(progress * 100)}% · `}
           lag {lag === null ? 'not reported' : formatNumber(lag)}
+          {warmup.interim && ' · on an interim owner'}
+        </span>
+      </div>
+    );
+  }
+  if (keptStandby !== undefined) {
+    return (
+      <div class="row">
+        <span class="badge info">Standby kept</span>
+        <span class="detail">
+          lag of its replacement{' '}
+          {keptStandby.lag === null ? 'not reported' : formatNumber(keptStandby.lag)}
         </span>
       </div>
     );

@@ -1,0 +1,61 @@
+/** Findings about tasks and standbys that are placed off their target to avoid a pause. */
+
+import type { InterimReason } from '../../../../machines/model/refinement.ts';
+import { taskKey } from '../../../../machines/model/task-list.ts';
+import { INTERIM_REASONS, PendingTasks } from '../../pending-tasks.ts';
+import { type Context, counted, type Draft, duration, who } from './finding.ts';
+import { lagText, stalledAfterMs } from './warmup-finding.ts';
+
+export function placementFindings(context: Context): readonly (Draft | undefined)[] {
+  const pending = new PendingTasks(context.group, context.transient, []);
+  const reasons = Object.keys(INTERIM_REASONS) as InterimReason[];
+  const { staged } = pending;
+  return [
+    ...reasons.map((reason) => interimOwners(staged, reason, context)),
+    keptStandbys(pending.keptStandbys, context),
+  ];
+}
+
+function interimOwners(
+  staged: PendingTasks['staged'],
+  reason: InterimReason,
+  context: Context,
+): Draft | undefined {
+  const moves = staged.filter(({ interim }) => interim === reason);
+  if (moves.length === 0) return undefined;
+  const members = distinct(moves.map(({ runner }) => runner));
+  return {
+    kind: 'interimOwner',
+    severity: 'info',
+    text: `${counted(moves.length, 'task')} ${moves.length === 1 ? 'goes' : 'go'} to ${who(members, context)} for now, ${INTERIM_REASONS[reason]}`,
+    members,
+    tasks: moves.map(({ subtopologyId, partition }) => taskKey(subtopologyId, partition)),
+  };
+}
+
+function keptStandbys(kept: PendingTasks['keptStandbys'], context: Context): Draft | undefined {
+  if (kept.length === 0) return undefined;
+  const { transient, settings, nowMs } = context;
+  const members = distinct(kept.map(({ memberId }) => memberId));
+  const tasks = kept.map(({ subtopologyId, partition }) => taskKey(subtopologyId, partition));
+  const [is, replacement] =
+    kept.length === 1 ? ['is', 'its replacement has'] : ['are', 'their replacements have'];
+  const text = `${counted(kept.length, 'standby')} ${is} kept on ${who(members, context)} until ${replacement} caught up (${lagText(kept)})`;
+  const waits = transient.cachedRefinement?.refinement.standbyWaits;
+  const idleMs = (task: string) => nowMs - (waits?.get(task)?.sinceMs ?? nowMs);
+  const stalled = tasks.find((task) => idleMs(task) > stalledAfterMs(settings));
+  if (stalled === undefined) return { kind: 'keptStandby', severity: 'info', text, members, tasks };
+  return {
+    kind: 'keptStandby',
+    severity: 'warning',
+    text: `${text}; the replacement of ${stalled} has shown little or no progress for ${duration(idleMs(stalled))}`,
+    advice:
+      'Check whether the instance restores faster than the changelog grows. The setting warmup.wait.max.ms limits the wait.',
+    members,
+    tasks,
+  };
+}
+
+function distinct(memberIds: readonly string[]): { readonly memberId: string }[] {
+  return Array.from(new Set(memberIds), (memberId) => ({ memberId }));
+}
