@@ -27,6 +27,8 @@ import { type Coordinator, type ModelState, OFFLINE, type PendingRun } from './s
  * - A rebalance timer matters only while it was armed for the member's current epoch.
  * - Only the current assignor run matters. Its result is included, but its number is not.
  * - Per-task assignment epochs affect only offset commits, which are not modelled.
+ * - Clients report in every heartbeat, so the state that only sets their task offset interval is
+ *   left out. The clock stands still during warm-ups, so no wait expires. `placement/` models both.
  * - Absolute epochs are included if the group can be deleted, because its epochs then restart while
  *   clients remember the old ones.
  *
@@ -170,7 +172,19 @@ function putWarmups(
   const slice = isCurrent ? intermediate.refinement.slices.get(memberId) : undefined;
   const isNextInLine = isCurrent && intermediate.refinement.nextInLine.has(memberId);
   const awaitsSizes = isCurrent && intermediate.awaitingSizes.has(memberId);
-  out.push(flags(isCurrent, slice !== undefined, isNextInLine, awaitsSizes));
+  out.push(
+    flags(
+      isCurrent,
+      slice !== undefined,
+      isNextInLine,
+      awaitsSizes,
+      isCurrent && intermediate.catchingUp.has(memberId),
+      isCurrent && intermediate.takingOver.has(memberId),
+      isCurrent && intermediate.needsNewTarget,
+      transient.restoringMembers.has(memberId),
+      memberTransient?.tasksChangedAtMs === undefined,
+    ),
+  );
   if (slice !== undefined) putTasks(out, slice);
 }
 

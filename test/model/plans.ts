@@ -132,8 +132,8 @@ export const PLANS: readonly Plan[] = [
       assignmentInterval: true,
       faults: { leaves: true, timers: true, restarts: true, slowRuns: true },
     }),
-    quick: { depthMax: 6, states: 954 },
-    full: { depthMax: 12, states: 27506 },
+    quick: { depthMax: 6, states: 974 },
+    full: { depthMax: 12, states: 28316 },
   },
   {
     setup: setup({
@@ -174,8 +174,8 @@ export const PLANS: readonly Plan[] = [
       warmups: 1,
       faults: { ...COMMON_FAULTS },
     }),
-    quick: { depthMax: 5, states: 796 },
-    full: { depthMax: 9, states: 16934 },
+    quick: { depthMax: 5, states: 822 },
+    full: { depthMax: 9, states: 20491 },
   },
   {
     setup: setup({
@@ -185,8 +185,8 @@ export const PLANS: readonly Plan[] = [
       warmups: 1,
       faults: { restarts: true },
     }),
-    quick: { depthMax: 12, states: 817 },
-    full: { depthMax: 60, states: 3101 },
+    quick: { depthMax: 12, states: 984 },
+    full: { depthMax: 60, states: 3704 },
   },
   {
     setup: setup({
@@ -198,7 +198,7 @@ export const PLANS: readonly Plan[] = [
       faults: { ...COMMON_FAULTS, slowRuns: true },
     }),
     quick: { depthMax: 4, states: 802 },
-    full: { depthMax: 6, states: 13679 },
+    full: { depthMax: 6, states: 13733 },
   },
   {
     setup: setup({
@@ -208,8 +208,8 @@ export const PLANS: readonly Plan[] = [
       changelogs: 'log:20000,0,20000,20000',
       faults: { restarts: true },
     }),
-    quick: { depthMax: 5, states: 333 },
-    full: { depthMax: 8, states: 4629 },
+    quick: { depthMax: 5, states: 336 },
+    full: { depthMax: 8, states: 4810 },
   },
   {
     setup: setup({
