@@ -124,6 +124,8 @@ export class Application implements Steps {
     await Promise.all(this.case.plan.instances.map((instance) => this.#call('start', instance)));
     await this.#testbed.until(() => this.#isSettled || this.#hasFailed, SETUP_TIMEOUT_MS);
     if (!this.#isSettled) this.#error = 'The group did not become balanced during setup.';
+    if (this.#setupFigures.moves > TASKS)
+      this.#error ??= 'Tasks moved during setup, which leaves copies of their state behind.';
     const throttle = { name: this.id, rate: this.#run.options.restoreRate };
     await this.#testbed.host().call('throttle', throttle);
     if (this.case.plan.victim !== undefined) await this.#victimHost.call('throttle', throttle);
@@ -133,7 +135,7 @@ export class Application implements Steps {
     const { scenario, arm, plan, drain, standbys, exactlyOnce } = this.case;
     const measurement = this.#measurement;
     const capS = this.#run.options.capS ?? (drain ? CAP_S.withDrain : CAP_S.other);
-    const { placement, moves } = measurement.result({ isComplete: true, hasStandbys: false });
+    const { placement, moves } = this.#setupFigures;
     let actedAt = Infinity;
     const act = async () => {
       await plan.act(this);
@@ -159,6 +161,7 @@ export class Application implements Steps {
     this.#isFinished = true;
     const isComplete = actedAt < Infinity;
     const figures = measurement.result({ isComplete, hasStandbys: standbys > 0 });
+    if (this.#testbed.isInterrupted && scenario !== 'steady') this.#error ??= 'Interrupted.';
     if (this.#hasFailed) this.#error ??= 'An instance ended in state ERROR.';
     if (figures.lost > 0) this.#error ??= `${figures.lost} records were lost.`;
     if (exactlyOnce && figures.duplicates > 0)
@@ -222,6 +225,10 @@ export class Application implements Steps {
   async othersFinished(): Promise<void> {
     await this.wait(SETTLED_MS / 1000);
     await this.#testbed.until(() => this.#run.isEnding());
+  }
+
+  get #setupFigures(): CaseResult['setup'] {
+    return this.#measurement.result({ isComplete: true, hasStandbys: false });
   }
 
   get #testbed(): Testbed {

@@ -7,12 +7,14 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { Application, type Batch, type CaseResult, type Run } from './application.ts';
 import { type Case, workloadOf } from './case.ts';
 import { TASKS } from './measurement.ts';
+import type { Testbed } from './testbed.ts';
 
 const TICK_MS = 500;
 const HOT_FACTOR = 10;
 const INSTANCES = 3;
 /** Groups act one after another, so that opening and closing stores does not delay the others. */
 const STAGGER_MS = 1300;
+const SPARE_CPU = { percentMax: 70, windowMs: 1000 };
 const APPEND_TIME = { 'message.timestamp.type': 'LogAppendTime' };
 
 /** Estimates the CPU use of a case, in stream threads. Standbys and transactions cost extra. */
@@ -43,6 +45,7 @@ export async function runBatches(
     if (options.keep !== undefined)
       await application.save(result).catch((error) => log(errorMessage(error)));
     unfinished.delete(application);
+    await spareCpu(testbed, 10_000);
     if (!testbed.isInterrupted) await application.tearDown();
     running.delete(application);
   };
@@ -100,6 +103,7 @@ async function startBatch({ id, inputs, applications }: Batch, { testbed }: Run)
   const setUps: Promise<void>[] = [];
   for (const application of applications) {
     if (testbed.isInterrupted) break;
+    await spareCpu(testbed, 10_000);
     await application.prepare();
     setUps.push(application.setUp());
   }
@@ -114,6 +118,7 @@ async function measureBatch(
 ): Promise<void> {
   await Promise.all(setUps);
   await testbed.until(() => false, options.restS * 1000);
+  await spareCpu(testbed, 60_000);
   if (testbed.isInterrupted) return;
   log(`Measuring ${id}`);
   await Promise.all(
@@ -135,11 +140,23 @@ function cpuTimes() {
   return { idle, busy };
 }
 
+function cpuPercentSince(start: ReturnType<typeof cpuTimes>): number {
+  const { busy, idle } = cpuTimes();
+  return Math.round((100 * (busy - start.busy)) / (busy - start.busy + idle - start.idle || 1));
+}
+
+/** Holds back the benchmark's own work while the machine is busy, because it could cause pauses. */
+async function spareCpu(testbed: Testbed, timeoutMs: number): Promise<void> {
+  const deadline = Date.now() + timeoutMs;
+  while (!testbed.isInterrupted && Date.now() < deadline) {
+    const start = cpuTimes();
+    await sleep(SPARE_CPU.windowMs);
+    if (cpuPercentSince(start) <= SPARE_CPU.percentMax) return;
+  }
+}
+
 /** Logs a line with the machine's CPU use since the previous line. */
 export function log(message: string): void {
-  const cpu = cpuTimes();
-  const busy = cpu.busy - lastCpu.busy;
-  const percent = Math.round((100 * busy) / (busy + cpu.idle - lastCpu.idle || 1));
-  lastCpu = cpu;
-  console.error(`[${Math.round(process.uptime())} s, CPU ${percent}%] ${message}`);
+  console.error(`[${Math.round(process.uptime())} s, CPU ${cpuPercentSince(lastCpu)}%] ${message}`);
+  lastCpu = cpuTimes();
 }

@@ -31,12 +31,14 @@ export class Gateway {
     this.#name = name;
     this.address = `127.0.0.1:${port}`;
     this.admin = `127.0.0.1:${port + 9}`;
-    this.#child = testbed.launch(name, process.execPath, [
+    const args = [
       ...[mainFile, 'serve', '--upstream', testbed.broker],
       ...['--port', `${port}`, '--admin-port', `${port + 9}`],
       ...['--data-dir', join(testbed.dataDir, name)],
       ...settings.flatMap((setting) => ['--set', setting]),
-    ]);
+    ];
+    // Linux shares CPU between sessions, so a detached gateway does not queue behind every JVM thread.
+    this.#child = testbed.launch(name, process.execPath, args, { detached: true });
   }
 
   async ready(): Promise<void> {

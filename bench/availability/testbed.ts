@@ -16,7 +16,7 @@ import { Host } from './host.ts';
 import type { InstanceEvent } from './measurement.ts';
 
 /** The initial delay puts all instances into the first assignment, so setup leaves no extra state. */
-export const INITIAL_DELAY_MS = 10_000;
+export const INITIAL_DELAY_MS = 5000;
 const POLL_INTERVAL_MS = 200;
 /** The broker and the shared JVM run long enough to gain from the optimizing compiler. */
 const LONG_LIVED_JVM = ['-XX:+UseSerialGC', '-XX:+UseTransparentHugePages', '-Xmn128m'];
