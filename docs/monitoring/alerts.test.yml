@@ -174,6 +174,16 @@ tests:
         eval_time: 45m
         exp_samples: [{ labels: '{alertname="HeadgateMembersTimingOut"}', value: 1 }]
 
+  - name: repeated crashes count even if standbys take over early
+    interval: 1m
+    input_series:
+      - series: headgate_member_removals_total{reason="disconnected"}
+        values: 0+1x30
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="HeadgateMembersTimingOut"}', value: 1 }]
+
   - name: long warm-ups are tolerated while tasks keep moving
     interval: 1m
     input_series:

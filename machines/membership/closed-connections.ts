@@ -12,7 +12,8 @@ import { startRun } from '../assignment/assignment-run.ts';
 import type { Group, GroupEntry } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import type { GroupSettings } from '../model/settings.ts';
-import { forEachTask, taskKey } from '../model/task-list.ts';
+import { forEachTask, taskKey, taskKeys, unionTasks } from '../model/task-list.ts';
+import { NO_TASKS, type TaskList } from '../model/tasks.ts';
 import type { ConnectionLoss, Suspect } from '../model/transient-state.ts';
 import type { Client } from '../state/commands.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
@@ -20,7 +21,7 @@ import { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
 import { isFrozen } from './migration-phase.ts';
 import { deleteMember } from './remove-member.ts';
-import { hasCaughtUpReplica } from './standby-lag.ts';
+import { tasksWithoutStandby } from './standby-lag.ts';
 import { hasTemporarilyLeft } from './static-member.ts';
 
 /** The end of a connection on which a member has sent heartbeats. */
@@ -44,6 +45,7 @@ const NO_RESPONSE = { kind: 'response', value: undefined } as const;
 const CHECK_INTERVAL_MS = 500;
 /** A member that has been silent for more heartbeat intervals than this has missed a heartbeat. */
 const PUNCTUAL_INTERVALS = 1.5;
+const MEASUREMENT_LEAD_MS = 2_000;
 /** The time that the removal and the assignor get before the heirs' next heartbeat. */
 const ASSIGNMENT_MARGIN_MS = 100;
 
@@ -114,14 +116,16 @@ export function decideSuspectCheck(
   // correction absorbs a step of the wall clock.
   const lateMs = nowMs - suspect.checkAtMs;
   const deadlineMs = suspect.deadlineMs + (Math.abs(lateMs) > CHECK_INTERVAL_MS ? lateMs : 0);
+  const members = memberIds.map((memberId) => builder.member(memberId));
+  // This starts early, so that the changelogs that it needs are measured by the deadline.
+  const isNear = deadlineMs - nowMs <= MEASUREMENT_LEAD_MS;
+  const cost = isNear ? findCost(builder, loss.processId, members) : undefined;
   if (nowMs < deadlineMs) {
     watch(builder, { ...loss, suspect: { ...suspect, deadlineMs } });
     return builder.build(NO_RESPONSE);
   }
-  const members = memberIds.map((memberId) => builder.member(memberId));
   const obstacle =
-    findDoubt(builder, loss.processId, { ...suspect, memberIds }, reachability) ??
-    findCost(builder, members);
+    findDoubt(builder, loss.processId, { ...suspect, memberIds }, reachability) ?? cost;
   if (obstacle === undefined) {
     watch(builder, { ...loss, suspect: undefined });
     removeProcess(builder, memberIds);
@@ -207,7 +211,7 @@ function findSuspect(builder: DecisionBuilder, processId: string): Suspect | und
 
 function findHeirs({ holders }: Group, members: readonly Member[]): ReadonlySet<string> {
   const heirs = new Set<string>();
-  forEachActiveTask(members, (subtopologyId, partition) => {
+  forEachTask(activeTasksOf(members), (subtopologyId, partition) => {
     for (const replicas of [holders.standby, holders.warmup]) {
       const processes = replicas.get(taskKey(subtopologyId, partition));
       for (const processId of processes?.keys() ?? []) heirs.add(processId);
@@ -245,32 +249,28 @@ function findDoubt(
  * Returns why a false removal would be expensive, or a true one of little use. A fenced exactly-once
  * member wipes the state of all its active tasks, so each of them needs a replica that can take over.
  */
-function findCost(builder: DecisionBuilder, members: readonly Member[]): string | undefined {
-  const subtopologies = builder.group.topology?.subtopologies ?? [];
-  const statefulIds = new Set(
-    subtopologies
-      .filter(({ stateChangelogTopics }) => stateChangelogTopics.length > 0)
-      .map(({ subtopologyId }) => subtopologyId),
+function findCost(
+  builder: DecisionBuilder,
+  processId: string,
+  members: readonly Member[],
+): string | undefined {
+  const { configured } = builder.transient;
+  if (configured === undefined || configured.problem !== undefined)
+    return 'the topology is not ready';
+  const stateful = activeTasksOf(members).filter(({ subtopologyId }) =>
+    configured.subtopologies.some(
+      (entry) => entry.subtopologyId === subtopologyId && entry.stateful,
+    ),
   );
-  let isStateful = false;
-  let uncovered: string | undefined;
-  forEachActiveTask(members, (subtopologyId, partition, { processId }) => {
-    if (uncovered !== undefined || !statefulIds.has(subtopologyId)) return;
-    isStateful = true;
-    if (!hasCaughtUpReplica(builder, subtopologyId, partition, processId))
-      uncovered = `task ${taskKey(subtopologyId, partition)} has no caught-up standby`;
-  });
-  return isStateful ? uncovered : 'it has no stateful active task';
+  if (stateful.length === 0) return 'it has no stateful active task';
+  const [task] = taskKeys(tasksWithoutStandby(builder, configured, stateful, processId), 1);
+  return task && `task ${task} has no caught-up standby`;
 }
 
-function forEachActiveTask(
-  members: readonly Member[],
-  visit: (subtopologyId: string, partition: number, member: Member) => void,
-): void {
-  for (const member of members) {
-    for (const { active } of [member.assigned, member.pendingRevocation])
-      forEachTask(active, (subtopologyId, partition) => visit(subtopologyId, partition, member));
-  }
+function activeTasksOf(members: readonly Member[]): TaskList {
+  return members
+    .flatMap(({ assigned, pendingRevocation }) => [assigned.active, pendingRevocation.active])
+    .reduce<TaskList>(unionTasks, NO_TASKS);
 }
 
 /** Removes the members in one epoch, and runs the assignor regardless of the assignment interval. */
@@ -283,7 +283,7 @@ function removeProcess(builder: DecisionBuilder, memberIds: readonly string[]): 
     memberIds.map((memberId) => `${memberId} was removed because ${cause}`),
   );
   const { configured, run } = builder.transient;
-  if (configured === undefined || configured.problem !== undefined || run !== undefined) return;
+  if (configured === undefined || run !== undefined) return;
   const stored = withStoredConfigs(settings, builder.group.lastAssignmentConfigs, behaviour);
   startRun(builder, configured, stored, undefined);
 }

@@ -1,9 +1,11 @@
 import { expect } from 'chai';
-import type { JournalEntry } from '../../actors/ports.ts';
+import type { ChangelogsPort, JournalEntry } from '../../actors/ports.ts';
+import { NOT_MEASURED } from '../../machines/model/changelog-sizes.ts';
 import { taskKeys } from '../../machines/model/task-list.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
 import { DecisionBuilder } from '../../machines/state/decision-builder.ts';
+import type { GroupRecord } from '../../machines/state/records.ts';
 import { HistoryRecorder } from '../../src/history/recorder.ts';
 import type { HarnessOptions } from '../support/actors/harness.ts';
 import { harnessOnFaultyLog } from '../support/actors/harness-on-faulty-log.ts';
@@ -35,9 +37,11 @@ type Thread = {
 };
 
 type Options = Partial<HarnessOptions> & {
+  readonly clock?: StallingClock;
   readonly topology?: Topology;
   readonly isJava?: boolean;
   readonly isStatic?: boolean;
+  readonly staticId?: string;
 };
 
 /** A clock whose timers can be late, as after a stall of the event loop. */
@@ -57,7 +61,7 @@ class StallingClock extends ManualClock {
 /** Starts a balanced group. The first letter of a member id is its process id. */
 async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Options = {}) {
   const { topology = STATEFUL, isJava = true, isStatic = false } = options;
-  const clock = new StallingClock();
+  const { clock = new StallingClock() } = options;
   const entries: JournalEntry[] = [];
   const journal = new HistoryRecorder({
     journal: { write: (entry) => entries.push(entry) },
@@ -84,10 +88,11 @@ async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Options = {})
     threadOf,
     /** The lag that every replica reports, by partition. */
     lagOf: (_partition: number): number => 0,
+    reportsEnds: true,
     add(
       memberId: string,
       clientId = memberId,
-      fields = isStatic ? { instanceId: memberId } : {},
+      fields = isStatic || memberId === options.staticId ? { instanceId: memberId } : {},
     ): void {
       threads.set(memberId, {
         member: new SimulatedMember(memberId, memberId.charAt(0), topology),
@@ -109,7 +114,12 @@ async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Options = {})
           offset: end.offset - BigInt(group.lagOf(end.partition)),
         })) ?? null;
       const response = await harness.heartbeat(
-        { ...member.request('told'), taskOffsets, taskEndOffsets, ...fields },
+        {
+          ...member.request('told'),
+          taskOffsets,
+          taskEndOffsets: group.reportsEnds ? taskEndOffsets : [],
+          ...fields,
+        },
         {
           clientId,
           clientHost: '/127.0.0.1',
@@ -148,6 +158,14 @@ async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Options = {})
       threadOf(memberId).connectionId = ++lastConnectionId;
       await group.heartbeat(memberId);
     },
+    write: (record: GroupRecord) =>
+      harness.settle(
+        harness.router.decide(GROUP_ID, 'migration', (entry, context) => {
+          const builder = new DecisionBuilder(entry ?? expect.fail(), context);
+          builder.write(record);
+          return builder.build({ kind: 'response', value: undefined });
+        }),
+      ),
     /** Returns the removals of each journal entry that has any. */
     removals: () =>
       entries
@@ -216,20 +234,18 @@ describe('a process that closes its connections', () => {
   });
 
   it('costs extra heartbeats only around the deadline, and only of processes with its replicas', async () => {
-    const group = await startGroup();
-    const intervalOf = async (memberId: string) => {
-      await group.heartbeat(memberId);
-      return group.threadOf(memberId).dueMs - group.clock.monotonicMs();
+    const others = [...'bcdefghijkl'].map((processId) => `${processId}1`);
+    const group = await startGroup(['a1', ...others], { overrides: { msSinceOutage: () => 0 } });
+    const shortIntervals = async () => {
+      for (const memberId of others) await group.heartbeat(memberId);
+      const nowMs = group.clock.monotonicMs();
+      return others.map((id) => group.threadOf(id).dueMs - nowMs).filter((ms) => ms !== 5_000);
     };
-    // Without a new target, the newcomer has no tasks and no handover.
-    group.harness.settings = { ...SETTINGS, assignmentIntervalMs: 600_000 };
-    group.add('d1');
-    group.lagOf = () => 15_000;
     await group.close('a1');
     await group.run(6_000);
-    expect([await intervalOf('b1'), await intervalOf('d1')]).to.deep.equal([4_100, 5_000]);
+    expect(await shortIntervals()).to.deep.equal([4_100]);
     await group.run(5_000);
-    expect(await intervalOf('b1')).to.equal(5_000);
+    expect(await shortIntervals()).to.deep.equal([]);
   });
 
   it('is removed although a static member has shut down at the same time', async () => {
@@ -242,6 +258,31 @@ describe('a process that closes its connections', () => {
     await group.run(10_000);
     expect(group.removals()).to.deep.equal([['a1 disconnected']]);
   });
+
+  for (const [end, removals] of [
+    [20_000n, [['a1 disconnected']]],
+    [40_000n, []],
+  ] as const) {
+    it(`uses a measured end offset of ${end} for standbys at 20000 that report none`, async () => {
+      let sizes = NOT_MEASURED;
+      const changelogs: ChangelogsPort = {
+        sizesOf: () => sizes,
+        measure(_groupId, { partitions }) {
+          const ends = new Map(partitions.map(({ partition }) => [partition, end]));
+          const byTopic = new Map(partitions.map(({ topic }) => [topic, ends]));
+          sizes = { measuredAtMs: clock.nowMs(), byTopic, endOffsets: byTopic };
+        },
+        endOffsets: () => expect.fail(),
+      };
+      const clock = new StallingClock();
+      const group = await startGroup(undefined, { clock, overrides: { changelogs } });
+      group.reportsEnds = false;
+      await group.run(5_000);
+      await group.close('a1');
+      await group.run(10_000);
+      expect(group.removals()).to.deep.equal(removals);
+    });
+  }
 
   it('has at least two heartbeat intervals', async () => {
     const group = await startGroup(undefined, { settings: { disconnectTimeoutMs: 0 } });
@@ -428,16 +469,36 @@ describe('a process that closes its connections', () => {
     it('if a migration freezes the group', async () => {
       const group = await startGroup();
       await group.close('a1');
-      await group.harness.settle(
-        group.harness.router.decide(GROUP_ID, 'migration', (entry, context) => {
-          const builder = new DecisionBuilder(entry ?? expect.fail(), context);
-          const value = { phase: 'HandingBack', sinceMs: 0, placeholder: null } as const;
-          builder.write({ type: 'migration', groupId: GROUP_ID, value });
-          return builder.build({ kind: 'response', value: undefined });
-        }),
-      );
+      const value = { phase: 'HandingBack', sinceMs: 0, placeholder: null } as const;
+      await group.write({ type: 'migration', groupId: GROUP_ID, value });
       await group.clock.advance(20_000);
       expect([group.removals(), group.refusals()]).to.deep.equal([[], []]);
+    });
+
+    it('if its standbys are on a static member that has shut down', async () => {
+      const group = await startGroup(['a1', 'b1', 'c1'], { staticId: 'b1' });
+      const standbys = taskKeys(group.threadOf('b1').member.assigned.standby, TASKS);
+      const task = group.activeTasks('a1').find((id) => standbys.includes(id));
+      group.silence('b1');
+      await group.harness.heartbeat({ ...idleHeartbeat(GROUP_ID, 'b1', -2), instanceId: 'b1' });
+      await group.close('a1');
+      await group.expectNoRemoval(`task ${task} has no caught-up standby`);
+    });
+
+    it('if its standbys are on a process that drains', async () => {
+      const group = await startGroup();
+      const standbys = taskKeys(group.threadOf('b1').member.assigned.standby, TASKS);
+      const task = group.activeTasks('a1').find((id) => standbys.includes(id));
+      await group.close('a1');
+      await group.run(9_900);
+      await group.write({
+        type: 'drainMark',
+        groupId: GROUP_ID,
+        memberId: 'b1',
+        value: { expiresAtMs: Number.MAX_SAFE_INTEGER },
+      });
+      await group.clock.advance(100);
+      expect(group.refusals().join()).to.include(`task ${task} has no caught-up standby`);
     });
 
     it('if the rule is switched off during the countdown', async () => {
