@@ -42,7 +42,7 @@ const STEPS = [
   'cleanup-policy',
   'stale-password',
 ] as const;
-const SHORT_STEPS = STEPS.slice(0, 7);
+const SHORT_STEPS = STEPS.slice(1, 7);
 const SELECTED: readonly string[] =
   process.env['TEST_DRILL']?.split(',') ??
   (process.env['TEST_EXTENDED'] === '1' ? STEPS : SHORT_STEPS);
