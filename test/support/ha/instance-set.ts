@@ -165,11 +165,15 @@ export class InstanceSet {
     return { shard, owner };
   }
 
+  adminAddress(host: string): string {
+    return `${host}:${this.#port + PORT_OFFSETS.admin}`;
+  }
+
   /** Reads a route of the admin API from any responsive instance. */
   async get<T>(path: string): Promise<T> {
     const [host] = this.#responsive;
     if (host === undefined) throw new Error('No instance is running');
-    const url = `http://${host}:${this.#port + PORT_OFFSETS.admin}${path}`;
+    const url = `http://${this.adminAddress(host)}${path}`;
     const response = await fetch(url, { signal: AbortSignal.timeout(ADMIN_TIMEOUT_MS) });
     if (!response.ok) throw new Error(`GET ${url} failed: ${await response.text()}`);
     return (await response.json()) as T;

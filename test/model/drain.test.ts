@@ -1,0 +1,51 @@
+import { expect } from 'chai';
+import { DrainFixture } from '../support/machines/drain-fixture.ts';
+import { SeededRandom } from '../support/seeded-random.ts';
+import { times } from '../support/times.ts';
+
+const TASKS = 6;
+const FAR_BEHIND = 19_000;
+
+describe('a drain', () => {
+  it('gives no task to a process that was reported safe, in random histories', () => {
+    const names = ['A', 'B', 'C', 'D'];
+    let safeCount = 0;
+    for (let seed = 1; seed <= times(40); seed++) {
+      const random = new SeededRandom(seed);
+      const pick = <T>(items: readonly T[]) => items[random.below(items.length)] as T;
+      const settings = { numWarmupReplicas: 2, numStandbyReplicas: seed % 2 };
+      const fixture = new DrainFixture({ in: TASKS, topology: 'T', settings }).start(...names);
+      const { coordinator } = fixture;
+      const safe = new Set<string>();
+      coordinator.holdRuns = true;
+      for (let step = 0; step < 150; step++) {
+        const name = pick(names);
+        const roll = random.below(100);
+        if (roll < 8) fixture.drain(`p${name}`);
+        else if (roll < 10) fixture.undrain(`p${name}`);
+        else if (roll < 12 && fixture.group.members.size > 1) fixture.leave(name);
+        else if (roll < 14) coordinator.failOver();
+        else if (roll < 35) fixture.deliver(coordinator.release());
+        else {
+          const report = fixture.member(name).offsetReport(pick([0, 0, FAR_BEHIND]));
+          fixture.heartbeat(name, pick(['told', 'told', 'all'] as const), { with: report });
+        }
+        for (const { processId, assigned } of fixture.group.members.values()) {
+          if (!fixture.draining.includes(processId)) safe.delete(processId);
+          else if (fixture.progress(processId).state === 'safe') safe.add(processId);
+          if (!safe.has(processId)) continue;
+          safeCount++;
+          expect(Object.values(assigned).flat(), `seed ${seed}, step ${step}`).to.deep.equal([]);
+        }
+        for (const id of safe) if (!fixture.draining.includes(id)) safe.delete(id);
+      }
+      coordinator.holdRuns = false;
+      while (coordinator.heldRuns.length > 0) fixture.deliver(coordinator.release());
+      fixture.run(...names);
+      expect(fixture.group.holders.active.size, `seed ${seed}`).to.equal(TASKS);
+      for (const processId of fixture.draining)
+        expect(fixture.progress(processId).state, `seed ${seed}`).to.equal('safe');
+    }
+    expect(safeCount).to.be.above(100);
+  });
+});
