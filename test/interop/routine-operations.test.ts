@@ -13,6 +13,7 @@ import {
   type RealBroker,
   startKafka,
 } from '../support/oracle.ts';
+import { placementCases } from './placement-cases.ts';
 
 const GROUP_ID = 'routine';
 const COUNT_TASKS = 2 * PARTITIONS;
@@ -109,5 +110,10 @@ describe('routine operations on a real application with default settings', funct
     expect(code, output).to.equal(0);
     app.start('clean', 'count', 'recounts');
     await expectCounts('recounts', 21);
+    await app.stop('clean');
+  });
+
+  describe('under exactly-once', () => {
+    placementCases(() => ({ bootstrap, admin: `127.0.0.1:${adminPort}` }));
   });
 });

@@ -18,7 +18,13 @@ export type Shape = 'count' | 'stateless';
 export type Instance = JavaProgram<{
   readonly event: string;
   readonly error?: string;
-  readonly threads?: readonly { readonly state: string; readonly active: readonly string[] }[];
+  /** The number of records that a store has restored. */
+  readonly records?: number;
+  readonly threads?: readonly {
+    readonly state: string;
+    readonly active: readonly string[];
+    readonly standby: readonly string[];
+  }[];
 }>;
 type Digest = {
   readonly records: number;
@@ -28,6 +34,8 @@ type Digest = {
 export type DeploymentOptions = {
   /** The path of a client properties file, for TLS and SASL. */
   readonly clientConfig?: string;
+  /** The number of input partitions, instead of {@link PARTITIONS}. */
+  readonly partitions?: number;
   /** Additional Kafka Streams settings. */
   readonly config?: Readonly<Record<string, string | number>>;
 };
@@ -58,8 +66,9 @@ export class Deployment {
 
   /** Creates the input topic and the given output topics. */
   async createTopics(...outputs: string[]): Promise<void> {
+    const { partitions = PARTITIONS } = this.#options;
     const topics = Object.fromEntries(outputs.map((name) => [name, 1]));
-    await this.#call('createTopics', { topics: { ...topics, [this.inputTopic]: PARTITIONS } });
+    await this.#call('createTopics', { topics: { ...topics, [this.inputTopic]: partitions } });
   }
 
   /** Writes `perKey` records for each of the {@link KEYS} keys. */
@@ -70,6 +79,18 @@ export class Deployment {
       keys: KEYS,
       value: 'v',
     });
+  }
+
+  /** Writes a range of an endless sequence of records that cycles through `keys` keys. */
+  async produceRange(
+    range: Record<'from' | 'count' | 'keys' | 'perSecond', number>,
+  ): Promise<void> {
+    await this.#call('produce', { topic: this.inputTopic, value: 'v', step: 1, ...range });
+  }
+
+  /** Like {@link read}, but only counts. A key is `broken` unless its values are 1, 2, 3 and so on. */
+  summarize(topic: string, atLeast: number): Promise<unknown> {
+    return this.#call('digest', { topic, atLeast, timeoutMs: OUTPUT_TIMEOUT_MS, brief: true });
   }
 
   /** Reads a whole topic, after waiting for it to have `atLeast` records. */
@@ -89,8 +110,14 @@ export class Deployment {
   }
 
   /** Starts an instance. One that reuses a name also reuses the state directory. */
-  start(name: string, shape: Shape, out: string): Instance {
+  start(
+    name: string,
+    shape: Shape,
+    out: string,
+    { clientId }: { clientId?: string } = {},
+  ): Instance {
     const options = {
+      clientId,
       bootstrap: this.#bootstrap,
       applicationId: this.#applicationId,
       stateDir: join(this.#stateDir, name),
@@ -113,7 +140,12 @@ export class Deployment {
     await instance.waitFor(`${name} to close`, () =>
       instance.lines.some(({ event }) => event === 'closed'),
     );
-    await instance.kill();
+    await this.kill(name);
+  }
+
+  /** Stops an instance with SIGKILL. */
+  async kill(name: string): Promise<void> {
+    await this.#instances.get(name)?.kill();
     this.#instances.delete(name);
   }
 
@@ -145,7 +177,7 @@ export class Deployment {
   }
 }
 
-function runningTasks({ lines }: Instance): readonly string[] {
+export function runningTasks({ lines }: Instance): readonly string[] {
   const threads = lines.findLast(({ event }) => event === 'tasks')?.threads ?? [];
   return threads.flatMap(({ state, active }) => (state === 'RUNNING' ? active : []));
 }

@@ -1,0 +1,204 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import type { DrainResponse } from '../../src/admin/api/types.ts';
+import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
+import { systemClock } from '../../src/lib/clock.ts';
+import { FakeIo } from '../support/fake-io.ts';
+import { ClassicCoordinator } from '../support/gateway/classic-coordinator.ts';
+import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
+import { HeadgateProcess, mainFile } from '../support/headgate-process.ts';
+import { ScriptedGroup } from '../support/migration/scripted-group.ts';
+import { PARTITIONS, type StreamsMember, TOPIC } from '../support/migration/scripted-members.ts';
+import { freePorts } from '../support/oracle.ts';
+import { releasedMainFile, skipWithoutRelease } from '../support/released-build.ts';
+import { createTopics } from '../support/server/open-coordinator.ts';
+import { WireClient } from '../support/server/wire-client.ts';
+import { mountFakeKafka } from '../support/store/fake-kafka.ts';
+
+const FLAGS = [
+  'offsets.topic.num.partitions=2',
+  'assignor.threads=1',
+  'group.streams.initial.rebalance.delay.ms=0',
+  'group.streams.assignment.interval.ms=0',
+].map((setting) => `--set=${setting}`);
+
+/** A group of the processes `leaving` and `staying`. */
+class Application {
+  readonly group: ScriptedGroup;
+  readonly leaving: StreamsMember;
+  readonly staying: StreamsMember;
+  readonly #address: () => BrokerAddress | undefined;
+
+  constructor(groupId: string, address: () => BrokerAddress | undefined) {
+    this.#address = address;
+    this.group = new ScriptedGroup({ port: 0, adminPort: 0 }, groupId, 50);
+    this.leaving = this.start('leaving');
+    this.staying = this.start('staying');
+  }
+
+  start(name: string): StreamsMember {
+    return this.group.streams(name, { processId: name, connect: () => this.#connect() });
+  }
+
+  async drain(admin: string, ...flags: string[]): Promise<void> {
+    const io = new FakeIo();
+    const args = [this.group.groupId, '--client-id', 'leaving', '--admin', admin, ...flags];
+    expect(await io.run('groups', 'drain', ...args), io.errors).to.equal(0);
+  }
+
+  /** Returns the state of the drain, or the status and text of an error. */
+  async state(admin: string): Promise<string> {
+    const response = await fetch(`http://${admin}/groups/${this.group.groupId}/drain`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ processIds: ['leaving'], checkOnly: true }),
+    });
+    const { processes, error } = (await response.json()) as Partial<DrainResponse>;
+    return processes?.[0]?.state ?? `${response.status} ${error}`;
+  }
+
+  /** Causes a new assignment, and checks that the drained process gets no part of it. */
+  async expectStillDrained(admin: string): Promise<void> {
+    const extra = this.start(`extra-${Date.now()}`);
+    await this.group.sharing(this.staying, extra);
+    await extra.leave();
+    await this.group.sharing(this.staying);
+    await this.group.until('a safe process', async () => (await this.state(admin)) === 'safe');
+    await this.group.expectUnharmed();
+  }
+
+  async #connect(): Promise<WireClient> {
+    const socket = connect(this.#address() ?? expect.fail('No server is running'));
+    await once(socket, 'connect');
+    return new WireClient(socket);
+  }
+}
+
+describe('a drain in a LevelDB store', function () {
+  this.timeout(120_000);
+  const folder = mkdtempSync(join(tmpdir(), 'headgate-drain-'));
+  let app: Application | undefined;
+
+  after(async () => {
+    app?.group.kill();
+    await HeadgateProcess.killAll();
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  it('survives a backup, its restoration and a run of the latest release', async function () {
+    skipWithoutRelease(this);
+    const adminPort = await freePorts(1);
+    const admin = `127.0.0.1:${adminPort}`;
+    let address: BrokerAddress | undefined;
+    const serve = async (name: string, main = mainFile) => {
+      const flags = [`--data-dir=${join(folder, name)}`, '--port=0', `--admin-port=${adminPort}`];
+      const server = new HeadgateProcess(['serve', ...flags, ...FLAGS], [], main);
+      address = await server.ready();
+      return { server, address };
+    };
+    const store = async (...args: string[]) => {
+      const io = new FakeIo();
+      expect(await io.run('store', ...args), io.errors).to.equal(0);
+    };
+
+    const first = await serve('first');
+    const connection = await ClientConnection.open(first.address, { clientId: 'test' });
+    await createTopics(connection, { [TOPIC]: PARTITIONS.length });
+    connection.close();
+    app = new Application('g', () => address);
+    const { group, leaving, staying } = app;
+    await group.sharing(leaving, staying);
+    await app.drain(admin);
+    await group.until('the last epoch', () => leaving.epoch === staying.epoch);
+    await store('backup', join(folder, 'backup'), '--admin', admin);
+    await first.server.kill('SIGKILL');
+    await store('restore', join(folder, 'backup'), join(folder, 'restored'));
+
+    const released = await serve('restored', await releasedMainFile());
+    await released.server.waitForLine(released.server.err, /Skipped records of an unknown type/);
+    const journal = await (await fetch(`http://${admin}/groups/g/journal`)).text();
+    expect(journal).to.contain('the process of the previous owner is draining');
+    expect(await released.server.kill('SIGTERM')).to.equal(0);
+
+    await serve('restored');
+    await app.expectStillDrained(admin);
+  });
+});
+
+// Each test continues with the instances that the previous one left running.
+describe('a drain with several instances', function () {
+  this.timeout(120_000);
+  const [FIRST, SECOND] = INSTANCE_HOSTS;
+  /** These groups are in different shards, so each instance owns one of them. */
+  const apps: Application[] = [];
+  let cluster: FakeCluster;
+  let instances: InstanceSet;
+  let admin: string;
+  let rolledBack: Application;
+
+  before(async function () {
+    skipWithoutRelease(this);
+    cluster = await FakeCluster.open(systemClock);
+    cluster.setTopic(TOPIC, PARTITIONS.length);
+    mountFakeKafka(cluster);
+    new ClassicCoordinator(systemClock).mount(cluster);
+    const flags = [`--upstream=127.0.0.1:${cluster.broker(1).port}`, ...FLAGS];
+    flags.push('--set=ha.heartbeat.interval.ms=100', '--set=ha.session.timeout.ms=3000');
+    instances = await InstanceSet.create({ flags, hasBalancer: false });
+    await instances.start(FIRST);
+    await instances.start(SECOND);
+    await instances.settled();
+    admin = instances.adminAddress(FIRST);
+    for (const id of ['a', 'b'])
+      apps.push(new Application(id, () => instances.bootstrapAddresses[0]));
+    for (const { group, leaving, staying } of apps) await group.sharing(leaving, staying);
+  });
+
+  afterEach(function () {
+    if (this.currentTest?.isFailed()) console.log(instances.log.join('\n'));
+  });
+
+  after(async () => {
+    for (const { group } of apps) group.kill();
+    await instances?.destroy();
+    await cluster?.stop();
+  });
+
+  it('reaches the owner of the group through any instance', async () => {
+    const owners = await Promise.all(apps.map(({ group }) => instances.locate(group.groupId)));
+    expect(owners.map(({ owner }) => owner)).to.have.members([FIRST, SECOND]);
+    await Promise.all(apps.map((app) => app.drain(admin)));
+    expect(apps.map(({ leaving }) => leaving.owned)).to.deep.equal([[], []]);
+    for (const { group, staying } of apps) await group.sharing(staying);
+  });
+
+  it('survives the crash of an instance', async () => {
+    await instances.stop(SECOND, 'SIGKILL');
+    await instances.settled();
+    await Promise.all(apps.map((app) => app.expectStillDrained(admin)));
+  });
+
+  it('says that the owner is too old, if it runs the latest release', async () => {
+    await instances.startReleased(SECOND);
+    const { owner } = await instances.locate('a');
+    rolledBack = apps[owner === SECOND ? 0 : 1] as Application;
+    expect(await rolledBack.state(admin)).to.match(/^501 .* runs an older release of Headgate/);
+  });
+
+  it('does not return after that owner has given the process tasks', async () => {
+    const { group, leaving, staying } = rolledBack;
+    const extra = rolledBack.start('extra');
+    await group.sharing(leaving, staying, extra);
+    expect(await instances.stop(SECOND, 'SIGTERM')).to.equal(0);
+    await instances.settled();
+    expect(await rolledBack.state(admin)).to.equal('notDraining');
+    await extra.leave();
+    await group.sharing(leaving, staying);
+    await group.expectUnharmed();
+  });
+});
