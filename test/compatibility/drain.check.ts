@@ -45,10 +45,10 @@ class Application {
     return this.group.streams(name, { processId: name, connect: () => this.#connect() });
   }
 
-  async drain(admin: string, ...flags: string[]): Promise<void> {
-    const io = new FakeIo();
-    const args = [this.group.groupId, '--client-id', 'leaving', '--admin', admin, ...flags];
-    expect(await io.run('groups', 'drain', ...args), io.errors).to.equal(0);
+  async drain(admin: string): Promise<void> {
+    const args = [this.group.groupId, '--client-id', 'leaving', '--admin', admin];
+    const command = new HeadgateProcess(['groups', 'drain', ...args, '--timeout', '30']);
+    expect(await command.exited, command.err.join('\n')).to.equal(0);
   }
 
   /** Returns the state of the drain, or the status and text of an error. */

@@ -76,6 +76,7 @@ describe('a drain', () => {
     expect(fixture.progress('pA')).to.include({ state: 'draining', awaitsAssignment: true });
     expect(waits()).to.deep.equal([['0_0', 'unplanned', undefined]]);
     fixture.coordinator.release();
+    fixture.heartbeat('B', 'told');
     fixture.heartbeat('A', 'all');
     expect(fixture.activeOf('A')).to.equal('[]');
     expect(waits()).to.deep.equal([['0_0', 'revoking', 'B']]);
