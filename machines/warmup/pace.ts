@@ -9,6 +9,7 @@ import type { Member } from '../model/member.ts';
 import { hasTask, subtractTasks, unionTasks } from '../model/task-list.ts';
 import { NO_TASKS_BY_ROLE, type TasksByRole } from '../model/tasks.ts';
 import type { MemberTransientState } from '../model/transient-state.ts';
+import type { DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { drainingProcesses } from '../state/draining.ts';
 import { frozenAssignment } from './intermediate.ts';
@@ -32,9 +33,14 @@ export function expectsTasksSoon(builder: DecisionBuilder, memberId: string): bo
   return isListed || isAboutToTakeOver(builder, memberId);
 }
 
+/** Without warm-ups, nothing acts on a member's progress, so frequent reports are of no use. */
+function usesProgress({ behaviour, settings }: DecisionContext): boolean {
+  return behaviour.placement.tracksLag && settings.numWarmupReplicas > 0;
+}
+
 /** Whether a member is restoring an active task, or a replica of a task that is moving to it. */
 export function isRestoring(builder: DecisionBuilder, memberId: string): boolean {
-  if (!builder.context.behaviour.placement.tracksLag) return false;
+  if (!usesProgress(builder.context)) return false;
   const { restoringMembers } = builder.transient;
   if (restoringMembers.size > 0 && restoringMembers.has(memberId)) return true;
   return frozenAssignment(builder)?.catchingUp.has(memberId) === true;
@@ -47,13 +53,13 @@ export function isRestoring(builder: DecisionBuilder, memberId: string): boolean
  * @param isAwaited Whether the member's progress decides where a task runs.
  */
 export function taskOffsetIntervalOf(
-  { context: { settings, nowMs, behaviour } }: DecisionBuilder,
+  { context }: DecisionBuilder,
   { hasLaggingReplica, tasksChangedAtMs = Number.NEGATIVE_INFINITY }: MemberTransientState,
   isAwaited: boolean,
 ): number {
-  const { taskOffsetIntervalMs } = settings;
-  const hasNewTasks = Math.abs(nowMs - tasksChangedAtMs) < taskOffsetIntervalMs;
-  return behaviour.placement.tracksLag && (isAwaited || hasLaggingReplica || hasNewTasks)
+  const { taskOffsetIntervalMs } = context.settings;
+  const hasNewTasks = Math.abs(context.nowMs - tasksChangedAtMs) < taskOffsetIntervalMs;
+  return usesProgress(context) && (isAwaited || hasLaggingReplica || hasNewTasks)
     ? Math.min(RESTORING_REPORT_INTERVAL_MS, taskOffsetIntervalMs)
     : taskOffsetIntervalMs;
 }
