@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { describeGroup } from '../../../machines/admin/describe.ts';
+import { NO_PLACEMENT_RULES } from '../../../machines/model/profile.ts';
 import type { TaskOffset } from '../../../machines/model/tasks.ts';
 import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { stickyAssignor } from '../../support/assignors/sticky-assignor.ts';
@@ -14,6 +15,13 @@ function createFixture(warmups: number, assignor?: 'sticky'): GroupFixture {
   const { coordinator } = fixture;
   coordinator.settings = { ...coordinator.settings, numWarmupReplicas: warmups };
   if (assignor === 'sticky') coordinator.assignor = stickyAssignor;
+  return fixture;
+}
+
+/** Makes a task move as soon as its lag is acceptable, without a handover step. */
+function withoutPlacementRules(fixture: GroupFixture): GroupFixture {
+  const { coordinator } = fixture;
+  coordinator.behaviour = { ...coordinator.behaviour, placement: NO_PLACEMENT_RULES };
   return fixture;
 }
 
@@ -56,7 +64,7 @@ describe('warm-up scenarios', () => {
   });
 
   it('S17 handles offsets as exact 64-bit integers', () => {
-    const fixture = createFixture(1);
+    const fixture = withoutPlacementRules(createFixture(1));
     const { coordinator } = fixture;
     coordinator.settings = { ...coordinator.settings, acceptableRecoveryLag: 500n };
     fixture.join('A');
@@ -89,7 +97,7 @@ describe('warm-up scenarios', () => {
   });
 
   it('S18 bumps the epoch only for a report that shows a caught-up replica', () => {
-    const fixture = createFixture(1);
+    const fixture = withoutPlacementRules(createFixture(1));
     fixture.join('A');
     fixture.settle('A');
     fixture.join('B');
@@ -203,7 +211,8 @@ describe('warm-up scenarios', () => {
     expect(endpointPartitions()).to.deep.equal(['a in:1,2,3|', 'b in:0|in:1', 'c |in:1']);
     const before = coordinator.entry.transient.endpointEpoch;
     promote(1);
-    expect(endpointPartitions()).to.deep.equal(['a in:2,3|', 'b in:0,1|in:2', 'c |in:1']);
+    // A keeps a standby, because C has not reported one that has caught up.
+    expect(endpointPartitions()).to.deep.equal(['a in:2,3|in:1', 'b in:0,1|in:2', 'c |in:1']);
     expect(coordinator.entry.transient.endpointEpoch).to.be.above(before);
   });
 });

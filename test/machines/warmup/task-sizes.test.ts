@@ -120,7 +120,7 @@ describe('moves of measured tasks', () => {
     expect(fixture.heartbeat('C')?.heartbeatIntervalMs).to.equal(300);
     expect(warming()).to.deep.equal(['B']);
     for (const name of ['A', 'A', 'B']) fixture.heartbeat(name, 'told');
-    expect(fixture.heartbeat('C')?.heartbeatIntervalMs).to.equal(5000);
+    expect(fixture.heartbeat('C')?.heartbeatIntervalMs).to.equal(1000);
     expect(warming()).to.deep.equal(['C']);
   });
 });

@@ -1,4 +1,4 @@
-import { resolveBehaviour } from '../../../machines/model/profile.ts';
+import { NO_PLACEMENT_RULES, resolveBehaviour } from '../../../machines/model/profile.ts';
 import { readChangelogSizes } from '../machines/changelog-sizes.ts';
 import type { InMemoryCoordinator } from '../machines/in-memory-coordinator.ts';
 import { SETTINGS } from './recorded-settings.ts';
@@ -53,9 +53,14 @@ export const TRACE_SETTINGS: Readonly<
       offsetsRetentionMs: Number(value),
     };
   },
-  /** Also resets `fencing`, `stale-joins` and `regex` to the profile's defaults. */
+  /** Also resets `placement`, `fencing`, `stale-joins` and `regex` to the profile's defaults. */
   profile: (coordinator, value) => {
     coordinator.behaviour = resolveBehaviour(value === 'kafka' ? 'kafka' : 'kip');
+  },
+  /** `off` disables all placement rules, and `on` restores those of the `kip` profile. */
+  placement: (coordinator, value) => {
+    const placement = value === 'off' ? NO_PLACEMENT_RULES : resolveBehaviour('kip').placement;
+    coordinator.behaviour = { ...coordinator.behaviour, placement };
   },
   fencing: (coordinator, value) => {
     coordinator.behaviour = { ...coordinator.behaviour, fenceRemovesMember: value === 'removes' };
