@@ -95,7 +95,7 @@ export function concludeHeartbeat(
     remainingIntervalMs(builder, request, statuses),
     intervalUntilRemovalMs(builder, after),
   );
-  const { tracksLag } = context.behaviour.placement;
+  const { tracksLag, keepsStandbys } = context.behaviour.placement;
   const expectsTasks =
     expectsTasksSoon(builder, memberId) ||
     (tracksLag && delay === 'interval') ||
@@ -111,7 +111,7 @@ export function concludeHeartbeat(
     ? handoverHeartbeatIntervalMs
     : Math.max(handoverHeartbeatIntervalMs, RESTORING_HEARTBEAT_INTERVAL_MS);
 
-  if (tasksChanged && tracksLag) recordTaskChange(builder, memberId);
+  if (tasksChanged && (tracksLag || keepsStandbys)) recordTaskChange(builder, memberId);
   if (bumpsEndpointEpoch && storesEndpointEpoch) builder.updateTransient({ endpointEpoch });
   recordResponse(builder, memberId, { acknowledged, onShortInterval });
   requestInternalTopics(builder, client);

@@ -203,7 +203,12 @@ export type RefinerLimits = {
   readonly reportIntervalMs: number;
   readonly heartbeatIntervalMs: number;
   readonly rules: PlacementRules;
+  /** The keys of the tasks whose restoration must not be interrupted for a better copy. */
+  readonly pinnedTasks?: ReadonlySet<string>;
 };
+
+/** How often a task was taken from a member that was restoring it, and the last wall-clock time. */
+export type Interruption = { readonly count: number; readonly atMs: number };
 
 /** The working data of a refinement, from which slices are built on demand. */
 export type RefinerState = {

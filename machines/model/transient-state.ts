@@ -11,7 +11,7 @@ import type { Group } from './group.ts';
 import type { ClassicOffer } from './migration.ts';
 import type { MovementIndex } from './movement-index.ts';
 import type { GroupPatterns } from './patterns.ts';
-import type { Refinement, RefinerLimits } from './refinement.ts';
+import type { Interruption, Refinement, RefinerLimits } from './refinement.ts';
 import type { TaskOffset } from './tasks.ts';
 import type { ConfiguredTopology } from './topology.ts';
 
@@ -21,7 +21,7 @@ export type MemberTransientState = {
   readonly taskEndOffsets: readonly TaskOffset[];
   /** Wall-clock time at which either offset list last arrived, if any has. */
   readonly reportedAtMs: number | undefined;
-  /** Whether the last report showed a replica that is not known to be caught up. */
+  /** Whether the last report showed a replica that is behind or not yet open. */
   readonly hasLaggingReplica: boolean;
   /** Wall-clock time at which the member's tasks last changed, in a stateful topology. */
   readonly tasksChangedAtMs: number | undefined;
@@ -102,6 +102,8 @@ export type IntermediateAssignment = {
   readonly takingOver: ReadonlySet<string>;
   /** Whether the assignor must run again once all members have reconciled. */
   readonly needsNewTarget: boolean;
+  /** By task key. Includes those of recent epochs. */
+  readonly interruptions: ReadonlyMap<string, Interruption>;
   /** The ids of the target owners whose warm-ups wait until their changelogs are measured. */
   readonly awaitingSizes: ReadonlySet<string>;
   /** The changelog sizes that the assignment is based on. */

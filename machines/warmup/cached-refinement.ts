@@ -13,6 +13,7 @@ import type { CachedRefinement, MemberTransientState } from '../model/transient-
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { drainingProcesses } from '../state/draining.ts';
 import { findAffectedMembers } from './affected-members.ts';
+import { pinnedTasks } from './interruptions.ts';
 import { NOTHING_MOVES, type RefinerResult, refine } from './refine.ts';
 import { changelogQuery, hasFreshSizes, taskEndLookup, taskSizeLookup } from './task-sizes.ts';
 
@@ -71,7 +72,8 @@ function updateCache(builder: DecisionBuilder): CachedRefinement {
   return cachedRefinement;
 }
 
-function limitsOf({ context }: DecisionBuilder): RefinerLimits {
+function limitsOf(builder: DecisionBuilder): RefinerLimits {
+  const { context } = builder;
   const { settings, coordinator } = context;
   return {
     warmupsMax: settings.numWarmupReplicas,
@@ -82,6 +84,7 @@ function limitsOf({ context }: DecisionBuilder): RefinerLimits {
     reportIntervalMs: settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs,
     heartbeatIntervalMs: settings.heartbeatIntervalMs,
     rules: context.behaviour.placement,
+    pinnedTasks: pinnedTasks(builder),
   };
 }
 
@@ -161,6 +164,9 @@ function toRefinerMember(
   // A static member that has left for now cannot run a task, whatever state it has.
   const isAway = memberEpoch === STATIC_LEAVE_EPOCH;
   const isStale = member.topologyEpoch < (group.topology?.epoch ?? 0);
+  const { heartbeatIntervalMs, taskOffsetIntervalMs } = context.settings;
+  const reportDelayMs =
+    3 * heartbeatIntervalMs + (context.behaviour.placement.tracksLag ? 0 : taskOffsetIntervalMs);
   return {
     memberId,
     processId,
@@ -174,8 +180,7 @@ function toRefinerMember(
     reportDueAtMs:
       state?.reportedAtMs === undefined
         ? Number.POSITIVE_INFINITY
-        : (state.tasksChangedAtMs ?? Number.NEGATIVE_INFINITY) +
-          3 * context.settings.heartbeatIntervalMs,
+        : (state.tasksChangedAtMs ?? Number.NEGATIVE_INFINITY) + reportDelayMs,
     isDraining,
     acceptsNewTasks: !isDraining && !isAway && !isStale && group.targets.has(memberId),
     isAttentive:

@@ -16,6 +16,7 @@ import type { IntermediateAssignment } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
 import { currentRefinement } from './cached-refinement.ts';
+import { countInterruptions } from './interruptions.ts';
 
 /**
  * Returns the tasks that a member should reconcile to: its slice of the intermediate assignment.
@@ -146,8 +147,18 @@ export function renameInIntermediate(
   const slices = new Map(intermediate.refinement.slices);
   slices.delete(oldMemberId);
   slices.set(newMemberId, slice);
-  const refinement = { ...intermediate.refinement, slices };
-  builder.updateTransient({ intermediate: { ...intermediate, refinement } });
+  const rename = (ids: ReadonlySet<string>): ReadonlySet<string> =>
+    ids.has(oldMemberId) ? new Set(ids).add(newMemberId) : ids;
+  const nextInLine = rename(intermediate.refinement.nextInLine);
+  builder.updateTransient({
+    intermediate: {
+      ...intermediate,
+      refinement: { ...intermediate.refinement, slices, nextInLine },
+      awaitingSizes: rename(intermediate.awaitingSizes),
+      catchingUp: rename(intermediate.catchingUp),
+      takingOver: rename(intermediate.takingOver),
+    },
+  });
 }
 
 /**
@@ -187,6 +198,7 @@ function freeze(builder: DecisionBuilder, refinement: Refinement): Refinement {
       catchingUp,
       takingOver,
       needsNewTarget,
+      interruptions: countInterruptions(builder, refinement.moves),
       changelogSizes,
     },
   });

@@ -5,8 +5,8 @@
 
 import { isLagAcceptable } from '../model/lag.ts';
 import { type MovementIndex, NONE } from '../model/movement-index.ts';
-import type { PlacementRules } from '../model/profile.ts';
-import type { Interim } from '../model/refinement.ts';
+import type { Interim, RefinerLimits } from '../model/refinement.ts';
+import { taskKey } from '../model/task-list.ts';
 import {
   loadOf,
   membersIn,
@@ -14,6 +14,7 @@ import {
   processOf,
   replicasOf,
   replicasOn,
+  taskOf,
 } from './find-movements.ts';
 import type { Reports } from './reports.ts';
 
@@ -28,15 +29,18 @@ export function pickRunner(
   index: MovementIndex,
   reports: Reports,
   movement: number,
-  { prefersBestCopy }: PlacementRules,
+  { rules, pinnedTasks }: RefinerLimits,
 ): Runner {
   if (reports.isHolderRunning(movement)) {
     const isDraining = index.members[index.holders[movement] ?? NONE]?.isDraining === true;
     const replica = isDraining ? findCaughtUpReplica(index, reports, movement) : undefined;
     return replica === undefined ? 'holder' : { member: replica.member, reason: 'drain' };
   }
-  if (prefersBestCopy) return pickBestCopy(index, reports, movement);
-  return findCaughtUpReplica(index, reports, movement) ?? 'targetOwner';
+  if (!rules.prefersBestCopy) return findCaughtUpReplica(index, reports, movement) ?? 'targetOwner';
+  const runner = pickBestCopy(index, reports, movement);
+  if (typeof runner === 'string' || index.holders[movement] === NONE) return runner;
+  const { subtopologyId, partition } = taskOf(index, movement);
+  return pinnedTasks?.has(taskKey(subtopologyId, partition)) === true ? 'holder' : runner;
 }
 
 /**

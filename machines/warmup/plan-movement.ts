@@ -70,7 +70,7 @@ export function planMovement(
   const targetOwner = index.targetOwners[movement] ?? NONE;
   if (targetOwner === NONE) {
     if (holder !== NONE) return OWNER_GONE;
-    const interim = interimOf(pickRunner(index, reports, movement, limits.rules));
+    const interim = interimOf(pickRunner(index, reports, movement, limits));
     return interim === undefined ? UNASSIGNED : withInterim(OWNER_GONE, interim);
   }
   const process = processOf(index, targetOwner);
@@ -122,7 +122,7 @@ function planWithinProcess(
   const { index, reports, limits } = planner;
   const isRunning = reports.isHolderRunning(movement);
   if (!isRunning && limits.rules.prefersBestCopy) {
-    const interim = interimOf(pickRunner(index, reports, movement, limits.rules));
+    const interim = interimOf(pickRunner(index, reports, movement, limits));
     if (interim !== undefined) return withInterim(REPLANNING, interim);
   }
   const targetOwner = index.targetOwners[movement] ?? NONE;
@@ -150,7 +150,7 @@ function planWithoutReplica(planner: Planner, movement: number): MovementPlan {
       ? reports.diskOffsetOn(movement, processOf(index, targetOwner))
       : undefined;
   if (diskOffset !== undefined && !prefersBestCopy) return ON_DISK;
-  const runner = pickRunner(index, reports, movement, limits.rules);
+  const runner = pickRunner(index, reports, movement, limits);
   if (runner === 'targetOwner') return diskOffset === undefined ? COLD : ON_DISK;
   const { reportsOffsets } = ownerOf(planner, movement);
   if (reportsOffsets === 'no') return NEVER_REPORTS;
@@ -194,7 +194,7 @@ function planWithReplicas(
   const idleAtMs = idleDeadlineMs(wait, progress, limits);
   if (idleAtMs <= nowMs) return plan('atRest', { lag, wait });
   const grant = (reason: GrantReason) => plan(reason, { lag, wait, expiresAtMs: idleAtMs });
-  const runner = pickRunner(index, reports, movement, limits.rules);
+  const runner = pickRunner(index, reports, movement, limits);
   if (runner === 'targetOwner') return grant('cold');
   if (reportsOffsets === 'no') return grant('neverReports');
   const isDraining = index.members[index.holders[movement] ?? NONE]?.isDraining === true;

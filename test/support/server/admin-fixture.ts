@@ -101,6 +101,7 @@ function orders(): GroupView {
         catchingUp: new Set(),
         takingOver: new Set(),
         needsNewTarget: false,
+        interruptions: new Map(),
         changelogSizes: undefined,
         assignmentEpoch: 3,
         refinement: {

@@ -1,0 +1,51 @@
+/**
+ * Limits how often a task is taken from a member that is restoring it. Wrong offsets could otherwise
+ * move it back and forth without end. `refine.ts` defines the terms.
+ */
+
+import type { Interruption, TaskMove } from '../model/refinement.ts';
+import { taskKey } from '../model/task-list.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
+
+/** In a rolling restart, a task may go to a partial copy first and then to a current one. */
+const INTERRUPTIONS_MAX = 3;
+
+/**
+ * Adds the interruptions of a new intermediate assignment to the earlier ones. Those are forgotten
+ * once no member is restoring, but not before the new holder has had time to report.
+ */
+export function countInterruptions(
+  { transient, context: { nowMs, settings } }: DecisionBuilder,
+  moves: readonly TaskMove[],
+): ReadonlyMap<string, Interruption> {
+  const keepMs = settings.taskOffsetIntervalMs + settings.sessionTimeoutMs;
+  const interruptions = new Map<string, Interruption>();
+  for (const [task, entry] of transient.intermediate?.interruptions ?? []) {
+    if (transient.restoringMembers.size > 0 || Math.abs(nowMs - entry.atMs) < keepMs)
+      interruptions.set(task, entry);
+  }
+  for (const move of moves) {
+    const added = weightOf(move);
+    if (added === 0) continue;
+    const task = taskKey(move.subtopologyId, move.partition);
+    interruptions.set(task, { count: (interruptions.get(task)?.count ?? 0) + added, atMs: nowMs });
+  }
+  return interruptions;
+}
+
+/**
+ * A warm-up that timed out can catch up only while the task stands still, so that restoration is
+ * never interrupted.
+ */
+function weightOf(move: TaskMove): number {
+  if (move.kind === 'granted') return move.reason === 'waited' ? INTERRUPTIONS_MAX : 0;
+  return Number(move.holder !== undefined && (move.interim ?? 'drain') !== 'drain');
+}
+
+/** Returns the keys of the tasks that only their target owner may take from a restoring holder. */
+export function pinnedTasks({ transient }: DecisionBuilder): ReadonlySet<string> {
+  const tasks = new Set<string>();
+  for (const [task, { count }] of transient.intermediate?.interruptions ?? [])
+    if (count >= INTERRUPTIONS_MAX) tasks.add(task);
+  return tasks;
+}

@@ -1,0 +1,288 @@
+import { expect } from 'chai';
+import { PlacementFixture } from '../../support/warmup/placement-fixture.ts';
+import { NOT_STARTED as UNKNOWN } from '../../support/warmup/refiner.ts';
+
+const REGULAR = [5000, 60_000];
+const RESTORING = [1000, 500];
+const WAIT_MAX_MS = 600_000;
+
+/** A runs both tasks. B joins with the given report, and the target moves 0_1 to it. */
+function scaleOut(fixture = new PlacementFixture(), reports = ''): PlacementFixture {
+  fixture.start({ A: '0:[0-1]' });
+  fixture.targets = { A: '0:[0]', B: '0:[1]' };
+  fixture.add('B', reports);
+  return fixture;
+}
+const WARMING = { A: '0:[0-1]|[]|[]', B: '[]|[]|0:[1]' };
+const OPENING = { A: '0:[0-1]|[]|[]', B: '[]|0:[1]|[]' };
+const MOVED = { A: '0:[0]|[]|[]', B: '0:[1]|[]|[]' };
+
+/** B has a standby of 0_0 with the given report. C joins, and the target moves the standby to it. */
+function moveStandby(fixture = new PlacementFixture(), reports = '0_0:90000/90000') {
+  fixture.start({ A: '0:[0-1]', B: '[]|0:[0]' });
+  fixture.report('B', reports);
+  fixture.targets = { A: '0:[0-1]', C: '[]|0:[0]' };
+  fixture.add('C');
+  return fixture;
+}
+const KEPT = { A: '0:[0-1]|[]|[]', B: '[]|0:[0]|[]', C: '[]|0:[0]|[]' };
+const RELEASED = { ...KEPT, B: '[]|[]|[]' };
+
+/** Requires regular intervals, and that idle heartbeats write and measure nothing. */
+function expectSettled(fixture: PlacementFixture): void {
+  const { coordinator } = fixture;
+  const { length } = coordinator.log;
+  coordinator.changelogQuery = undefined;
+  fixture.wait(60_000);
+  for (const name of fixture.names) expect(fixture.intervalsOf(name), name).to.deep.equal(REGULAR);
+  const { transient } = coordinator.entry;
+  fixture.wait(2 * WAIT_MAX_MS);
+  expect(coordinator.entry.transient.cachedRefinement?.index).to.equal(undefined);
+  expect(transient.shortIntervalMembers).to.equal(0);
+  expect([coordinator.log.length, coordinator.changelogQuery]).to.deep.equal([length, undefined]);
+}
+
+describe('handover of a running task', () => {
+  it('waits until the lag is near zero, and then returns to the regular intervals', () => {
+    const fixture = scaleOut();
+    expect(fixture.intervalsOf('B')).to.deep.equal(RESTORING);
+    fixture.takeJournal();
+    fixture.report('B', '0_1:81000/90000');
+    fixture.report('B', '0_1:89899/90000');
+    expect([fixture.tasks(), fixture.intervalsOf('B')]).to.deep.equal([WARMING, [300, 500]]);
+    fixture.report('B', '0_1:89900/90000');
+    expect(fixture.tasks()).to.deep.equal(MOVED);
+    expect(fixture.takeJournal()).to.deep.equal([
+      '0_1 can now move from A to B: the replica on that process has caught up (lag 100, acceptable lag 10000)',
+    ]);
+    fixture.report('B', '');
+    expectSettled(fixture);
+  });
+
+  it('stops waiting when the lag no longer falls', () => {
+    const fixture = scaleOut();
+    fixture.report('B', '0_1:85000/90000');
+    fixture.report('B', '0_1:85000/91000');
+    expect(fixture.tasks(), 'the replica has not had its turn').to.deep.equal(WARMING);
+    fixture.report('B', '0_1:87000/92000');
+    expect(fixture.tasks()).to.deep.equal(MOVED);
+  });
+
+  for (const jumpMs of [0, -3_600_000]) {
+    it(`waits for at most two heartbeat intervals if the clock jumps by ${jumpMs} ms`, () => {
+      const fixture = scaleOut();
+      fixture.report('B', '0_1:85000/90000');
+      fixture.coordinator.nowMs += jumpMs;
+      fixture.settle('A', 'B');
+      fixture.wait(9999);
+      expect(fixture.tasks()).to.deep.equal(WARMING);
+      fixture.wait(1);
+      expect(fixture.tasks()).to.deep.equal(MOVED);
+    });
+  }
+
+  it('completes although no member may use a short heartbeat interval', () => {
+    const fixture = new PlacementFixture();
+    fixture.coordinator.mayShortenInterval = false;
+    scaleOut(fixture).report('B', '0_1:90000/90000');
+    expect([fixture.tasks(), fixture.intervalsOf('B')]).to.deep.equal([WARMING, [5000, 500]]);
+    fixture.wait(10_000);
+    expect(fixture.tasks()).to.deep.equal(MOVED);
+  });
+
+  it('moves at the acceptable lag, with regular intervals, if lags are not tracked', () => {
+    const fixture = scaleOut(new PlacementFixture({ tracksLag: false }));
+    expect(fixture.intervalsOf('B')).to.deep.equal(REGULAR);
+    fixture.report('B', '0_1:80000/90000');
+    expect(fixture.tasks()).to.deep.equal(MOVED);
+  });
+
+  it('keeps the regular intervals in a group without warm-ups', () => {
+    const fixture = new PlacementFixture();
+    fixture.coordinator.settings = { ...fixture.coordinator.settings, numWarmupReplicas: 0 };
+    scaleOut(fixture).report('B', '0_1:5/90000');
+    expect([fixture.tasks(), fixture.intervalsOf('B')]).to.deep.equal([MOVED, REGULAR]);
+  });
+
+  it('keeps the short intervals for a static member that is replaced during its warm-up', () => {
+    const fixture = new PlacementFixture().start({ A: '0:[0-1]' });
+    fixture.targets = { A: '0:[0]', B: '0:[1]' };
+    fixture.add('B', '', { instanceId: 'b' });
+    fixture.leave('B', { instanceId: 'b', memberEpoch: -2 });
+    fixture.member('B2', 'pB');
+    fixture.add('B2', '', { instanceId: 'b' });
+    expect(fixture.tasks()).to.deep.equal({ A: WARMING.A, B2: WARMING.B });
+    expect(fixture.intervalsOf('B2')).to.deep.equal(RESTORING);
+  });
+});
+
+describe('a process that returns with its state on disk', () => {
+  const restart = () => scaleOut(new PlacementFixture().enableMeasurements(), '0_1:90000');
+
+  it('opens current state as a standby, and takes over without an end offset', () => {
+    const fixture = restart();
+    fixture.measure(90_000n);
+    expect(fixture.tasks()).to.deep.equal(OPENING);
+    fixture.report('B', `0_1:90000/${UNKNOWN}`);
+    expect(fixture.tasks()).to.deep.equal(MOVED);
+    fixture.report('B', '');
+    expectSettled(fixture);
+  });
+
+  for (const [what, end] of [
+    ['is far behind', 200_000n],
+    ['is beyond the end of a recreated changelog', 50_000n],
+    ['cannot be compared, because the measurement failed', 'unknown'],
+  ] as const) {
+    it(`warms up state that ${what}`, () => {
+      const fixture = restart();
+      fixture.measure(end);
+      expect(fixture.tasks()).to.deep.equal(WARMING);
+    });
+  }
+
+  it('keeps the task running until a slow measurement arrives', () => {
+    const fixture = restart();
+    fixture.wait(2000);
+    expect(fixture.tasks()).to.deep.equal({ ...WARMING, B: '[]|[]|[]' });
+    fixture.measure(90_000n, 2000);
+    expect(fixture.tasks()).to.deep.equal(OPENING);
+  });
+
+  it('does not take over on a stale measurement, and changes nothing while it measures again', () => {
+    const fixture = restart();
+    fixture.measure(90_000n);
+    const { length } = fixture.coordinator.log;
+    fixture.wait(8001);
+    fixture.report('B', `0_1:90000/${UNKNOWN}`);
+    fixture.measure(500_000n);
+    expect([fixture.tasks(), fixture.coordinator.log.length]).to.deep.equal([OPENING, length]);
+  });
+
+  it('warms up on a standalone coordinator, which knows no end offset', () => {
+    expect(scaleOut(undefined, '0_1:90000').tasks()).to.deep.equal(WARMING);
+  });
+});
+
+describe('a task that is being restored', () => {
+  /** A is restoring 0_1, and the assignor wants it there. */
+  function restoring(fixture = new PlacementFixture()): PlacementFixture {
+    fixture.start({ A: '0:[0-1]' }).report('A', '0_1:1000/90000');
+    return fixture;
+  }
+  const RESCUED = { A: '0:[0]|[]|0:[1]', B: '0:[1]|[]|[]' };
+
+  it('goes to a process that returns with its state, and the assignor runs once more', () => {
+    const fixture = restoring();
+    expect(fixture.intervalsOf('A')).to.deep.equal(RESTORING);
+    const runs = fixture.assignorRuns;
+    fixture.add('B', '0_1:90000');
+    expect([fixture.tasks(), fixture.assignorRuns - runs]).to.deep.equal([RESCUED, 2]);
+    expect(fixture.takeJournal().slice(0, 2)).to.deep.equal([
+      '0_1 runs on B, whose process has its most advanced state on disk, instead of waiting for the restoration on A',
+      'Tasks that were being restored moved to a better copy',
+    ]);
+  });
+
+  it('stays if the best copy is not preferred', () => {
+    const fixture = restoring(new PlacementFixture({ prefersBestCopy: false }));
+    fixture.add('B', '0_1:90000');
+    expect(fixture.tasks()).to.deep.equal({ A: '0:[0-1]|[]|[]', B: '[]|[]|[]' });
+  });
+
+  it('stays on an owner that got it because its warm-up timed out', () => {
+    const fixture = scaleOut();
+    fixture.report('B', '0_1:1000/90000');
+    fixture.wait(WAIT_MAX_MS);
+    fixture.report('B', '0_1:2000/90000');
+    fixture.report('A', '0_1:90000');
+    fixture.wait(2 * WAIT_MAX_MS);
+    fixture.add('C');
+    expect(fixture.tasks()).to.deep.equal({ ...MOVED, C: '[]|[]|[]' });
+    expect(fixture.takeJournal().filter((line) => line.includes('runs on'))).to.deep.equal([]);
+  });
+
+  it('comes to rest although each member claims state on disk that it then lacks', () => {
+    const fixture = restoring();
+    fixture.add('B');
+    const holder = () => (fixture.tasks()['B']?.startsWith('0:[1]') ? 'B' : 'A');
+    const epochs = Array.from({ length: 12 }, () => {
+      fixture.report(holder(), '0_1:1000/90000');
+      fixture.report(holder() === 'A' ? 'B' : 'A', '0_1:90000');
+      fixture.wait(1000);
+      return fixture.coordinator.entry.group?.groupEpoch;
+    });
+    expect([holder(), epochs.at(-1)]).to.deep.equal(['A', epochs[4]]);
+  });
+});
+
+describe('a standby that the target moves', () => {
+  it('is kept until its replacement has caught up', () => {
+    const fixture = moveStandby();
+    fixture.report('C', '0_0:79999/90000');
+    expect([fixture.tasks(), fixture.intervalsOf('C')]).to.deep.equal([KEPT, [5000, 500]]);
+    fixture.report('C', '0_0:80000/90000');
+    expect(fixture.tasks()).to.deep.equal(RELEASED);
+    expect(fixture.takeJournal()).to.deep.equal([
+      'standby 0_0 is kept on B until the replica on C has caught up',
+      'standby 0_0 is no longer needed on B',
+    ]);
+    fixture.report('B', '0_0:90000');
+    expectSettled(fixture);
+  });
+
+  it('is released at once if standbys are not kept', () => {
+    const fixture = moveStandby(new PlacementFixture({ keepsStandbys: false }));
+    expect(fixture.tasks()).to.deep.equal(RELEASED);
+  });
+
+  it('is released when its replacement has made no progress for the longest wait', () => {
+    const fixture = moveStandby();
+    fixture.report('C', '0_0:1000/90000');
+    fixture.wait(WAIT_MAX_MS - 1);
+    fixture.report('C', '0_0:20000/90000');
+    fixture.wait(WAIT_MAX_MS - 1);
+    expect(fixture.tasks()).to.deep.equal(KEPT);
+    fixture.wait(1);
+    expect(fixture.tasks()).to.deep.equal(RELEASED);
+    expect(fixture.takeJournal().at(-1)).to.equal(
+      'standby 0_0 is no longer kept on B: the replica on C made too little progress in 600000 ms',
+    );
+  });
+
+  it('is kept across a failover', () => {
+    const fixture = moveStandby();
+    fixture.coordinator.failOver();
+    fixture.settle('A', 'B', 'C');
+    expect(fixture.tasks()).to.deep.equal(KEPT);
+    fixture.report('C', '0_0:90000/90000');
+    expect(fixture.tasks()).to.deep.equal(RELEASED);
+  });
+
+  it('is released, and the group settles, although the changelog is empty', () => {
+    const fixture = moveStandby(undefined, `0_0:0/${UNKNOWN}`);
+    expect(fixture.tasks()).to.deep.equal(KEPT);
+    fixture.report('C', `0_0:0/${UNKNOWN}`);
+    expect(fixture.tasks()).to.deep.equal(RELEASED);
+    fixture.report('B', '');
+    expectSettled(fixture);
+  });
+
+  for (const [tracksLag, dueMs] of [
+    [true, 15_000],
+    [false, 75_000],
+  ] as const) {
+    it(`is kept on the former owner for ${dueMs} ms without a report if tracksLag is ${tracksLag}`, () => {
+      const fixture = new PlacementFixture({ tracksLag }).start({ A: '0:[0-1]', B: '[]|0:[1]' });
+      fixture.report('A', '');
+      fixture.report('B', '0_1:90000/90000');
+      fixture.targets = { A: '0:[0]', B: '0:[1]', C: '[]|0:[1]' };
+      fixture.add('C');
+      fixture.report('B', '');
+      fixture.wait(dueMs - 1);
+      expect(fixture.tasks()).to.deep.equal({ ...MOVED, A: '0:[0]|0:[1]|[]', C: '[]|0:[1]|[]' });
+      fixture.wait(1);
+      expect(fixture.tasks()).to.deep.equal({ ...MOVED, C: '[]|0:[1]|[]' });
+    });
+  }
+});
