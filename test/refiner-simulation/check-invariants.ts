@@ -2,11 +2,13 @@ import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'chai';
 import { INITIAL_MEMBER_TRANSIENT } from '../../machines/model/empty.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
-import type { RefinerMember } from '../../machines/model/movement-index.ts';
-import { UNREFINED } from '../../machines/model/refinement.ts';
+import { NONE, type RefinerMember } from '../../machines/model/movement-index.ts';
+import { type Refinement, UNREFINED } from '../../machines/model/refinement.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { CachedRefinement } from '../../machines/model/transient-state.ts';
+import type { DecisionContext } from '../../machines/state/decision.ts';
 import type { RefinerInput } from '../../machines/warmup/refine.ts';
+import { taskEndLookup, taskSizeLookup } from '../../machines/warmup/task-sizes.ts';
 import { materialize, refineOrThrow } from '../support/warmup/refiner.ts';
 import { checkRefinement } from '../support/warmup/refiner-invariants.ts';
 
@@ -19,12 +21,12 @@ export class RefinementChecker {
   /** The number of checked refinements in which tasks moved. */
   checked = 0;
 
-  check({ transient }: GroupEntry): void {
+  check({ transient }: GroupEntry, context: DecisionContext): void {
     const { cachedRefinement: cached } = transient;
     const before = this.#last;
     this.#last = cached;
     if (cached === undefined || cached === before || cached.refinement === UNREFINED) return;
-    const input = inputOf(cached, transient.members, before?.refinement.waits ?? UNREFINED.waits);
+    const input = inputOf(cached, transient.members, before?.refinement ?? UNREFINED, context);
     checkRefinement(input, cached.refinement);
     const [actual, expected] = [materialize(cached.refinement), materialize(refineOrThrow(input))];
     // Chai's comparison is slow, so use it only to print the diff.
@@ -36,9 +38,10 @@ export class RefinementChecker {
 
 /** Rebuilds the refiner's input with all members and with their offset lists reversed. */
 function inputOf(
-  { members, targets, configured, limits }: CachedRefinement,
+  { members, targets, configured, limits, index, draining }: CachedRefinement,
   memberStates: GroupEntry['transient']['members'],
-  waits: RefinerInput['waits'],
+  { waits, standbyWaits }: Refinement,
+  context: DecisionContext,
 ): RefinerInput {
   return {
     subtopologies: configured?.subtopologies ?? [],
@@ -46,6 +49,9 @@ function inputOf(
       .sort((a, b) => (a.memberId < b.memberId ? -1 : 1))
       .map(({ memberId, processId, assigned, pendingRevocation }): RefinerMember => {
         const memberState = memberStates.get(memberId) ?? INITIAL_MEMBER_TRANSIENT;
+        // The response changes these two fields, so they are read from the refiner's own input.
+        const seen = index?.members[index.memberIndexById.get(memberId) ?? NONE];
+        const { reportDueAtMs = Number.POSITIVE_INFINITY, isAttentive = false } = seen ?? {};
         return {
           memberId,
           processId,
@@ -56,15 +62,17 @@ function inputOf(
           taskEndOffsets: memberState.taskEndOffsets.toReversed(),
           reportedAtMs: memberState.reportedAtMs,
           reportsOffsets: memberState.heartbeatVersion === undefined ? 'unknown' : 'yes',
-          reportDueAtMs: Number.POSITIVE_INFINITY,
-          isDraining: false,
-          acceptsNewTasks: true,
-          isAttentive: true,
+          reportDueAtMs,
+          isDraining: draining.has(processId),
+          acceptsNewTasks: !draining.has(processId) && targets.has(memberId),
+          isAttentive,
         };
       }),
     isSubset: false,
+    sizeOf: configured && taskSizeLookup(configured, context),
+    measuredEndOf: configured && taskEndLookup(configured, context),
     waits,
-    standbyWaits: new Map(),
+    standbyWaits,
     ...limits,
   };
 }

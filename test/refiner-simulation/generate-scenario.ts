@@ -31,8 +31,13 @@ export const SHAPES = {
 export type Event =
   | { readonly type: 'join'; readonly processId: string; readonly memberIds: readonly string[] }
   | { readonly type: 'leave'; readonly memberIds: readonly string[] }
-  /** All members of a process rejoin with new ids. The state on disk is kept. */
-  | { readonly type: 'restart'; readonly processId: string; readonly memberIds: readonly string[] }
+  /** All members of a process rejoin with new ids after `downTicks`. The state on disk is kept. */
+  | {
+      readonly type: 'restart';
+      readonly processId: string;
+      readonly memberIds: readonly string[];
+      readonly downTicks: number;
+    }
   | { readonly type: 'standbys'; readonly count: number }
   | { readonly type: 'budget'; readonly warmups: number }
   /** The coordinator loses its transient state, including the intermediate assignment. */
@@ -61,6 +66,8 @@ export type Scenario = {
   readonly acceptableRecoveryLag: number;
   readonly warmups: number;
   readonly standbys: number;
+  /** Whether the coordinator can measure changelogs, as a gateway can. */
+  readonly isMeasured: boolean;
   /** The first episode creates the group. */
   readonly episodes: readonly (readonly Event[])[];
 };
@@ -83,7 +90,17 @@ export function generateScenario(seed: number, shape: Shape): Scenario {
     return events;
   });
   const episodes = [first, ...later];
-  return { seed, tasks, restoreRate, acceptableRecoveryLag, warmups, standbys, episodes };
+  const isMeasured = random.percent(50);
+  return {
+    seed,
+    tasks,
+    restoreRate,
+    acceptableRecoveryLag,
+    warmups,
+    standbys,
+    isMeasured,
+    episodes,
+  };
 }
 
 function generateTasks(random: Chance, shape: Shape): readonly SimulatedTask[] {
@@ -156,7 +173,7 @@ class Membership {
     const [processId, before] = this.#anyProcess();
     const memberIds = this.#newMembers(before.length);
     this.#processes.set(processId, [...memberIds]);
-    return { type: 'restart', processId, memberIds };
+    return { type: 'restart', processId, memberIds, downTicks: this.#random.between(0, 3) };
   }
 
   addMember(): Event {

@@ -8,6 +8,8 @@ export type SimulationMetrics = {
   diskOnly: number;
   /** Tasks that were not running, summed over all ticks. */
   taskTicksNotProcessing: number;
+  /** Running tasks that should have a caught-up replica but had none, summed over all ticks. */
+  taskTicksUnprotected: number;
   ticks: number;
   refinementSteps: number;
   /** The peak number of concurrent warm-ups. */
@@ -23,6 +25,7 @@ export const ZERO_METRICS: SimulationMetrics = {
   unavoidable: 0,
   diskOnly: 0,
   taskTicksNotProcessing: 0,
+  taskTicksUnprotected: 0,
   ticks: 0,
   refinementSteps: 0,
   warmupsMax: 0,

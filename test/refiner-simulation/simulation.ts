@@ -1,7 +1,10 @@
+import { NOT_MEASURED } from '../../machines/model/changelog-sizes.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
-import { sameTasksByRole } from '../../machines/model/task-list.ts';
+import { NO_PLACEMENT_RULES, type PlacementRules } from '../../machines/model/profile.ts';
+import { sameTasksByRole, taskKey } from '../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
+import type { DecisionContext } from '../../machines/state/decision.ts';
 import { stickyAssignor } from '../support/assignors/sticky-assignor.ts';
 import { InMemoryCoordinator, type Outcome } from '../support/machines/in-memory-coordinator.ts';
 import { subtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
@@ -25,19 +28,21 @@ export type SimulationResult = {
   readonly pingPongs: readonly string[];
 };
 
+type Observer = (entry: GroupEntry, context: DecisionContext) => void;
+
 /**
  * Runs a scenario against the real coordinator logic.
  *
- * @param useRefiner If false, tasks go directly to their target owners.
+ * @param rules If undefined, tasks go directly to their target owners.
  * @param onHeartbeat Called after every heartbeat and after a delayed assignor run.
  * @throws If an episode does not converge.
  */
 export function simulate(
   scenario: Scenario,
-  useRefiner: boolean,
-  onHeartbeat: (entry: GroupEntry) => void = () => {},
+  rules: PlacementRules | undefined,
+  onHeartbeat: Observer = () => {},
 ): SimulationResult {
-  const simulation = new Simulation(scenario, useRefiner, onHeartbeat);
+  const simulation = new Simulation(scenario, rules, onHeartbeat);
   scenario.episodes.forEach((events, i) => {
     for (const event of events) simulation.applyEvent(event);
     simulation.runUntilConverged(`seed ${scenario.seed}, episode ${i}: ${JSON.stringify(events)}`);
@@ -54,7 +59,7 @@ class Simulation implements SimulationResult {
   readonly #disks: Disks;
   readonly #members = new Map<string, SimulatedMember>();
   readonly #topology;
-  readonly #onHeartbeat: (entry: GroupEntry) => void;
+  readonly #onHeartbeat: Observer;
   /**
    * The members that held each task in any role, at the start of this tick and the previous one.
    */
@@ -64,7 +69,7 @@ class Simulation implements SimulationResult {
   readonly #runners = new Map<string, string[]>();
   #racks = 0;
 
-  constructor(scenario: Scenario, useRefiner: boolean, onHeartbeat: (entry: GroupEntry) => void) {
+  constructor(scenario: Scenario, rules: PlacementRules | undefined, onHeartbeat: Observer) {
     this.#disks = new Disks(scenario);
     this.#onHeartbeat = onHeartbeat;
     const counts = new Map<string, { tasks: number; isStateful: boolean }>();
@@ -73,7 +78,16 @@ class Simulation implements SimulationResult {
       counts.set(subtopologyId, { tasks, isStateful });
     }
     const coordinator = this.#coordinator;
-    coordinator.behaviour = { ...coordinator.behaviour, warmups: useRefiner };
+    coordinator.behaviour = {
+      ...coordinator.behaviour,
+      warmups: rules !== undefined,
+      placement: rules ?? NO_PLACEMENT_RULES,
+    };
+    coordinator.coordinatorSettings = {
+      ...coordinator.coordinatorSettings,
+      handoverHeartbeatIntervalMs: 300,
+    };
+    if (scenario.isMeasured) coordinator.changelogSizes = NOT_MEASURED;
     coordinator.settings = {
       ...coordinator.settings,
       numStandbyReplicas: scenario.standbys,
@@ -101,7 +115,7 @@ class Simulation implements SimulationResult {
         this.#leave(event.memberIds);
         return;
       case 'restart':
-        this.#restart(event.processId, event.memberIds);
+        this.#restart(event.processId, event.memberIds, event.downTicks);
         return;
       case 'standbys':
         coordinator.settings = { ...settings, numStandbyReplicas: event.count };
@@ -176,8 +190,26 @@ class Simulation implements SimulationResult {
 
   #send(request: HeartbeatRequest): Outcome {
     const outcome = this.#coordinator.heartbeat(request, CLIENT);
-    this.#onHeartbeat(this.#coordinator.entry);
+    this.#onHeartbeat(this.#coordinator.entry, this.#coordinator.context());
+    this.#measureChangelogs();
     return outcome;
+  }
+
+  /** Answers the coordinator's request for changelog sizes, if it has made one. */
+  #measureChangelogs(): void {
+    const coordinator = this.#coordinator;
+    if (coordinator.changelogQuery === undefined) return;
+    const ends = new Map<string, Map<number, bigint>>();
+    for (const { topic, partition } of coordinator.changelogQuery.partitions) {
+      const end = BigInt(this.#disks.endOf(taskKey(topic.split('-')[1] ?? '', partition)));
+      ends.set(topic, (ends.get(topic) ?? new Map()).set(partition, end));
+    }
+    coordinator.changelogSizes = {
+      measuredAtMs: coordinator.nowMs,
+      byTopic: ends,
+      endOffsets: ends,
+    };
+    coordinator.changelogQuery = undefined;
   }
 
   #scanJournal(because: readonly string[]): void {
@@ -211,7 +243,7 @@ class Simulation implements SimulationResult {
     const { metrics } = this;
     const members = [...this.#members.values()];
     const processes = new Set(members.map(({ processId }) => processId)).size;
-    const { numStandbyReplicas } = this.#coordinator.settings;
+    const { numStandbyReplicas, acceptableRecoveryLag } = this.#coordinator.settings;
     const standbys = Math.max(0, Math.min(numStandbyReplicas, processes - 1));
     const running = new Set<string>();
     const replicas = new Map<string, number>();
@@ -225,6 +257,14 @@ class Simulation implements SimulationResult {
       warmups += keysOf(member.assigned.warmup).length;
     }
     metrics.taskTicksNotProcessing += this.#disks.tasks.size - running.size;
+    for (const task of standbys === 0 ? [] : running) {
+      const isProtected = members.some(
+        (member) =>
+          (member.holds('standby', task) || member.holds('warmup', task)) &&
+          this.#disks.lagOn(member.processId, task) <= acceptableRecoveryLag,
+      );
+      if (this.#disks.isStateful(task) && !isProtected) metrics.taskTicksUnprotected++;
+    }
     metrics.warmupsMax = Math.max(metrics.warmupsMax, warmups);
     for (const count of replicas.values()) {
       metrics.extraReplicasMax = Math.max(metrics.extraReplicasMax, count - standbys);
@@ -277,10 +317,11 @@ class Simulation implements SimulationResult {
     for (const processId of processes) if (!remaining.has(processId)) this.#disks.wipe(processId);
   }
 
-  #restart(processId: string, memberIds: readonly string[]): void {
+  #restart(processId: string, memberIds: readonly string[], downTicks: number): void {
     for (const member of [...this.#members.values()]) {
       if (member.processId === processId) this.#removeMember(member.memberId);
     }
+    for (let tick = 0; tick < downTicks; tick++) this.#tick();
     this.#join(processId, memberIds);
   }
 
@@ -307,7 +348,7 @@ class Simulation implements SimulationResult {
     coordinator.assignor = syntheticAssignor(seed);
     while (coordinator.heldRuns.length > 0) {
       const outcome = coordinator.release();
-      this.#onHeartbeat(coordinator.entry);
+      this.#onHeartbeat(coordinator.entry, coordinator.context());
       this.#deliver(requester, outcome);
     }
     coordinator.assignor = stickyAssignor;

@@ -1,8 +1,11 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { emptyGroupEntry, newMember, newTransientState } from '../../../machines/model/empty.ts';
-import type { RefinerMember } from '../../../machines/model/movement-index.ts';
-import { NO_PLACEMENT_RULES } from '../../../machines/model/profile.ts';
+import {
+  emptyGroupEntry,
+  INITIAL_MEMBER_TRANSIENT,
+  newMember,
+  newTransientState,
+} from '../../../machines/model/empty.ts';
 import { withEpoch } from '../../../machines/model/task-list.ts';
 import { NO_HELD_TASKS } from '../../../machines/model/tasks.ts';
 import { apply } from '../../../machines/state/apply.ts';
@@ -12,9 +15,17 @@ import {
   type AffectedMembers,
   findAffectedMembers,
 } from '../../../machines/warmup/affected-members.ts';
+import type { RefinerInput } from '../../../machines/warmup/refine.ts';
+import { sumRestoringLags } from '../../../machines/warmup/reports.ts';
 import { writeTasks } from '../../support/machines/task-notation.ts';
 import { times } from '../../support/times.ts';
-import { type MemberSpec, refineOrThrow, refinerInput } from '../../support/warmup/refiner.ts';
+import {
+  type MemberSpec,
+  materialize,
+  refineOrThrow,
+  refinerInput,
+} from '../../support/warmup/refiner.ts';
+import { placementRules } from '../../support/warmup/refiner-states.ts';
 
 const TASKS = 6;
 const MEMBERS = ['A1', 'A2', 'B1', 'B2', 'C', 'D', 'E', 'F', 'G', 'H', 'I', 'J'];
@@ -44,6 +55,7 @@ const task = fc.record({
     { weight: 1, arbitrary: anyMember },
   ),
   lag: fc.constantFrom(undefined, 0, 100, 5_000),
+  isRestoring: fc.integer({ min: 0, max: 9 }).map((roll) => roll === 9),
   onDisk: fc.oneof(
     { weight: 4, arbitrary: fc.constant(undefined) },
     { weight: 1, arbitrary: anyMember },
@@ -70,8 +82,10 @@ function memberSpecsOf(tasks: readonly Task[]): Readonly<Record<string, MemberSp
     }
     if (targetStandby !== undefined && targetStandby !== owner)
       lists[targetStandby]?.target.standby.push(partition);
+    const restorer = spec.isRestoring ? holder : undefined;
+    if (restorer !== undefined) lists[restorer]?.reports.push(`0_${partition}:1000/10000`);
     for (const member of new Set([replica, onDisk])) {
-      if (member !== undefined && lag !== undefined) {
+      if (member !== undefined && member !== restorer && lag !== undefined) {
         lists[member]?.reports.push(`0_${partition}:${10_000 - lag}/10000`);
       }
     }
@@ -93,7 +107,15 @@ function memberSpecsOf(tasks: readonly Task[]): Readonly<Record<string, MemberSp
 }
 
 /** Builds a group from the members and returns the affected ones. */
-function affectedMembersOf(members: readonly RefinerMember[]): AffectedMembers {
+function affectedMembersOf(input: RefinerInput): AffectedMembers {
+  const { members, rules, acceptableRecoveryLag } = input;
+  let { members: reports, restoringMembers } = newTransientState(1);
+  for (const member of members) {
+    const { memberId, taskOffsets, taskEndOffsets } = member;
+    reports = reports.set(memberId, { ...INITIAL_MEMBER_TRANSIENT, taskOffsets, taskEndOffsets });
+    if (rules.prefersBestCopy && sumRestoringLags(member, acceptableRecoveryLag) > 0n)
+      restoringMembers = restoringMembers.set(memberId, true);
+  }
   const records = members.flatMap(({ memberId, processId, assigned, target }): GroupRecord[] => {
     const { active, standby, warmup } = assigned;
     const held = { active: withEpoch(active, 1), standby, warmup };
@@ -129,8 +151,8 @@ function affectedMembersOf(members: readonly RefinerMember[]): AffectedMembers {
       subtopologies: [subtopology],
       missingInternalTopics: [],
     },
-    newTransientState(1),
-    NO_PLACEMENT_RULES,
+    { members: reports, restoringMembers },
+    rules,
   );
 }
 
@@ -138,15 +160,20 @@ describe('findAffectedMembers()', () => {
   it('selects members that yield the same refinement as the whole group', () => {
     const seen = { whole: 0, subset: 0, none: 0 };
     fc.assert(
-      fc.property(fc.array(task, { minLength: TASKS, maxLength: TASKS }), (tasks) => {
-        const subtopologies = [{ subtopologyId: '0', taskCount: TASKS, stateful: true }];
-        const whole = refinerInput(memberSpecsOf(tasks), { subtopologies });
-        const { members: affected, isSubset } = affectedMembersOf(whole.members);
-        seen[affected.length === 0 ? 'none' : isSubset ? 'subset' : 'whole']++;
-        const ids = new Set(affected.map(({ memberId }) => memberId));
-        const members = whole.members.filter(({ memberId }) => ids.has(memberId));
-        expect(refineOrThrow({ ...whole, members, isSubset })).to.deep.equal(refineOrThrow(whole));
-      }),
+      fc.property(
+        fc.array(task, { minLength: TASKS, maxLength: TASKS }),
+        placementRules,
+        (tasks, rules) => {
+          const subtopologies = [{ subtopologyId: '0', taskCount: TASKS, stateful: true }];
+          const whole = refinerInput(memberSpecsOf(tasks), { subtopologies, rules });
+          const { members: affected, isSubset } = affectedMembersOf(whole);
+          seen[affected.length === 0 ? 'none' : isSubset ? 'subset' : 'whole']++;
+          const ids = new Set(affected.map(({ memberId }) => memberId));
+          const members = whole.members.filter(({ memberId }) => ids.has(memberId));
+          const subset = refineOrThrow({ ...whole, members, isSubset });
+          expect(materialize(subset)).to.deep.equal(materialize(refineOrThrow(whole)));
+        },
+      ),
       { numRuns: times(700) },
     );
     expect(seen.whole).to.be.greaterThan(200);
@@ -165,7 +192,7 @@ describe('findAffectedMembers()', () => {
       fc.property(fc.array(unheld, { minLength: TASKS, maxLength: TASKS }), (tasks) => {
         const subtopologies = [{ subtopologyId: '0', taskCount: TASKS, stateful: true }];
         const whole = refinerInput(memberSpecsOf(tasks), { subtopologies });
-        expect(affectedMembersOf(whole.members).members).to.deep.equal([]);
+        expect(affectedMembersOf(whole).members).to.deep.equal([]);
         const { slices, moves } = refineOrThrow(whole);
         expect([...slices]).to.deep.equal([]);
         expect(moves.filter(({ kind }) => kind === 'staged')).to.deep.equal([]);

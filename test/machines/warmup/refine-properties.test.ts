@@ -8,7 +8,12 @@ import { type RefinerInput, refine } from '../../../machines/warmup/refine.ts';
 import { times } from '../../support/times.ts';
 import { materialize, refineOrThrow, refineWithState } from '../../support/warmup/refiner.ts';
 import { checkRefinement } from '../../support/warmup/refiner-invariants.ts';
-import { groupSpec, inputOf, PROCESSES } from '../../support/warmup/refiner-states.ts';
+import {
+  type GroupSpec,
+  groupSpec,
+  inputOf,
+  PROCESSES,
+} from '../../support/warmup/refiner-states.ts';
 
 /** Returns the members after reconciling to a refinement, with replica lags from `lagOf`. */
 function reconciled(
@@ -28,7 +33,8 @@ function reconciled(
         taskEndOffsets.push({ subtopologyId, partition, offset: 10_000n });
       });
     }
-    return { ...member, assigned, taskOffsets, taskEndOffsets, reportsOffsets: 'yes' };
+    const reports = { taskOffsets, taskEndOffsets, reportsOffsets: 'yes' } as const;
+    return { ...member, ...reports, assigned, isAttentive: true };
   });
 }
 
@@ -59,7 +65,8 @@ function run(
       }
       return round;
     }
-    input = { ...input, members, waits: refinement.waits, nowMs: input.nowMs + stepMs };
+    const { waits, standbyWaits } = refinement;
+    input = { ...input, members, waits, standbyWaits, nowMs: input.nowMs + stepMs };
   }
   throw new Error('The target was not reached in 100 steps');
 }
@@ -75,6 +82,12 @@ function recordHolders(holders: Map<string, string[]>, members: readonly Refiner
   }
 }
 
+/** A drain waits for a warm-up without a time limit. */
+function withoutDrains(spec: GroupSpec): RefinerInput {
+  const input = inputOf(spec);
+  return { ...input, members: input.members.map((member) => ({ ...member, isDraining: false })) };
+}
+
 describe('refine(): properties', () => {
   it('satisfies invariants H9 to H19 for any valid input', () => {
     fc.assert(
@@ -82,7 +95,7 @@ describe('refine(): properties', () => {
         const input = inputOf(spec);
         checkRefinement(input, refineOrThrow(input));
       }),
-      { numRuns: 500 },
+      { numRuns: times(800) },
     );
   });
 
@@ -178,7 +191,7 @@ describe('refine(): properties', () => {
       fc.property(groupSpec, lags, (spec, samples) => {
         const lagOf = (round: number, key: string) =>
           samples[(round * 7 + key.charCodeAt(key.length - 1)) % samples.length];
-        run(inputOf(spec), lagOf, 200_000);
+        run(withoutDrains(spec), lagOf, 200_000);
       }),
       { numRuns: 300 },
     );
@@ -187,7 +200,7 @@ describe('refine(): properties', () => {
   it('reaches the target without any reports, because waits time out', () => {
     fc.assert(
       fc.property(groupSpec, (spec) => {
-        run(inputOf(spec), () => undefined, 200_000);
+        run(withoutDrains(spec), () => undefined, 200_000);
       }),
       { numRuns: 150 },
     );

@@ -1,7 +1,12 @@
 import { expect } from 'chai';
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
 import type { Refinement } from '../../../machines/model/refinement.ts';
-import { forEachTask, sameTasksByRole, taskKey } from '../../../machines/model/task-list.ts';
+import {
+  countTasks,
+  forEachTask,
+  sameTasksByRole,
+  taskKey,
+} from '../../../machines/model/task-list.ts';
 import type { TasksByRole } from '../../../machines/model/tasks.ts';
 import { ROLES, type Role } from '../../../machines/model/tasks.ts';
 import type { RefinerInput } from '../../../machines/warmup/refine.ts';
@@ -32,17 +37,80 @@ const inRole = (
 ): readonly RefinerMember[] =>
   (placements ?? []).filter((placement) => placement.role === role).map(({ member }) => member);
 
+const UNKNOWN = 2n ** 63n - 1n;
+
+const find = (list: RefinerMember['taskOffsets'], key: string): bigint | undefined =>
+  list.find((item) => taskKey(item.subtopologyId, item.partition) === key)?.offset;
+
 /** A deliberately naive lag check, independent of the refiner's own. */
 function isCaughtUp(input: RefinerInput, member: RefinerMember, key: string): boolean {
-  const find = (list: RefinerMember['taskOffsets']) =>
-    list.find((item) => taskKey(item.subtopologyId, item.partition) === key)?.offset;
-  const offset = find(member.taskOffsets);
-  const end = find(member.taskEndOffsets);
-  const unknown = 2n ** 63n - 1n;
-  if (offset === undefined || end === undefined || offset === unknown || end === unknown) {
-    return false;
-  }
-  return end - offset <= input.acceptableRecoveryLag;
+  const [offset = UNKNOWN, end = UNKNOWN] = [
+    find(member.taskOffsets, key),
+    find(member.taskEndOffsets, key),
+  ];
+  return offset !== UNKNOWN && end !== UNKNOWN && end - offset <= input.acceptableRecoveryLag;
+}
+
+/** Whether a copy has an offset but no end offset, so that the refiner must estimate its lag. */
+function lacksEnd(member: RefinerMember, key: string): boolean {
+  const hasOffset = (find(member.taskOffsets, key) ?? UNKNOWN) !== UNKNOWN;
+  return hasOffset && (find(member.taskEndOffsets, key) ?? UNKNOWN) === UNKNOWN;
+}
+
+function mayBeCaughtUp(input: RefinerInput, member: RefinerMember, key: string): boolean {
+  return isCaughtUp(input, member, key) || (input.rules.tracksLag && lacksEnd(member, key));
+}
+
+function isRunning(input: RefinerInput, holder: RefinerMember | undefined, key: string): boolean {
+  if (holder === undefined) return false;
+  const lists = [holder.taskOffsets, holder.taskEndOffsets];
+  return lists.some((list) => find(list, key) === undefined) || isCaughtUp(input, holder, key);
+}
+
+/** Checks a member that is to run a task although it is neither the holder nor the target owner. */
+function checkInterim(
+  input: RefinerInput,
+  key: string,
+  runner: RefinerMember,
+  before: readonly Placement[],
+): void {
+  const [holder] = inRole(before, 'active');
+  const isReplica = before.some(({ member }) => member === runner);
+  const wasRunning = isRunning(input, holder, key);
+  check(!runner.isDraining, () => `${key} must not go to a draining process`);
+  check(!wasRunning || holder?.isDraining === true, () => `running task ${key} must stay`);
+  if (isReplica && mayBeCaughtUp(input, runner, key)) return;
+  const hasState = input.members.some(
+    ({ processId, taskOffsets }) =>
+      processId === runner.processId && (find(taskOffsets, key) ?? 0n) > 0n,
+  );
+  check(
+    input.rules.prefersBestCopy && !wasRunning && hasState && (isReplica || runner.acceptsNewTasks),
+    () => `staged task ${key} must run on its holder or on a usable copy`,
+  );
+}
+
+/** Checks that a task keeps as many of its current copies as the target has standbys. */
+function checkProtection(
+  input: RefinerInput,
+  key: string,
+  standbyCount: number,
+  before: readonly Placement[],
+  after: readonly Placement[],
+): void {
+  const isCurrent = ({ member, role }: Placement): boolean =>
+    role === 'active' ? isRunning(input, member, key) : isCaughtUp(input, member, key);
+  const remainsAs = ({ member }: Placement): Role | undefined =>
+    after.find((placement) => placement.member.processId === member.processId)?.role;
+  const spare = before.filter((copy) => isCurrent(copy) && remainsAs(copy) !== 'active');
+  const remaining = before.filter(
+    (copy) =>
+      (isCurrent(copy) || lacksEnd(copy.member, key)) && (remainsAs(copy) ?? 'active') !== 'active',
+  );
+  check(
+    remaining.length >= Math.min(spare.length, standbyCount),
+    () => `${key} must keep its current copies until they are replaced`,
+  );
 }
 
 /** Asserts with a lazily built message, because this runs hundreds of thousands of times. */
@@ -52,7 +120,7 @@ function check(condition: boolean, message: () => string): void {
 
 /** Checks a refinement against the refiner's invariants. Each assertion message states one. */
 export function checkRefinement(input: RefinerInput, refinement: Refinement): void {
-  const { members, warmupsMax } = input;
+  const { members, warmupsMax, rules } = input;
   const stateful = new Set(
     input.subtopologies.filter((item) => item.stateful).map(({ subtopologyId }) => subtopologyId),
   );
@@ -105,36 +173,39 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
       check(runner !== owner, () => `${key} must have no warm-up once it is granted`);
     }
     const holders = holdersBefore ?? [];
-    if (runner !== owner) {
-      const [holder] = inRole(holders, 'active');
-      const isReplica = holders.some(({ member, role }) => member === runner && role !== 'active');
-      const mayRun =
-        runner === holder || (isReplica && runner !== undefined && isCaughtUp(input, runner, key));
-      check(mayRun, () => `staged task ${key} must run on its holder or a caught-up replica`);
-    }
+    const [holder] = inRole(holders, 'active');
+    if (runner !== undefined && runner !== owner && runner !== holder)
+      checkInterim(input, key, runner, holders);
     const standbys = inRole(placements, 'standby');
     const targetStandbys = inRole(targeted.get(key), 'standby');
     for (const member of standbys) {
-      const isReplica = holders.some(
-        (placement) => placement.member === member && placement.role !== 'active',
-      );
+      const role = holders.find((placement) => placement.member === member)?.role;
+      const hasCopy = role !== undefined && (role !== 'active' || rules.keepsStandbys);
       check(
-        isReplica || targetStandbys.includes(member),
-        () => `a standby of ${key} must be an existing replica or in the target`,
+        hasCopy || targetStandbys.includes(member) || (member === owner && rules.tracksLag),
+        () => `a standby of ${key} must be an existing copy or in the target`,
       );
     }
     check(
-      standbys.length <= targetStandbys.length + 1,
-      () => `${key} must have at most one extra standby`,
+      standbys.length <= targetStandbys.length * (rules.keepsStandbys ? 2 : 1) + 1,
+      () => `${key} must have at most one extra standby, and one for each that is replaced`,
     );
     const move = moves.get(key);
     if (move?.kind === 'staged' && move.warming === 'noRoom') isAnyWaitingForSlot = true;
+    const isExempt =
+      (move?.kind === 'granted' && move.reason === 'small') ||
+      [...holders, ...placements].some(({ member }) => member.reportsOffsets === 'no') ||
+      refinement.keptStandbys.some(
+        (kept) => kept.hasTimedOut && taskKey(kept.subtopologyId, kept.partition) === key,
+      );
+    if (rules.keepsStandbys && !isExempt && runner !== undefined)
+      checkProtection(input, key, targetStandbys.length, holders, placements);
     if (move?.kind === 'granted' && move.reason === 'caughtUp') {
       const isReady = holders.some(
         ({ member, role }) =>
           role !== 'active' &&
           member.processId === owner?.processId &&
-          isCaughtUp(input, member, key),
+          mayBeCaughtUp(input, member, key),
       );
       check(isReady, () => `${key} must have a caught-up replica on the target process`);
     }
@@ -142,7 +213,11 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
     const ready = inRole(holders, 'warmup').filter((member) => isCaughtUp(input, member, key));
     for (const member of ready) {
       const isStillWarmup = inRole(placements, 'warmup').includes(member);
-      check(!isStillWarmup, () => `a caught-up warm-up of ${key} must not remain a warm-up`);
+      const isHandover = rules.tracksLag && move?.kind === 'staged' && move.warming === 'handover';
+      check(
+        !isStillWarmup || isHandover,
+        () => `a caught-up warm-up of ${key} must not remain a warm-up`,
+      );
     }
   }
   expect(warmups, 'warm-ups must fit in the slots').to.be.at.most(warmupsMax);
@@ -154,16 +229,17 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
     expect(existingWarmups + newWarmups, 'new warm-ups must fit in the free slots').to.be.at.most(
       warmupsMax,
     );
+  const revoked = members.reduce((sum, member) => sum + countTasks(member.revokedWarmups), 0);
   if (isAnyWaitingForSlot)
     expect(
-      existingWarmups + newWarmups,
+      existingWarmups + revoked + newWarmups,
       'a task may wait only if all slots are used',
     ).to.be.at.least(warmupsMax);
   const isOnTarget = [...intermediate.keys(), ...targeted.keys()].every((key) => {
     const [owner] = inRole(targeted.get(key), 'active');
     return !isStateful(key) || inRole(current.get(key), 'active')[0] === owner;
   });
-  if (isOnTarget) {
+  if (isOnTarget && !rules.keepsStandbys && !rules.prefersBestCopy) {
     const target = slicesOf(input, { ...refinement, slices: new Map() });
     expect(
       slicesOf(input, refinement),

@@ -1,8 +1,8 @@
 /** Generates random valid refiner inputs for property tests. */
 
 import fc from 'fast-check';
+import type { TaskEndLookup } from '../../../machines/model/changelog-sizes.ts';
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
-import { NO_PLACEMENT_RULES } from '../../../machines/model/profile.ts';
 import type { Role, TaskOffset, TasksByRole } from '../../../machines/model/tasks.ts';
 import type { RefinerInput } from '../../../machines/warmup/refine.ts';
 import { listOf } from '../assignors/keeping-assignor.ts';
@@ -29,9 +29,20 @@ const taskOnProcess = fc.record({
     LAG,
     LAG + 1n,
     5000n,
+    10_000n,
+    // Negative, and far beyond the end.
+    2n ** 62n,
+    -(2n ** 62n),
   ),
 });
 type TaskOnProcess = typeof taskOnProcess extends fc.Arbitrary<infer T> ? T : never;
+
+/** Generates every combination of the switches. */
+export const placementRules = fc.record({
+  tracksLag: fc.boolean(),
+  prefersBestCopy: fc.boolean(),
+  keepsStandbys: fc.boolean(),
+});
 
 /** A compact group state, which {@link inputOf} expands. */
 export const groupSpec = fc.record({
@@ -47,6 +58,22 @@ export const groupSpec = fc.record({
     },
   ),
   warmupsMax: fc.integer({ min: 1, max: 4 }),
+  rules: placementRules,
+  /** The condition of each process. */
+  conditions: fc.array(
+    fc.constantFrom('ok', 'ok', 'ok', 'ok', 'draining', 'stale', 'away', 'silent', 'inattentive'),
+    { minLength: 4, maxLength: 4 },
+  ),
+  /** The measured end of every changelog. Undefined on a standalone coordinator. */
+  end: fc.constantFrom<ReturnType<TaskEndLookup> | undefined>(
+    undefined,
+    10_000n,
+    10_000n,
+    0n,
+    50_000n,
+    'unknown',
+    'unmeasured',
+  ),
 });
 export type GroupSpec = typeof groupSpec extends fc.Arbitrary<infer T> ? T : never;
 
@@ -54,7 +81,10 @@ export type GroupSpec = typeof groupSpec extends fc.Arbitrary<infer T> ? T : nev
  * Builds a valid input. Each task has at most one holder and exactly one target owner, and appears
  * at most once per process.
  */
-export function inputOf({ tasks, versions, warmupsMax }: GroupSpec): RefinerInput {
+export function inputOf(spec: GroupSpec): RefinerInput {
+  const { tasks, versions, warmupsMax, rules, conditions, end } = spec;
+  const is = (memberIndex: number, ...kinds: readonly string[]): boolean =>
+    kinds.includes(conditions[[...new Set(PROCESSES)].indexOf(PROCESSES[memberIndex] ?? '')] ?? '');
   const empty = () => ({ active: [], standby: [], warmup: [] }) as Record<Role, Task[]>;
   const members = PROCESSES.map(() => ({
     now: empty(),
@@ -90,14 +120,14 @@ export function inputOf({ tasks, versions, warmupsMax }: GroupSpec): RefinerInpu
       assigned: rolesOf(now),
       revokedWarmups: [],
       target: rolesOf(next),
-      taskOffsets: offsets,
-      taskEndOffsets: ends,
-      reportedAtMs: 0,
+      taskOffsets: is(memberIndex, 'away', 'silent') ? [] : offsets,
+      taskEndOffsets: is(memberIndex, 'away', 'silent') ? [] : ends,
+      reportedAtMs: is(memberIndex, 'silent') ? undefined : 0,
       reportsOffsets: versions[memberIndex] ?? 'yes',
-      reportDueAtMs: Number.NEGATIVE_INFINITY,
-      isDraining: false,
-      acceptsNewTasks: true,
-      isAttentive: true,
+      reportDueAtMs: is(memberIndex, 'silent') ? Number.POSITIVE_INFINITY : 0,
+      isDraining: is(memberIndex, 'draining'),
+      acceptsNewTasks: !is(memberIndex, 'draining', 'stale', 'away'),
+      isAttentive: !is(memberIndex, 'inattentive', 'away'),
     })),
     isSubset: false,
     warmupsMax,
@@ -105,7 +135,8 @@ export function inputOf({ tasks, versions, warmupsMax }: GroupSpec): RefinerInpu
     waits: new Map(),
     standbyWaits: new Map(),
     heartbeatIntervalMs: 5_000,
-    rules: NO_PLACEMENT_RULES,
+    rules,
+    measuredEndOf: end === undefined ? undefined : () => end,
     nowMs: 0,
     waitMaxMs: 600_000,
     reportIntervalMs: 65_000,

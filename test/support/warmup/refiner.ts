@@ -126,11 +126,13 @@ export function refineWithState(input: RefinerInput): RefinerResult {
 
 /** Evaluates all lazy parts of a refinement for a deep comparison. */
 export function materialize({ slices, ...rest }: Refinement): object {
-  const { moves, waits, expiresAtMs } = rest;
+  const { moves, waits, keptStandbys, standbyWaits, expiresAtMs } = rest;
   return {
     slices: new Map([...slices].sort(([a], [b]) => (a < b ? -1 : 1))),
     moves,
     waits,
+    keptStandbys,
+    standbyWaits,
     expiresAtMs,
   };
 }

@@ -1,0 +1,187 @@
+import { expect } from 'chai';
+import { resolveBehaviour } from '../../../machines/model/profile.ts';
+import type { RefinerInput } from '../../../machines/warmup/refine.ts';
+import { type MemberSpec, NOT_STARTED, refineToText } from '../../support/warmup/refiner.ts';
+
+type Specs = Readonly<Record<string, MemberSpec>>;
+
+/** Refines one stateful task with all rules on. The acceptable lag is 100. */
+function place(specs: Specs, options: Partial<RefinerInput> = {}) {
+  return refineToText(specs, {
+    subtopologies: [{ subtopologyId: '0', taskCount: 1, stateful: true }],
+    rules: resolveBehaviour('kip').placement,
+    ...options,
+  });
+}
+
+const OWNER = { target: '0:[0]' };
+const HOLDER = { has: '0:[0]' };
+const disk = (offset: number | bigint): MemberSpec => ({ reports: `0_0:${offset}` });
+const standby = (offset: number, end: number | bigint = 9000): MemberSpec => ({
+  has: '[]|0:[0]',
+  reports: `0_0:${offset}/${end}`,
+});
+const restoring = (offset: number): MemberSpec => ({ ...HOLDER, reports: `0_0:${offset}/9000` });
+const MEASURED = { measuredEndOf: () => 9000n };
+
+type Example = readonly [
+  title: string,
+  specs: Specs,
+  move?: string | undefined,
+  options?: Partial<RefinerInput>,
+];
+
+function movesAre(examples: readonly Example[]): void {
+  for (const [title, specs, move, options] of examples) {
+    it(title, () => {
+      expect(place(specs, options).moves).to.deep.equal(move === undefined ? [] : [`0_0 ${move}`]);
+    });
+  }
+}
+
+describe('refine(): a task without an owner', () => {
+  const COLD = 'to T, cold';
+  const ON_B = 'runs on B, warmup';
+  movesAre([
+    ['goes to the most advanced state on disk', { A: disk(4000), B: disk(5000), T: OWNER }, ON_B],
+    ['goes to a replica that is behind', { A: disk(4000), B: standby(5000), T: OWNER }, ON_B],
+    ['prefers a caught-up replica', { A: disk(9000), B: standby(8900), T: OWNER }, ON_B],
+    [
+      'leaves a target owner whose state is old',
+      { B: standby(9000), T: { ...OWNER, ...disk(10) } },
+      ON_B,
+    ],
+    [
+      'goes to a target owner that is nearly as far',
+      { B: disk(5100), T: { ...OWNER, ...disk(5000) } },
+      'to T, onDisk',
+    ],
+    ['ignores a negative offset', { B: disk(-5000), T: OWNER }, COLD],
+    ['ignores state beyond the end', { B: disk(2n ** 62n), T: OWNER }, COLD, MEASURED],
+    [
+      'ignores a member that accepts no tasks',
+      { B: { ...disk(9000), acceptsNewTasks: false }, T: OWNER },
+      COLD,
+    ],
+    ['ignores a draining replica', { B: { ...standby(9000), isDraining: true }, T: OWNER }, COLD],
+    [
+      'ignores state that a later report of the process omits',
+      { B: disk(9000), B2: { process: 'pB', reports: '', reportedAtMs: 1 }, T: OWNER },
+      COLD,
+    ],
+    [
+      'goes to a standby on the target owner that has not reported since a failover',
+      { B: disk(5000), T: { ...OWNER, has: '[]|0:[0]' } },
+      COLD,
+    ],
+  ]);
+});
+
+describe('refine(): a task that is being restored', () => {
+  const A = { ...restoring(1000), ...OWNER };
+  const ON_B = 'runs on B, replanning';
+  movesAre([
+    ['goes to a caught-up replica', { A, B: standby(9000) }, ON_B],
+    ['goes to a copy that halves the remaining work', { A, B: disk(5000) }, ON_B],
+    ['stays if a copy saves less', { A, B: disk(4999) }],
+    ['stays if it has nearly finished', { A: { ...restoring(8900), ...OWNER }, B: disk(9000) }],
+    ['stays if it is pinned', { A, B: disk(9000) }, undefined, { pinnedTasks: new Set(['0_0']) }],
+    [
+      'stays ahead of a target owner without state',
+      { A: restoring(5000), T: OWNER },
+      'stays A, warmup',
+    ],
+    ['goes to a target owner that is as far', { A: restoring(100), T: OWNER }, 'to T, cold'],
+  ]);
+});
+
+describe('refine(): a running task', () => {
+  const ready = { ...OWNER, ...standby(9000) };
+  const unknownEnd = { ...OWNER, ...standby(9000, NOT_STARTED) };
+  const sibling = { ...OWNER, process: 'pA' };
+  movesAre([
+    ['moves to a ready target owner', { A: HOLDER, T: ready }, 'to T, caughtUp'],
+    [
+      'waits for a short heartbeat interval',
+      { A: HOLDER, T: { ...ready, isAttentive: false } },
+      'stays A, handover',
+    ],
+    [
+      'waits until the store is open',
+      { A: HOLDER, T: { ...ready, ...disk(9000) } },
+      'stays A, handover',
+      MEASURED,
+    ],
+    [
+      'waits for a member of the same process',
+      { A: HOLDER, T: { ...sibling, isAttentive: false } },
+      'stays A, handover',
+    ],
+    ['uses a measured end offset', { A: HOLDER, T: unknownEnd }, 'to T, caughtUp', MEASURED],
+    [
+      "uses another replica's end offset",
+      { A: HOLDER, B: standby(10), T: unknownEnd },
+      'to T, caughtUp',
+    ],
+    ['waits without any end offset', { A: HOLDER, T: unknownEnd }, 'stays A, standby'],
+    [
+      'is not taken for one that is being restored',
+      { A: { ...HOLDER, ...OWNER, ...disk(10) }, B: standby(9000) },
+      undefined,
+      MEASURED,
+    ],
+    [
+      'leaves a draining holder for a caught-up replica',
+      { A: { ...HOLDER, isDraining: true }, B: standby(9000), T: OWNER },
+      'runs on B, warmup',
+    ],
+    [
+      'does not leave it for state on disk',
+      { A: { ...HOLDER, isDraining: true }, B: disk(9000), T: OWNER },
+      'stays A, warmup',
+      MEASURED,
+    ],
+  ]);
+
+  it('moves a caught-up standby to the target owner within its process first', () => {
+    const { slices } = place({ A: HOLDER, T: OWNER, T2: { ...standby(9000), process: 'pT' } });
+    expect(slices).to.deep.equal({ A: '0:[0]|[]|[]', T: '[]|0:[0]|[]', T2: '[]|[]|[]' });
+  });
+});
+
+describe('refine(): a standby that the target drops', () => {
+  const A = { ...HOLDER, ...OWNER };
+  const N = { target: '[]|0:[0]' };
+  const silent = { has: '[]|0:[0]' };
+  const examples: readonly (readonly [title: string, specs: Specs, standbys: string])[] = [
+    ['stays while its replacement starts', { A, B: standby(9000), N }, 'B N'],
+    ['goes if it is behind', { A, B: standby(8899), N }, 'N'],
+    ['goes if it has no replacement', { A, B: standby(9000) }, ''],
+    [
+      'goes if its replacement never reports',
+      { A, B: standby(9000), N: { ...N, reportsOffsets: 'no' } },
+      'N',
+    ],
+    ['stays until its report is due', { A, B: { ...silent, reportDueAtMs: 1 }, N }, 'B N'],
+    ['goes once its report is overdue', { A, B: { ...silent, reportDueAtMs: 0 }, N }, 'N'],
+    [
+      'stays only once, and not on a draining process',
+      { A, B: { ...standby(9000), isDraining: true }, C: standby(9000), N },
+      'C N',
+    ],
+    ['stays on the former owner', { A: HOLDER, N, T: { ...OWNER, ...standby(9000) } }, 'A N'],
+    [
+      'goes if the former owner replaces it',
+      { A: { ...HOLDER, ...N }, B: standby(9000), T: { ...OWNER, ...standby(9000) } },
+      'A',
+    ],
+  ];
+  for (const [title, specs, expected] of examples) {
+    it(title, () => {
+      const hosts = Object.entries(place(specs).slices).filter(([, slice]) =>
+        slice.includes('|0:[0]|'),
+      );
+      expect(hosts.map(([memberId]) => memberId).join(' ')).to.equal(expected);
+    });
+  }
+});
