@@ -31,7 +31,7 @@ const TASKS = 6;
 const MEMBERS = ['A1', 'A2', 'B1', 'B2', 'C', 'D', 'E', 'F', 'G', 'H', 'I', 'J'];
 
 const anyMember = fc.nat({ max: MEMBERS.length - 1 });
-const optionalMember = fc.option(anyMember, { freq: 1, nil: undefined });
+const optionalMember = fc.option(anyMember, { freq: 2, nil: undefined });
 /** Generates a task's current and target placement and its reported lag. Members are indexes. */
 const task = fc.record({
   holder: fc.oneof(

@@ -1,4 +1,6 @@
 import { expect } from 'chai';
+import { decideDrain } from '../../../machines/drain/drain.ts';
+import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';
 import { PlacementFixture } from '../../support/warmup/placement-fixture.ts';
 import { NOT_STARTED as UNKNOWN } from '../../support/warmup/refiner.ts';
 
@@ -202,6 +204,16 @@ describe('a task that is being restored', () => {
     expect(fixture.takeJournal().filter((line) => line.includes('runs on'))).to.deep.equal([]);
   });
 
+  it('can go to a better copy again once that restoration has ended', () => {
+    const fixture = scaleOut();
+    fixture.wait(WAIT_MAX_MS);
+    fixture.wait(WAIT_MAX_MS);
+    fixture.add('C', '0_1:90000');
+    expect(fixture.tasks()['B']).to.equal(MOVED.B);
+    fixture.report('B', '0_1:0/90000');
+    expect(fixture.tasks()['C']).to.equal('0:[1]|[]|[]');
+  });
+
   it('comes to rest although each member claims state on disk that it then lacks', () => {
     const fixture = restoring();
     fixture.add('B');
@@ -229,6 +241,16 @@ describe('a standby that the target moves', () => {
     ]);
     fixture.report('B', '0_0:90000');
     expectSettled(fixture);
+  });
+
+  it('has its replacement report often while it is new or behind', () => {
+    const fixture = moveStandby();
+    fixture.report('C', '0_0:90000/90000');
+    expect(fixture.intervalsOf('C')).to.deep.equal([5000, 500]);
+    fixture.wait(60_000);
+    expect(fixture.intervalsOf('C')).to.deep.equal(REGULAR);
+    fixture.report('C', '0_0:90000/200000');
+    expect(fixture.intervalsOf('C')).to.deep.equal([5000, 500]);
   });
 
   it('is released at once if standbys are not kept', () => {
@@ -285,4 +307,34 @@ describe('a standby that the target moves', () => {
       expect(fixture.tasks()).to.deep.equal({ ...MOVED, C: '[]|0:[1]|[]' });
     });
   }
+});
+
+describe('the tasks of a draining process', () => {
+  function drainA(fixture: PlacementFixture, targets: Record<string, string>): void {
+    const { coordinator } = fixture;
+    const request = { groupId: GROUP_ID, selectors: [{ kind: 'processId', value: 'pA' }] } as const;
+    fixture.targets = targets;
+    coordinator.execute(decideDrain(coordinator.entry, request, coordinator.context()));
+  }
+
+  it('get a warm-up slot first, and wait for it without a time limit', () => {
+    const fixture = new PlacementFixture().start({ A: '0:[1]', B: '0:[0]', C: '[]' });
+    fixture.coordinator.settings = { ...fixture.coordinator.settings, numWarmupReplicas: 1 };
+    drainA(fixture, { C: '0:[0-1]' });
+    fixture.wait(2 * WAIT_MAX_MS);
+    expect(fixture.tasks()).to.deep.equal({ A: '0:[1]|[]|[]', B: '0:[0]|[]|[]', C: '[]|[]|0:[1]' });
+  });
+
+  it('keep running until the other members have heard of the epoch, for a limited time', () => {
+    const fixture = new PlacementFixture().start({ A: '0:[1]', B: '0:[0]|0:[1]', C: '[]' });
+    fixture.report('B', '0_1:90000/90000');
+    drainA(fixture, { B: '0:[0]', C: '0:[1]' });
+    fixture.settle('A');
+    fixture.coordinator.advance(5999);
+    fixture.settle('A');
+    expect([fixture.tasks()['A'], fixture.intervalsOf('A')[0]]).to.deep.equal(['0:[1]|[]|[]', 300]);
+    fixture.coordinator.advance(1);
+    fixture.settle('A');
+    expect(fixture.tasks()['A']).to.equal('[]|[]|[]');
+  });
 });
