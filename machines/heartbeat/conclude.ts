@@ -19,6 +19,7 @@ import { invalidateRefinement } from '../warmup/cached-refinement.ts';
 import { intermediateTarget, isIntermediateKnown } from '../warmup/intermediate.ts';
 import {
   expectsTasksSoon,
+  handoverIntervalOf,
   isRestoring,
   mustAwaitReceivers,
   RESTORING_HEARTBEAT_INTERVAL_MS,
@@ -108,7 +109,7 @@ export function concludeHeartbeat(
     (isHandingOver || (isAwaited && allowsProgress(statuses))) &&
     (memberTransient.onShortInterval || context.mayShortenInterval);
   const shortIntervalMs = isHandingOver
-    ? handoverHeartbeatIntervalMs
+    ? handoverIntervalOf(builder, after)
     : Math.max(handoverHeartbeatIntervalMs, RESTORING_HEARTBEAT_INTERVAL_MS);
 
   if (tasksChanged && (tracksLag || keepsStandbys)) recordTaskChange(builder, memberId);

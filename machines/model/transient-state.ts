@@ -100,6 +100,8 @@ export type IntermediateAssignment = {
   readonly catchingUp: ReadonlySet<string>;
   /** The ids of the target owners that are about to take over a staged task. */
   readonly takingOver: ReadonlySet<string>;
+  /** The ids of the members that are granted a task that is running elsewhere. */
+  readonly receivers: ReadonlySet<string>;
   /** Whether the assignor must run again once all members have reconciled. */
   readonly needsNewTarget: boolean;
   /** By task key. Includes those of recent epochs. */

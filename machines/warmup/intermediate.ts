@@ -197,6 +197,7 @@ function freeze(builder: DecisionBuilder, refinement: Refinement): Refinement {
       awaitingSizes,
       catchingUp,
       takingOver,
+      receivers: findReceivers(refinement.moves),
       needsNewTarget,
       interruptions: countInterruptions(builder, refinement.moves),
       changelogSizes,
@@ -205,4 +206,14 @@ function freeze(builder: DecisionBuilder, refinement: Refinement): Refinement {
   explainRefinement(builder, before.moves, refinement.moves);
   explainKeptStandbys(builder, before.keptStandbys, keptStandbys);
   return refinement;
+}
+
+function findReceivers(moves: readonly TaskMove[]): ReadonlySet<string> {
+  const receivers = new Set<string>();
+  for (const move of moves) {
+    if (move.kind !== 'granted' || move.holder === undefined) continue;
+    if (move.reason === 'caughtUp' || move.reason === 'sameProcess')
+      receivers.add(move.owner ?? '');
+  }
+  return receivers;
 }

@@ -33,6 +33,30 @@ export function expectsTasksSoon(builder: DecisionBuilder, memberId: string): bo
   return isListed || isAboutToTakeOver(builder, memberId);
 }
 
+/** A member that waits for a running task heartbeats this many times per handover interval. */
+const RECEIVER_SPEEDUP = 6;
+/** With more receivers in one epoch, their heartbeats would delay each other. */
+const FAST_RECEIVERS_MAX = 8;
+
+/**
+ * Returns the heartbeat interval of a member in a handover. A running task stands still from its
+ * revocation until the next heartbeat of its new owner, so that member asks more often for as long
+ * as a responsive holder needs to hear of the epoch.
+ */
+export function handoverIntervalOf(builder: DecisionBuilder, { memberId, state }: Member): number {
+  const { context } = builder;
+  const { handoverHeartbeatIntervalMs } = context.coordinator;
+  const frozen = state === 'unreleasedTasks' ? frozenAssignment(builder) : undefined;
+  const isReceiving =
+    frozen?.receivers.has(memberId) === true &&
+    frozen.receivers.size <= FAST_RECEIVERS_MAX &&
+    usesProgress(context) &&
+    Math.abs(context.nowMs - frozen.frozenAtMs) < 2 * context.settings.heartbeatIntervalMs;
+  return isReceiving
+    ? Math.ceil(handoverHeartbeatIntervalMs / RECEIVER_SPEEDUP)
+    : handoverHeartbeatIntervalMs;
+}
+
 /** Without warm-ups, nothing acts on a member's progress, so frequent reports are of no use. */
 function usesProgress({ behaviour, settings }: DecisionContext): boolean {
   return behaviour.placement.tracksLag && settings.numWarmupReplicas > 0;

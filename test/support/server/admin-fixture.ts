@@ -100,6 +100,7 @@ function orders(): GroupView {
         awaitingSizes: new Set(),
         catchingUp: new Set(),
         takingOver: new Set(),
+        receivers: new Set(),
         needsNewTarget: false,
         interruptions: new Map(),
         changelogSizes: undefined,
