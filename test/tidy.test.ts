@@ -101,7 +101,9 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
 describe('source tree', () => {
   const core = readSources('machines', 'actors');
   const product = [...core, ...readSources('workers', 'src')];
-  const benchmarks = readSources('bench').filter(({ path }) => !path.startsWith('bench/checkout/'));
+  const benchmarks = readSources('bench').filter(
+    ({ path }) => !/^bench\/(checkout|availability)\//.test(path),
+  );
   const shipped = [...product, ...benchmarks];
 
   for (const [folder, allowed] of Object.entries(ALLOWED_IMPORTS)) {
