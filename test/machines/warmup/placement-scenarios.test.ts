@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { decideDrain } from '../../../machines/drain/drain.ts';
 import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';
 import { PlacementFixture } from '../../support/warmup/placement-fixture.ts';
-import { NOT_STARTED as UNKNOWN } from '../../support/warmup/refiner.ts';
+import { readReports, NOT_STARTED as UNKNOWN } from '../../support/warmup/refiner.ts';
 
 const REGULAR = [5000, 60_000];
 const RESTORING = [1000, 500];
@@ -80,6 +80,22 @@ describe('handover of a running task', () => {
       expect(fixture.tasks()).to.deep.equal(WARMING);
       fixture.wait(1);
       expect(fixture.tasks()).to.deep.equal(MOVED);
+    });
+  }
+
+  for (const [tracksLag, intervalsMs] of [
+    [true, [50, 50, 300]],
+    [false, [300, 300, 300]],
+  ] as const) {
+    it(`gives the receiver intervals of ${intervalsMs} ms if tracksLag is ${tracksLag}`, () => {
+      const fixture = scaleOut(new PlacementFixture({ tracksLag }));
+      // The holder stays silent, so the task is not released.
+      const actual = [0, 9999, 1].map((ms) => {
+        fixture.coordinator.advance(ms);
+        const options = { with: readReports('0_1:90000/90000') };
+        return fixture.heartbeat('B', 'told', options)?.heartbeatIntervalMs;
+      });
+      expect(actual).to.deep.equal(intervalsMs);
     });
   }
 
