@@ -47,6 +47,7 @@ import { recordReport } from '../warmup/record-report.ts';
 import { concludeHeartbeat } from './conclude.ts';
 import { startInitialDelay } from './initial-delay.ts';
 import { decideLeave, recordShutdownRequest } from './leave.ts';
+import { requestLostReport } from './lost-report.ts';
 import { trimReport } from './report-size.ts';
 import { updateTarget } from './target.ts';
 import { validateHeartbeat, validateOwnedTasks, validateTaskOffsets } from './validate.ts';
@@ -74,7 +75,7 @@ export function decideHeartbeat(
   const member = requireMember(builder.group, request);
   const fenced = fenceIfEpochInvalid(builder, member, request);
   if (fenced !== undefined) return fenced;
-  const waiting = awaitPatterns(builder, request);
+  const waiting = requestLostReport(builder, request, client) ?? awaitPatterns(builder, request);
   if (waiting !== undefined) return waiting;
   const admission = { isNew: false, created: false, resumed: false };
   return processHeartbeat(builder, member, request, client, admission);
