@@ -111,7 +111,10 @@ function selectCopies(
   if (warmup !== undefined && warmup.replica !== NONE) replacements.push(warmup);
   const pending = replacements.filter((entry) => !isReady(planner, movement, entry, best));
   const missing = standbyTargets.length - (replacements.length - pending.length);
-  return missing > 0 ? { kept: dropped.slice(0, missing), awaited: pending[0] } : undefined;
+  if (missing <= 0) return undefined;
+  // A copy with an unknown lag may be far behind, so it cannot stand in for another one.
+  const kept = dropped[missing - 1]?.isCaughtUp === true ? dropped.slice(0, missing) : dropped;
+  return { kept, awaited: pending[0] };
 }
 
 function replacementOn({ index }: Planner, movement: number, member: number): Replacement {

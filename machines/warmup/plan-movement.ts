@@ -181,7 +181,8 @@ function planWithReplicas(
   const { acceptableRecoveryLag, nowMs } = limits;
   const { processId, reportsOffsets } = ownerOf(planner, movement);
   const lag = reports.minLagOf(movement, replicas);
-  const sample = lag === undefined ? reports.sampleWithUnknownEnd(replicas) : undefined;
+  const isUnknown = lag === undefined && !reports.awaitsMeasurement(movement);
+  const sample = isUnknown ? reports.sampleWithUnknownEnd(replicas) : undefined;
   const restoringLag = reports.restoringLagOf(index.targetOwners[movement] ?? NONE);
   const progress = { lag, restoringLag, sample, acceptableRecoveryLag };
   let wait = updateWait(before, processId, progress, nowMs);

@@ -114,6 +114,12 @@ export class Reports {
     return lag === undefined || !this.#isBeyondEnd(lag);
   }
 
+  /** Whether the end of the task's changelogs is unknown only until the next measurement. */
+  awaitsMeasurement(movement: number): boolean {
+    const { subtopologyId, partition } = taskOf(this.#index, movement);
+    return this.#measuredEndOf?.(subtopologyId, partition) === 'unmeasured';
+  }
+
   /** Returns the smallest known lag among the replicas, if any. */
   minLagOf(movement: number, replicas: readonly number[]): bigint | undefined {
     let min: bigint | undefined;

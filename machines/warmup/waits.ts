@@ -41,12 +41,14 @@ export function updateWait(
   const baseline = isBlocked
     ? pauseBaseline(before.baseline)
     : advanceBaseline(before.baseline, sample, threshold, nowMs);
-  if (!lagImproved && !restoreImproved && baseline === before.baseline) return before;
+  // An active task that arrives during the wait suspends the replica, so its restoration counts too.
+  const restoreChanged = restoreImproved || restoringLag > before.restoringLag;
+  if (!lagImproved && !restoreChanged && baseline === before.baseline) return before;
   return {
     processId,
     sinceMs: lagImproved || restoreImproved ? nowMs : before.sinceMs,
     minLag: lagImproved ? lag : minLag,
-    restoringLag: restoreImproved ? restoringLag : before.restoringLag,
+    restoringLag: restoreChanged ? restoringLag : before.restoringLag,
     baseline,
   };
 }
