@@ -1,0 +1,108 @@
+import { register } from 'node:module';
+import type { Family } from './scenario.ts';
+import type { simulate } from './simulate.ts';
+
+/** Removes one placement rule by replacing an expression in a file under `machines/`. */
+export type Mutant = {
+  readonly rule: string;
+  readonly edit: readonly [file: string, from: string, to: string];
+  /** The scenarios that need the rule. The search for one that fails starts at the seed. */
+  readonly start: readonly [family: Family, seed: number];
+  readonly expectedFailure: RegExp;
+};
+
+export const MUTANTS: readonly Mutant[] = [
+  {
+    rule: 'placement.track.lag',
+    edit: ['model/profile', 'tracksLag: true', 'tracksLag: false'],
+    start: ['planned', 4],
+    expectedFailure: /paused for \d+ ms/,
+  },
+  {
+    rule: 'placement.prefer.best.copy',
+    edit: ['model/profile', 'prefersBestCopy: true', 'prefersBestCopy: false'],
+    start: ['faults', 3],
+    expectedFailure: /is being restored although a caught-up copy exists/,
+  },
+  {
+    rule: 'placement.keep.standbys',
+    edit: ['model/profile', 'keepsStandbys: true', 'keepsStandbys: false'],
+    start: ['planned', 1],
+    expectedFailure: /lost a caught-up standby/,
+  },
+  {
+    rule: 'the handover wait',
+    edit: ['warmup/plan-movement', 'isAttentive && isNearEnd && reports.isOpen(own)', 'true'],
+    start: ['planned', 1],
+    expectedFailure: /paused for \d+ ms/,
+  },
+  {
+    rule: 'the wait of a draining member for its receivers',
+    edit: ['heartbeat/conclude', 'mustAwaitReceivers(builder, before, target)', 'false'],
+    start: ['planned', 21],
+    expectedFailure: /paused for \d+ ms/,
+  },
+  {
+    rule: 'the second assignor run',
+    edit: ['warmup/intermediate', 'needsNewTarget = true', 'needsNewTarget = false'],
+    start: ['restarts', 7],
+    expectedFailure: /is being taken away again/,
+  },
+  {
+    rule: 'the unlimited wait in a drain',
+    edit: ['warmup/plan-movement', 'isDraining ? Number', 'false ? Number'],
+    start: ['stalls', 6],
+    expectedFailure: /was drained to a copy that is not caught up/,
+  },
+  {
+    rule: "the omission of draining processes from the assignor's input",
+    edit: ['assignment/assignment-run', 'drainingProcesses(group, behaviour))', 'new Set())'],
+    start: ['planned', 2],
+    expectedFailure: /does not reach its target/,
+  },
+  {
+    rule: 'the exclusion of draining processes as interim owners',
+    edit: [
+      'warmup/cached-refinement',
+      'acceptsNewTasks: !isDraining &&',
+      'acceptsNewTasks: true &&',
+    ],
+    start: ['drains', 60],
+    expectedFailure: /has a task although it was reported safe/,
+  },
+  {
+    rule: 'the request for offsets after a failover',
+    edit: ['heartbeat/heartbeat', 'requestLostReport(builder, request, client)', 'undefined'],
+    start: ['faults', 15],
+    expectedFailure: /is still draining/,
+  },
+  {
+    rule: 'the wait for a measurement before an idle replica counts as caught up',
+    edit: ['warmup/plan-movement', 'reports.awaitsMeasurement(movement)', 'false'],
+    start: ['stalls', 19],
+    expectedFailure: /was drained to a copy that is not caught up/,
+  },
+  {
+    rule: 'the progress of an active task that suspends a warm-up',
+    edit: ['warmup/waits', 'restoringLag > before.restoringLag', 'false'],
+    start: ['faults', 53],
+    expectedFailure: /moved to a copy that is not caught up/,
+  },
+  {
+    rule: 'the keeping of every copy whose lag is unknown',
+    edit: ['warmup/keep-standbys', 'dropped[missing - 1]?.isCaughtUp === true', 'true'],
+    start: ['drains', 16],
+    expectedFailure: /lost a caught-up standby/,
+  },
+];
+
+register('./mutation-hooks.js', import.meta.url);
+
+/** Returns the simulation of a coordinator that lacks the mutant's rule. */
+export async function loadMutant({
+  edit: [mutatedFile, from, to],
+}: Mutant): Promise<typeof simulate> {
+  const query = new URLSearchParams({ mutatedFile, from, to });
+  const mutated: { simulate: typeof simulate } = await import(`./simulate.js?${query}`);
+  return mutated.simulate;
+}

@@ -1,0 +1,163 @@
+import { errorMessage } from '../../../machines/lib/error-message.ts';
+import { sameTasksByRole } from '../../../machines/model/task-list.ts';
+import { NO_TASKS_BY_ROLE } from '../../../machines/model/tasks.ts';
+import { Cluster, WARMUP_WAIT_MAX_MS } from './cluster.ts';
+import { PlacementChecker } from './placement-checker.ts';
+import type { Event, Scenario } from './scenario.ts';
+import type { Process } from './stream-thread.ts';
+
+/** Three times as long as one thread needs to restore every task of the largest scenario. */
+const SETTLE_MS_MAX = 1_500_000;
+/** Longer than the task offset interval, so that every member has reported. */
+const IDLE_MS = 70_000;
+const PROCESSES_MAX = 5;
+
+export type Result = {
+  /** The first violated invariant. */
+  readonly failure: string | undefined;
+  readonly history: readonly string[];
+  readonly coverage: PlacementChecker['coverage'];
+};
+
+/** Runs a scenario, checking the invariants after every tick and convergence at the end. */
+export function simulate(scenario: Scenario): Result {
+  const cluster = new Cluster(scenario);
+  const checker = new PlacementChecker(cluster);
+  const result = { history: cluster.history, coverage: checker.coverage };
+  try {
+    new Operator(cluster, checker).run();
+    return { ...result, failure: undefined };
+  } catch (cause) {
+    cluster.note('The run fails');
+    return { ...result, failure: errorMessage(cause) };
+  }
+}
+
+/** Applies a scenario's events to the cluster. */
+class Operator {
+  readonly #cluster: Cluster;
+  readonly #checker: PlacementChecker;
+  readonly #retiring = new Set<Process>();
+  readonly #restarts = new Map<Partial<Process>, number>();
+
+  constructor(cluster: Cluster, checker: PlacementChecker) {
+    this.#cluster = cluster;
+    this.#checker = checker;
+  }
+
+  run(): void {
+    const cluster = this.#cluster;
+    const { scenario, coordinator } = cluster;
+    while (cluster.processes.length < scenario.processes) cluster.start();
+    this.#settle();
+    for (const event of scenario.events) {
+      this.#apply(event);
+      if (event.gapMs === 'untilSettled') this.#settle();
+      else this.#wait(event.gapMs);
+    }
+    this.#settle();
+    const written = coordinator.log.length;
+    this.#wait(IDLE_MS);
+    if (coordinator.log.length > written) throw new Error('An idle group wrote records');
+  }
+
+  #apply({ kind, choice, downtimeMs }: Event): void {
+    const cluster = this.#cluster;
+    const { processes, nowMs } = cluster;
+    const process = processes[choice % processes.length];
+    const isLast = processes.length - this.#retiring.size <= 1;
+    const removes = kind === 'stop' || kind === 'kill' || kind === 'retire';
+    if (process === undefined || kind === 'add' || (removes && isLast)) {
+      if (processes.length < PROCESSES_MAX) cluster.start();
+      return;
+    }
+    cluster.note(`Event: ${kind} ${process.processId}`);
+    const { name } = process;
+    switch (kind) {
+      case 'drain':
+        cluster.setDraining(process, true);
+        return;
+      case 'retire':
+        if (cluster.setDraining(process, true)) this.#retiring.add(process);
+        return;
+      case 'undo':
+        for (const other of processes) cluster.setDraining(other, false);
+        return;
+      case 'stop':
+      case 'kill':
+        cluster.stop(process, kind === 'stop' ? 'leave' : 'kill');
+        return;
+      case 'restart':
+      case 'restartWiped':
+      case 'crashAndRestart':
+        cluster.stop(process, kind === 'crashAndRestart' ? 'kill' : 'leave');
+        this.#restarts.set(kind === 'restartWiped' ? { name } : process, nowMs + downtimeMs);
+        return;
+      case 'connectionReset':
+        cluster.closeConnections(process);
+        return;
+      case 'stall':
+        process.stalledUntilMs = nowMs + 2 * WARMUP_WAIT_MAX_MS;
+        return;
+      case 'lie':
+        process.liesUntilMs = nowMs + 60_000;
+        return;
+      case 'failover':
+      case 'silentFailover':
+        cluster.failOver({ isSilent: kind === 'silentFailover' });
+    }
+  }
+
+  #tick(): void {
+    const cluster = this.#cluster;
+    for (const [process, atMs] of this.#restarts) {
+      if (cluster.nowMs < atMs) continue;
+      this.#restarts.delete(process);
+      cluster.start(process);
+    }
+    cluster.tick();
+    this.#checker.check();
+    for (const process of this.#retiring) {
+      const state = cluster.processes.includes(process) ? cluster.drainState(process) : 'left';
+      if (state !== 'draining') this.#retiring.delete(process);
+      if (state === 'safe') cluster.stop(process, 'leave');
+    }
+  }
+
+  #wait(ms: number): void {
+    const untilMs = this.#cluster.nowMs + ms;
+    while (this.#cluster.nowMs < untilMs) this.#tick();
+  }
+
+  #settle(): void {
+    const deadlineMs = this.#cluster.nowMs + SETTLE_MS_MAX;
+    for (let obstacle: string | undefined = ''; obstacle !== undefined; ) {
+      if (this.#cluster.nowMs > deadlineMs)
+        throw new Error(`The group does not reach its target: ${obstacle}`);
+      this.#wait(10_000);
+      obstacle = this.#findObstacle();
+    }
+  }
+
+  /** Returns why the group has not settled, if it has not. */
+  #findObstacle(): string | undefined {
+    const cluster = this.#cluster;
+    const { group, processes, nowMs, scenario } = cluster;
+    if (this.#restarts.size > 0) return 'a process is restarting';
+    if (processes.length === 0) return undefined;
+    if (group?.state !== 'Stable') return `it is ${group?.state}`;
+    if (group.members.size !== processes.length * scenario.threads) return 'a member has stopped';
+    for (const process of processes) {
+      const { processId, threads, stalledUntilMs, liesUntilMs } = process;
+      if (nowMs < Math.max(stalledUntilMs, liesUntilMs + IDLE_MS)) return `${processId} is faulty`;
+      if (cluster.drainState(process) === 'draining') return `${processId} is still draining`;
+      for (const { memberId, owned, tasks, epoch } of threads) {
+        if (epoch === 0 || !sameTasksByRole(owned, group.targets.get(memberId) ?? NO_TASKS_BY_ROLE))
+          return `${memberId} is off target`;
+        for (const task of tasks.keys())
+          if (cluster.lagOn(process, task) > 100) return `${memberId} is restoring 0_${task}`;
+      }
+    }
+    return undefined;
+  }
+}
