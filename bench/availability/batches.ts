@@ -72,7 +72,7 @@ export async function runBatches(
   await Promise.all(started);
 }
 
-/** Returns steady batches first, because they observe the others, and then the slow drains. */
+/** Returns steady batches first, because they observe the others, and then the rest in order. */
 function formBatches(cases: readonly Case[], run: Run): Batch[] {
   const batches = new Map<string, Batch & { applications: Application[] }>();
   for (const [index, spec] of cases.entries()) {
@@ -82,8 +82,7 @@ function formBatches(cases: readonly Case[], run: Run): Batch[] {
     batch.applications.push(new Application(spec, index, batch, run));
     batches.set(workloadOf(spec), batch);
   }
-  const rank = ({ applications }: Batch) =>
-    applications.some(isSteady) ? 0 : applications.some((each) => each.case.drain) ? 1 : 2;
+  const rank = ({ applications }: Batch) => (applications.some(isSteady) ? 0 : 1);
   return [...batches.values()].sort((a, b) => rank(a) - rank(b));
 }
 
@@ -133,10 +132,11 @@ async function measureBatch(
 
 let lastCpu = cpuTimes();
 
+/** Processes with a lowered priority yield to the benchmark, so their time counts as idle. */
 function cpuTimes() {
   const times = cpus().map((cpu) => cpu.times);
-  const idle = times.reduce((total, { idle }) => total + idle, 0);
-  const busy = times.reduce((total, { user, nice, sys }) => total + user + nice + sys, 0);
+  const idle = times.reduce((total, { idle, nice }) => total + idle + nice, 0);
+  const busy = times.reduce((total, { user, sys }) => total + user + sys, 0);
   return { idle, busy };
 }
 
