@@ -21,8 +21,6 @@ const STREAM_IDLE_TIMEOUT_MS = 30_000;
 const STREAM_TIMEOUT_MS = 30 * 60_000;
 const COMMON_HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
 
-type PathParameters = { readonly groupId?: string };
-
 /** Attaches a Fastify application with the admin routes to a server that is not yet listening. */
 export async function attachApp(server: Server, options: AdminOptions): Promise<void> {
   const { listen, log, allowedHosts = [], scope = 'admin' } = options;
@@ -68,7 +66,10 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
         onRequest: async (request, reply) => {
           if (checksHost && isPrivate) checkHost(request.hostname, [listen.host, ...allowedHosts]);
           if (route.isPublic) return;
-          const { groupId } = (route.acceptsGroupToken ? request.params : {}) as PathParameters;
+          // The token is checked against the path that the handler gets, not the router's parameters.
+          const groupId = route.acceptsGroupToken
+            ? parseTarget(request.url).path[route.path.indexOf(':groupId')]
+            : undefined;
           checkToken(request, reply, groupId, options);
           authorized.set(reply.raw, groupId);
           reply.raw.once('close', () => authorized.delete(reply.raw));
@@ -122,19 +123,21 @@ function hasBody({ headers }: FastifyRequest): boolean {
   return headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0;
 }
 
-function toRouteRequest({ url, headers, body }: FastifyRequest, reply: FastifyReply): RouteRequest {
-  const { path, query } = /^(?<path>[^?#]*)(?<query>.*)$/.exec(url)?.groups ?? {};
-  const finished = new AbortController();
-  reply.raw.once('close', () => finished.abort());
+/** Like the router, this skips the scheme and host of an absolute URL, which a proxy may send. */
+function parseTarget(url: string): Pick<RouteRequest, 'path' | 'query'> {
+  const { path, query } =
+    /^(?:https?:\/\/[^/]*)?(?<path>[^?#]*)(?<query>.*)$/i.exec(url)?.groups ?? {};
   return {
     // The router has already rejected invalid percent-encoding.
     path: (path ?? '').split('/').filter(Boolean).map(decodeURIComponent),
     query: new URLSearchParams(query),
-    url,
-    headers,
-    body,
-    signal: finished.signal,
   };
+}
+
+function toRouteRequest({ url, headers, body }: FastifyRequest, reply: FastifyReply): RouteRequest {
+  const finished = new AbortController();
+  reply.raw.once('close', () => finished.abort());
+  return { ...parseTarget(url), url, headers, body, signal: finished.signal };
 }
 
 async function handleWithTimeout(

@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { type IncomingMessage, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
@@ -267,6 +269,22 @@ describe('the drain routes and commands', () => {
       body,
     });
     expect(plain.status).to.equal(415);
+  });
+
+  it('acts on the group in the path if the request target is an absolute URL', async () => {
+    const statusOf = async (path: string, token: string) => {
+      const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
+      const options = { ...coordinator.running.adminAddress, method: 'POST', path, headers };
+      const sent = request(options).end('{"clientIds":["orders-2"]}');
+      const [response] = (await once(sent, 'response')) as [IncomingMessage];
+      return response.resume().statusCode;
+    };
+    const epoch = groupEpoch();
+    expect(await statusOf('http://orders/groups/billing/drain', tokenOf('billing'))).to.equal(404);
+    expect(groupEpoch()).to.equal(epoch);
+    expect(await statusOf(`http://${admin}/groups/orders/undrain`, tokenOf('orders'))).to.equal(
+      200,
+    );
   });
 
   it('accepts the group tokens of both admin tokens during a rotation', async () => {
