@@ -5,7 +5,7 @@ import type { DrainProgress, DrainTask, ProcessProgress } from '../model/drain.t
 import type { Group } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
-import { type TaskMove, UNREFINED } from '../model/refinement.ts';
+import { type KeptStandby, type TaskMove, UNREFINED } from '../model/refinement.ts';
 import { subtractTasks, taskKey, taskKeys, unionTasks } from '../model/task-list.ts';
 import { NO_TASKS, ROLES, type Role, type TaskList } from '../model/tasks.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
@@ -92,6 +92,8 @@ class TaskWaits {
   readonly #group: Group;
   readonly #slices;
   readonly #moves = new Map<string, TaskMove>();
+  /** All kept standbys of a task wait for the same replacement. */
+  readonly #kept = new Map<string, KeptStandby>();
   /** For each role, the member whose target has a task that it does not have yet. */
   readonly #destinations = {
     active: new Map<string, string>(),
@@ -105,9 +107,11 @@ class TaskWaits {
       intermediate?.assignmentEpoch === group.assignmentEpoch ? intermediate.refinement : UNREFINED;
     this.#slices = frozen.slices;
     // The cached refinement has newer lags than the frozen one.
-    const { moves } =
+    const { moves, keptStandbys } =
       cachedRefinement?.targets === group.targets ? cachedRefinement.refinement : frozen;
     for (const move of moves) this.#moves.set(taskKey(move.subtopologyId, move.partition), move);
+    for (const kept of keptStandbys)
+      this.#kept.set(taskKey(kept.subtopologyId, kept.partition), kept);
     for (const memberId of [...group.offTarget.keys()].sort(byCodeUnits)) {
       const [member, target] = [group.members.get(memberId), group.targets.get(memberId)];
       if (member === undefined || target === undefined) continue;
@@ -149,9 +153,12 @@ class TaskWaits {
       if (targetIds.has(task))
         return { ...base, destination: undefined, status: 'unplanned', lag: undefined };
       const destination = this.#destinations[role].get(task);
+      if (role === 'standby' && sliceIds.has(task)) {
+        const { replacement = destination, lag } = this.#kept.get(task) ?? {};
+        return { ...base, destination: replacement, status: 'kept', lag };
+      }
       const move = role === 'active' ? this.#moves.get(task) : undefined;
-      const isKept = role === 'standby' && sliceIds.has(task);
-      const status = move?.kind === 'staged' ? move.warming : isKept ? 'kept' : 'revoking';
+      const status = move?.kind === 'staged' ? move.warming : 'revoking';
       return { ...base, destination, status, lag: move?.lag };
     });
   }

@@ -129,6 +129,18 @@ describe('a drain', () => {
     expect(fixture.run('A', 'B', 'C').progress('pC').state).to.equal('safe');
   });
 
+  it('names the replacement of a kept standby, and its lag', () => {
+    const fixture = stateful({ numStandbyReplicas: 1 }).start('A', 'B', 'C');
+    fixture.drain('pC');
+    fixture.runWithLag(FAR_BEHIND, 'A', 'B').run('C');
+    const { tasks } = fixture.progress('pC');
+    const task = tasks[0]?.task ?? '';
+    const destination = task === '0_0' ? 'B' : 'A';
+    expect(tasks).to.deep.equal([
+      { task, role: 'standby', memberId: 'C', destination, status: 'kept', lag: 19_000n },
+    ]);
+  });
+
   it('warns if too few processes remain for the standbys', () => {
     const fixture = stateful({ numStandbyReplicas: 1 }).start('A', 'B', 'C');
     expect(fixture.drain('pA').outcome).to.deep.include({ warnings: [] });
