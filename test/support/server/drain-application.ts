@@ -10,16 +10,21 @@ const TICK_MS = 20;
 /**
  * A stateful application on the topic `in`, whose instances send heartbeats in the background and
  * reconnect when they must. Instance `orders-1` has that client id and the process id `p-orders-1`.
+ * Its endpoint is `orders-1.test:8080`, and its `group.instance.id`, if static, is `i-orders-1`.
  */
 export class DrainApplication {
   /** How far every standby and warm-up is behind. */
   lag = 0n;
+  /** The lag of the replicas of single instances, in place of `lag`. */
+  readonly lags = new Map<string, bigint>();
   address: HostPort;
   readonly #groupId: string;
   readonly #taskCount: number;
+  readonly #isStatic: boolean;
   readonly #running = new Map<string, { member: ScriptedMember; stop: () => Promise<void> }>();
 
-  constructor(address: HostPort, { groupId = 'orders', taskCount = 6 } = {}) {
+  constructor(address: HostPort, { groupId = 'orders', taskCount = 6, isStatic = false } = {}) {
+    this.#isStatic = isStatic;
     this.#taskCount = taskCount;
     this.address = address;
     this.#groupId = groupId;
@@ -35,7 +40,13 @@ export class DrainApplication {
   async join(name: string, clientId = name): Promise<void> {
     const options = { clientId: `${clientId}-StreamThread-1-consumer` };
     let connection = await ClientConnection.open(this.address, options);
-    const link = { request: (api, fields) => connection.request(api, fields) } as ClientConnection;
+    const identity = {
+      instanceId: this.#isStatic ? `i-${name}-1` : null,
+      userEndpoint: { host: `${name}.test`, port: 8080 },
+    };
+    const link = {
+      request: (api, fields) => connection.request(api, { ...fields, ...identity }),
+    } as ClientConnection;
     const stateChangelogTopics = [{ name: `${this.#groupId}-store-changelog` }];
     const member = new ScriptedMember(link, {
       groupId: this.#groupId,
@@ -49,7 +60,7 @@ export class DrainApplication {
     let isRunning = true;
     const run = async () => {
       while (isRunning) {
-        await this.#heartbeat(member).catch(async () => {
+        await this.#heartbeat(member, this.lags.get(name) ?? this.lag).catch(async () => {
           connection.close();
           connection = await ClientConnection.open(this.address, options).catch(() => connection);
         });
@@ -85,7 +96,7 @@ export class DrainApplication {
     for (const name of names) this.#running.delete(name);
   }
 
-  #heartbeat(member: ScriptedMember): Promise<unknown> {
+  #heartbeat(member: ScriptedMember, lag: bigint): Promise<unknown> {
     member.applyAssignment();
     const { standbyTasks, warmupTasks } = member.owned;
     const offsets = (offset: bigint) =>
@@ -93,7 +104,7 @@ export class DrainApplication {
         [...partitions].map((partition) => ({ subtopologyId, partition, offset })),
       );
     return member.heartbeat({
-      taskOffsets: offsets(END_OFFSET - this.lag),
+      taskOffsets: offsets(END_OFFSET - lag),
       taskEndOffsets: offsets(END_OFFSET),
     });
   }
