@@ -7,7 +7,7 @@ import { LevelKeyValues } from '../../../src/store/level/level-key-values.ts';
 import { encodeRecord } from '../../../src/wire/records/group-record.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { FakeKafka } from '../../support/store/fake-kafka.ts';
-import { batchOf, epochRecord } from '../../support/store/group-records.ts';
+import { batchOf, epochRecord, markRecord } from '../../support/store/group-records.ts';
 import {
   JOURNAL_BOUNDS,
   journalEntry,
@@ -62,6 +62,20 @@ function interceptFinalCommit(instance: KafkaInstance, action: () => void): void
 }
 
 describe('importStore', () => {
+  it('restores the drain marks of an export, except for deleted ones', () =>
+    inTemporaryFolder(async (folder) => {
+      const [origin, kafka] = [new FakeKafka(), new FakeKafka()];
+      const store = await new KafkaInstance(origin).open([0, 1]);
+      const [kept, undone] = [markRecord('g', 'a'), markRecord('g', 'b')];
+      await store.recordLog.append([batchOf(1, kept, undone)]);
+      await store.recordLog.append([batchOf(1, { ...undone, value: null })]);
+      await store.close();
+      await exportStore(new KafkaInstance(origin).client, CLUSTER_ID, folder);
+      await runImport(new KafkaInstance(kafka), folder);
+      const { recordLog } = await new KafkaInstance(kafka).open([0]);
+      expect(await loadRecords(recordLog, 1)).to.deep.equal([kept]);
+    }));
+
   it(
     'can be repeated after an interruption at each kind of write, and after success',
     withExport(async (folder, kafka) => {

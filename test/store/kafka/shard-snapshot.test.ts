@@ -1,12 +1,13 @@
 import Module from 'node:module';
 import { expect } from 'chai';
+import type { GroupRecord } from '../../../machines/state/records.ts';
 import { CLAIM_KEY, encodeClaim } from '../../../src/store/kafka/format.ts';
 import { repairStore } from '../../../src/store/kafka/repair-store.ts';
 import { crc32c } from '../../../src/wire/crc32c.ts';
 import { encodeRecord } from '../../../src/wire/records/group-record.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { FakeKafka } from '../../support/store/fake-kafka.ts';
-import { batchOf, epochRecord } from '../../support/store/group-records.ts';
+import { batchOf, epochRecord, markRecord } from '../../support/store/group-records.ts';
 import {
   journalEntry,
   KafkaInstance,
@@ -101,11 +102,14 @@ describe('a store that was mirrored without its transactions', () => {
   const takeOver = async () => loadRecords((await open()).recordLog, 1);
 
   /** Copies the records of a store, and optionally replaces its claims. */
-  async function mirror(claim?: Buffer | null): Promise<void> {
+  async function mirror(
+    claim?: Buffer | null,
+    records: readonly GroupRecord[] = RECORDS,
+  ): Promise<void> {
     const source = new FakeKafka();
     const owner = await new KafkaInstance(source).open([0, 1]);
     const deleted = epochRecord('deleted', 1);
-    for (const record of [deleted, ...RECORDS, { ...deleted, value: null }])
+    for (const record of [deleted, ...records, { ...deleted, value: null }])
       await owner.recordLog.append([batchOf(1, record)]);
     await setOverride(owner, 'group', 'g', '1');
     owner.journal.write(journalEntry('g', 1));
@@ -147,6 +151,11 @@ describe('a store that was mirrored without its transactions', () => {
       expect(await takeOver()).to.deep.equal(RECORDS);
     });
   }
+
+  it('opens with its drain marks', async () => {
+    await mirror(null, [markRecord('g', 'a')]);
+    expect(await takeOver()).to.deep.equal([markRecord('g', 'a')]);
+  });
 
   it('is damaged if the copy does not match its checksum', async () => {
     await mirror();

@@ -1,6 +1,10 @@
 import fc from 'fast-check';
 import type { RecordBatch } from '../../../actors/ports.ts';
-import type { GroupRecord, TargetMetadataRecord } from '../../../machines/state/records.ts';
+import type {
+  DrainMarkRecord,
+  GroupRecord,
+  TargetMetadataRecord,
+} from '../../../machines/state/records.ts';
 
 /** Builds a small record that tests can identify by its epoch. */
 export function epochRecord(groupId: string, assignmentEpoch: number): TargetMetadataRecord {
@@ -9,6 +13,10 @@ export function epochRecord(groupId: string, assignmentEpoch: number): TargetMet
     groupId,
     value: { assignmentEpoch, assignmentTimestampMs: 0 },
   };
+}
+
+export function markRecord(groupId: string, memberId: string): DrainMarkRecord {
+  return { type: 'drainMark', groupId, memberId, value: { expiresAtMs: 1_800_000_000_000 } };
 }
 
 export function batchOf(shard: number, ...records: readonly GroupRecord[]): RecordBatch {
