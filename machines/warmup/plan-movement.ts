@@ -161,7 +161,9 @@ function planWithoutReplica(planner: Planner, movement: number): MovementPlan {
   if (isLagAcceptable(lag, limits.acceptableRecoveryLag) && diskOffset !== 0n)
     return plan('staged', { interim, lag, warming: 'standby', standbyHost: targetOwner });
   const isRescued =
-    prefersBestCopy && hasHolder && interim !== undefined && interim.reason !== 'drain';
+    prefersBestCopy &&
+    interim !== undefined &&
+    (hasHolder ? interim.reason !== 'drain' : interim.reason === 'onDisk');
   return withInterim(isRescued ? REPLANNING : NEEDS_WARMUP, interim);
 }
 
