@@ -75,6 +75,9 @@ export function fingerprint(setup: Setup, state: ModelState): string {
   return String.fromCharCode(...out);
 }
 
+/** From this count on, a task is no longer taken from a member that is restoring it. */
+const INTERRUPTIONS_MAX = 3;
+
 function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
   const { entry, deferred, runs, nowMs } = coordinator;
   const { group, transient } = entry;
@@ -102,6 +105,10 @@ function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
       memberCode(transient.run?.waitingMemberId),
     );
   }
+  const interruptions = [...(transient.intermediate?.interruptions ?? [])].sort();
+  out.push(interruptions.length);
+  for (const [task, { count }] of interruptions)
+    out.push(...task.split('_').map(Number), Math.min(count, INTERRUPTIONS_MAX));
   out.push(runs.length);
   for (const run of runs) putRun(out, coordinator, run);
   if (deferred === undefined) out.push(0);

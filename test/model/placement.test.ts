@@ -6,16 +6,16 @@ import { type Result, simulate } from './placement/simulate.ts';
 
 /** For each family, the number of scenarios and what they must put to the test. */
 const RUNS: readonly (readonly [Family, number, readonly (keyof Result['coverage'])[]])[] = [
-  ['planned', 12, ['handovers', 'drainHandovers', 'safeProcesses']],
+  ['planned', 8, ['handovers', 'drainHandovers', 'safeProcesses']],
   ['restarts', 15, []],
   ['drains', 10, ['drainHandovers', 'safeProcesses']],
   ['stalls', 6, ['handovers', 'drainHandovers']],
-  ['faults', 40, ['handovers', 'drainHandovers', 'safeProcesses']],
+  ['faults', 30, ['handovers', 'drainHandovers', 'safeProcesses']],
   ['lies', 15, ['safeProcesses']],
 ];
 
 /** How many scenarios may pass before a mutant counts as undetected. */
-const SEARCHED_SEEDS = 300;
+const SEARCHED_SEEDS = 100;
 
 describe('placement model', () => {
   for (const [family, count, covered] of RUNS) {

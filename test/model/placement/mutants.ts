@@ -83,16 +83,16 @@ export const MUTANTS: readonly Mutant[] = [
     expectedFailure: /was drained to a copy that is not caught up/,
   },
   {
-    rule: 'the progress of an active task that suspends a warm-up',
-    edit: ['warmup/waits', 'restoringLag > before.restoringLag', 'false'],
-    start: ['faults', 53],
-    expectedFailure: /moved to a copy that is not caught up/,
-  },
-  {
     rule: 'the keeping of every copy whose lag is unknown',
     edit: ['warmup/keep-standbys', 'dropped[missing - 1]?.isCaughtUp === true', 'true'],
     start: ['drains', 16],
     expectedFailure: /lost a caught-up standby/,
+  },
+  {
+    rule: 'the second assignor run for a task that had no owner',
+    edit: ['warmup/plan-movement', "interim.reason === 'onDisk'", 'false'],
+    start: ['restarts', 41],
+    expectedFailure: /is being taken away again/,
   },
 ];
 

@@ -20,6 +20,8 @@ type Watch = {
   ran?:
     | { readonly process: Process; readonly atMs: number; readonly isDraining: boolean }
     | undefined;
+  /** The process that got the task when its warm-up timed out. It must complete the restoration. */
+  timedOutOn?: Process | undefined;
   /** The number of caught-up copies that the task must keep. */
   protection: number;
   /** The processes whose latest replica of the task has no end offset. */
@@ -121,6 +123,7 @@ export class PlacementChecker {
       const kind = ran.isDraining ? 'was drained' : 'moved';
       if (lag > STALE_LAG && !followsLoss && !hasTimedOut)
         fail(task, `${kind} to a copy that is not caught up (${process.processId}, lag ${lag})`);
+      if (hasTimedOut) watch.timedOutOn = process;
       if (scenario.family !== 'planned') watch.ran = undefined;
       else if (open.runningSinceMs === undefined) return;
       else if (nowMs - ran.atMs > PLANNED_PAUSE_MS && (cluster.ends[task] ?? 0) > ACCEPTABLE_LAG)
@@ -130,6 +133,7 @@ export class PlacementChecker {
     }
     // A move that was decided during the restoration can take effect just after it.
     if (open.runningSinceMs === undefined) return;
+    watch.timedOutOn = undefined;
     if (watch.ran === undefined && nowMs - open.runningSinceMs < HANDOVER_MS) return;
     watch.ran = { process, atMs: nowMs, isDraining: this.#draining.has(process.processId) };
   }
@@ -162,6 +166,7 @@ export class PlacementChecker {
     const cluster = this.#cluster;
     const isAvoidable =
       owner !== undefined &&
+      owner.process !== watch.timedOutOn &&
       cluster.lagOn(owner.process, task) > STALE_LAG &&
       cluster.processes.some(
         (process) => !this.#draining.has(process.processId) && cluster.lagOn(process, task) <= 1000,

@@ -1,0 +1,15 @@
+import { expect } from 'chai';
+import type { WarmupWait } from '../../../machines/model/refinement.ts';
+import { updateWait } from '../../../machines/warmup/waits.ts';
+
+describe('a warm-up that is suspended by an active task that arrives later', () => {
+  it("makes progress whenever that task's restoration does", () => {
+    const progress = { lag: 500_000n, sample: undefined, acceptableRecoveryLag: 10_000n };
+    let wait: WarmupWait | undefined;
+    const starts = [0n, 300_000n, 200_000n, 200_000n].map((restoringLag, second) => {
+      wait = updateWait(wait, 'p', { ...progress, restoringLag }, 1000 * second);
+      return wait.sinceMs;
+    });
+    expect(starts).to.deep.equal([0, 0, 2000, 2000]);
+  });
+});
