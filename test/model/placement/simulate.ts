@@ -82,6 +82,8 @@ class Operator {
         return;
       case 'undo':
         for (const other of processes) cluster.setDraining(other, false);
+        // The next event can drain the process again before the next tick.
+        this.#checker.check();
         return;
       case 'stop':
       case 'kill':
