@@ -46,7 +46,7 @@ describe('refine(): a task without an owner', () => {
     [
       'goes to the most advanced state on disk',
       { A: disk(4000), B: disk(5000), T: OWNER },
-      '0_0 runs on B, replanning',
+      'runs on B, replanning',
     ],
     ['goes to a replica that is behind', { A: disk(4000), B: standby(5000), T: OWNER }, ON_B],
     ['prefers a caught-up replica', { A: disk(9000), B: standby(8900), T: OWNER }, ON_B],
