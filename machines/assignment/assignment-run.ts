@@ -9,6 +9,7 @@ import type { AssignmentRun, DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { drainingProcesses, membersOutside } from '../state/draining.ts';
 import { assignorInUse } from './assignor-in-use.ts';
+import { isReconciledTo } from './reconcile.ts';
 
 /** Why a new target is not available yet. Clients see the ASSIGNMENT_DELAYED status. */
 export type Delay = 'initialDelay' | 'interval' | 'runInFlight' | 'runFailed';
@@ -29,9 +30,30 @@ export function delayOf(
   if (transient.inInitialDelay) return 'initialDelay';
   if (group.assignmentTimestampMs !== 0 && isWithin(group.assignmentTimestampMs)) return 'interval';
   if (transient.run !== undefined) return 'runInFlight';
+  if (isDrainingReceiverBusy(group, transient, settings, nowMs)) return 'interval';
   if (transient.runFailedAtMs !== undefined && isWithin(transient.runFailedAtMs))
     return 'runFailed';
   return undefined;
+}
+
+/**
+ * Whether a marked member is in the middle of taking over a running task. A new target would leave
+ * that task without an owner, and forbid its only caught-up replica to run it. The handover therefore
+ * finishes first, unless the holder does not respond.
+ */
+function isDrainingReceiverBusy(
+  { drainMarks, members, assignmentEpoch }: Group,
+  { intermediate }: GroupTransientState,
+  { heartbeatIntervalMs }: GroupSettings,
+  nowMs: number,
+): boolean {
+  if (drainMarks.size === 0 || intermediate?.assignmentEpoch !== assignmentEpoch) return false;
+  if (Math.abs(nowMs - intermediate.frozenAtMs) >= 3 * heartbeatIntervalMs) return false;
+  for (const memberId of drainMarks.keys()) {
+    const member = intermediate.receivers.has(memberId) ? members.get(memberId) : undefined;
+    if (member !== undefined && !isReconciledTo(member, assignmentEpoch)) return true;
+  }
+  return false;
 }
 
 /**

@@ -9,7 +9,12 @@
 
 import { explainKeptStandbys } from '../explain/explain-kept-standbys.ts';
 import { explainRefinement } from '../explain/explain-refinement.ts';
-import { type Refinement, type TaskMove, UNREFINED } from '../model/refinement.ts';
+import {
+  type GrantReason,
+  type Refinement,
+  type TaskMove,
+  UNREFINED,
+} from '../model/refinement.ts';
 import { sameTasksByRole, subtractTasks } from '../model/task-list.ts';
 import { NO_TASKS, NO_TASKS_BY_ROLE, type TasksByRole } from '../model/tasks.ts';
 import type { IntermediateAssignment } from '../model/transient-state.ts';
@@ -208,12 +213,16 @@ function freeze(builder: DecisionBuilder, refinement: Refinement): Refinement {
   return refinement;
 }
 
+const READY_REASONS: ReadonlySet<GrantReason> = new Set(['caughtUp', 'atRest', 'sameProcess']);
+
 function findReceivers(moves: readonly TaskMove[]): ReadonlySet<string> {
   const receivers = new Set<string>();
   for (const move of moves) {
-    if (move.kind !== 'granted' || move.holder === undefined) continue;
-    if (move.reason === 'caughtUp' || move.reason === 'sameProcess')
+    if (move.kind === 'staged') {
+      if (move.interim === 'drain') receivers.add(move.runner);
+    } else if (move.holder !== undefined && READY_REASONS.has(move.reason)) {
       receivers.add(move.owner ?? '');
+    }
   }
   return receivers;
 }

@@ -29,7 +29,7 @@ type Dropped = {
   readonly member: number;
   /** Undefined for the holder, and for a replica that has not been reported. */
   readonly offset: bigint | undefined;
-  /** False if the lag is unknown. */
+  /** False if the lag is unknown or was too large at the last report. */
   readonly isCaughtUp: boolean;
   readonly expiresAtMs: number;
 };
@@ -112,7 +112,7 @@ function selectCopies(
   const pending = replacements.filter((entry) => !isReady(planner, movement, entry, best));
   const missing = standbyTargets.length - (replacements.length - pending.length);
   if (missing <= 0) return undefined;
-  // A copy with an unknown lag may be far behind, so it cannot stand in for another one.
+  // A copy that is not known to be caught up may be far behind, so it cannot stand in for another one.
   const kept = dropped[missing - 1]?.isCaughtUp === true ? dropped.slice(0, missing) : dropped;
   return { kept, awaited: pending[0] };
 }
@@ -137,7 +137,8 @@ function currentCopies(
     if (!isDropped(member)) continue;
     const offset = reports.offsetOf(replica);
     const isCaughtUp = reports.isCaughtUp(movement, replica);
-    if (!isCaughtUp && reports.lagOf(movement, replica) !== undefined) continue;
+    // A replica that is more than halfway may have caught up since its last report.
+    if (!isCaughtUp && (reports.lagOf(movement, replica) ?? 0n) > (offset ?? 0n)) continue;
     // A replica that its member does not report has no state, or its client reports no progress.
     const { reportDueAtMs } = index.members[member] as RefinerMember;
     const expiresAtMs = offset === undefined ? reportDueAtMs : never;

@@ -35,6 +35,15 @@ describe('placement model', () => {
     });
   }
 
+  for (const [title, seed] of [
+    ['finishes a handover whose receiver is drained', 77],
+    ['keeps a standby that has caught up since its last report', 128],
+  ] as const) {
+    it(title, () => {
+      expect(simulate(generateScenario('stalls', seed)).failure).to.equal(undefined);
+    });
+  }
+
   for (const mutant of MUTANTS) {
     it(`fails without ${mutant.rule}`, async () => {
       const simulateMutant = await loadMutant(mutant);

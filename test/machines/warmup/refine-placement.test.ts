@@ -159,7 +159,8 @@ describe('refine(): a standby that the target drops', () => {
   const silent = { has: '[]|0:[0]' };
   const examples: readonly (readonly [title: string, specs: Specs, standbys: string])[] = [
     ['stays while its replacement starts', { A, B: standby(9000), N }, 'B N'],
-    ['goes if it is behind', { A, B: standby(8899), N }, 'N'],
+    ['stays if it is behind, but past halfway', { A, B: standby(4500), N }, 'B N'],
+    ['goes if it is less than halfway', { A, B: standby(4499), N }, 'N'],
     ['goes if it has no replacement', { A, B: standby(9000) }, ''],
     [
       'goes if its replacement never reports',
