@@ -100,10 +100,9 @@ describe('a gateway whose token has expired while the token endpoint fails', () 
   it('logs in again when the endpoint returns', async () => {
     expect(running.gateway.logins().isFailing).to.equal(true);
     state = 'up';
-    while (!running.gateway.isReachable()) await clock.advance(5_000);
-    expect([running.gateway.isLockedOut(), running.gateway.logins().isFailing]).to.deep.equal([
-      false,
-      false,
-    ]);
+    // Each address repeats its login after its own back-off, so the cluster can be reachable first.
+    const { isReachable, isLockedOut, logins } = running.gateway;
+    while (!isReachable() || logins().isFailing) await clock.advance(5_000);
+    expect(isLockedOut()).to.equal(false);
   });
 });
