@@ -134,6 +134,17 @@ export async function runScenario(server: Server, mode: Mode, { failAssignor = t
   await waitForFigures('orders');
   for (const heartbeat of [a, b, c]) await heartbeat();
 
+  // A new target turns a warm-up into a standby. In a gateway, the first group has none by then.
+  if (mode === 'gateway') {
+    await configure(server, 'group', 'warming', { 'streams.assignor.name': 'balanced' });
+    const x = await joinGroup('warming', 'x');
+    const z = await joinGroup('warming', 'z');
+    for (const heartbeat of [x, z]) await heartbeat();
+    await configure(server, 'group', 'warming', { 'streams.num.standby.replicas': 2 });
+    await joinGroup('warming', 'y');
+    await waitForFigures('warming');
+  }
+
   // A custom assignor fails, the topology is upgraded, and a static member leaves temporarily.
   await configure(server, 'group', 'fallback', {
     'streams.assignor.name': failAssignor ? 'faulty' : 'sticky',
