@@ -32,7 +32,6 @@ export function* memberFindings(context: Context): Work<readonly (Draft | undefi
   const behind: Member[] = [];
   const disconnected = disconnectedMembers(context);
   for (const member of group.members.values()) {
-    if (disconnected.includes(member)) continue;
     const wait = waitFor(member, context);
     if (wait !== undefined) waits.push(wait);
     else if (member.state !== 'stable' || member.memberEpoch !== group.assignmentEpoch)
