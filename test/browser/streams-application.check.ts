@@ -76,7 +76,9 @@ describe('console with a real application and default settings', function () {
     await link(page, 'Topology').click();
     await see(
       page.getByLabel('Diagnosis'),
-      new RegExp(`${victim}.*heartbeat|heartbeat.*${victim}`),
+      new RegExp(
+        `${victim.replace(/-t1$/, '')} has closed its connections.*until its session ends`,
+      ),
     );
     await expectAccessible(page, 'application-topology');
     await link(page, 'Tasks').click();
