@@ -238,7 +238,9 @@ function planHandover(
   const expiresAtMs = handoverDeadlineMs(approach.sinceMs, limits);
   if ((isAttentive && isNearEnd && reports.isOpen(own)) || expiresAtMs <= limits.nowMs)
     return plan('caughtUp', { lag, wait });
-  const { standbyHost, claim } = warmupOf(planner, movement, replicas);
+  // A caught-up warm-up that loses its slot continues as a standby.
+  const standbyHost = targetOwner;
+  const { claim } = warmupOf(planner, movement, replicas);
   return plan('staged', { lag, wait, expiresAtMs, warming: 'handover', standbyHost, claim });
 }
 

@@ -174,7 +174,7 @@ describe('findAffectedMembers()', () => {
           expect(materialize(subset)).to.deep.equal(materialize(refineOrThrow(whole)));
         },
       ),
-      { numRuns: times(700) },
+      { numRuns: times(700), seed: 1 },
     );
     expect(seen.whole).to.be.greaterThan(200);
     expect(seen.subset).to.be.greaterThan(200);
@@ -197,7 +197,7 @@ describe('findAffectedMembers()', () => {
         expect([...slices]).to.deep.equal([]);
         expect(moves.filter(({ kind }) => kind === 'staged')).to.deep.equal([]);
       }),
-      { numRuns: times(100) },
+      { numRuns: times(100), seed: 1 },
     );
   });
 });

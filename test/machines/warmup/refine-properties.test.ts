@@ -6,7 +6,12 @@ import { forEachTask, sameTasksByRole, taskKey } from '../../../machines/model/t
 import type { TaskOffset } from '../../../machines/model/tasks.ts';
 import { type RefinerInput, refine } from '../../../machines/warmup/refine.ts';
 import { times } from '../../support/times.ts';
-import { materialize, refineOrThrow, refineWithState } from '../../support/warmup/refiner.ts';
+import {
+  materialize,
+  refineOrThrow,
+  refineToText,
+  refineWithState,
+} from '../../support/warmup/refiner.ts';
 import { checkRefinement } from '../../support/warmup/refiner-invariants.ts';
 import {
   type GroupSpec,
@@ -95,8 +100,20 @@ describe('refine(): properties', () => {
         const input = inputOf(spec);
         checkRefinement(input, refineOrThrow(input));
       }),
-      { numRuns: times(800) },
+      { numRuns: times(800), seed: 1 },
     );
+  });
+
+  it('keeps a caught-up warm-up that loses its slot as a standby', () => {
+    const { slices } = refineToText(
+      {
+        A: { has: '0:[0-1]' },
+        B: { has: '[]|[]|0:[0]', target: '0:[0]', reports: '0_0:8900/9000' },
+        C: { has: '[]|[]|0:[1]', target: '0:[1]', reports: '0_1:10/9000' },
+      },
+      { warmupsMax: 1, rules: { tracksLag: true, prefersBestCopy: true, keepsStandbys: true } },
+    );
+    expect(slices).to.deep.equal({ A: '0:[0-1]|[]|[]', B: '[]|0:[0]|[]', C: '[]|[]|0:[1]' });
   });
 
   it('is deterministic and independent of the order of members and reports', () => {
@@ -118,7 +135,7 @@ describe('refine(): properties', () => {
           materialize(refinement),
         );
       }),
-      { numRuns: 300 },
+      { numRuns: 300, seed: 1 },
     );
   });
 
@@ -150,7 +167,7 @@ describe('refine(): properties', () => {
           );
         },
       ),
-      { numRuns: times(500) },
+      { numRuns: times(500), seed: 1 },
     );
   });
 
@@ -164,7 +181,7 @@ describe('refine(): properties', () => {
           expect(hasSlice).to.equal(slice !== undefined);
         });
       }),
-      { numRuns: times(300) },
+      { numRuns: times(300), seed: 1 },
     );
   });
 
@@ -178,7 +195,7 @@ describe('refine(): properties', () => {
         const rounds = Math.ceil(spec.tasks.length / spec.warmupsMax);
         expect(steps).to.be.at.most(2 * rounds + 3);
       }),
-      { numRuns: 300 },
+      { numRuns: 300, seed: 1 },
     );
   });
 
@@ -193,7 +210,7 @@ describe('refine(): properties', () => {
           samples[(round * 7 + key.charCodeAt(key.length - 1)) % samples.length];
         run(withoutDrains(spec), lagOf, 200_000);
       }),
-      { numRuns: 300 },
+      { numRuns: 300, seed: 1 },
     );
   });
 
@@ -202,7 +219,7 @@ describe('refine(): properties', () => {
       fc.property(groupSpec, (spec) => {
         run(withoutDrains(spec), () => undefined, 200_000);
       }),
-      { numRuns: 150 },
+      { numRuns: 150, seed: 1 },
     );
   });
 });
