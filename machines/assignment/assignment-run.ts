@@ -30,6 +30,7 @@ export function delayOf(
   if (transient.inInitialDelay) return 'initialDelay';
   if (group.assignmentTimestampMs !== 0 && isWithin(group.assignmentTimestampMs)) return 'interval';
   if (transient.run !== undefined) return 'runInFlight';
+  // Clients see this short wait as the assignment interval.
   if (isDrainingReceiverBusy(group, transient, settings, nowMs)) return 'interval';
   if (transient.runFailedAtMs !== undefined && isWithin(transient.runFailedAtMs))
     return 'runFailed';

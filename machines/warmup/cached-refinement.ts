@@ -22,7 +22,7 @@ const MIN_VERSION_WITH_OFFSETS = 1;
 
 /**
  * After a refinement, reports are collected for 1 ms for each of this many tasks that it covered.
- * However many members report, refinements then take a few percent of the event loop's time.
+ * The cost of a refinement grows with its tasks, so this bounds its share of the event loop's time.
  */
 const TASKS_PER_MS_OF_DELAY = 20;
 

@@ -33,7 +33,7 @@ export function expectsTasksSoon(builder: DecisionBuilder, memberId: string): bo
   return isListed || isAboutToTakeOver(builder, memberId);
 }
 
-/** A member that waits for a running task heartbeats this many times per handover interval. */
+/** A member that waits for a running task (a receiver) heartbeats this many times per handover interval. */
 const RECEIVER_SPEEDUP = 6;
 /** With more receivers in one epoch, their heartbeats would delay each other. */
 const FAST_RECEIVERS_MAX = 8;
