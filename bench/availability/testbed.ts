@@ -20,6 +20,9 @@ export const INITIAL_DELAY_MS = 5000;
 const POLL_INTERVAL_MS = 200;
 /** The broker and the shared JVM run long enough to gain from the optimizing compiler. */
 const LONG_LIVED_JVM = ['-XX:+UseSerialGC', '-XX:+UseTransparentHugePages', '-Xmn128m'];
+/** A heap or metaspace that has to grow causes a full collection, which would pause every group. */
+const fixedHeap = (size: string) => [`-Xms${size}`, `-Xmx${size}`, '-XX:MetaspaceSize=256m'];
+const BROKER_HEAP = '2g';
 /** More threads than cores would only add context switches. */
 const BROKER_SETTINGS = [
   'num.network.threads=2',
@@ -27,7 +30,7 @@ const BROKER_SETTINGS = [
   `group.initial.rebalance.delay.ms=${INITIAL_DELAY_MS}`,
 ];
 const HOST_JVM = [
-  '-Xmx4g',
+  ...fixedHeap('4g'),
   '-Dorg.slf4j.simpleLogger.showDateTime=true',
   '-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS',
   `-Dorg.slf4j.simpleLogger.defaultLogLevel=${ambientEnvironment['APP_LOG'] ?? 'warn'}`,
@@ -67,7 +70,8 @@ export class Testbed {
   }
 
   start(): void {
-    const env = { ...oracleEnvironment, KAFKA_VERSION, ORACLE_JVM: LONG_LIVED_JVM.join(' ') };
+    const jvm = [...LONG_LIVED_JVM, ...fixedHeap(BROKER_HEAP), this.#gcLog('broker')];
+    const env = { ...oracleEnvironment, KAFKA_VERSION, ORACLE_JVM: jvm.join(' ') };
     const run = (command: string, ...args: string[]) =>
       execFileSync(command, args, { env, stdio: ['ignore', 2, 2] });
     run('bash', oracleScript, 'fetch');
@@ -103,6 +107,7 @@ export class Testbed {
     const flags = [
       ...compiler,
       ...HOST_JVM,
+      this.#gcLog(log),
       `-Djava.io.tmpdir=${this.dataDir}`,
       '-cp',
       this.#classPath,
@@ -124,6 +129,10 @@ export class Testbed {
       await sleep(POLL_INTERVAL_MS);
     }
     return false;
+  }
+
+  #gcLog(name: string): string {
+    return `-Xlog:gc:file=${this.logFile(`${name}-gc`)}:time`;
   }
 
   #destroy(): void {
