@@ -3,9 +3,9 @@
 import type { GroupRecord } from '../../machines/state/records.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
 import { systemClock as clock } from '../../src/lib/clock.ts';
+import { StoreConnections } from '../../src/store/kafka/connections.ts';
 import { type KafkaStore, openKafkaStore } from '../../src/store/kafka/kafka-store.ts';
 import { StoreClient } from '../../src/store/kafka/store-client.ts';
-import { StoreConnections } from '../../src/upstream/store-connections.ts';
 import { encodeRecord } from '../../src/wire/records/group-record.ts';
 import { RecordingLogger } from '../../test/support/recording-logger.ts';
 

@@ -7,7 +7,7 @@
  * Maven.
  */
 
-import { formatHostPort } from '../../src/config/host-port.ts';
+import { formatHostPort } from '../../src/lib/host-port.ts';
 import { HeadgateProcess } from '../../test/support/headgate-process.ts';
 import { Deployment, KEYS, PARTITIONS } from '../../test/support/kafka/deployment.ts';
 import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { AdminClient } from '../../src/client/admin.ts';
 import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
 import { expectAccepted, ScriptedMember } from '../../src/client/member.ts';
-import { formatHostPort } from '../../src/config/host-port.ts';
+import { formatHostPort } from '../../src/lib/host-port.ts';
 
 export const TASKS_TOPIC = 'tasks';
 export const BULK_TOPIC = 'bulk';

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
 import { AdminClient } from '../../src/client/admin.ts';
 import type { BrokerAddress } from '../../src/client/connection.ts';
-import { formatHostPort } from '../../src/config/host-port.ts';
+import { formatHostPort } from '../../src/lib/host-port.ts';
 import { findChromium, rows } from '../../test/browser/browser.ts';
 import { HeadgateProcess } from '../../test/support/headgate-process.ts';
 import { CountingWorkload } from '../../test/support/kafka/counting-workload.ts';

@@ -1,4 +1,4 @@
-import { formatHostPort } from '../config/host-port.ts';
+import { formatHostPort } from '../lib/host-port.ts';
 import { VERSION } from '../lib/version.ts';
 import type { InstancesResponse } from './api/types.ts';
 import { json, type Route } from './route.ts';

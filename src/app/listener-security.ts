@@ -6,20 +6,20 @@ import { systemClock } from '../lib/clock.ts';
 import type { SecurityMetrics, WatchedFile } from '../observe/security-metrics.ts';
 import type { Authorizer } from '../security/authorize.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
-import { AuthenticationGate } from '../security/listener/authentication-gate.ts';
-import type { SaslBackend } from '../security/listener/sasl-backend.ts';
-import { TlsAcceptor } from '../security/listener/tls-acceptor.ts';
-import { openTlsContext, type TlsContext } from '../security/listener/tls-context.ts';
 import { type FileSource, ReloadingFiles } from '../security/reloading-files.ts';
 import {
   createSecurityRecorder,
   type PortKind,
   type SecurityRecorder,
 } from '../security/security-recorder.ts';
-import { parseAcls } from '../security/standalone/acl-file.ts';
-import { AclTable } from '../security/standalone/acl-table.ts';
-import { UsersBackend } from '../security/standalone/users-backend.ts';
-import { parseUsers } from '../security/standalone/users-file.ts';
+import { AuthenticationGate } from '../server/security/listener/authentication-gate.ts';
+import type { SaslBackend } from '../server/security/listener/sasl-backend.ts';
+import { TlsAcceptor } from '../server/security/listener/tls-acceptor.ts';
+import { openTlsContext, type TlsContext } from '../server/security/listener/tls-context.ts';
+import { parseAcls } from '../server/security/standalone/acl-file.ts';
+import { AclTable } from '../server/security/standalone/acl-table.ts';
+import { UsersBackend } from '../server/security/standalone/users-backend.ts';
+import { parseUsers } from '../server/security/standalone/users-file.ts';
 
 /** The components that protect Headgate's ports. Each is undefined unless its settings enable it. */
 export type ListenerSecurity = {

@@ -1,7 +1,7 @@
 import type { Log } from '../../actors/ports.ts';
 import type { Config } from '../config/config.ts';
-import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { systemClock } from '../lib/clock.ts';
+import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import type { Metrics } from '../observe/metrics.ts';
 import { Capacity } from '../server/capacity.ts';
 import type { Dispatch, ListenerInfo } from '../server/dispatch.ts';

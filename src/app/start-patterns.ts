@@ -4,7 +4,7 @@ import { TopicPatterns } from '../cluster/topic-patterns.ts';
 import type { Config } from '../config/config.ts';
 import { systemClock } from '../lib/clock.ts';
 import { type Authorizer, allowAll } from '../security/authorize.ts';
-import { VisiblePatterns } from '../security/visible-patterns.ts';
+import { VisiblePatterns } from '../server/security/visible-patterns.ts';
 
 /** Starts the matching of source topic patterns. `visiblePatterns` exists only if ACLs apply. */
 export function startPatterns(

@@ -6,6 +6,7 @@ import type { Config, UpstreamConfig } from '../config/config.ts';
 import { sleep, systemClock } from '../lib/clock.ts';
 import { ConfigOverrides } from '../store/config-overrides.ts';
 import { type Identity, loadIdentity, loadStoreId } from '../store/identity.ts';
+import { StoreConnections } from '../store/kafka/connections.ts';
 import { readAsLevelEntries } from '../store/kafka/export-store.ts';
 import { openKafkaStore, type StoreHealth } from '../store/kafka/kafka-store.ts';
 import type { SharedLog } from '../store/kafka/shared-log.ts';
@@ -19,7 +20,6 @@ import { streamBackup } from '../store/recovery/backup.ts';
 import { encodeBackup } from '../store/recovery/backup-format.ts';
 import { StoredAddresses } from '../store/stored-addresses.ts';
 import { StoredCluster } from '../store/stored-cluster.ts';
-import { StoreConnections } from '../upstream/store-connections.ts';
 
 /** The pause between the synced writes of a busy local store. */
 const LINGER_MS = 5;

@@ -1,6 +1,6 @@
 import type { Clock, Log } from '../../actors/ports.ts';
 import type { Config, LogConfig } from '../config/config.ts';
-import type { HostPort } from '../config/host-port.ts';
+import type { HostPort } from '../lib/host-port.ts';
 
 /** The part of a running coordinator that commands use. */
 export type CoordinatorHandle = {

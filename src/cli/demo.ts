@@ -2,8 +2,8 @@ import { taskKey } from '../../machines/model/task-list.ts';
 import { AdminClient } from '../client/admin.ts';
 import { ClientConnection } from '../client/connection.ts';
 import { expectAccepted, ScriptedMember } from '../client/member.ts';
-import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { resolveConfig } from '../config/resolve.ts';
+import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
 import { heartbeatOrRejoin } from './demo/heartbeat-or-rejoin.ts';
 import {

@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers';
 import { claimedGroupId } from '../admin/group-token.ts';
 import { HEADER_BYTES_MAX } from '../admin/request-limits.ts';
 import type { ErrorResponse } from '../admin/views.ts';
-import { formatHostPort, type HostPort } from '../config/host-port.ts';
+import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import type { Secret } from '../lib/secret.ts';
 import { describeSignatureFailure } from '../security/signature-failure.ts';
 import { CommandError } from './command-io.ts';

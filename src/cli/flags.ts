@@ -3,7 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { ADDRESS_VARIABLES } from '../config/entries.ts';
-import { type HostPort, parseHostPort } from '../config/host-port.ts';
+import { type HostPort, parseHostPort } from '../lib/host-port.ts';
 import type { CommandIo } from './command-io.ts';
 import type { AdminEndpoint } from './fetch-admin.ts';
 

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { shardOf } from '../../machines/model/ids.ts';
 import type { InstancesResponse, ShardRow } from '../admin/api/types.ts';
-import type { HostPort } from '../config/host-port.ts';
 import { escapeLine } from '../lib/escape.ts';
+import type { HostPort } from '../lib/host-port.ts';
 import type { CommandIo } from './command-io.ts';
 import { fetchAdmin } from './fetch-admin.ts';
 import { adminOption } from './flags.ts';

@@ -1,5 +1,5 @@
 import type { Config } from '../config/config.ts';
-import { formatHostPort, type HostPort } from '../config/host-port.ts';
+import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { VERSION } from '../lib/version.ts';
 import { storeNames } from '../store/kafka/format.ts';
 import type { CommandIo, CoordinatorHandle } from './command-io.ts';

@@ -1,15 +1,15 @@
 import type { Command } from 'commander';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { Config } from '../config/config.ts';
-import { formatHostPort } from '../config/host-port.ts';
 import { systemClock } from '../lib/clock.ts';
+import { formatHostPort } from '../lib/host-port.ts';
+import { StoreConnections } from '../store/kafka/connections.ts';
 import { exportStore } from '../store/kafka/export-store.ts';
 import { importStore } from '../store/kafka/import-store.ts';
 import { findDamagedShards, repairStore } from '../store/kafka/repair-store.ts';
 import { StoreClient } from '../store/kafka/store-client.ts';
 import { StoreError } from '../store/store-error.ts';
 import type { StoredAddress } from '../store/stored-addresses.ts';
-import { StoreConnections } from '../upstream/store-connections.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
 import { listOption } from './flags.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';

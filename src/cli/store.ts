@@ -1,6 +1,6 @@
 import { stat } from 'node:fs/promises';
 import type { Command } from 'commander';
-import type { HostPort } from '../config/host-port.ts';
+import type { HostPort } from '../lib/host-port.ts';
 import { requireIntact, requireStoppedStore } from '../store/level/open-level.ts';
 import { restoreBackup, saveBackup } from '../store/recovery/backup.ts';
 import { verifyBackup } from '../store/recovery/backup-format.ts';

@@ -1,7 +1,7 @@
 import { type Chart, charts } from '../../machines/charts/index.ts';
 import { type ChartModel, readChartModel } from '../charts/chart-model.ts';
 import { CHART_FORMATS, type ChartFormat, renderChart } from '../charts/render-chart.ts';
-import type { HostPort } from '../config/host-port.ts';
+import type { HostPort } from '../lib/host-port.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from './command-io.ts';
 import { fetchAdmin } from './fetch-admin.ts';
 import { selectFormat, writeOutput } from './output/output-file.ts';

@@ -5,6 +5,7 @@ import type { GroupLimits } from '../../machines/model/group-limits.ts';
 import { type Behaviour, resolveBehaviour } from '../../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../../machines/model/settings.ts';
 import { defaultGroupStateBytesMax } from '../lib/heap-limit.ts';
+import type { HostPort } from '../lib/host-port.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
 import { type AssignorModule, resolveModulePaths } from './assignor-modules.ts';
 import { brokerGroupSettings } from './broker-group-settings.ts';
@@ -15,7 +16,6 @@ import {
   settingsByName,
 } from './definitions.ts';
 import type { GatewayAddresses } from './headgate-settings.ts';
-import type { HostPort } from './host-port.ts';
 import { buildListenerSecurity, type ListenerSecurityConfig } from './listener-security.ts';
 
 /**

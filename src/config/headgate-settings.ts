@@ -1,11 +1,11 @@
 import { MIGRATION_POLICIES } from '../../machines/model/migration.ts';
+import { formatHostPort, type HostPort, parseHostPort } from '../lib/host-port.ts';
 import {
   ALLOWED_MODULES,
   findModulesError,
   formatAssignorModules,
   parseAssignorModules,
 } from './assignor-modules.ts';
-import { formatHostPort, type HostPort, parseHostPort } from './host-port.ts';
 import {
   choice,
   flag,

@@ -1,11 +1,11 @@
 /** Detects configurations that leave a server less protected than its operator expects. */
 
 import { BlockList, isIPv6 } from 'node:net';
+import type { HostPort } from '../lib/host-port.ts';
 import type { Secret } from '../lib/secret.ts';
 import type { Config } from './config.ts';
 import { type SettingName, type SettingValues, settingsByName } from './definitions.ts';
 import type { Entry } from './entries.ts';
-import type { HostPort } from './host-port.ts';
 import { supportedMechanisms, usesSasl, usesTls } from './listener-security.ts';
 import { orList, splitList } from './setting.ts';
 

@@ -3,8 +3,8 @@ import type { ClusterOptions } from '../client/cluster-client.ts';
 import { invalidArgument, rejectUnknownOptions, requireText } from '../client/validate.ts';
 import { CLIENT_PROPERTIES } from '../config/client-file.ts';
 import { loadClientProperties } from '../config/client-properties.ts';
-import { type HostPort, parseHostPort } from '../config/host-port.ts';
 import { ConfigError } from '../config/resolve.ts';
+import { type HostPort, parseHostPort } from '../lib/host-port.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
 
 /**

@@ -2,8 +2,8 @@
 
 import { startCoordinator as start } from '../app/coordinator.ts';
 import { rejectUnknownOptions } from '../client/validate.ts';
-import { formatHostPort } from '../config/host-port.ts';
 import { ConfigError, resolveConfig } from '../config/resolve.ts';
+import { formatHostPort } from '../lib/host-port.ts';
 import type * as api from './embedded-api.js';
 
 const SILENT: api.Logger = { debug() {}, info() {}, warn() {}, error() {} };

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
+import { clientHost } from '../lib/client-host.ts';
 import type { FailureReason, SecurityRecorder } from '../security/security-recorder.ts';
 import { ANONYMOUS_SESSION, type Session } from '../security/session.ts';
 import { apis } from '../wire/apis.ts';
@@ -10,7 +11,6 @@ import { type Delivery, FrameReader } from '../wire/socket/frame-reader.ts';
 import { readInPlace } from '../wire/socket/read-in-place.ts';
 import type { BufferAccount, BufferHolder } from './buffer-budget.ts';
 import type { Capacity } from './capacity.ts';
-import { clientHost } from './client-host.ts';
 import type { ClientConnection, Dispatch, HandlerResult, ListenerInfo } from './dispatch.ts';
 import type { ServerMetrics } from './ports.ts';
 import { RequestQueue } from './request-queue.ts';

@@ -1,8 +1,6 @@
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { createServer } from 'node:net';
 import type { Clock, Log } from '../../actors/ports.ts';
-import type { AuthenticationGate } from '../security/listener/authentication-gate.ts';
-import type { TlsAcceptor } from '../security/listener/tls-acceptor.ts';
 import type { SecurityRecorder } from '../security/security-recorder.ts';
 import type { Session } from '../security/session.ts';
 import { Capacity } from './capacity.ts';
@@ -10,6 +8,8 @@ import type { ConnectionLimits } from './connection.ts';
 import { Connection } from './connection.ts';
 import type { Dispatch, ListenerInfo } from './dispatch.ts';
 import type { ServerMetrics } from './ports.ts';
+import type { AuthenticationGate } from './security/listener/authentication-gate.ts';
+import type { TlsAcceptor } from './security/listener/tls-acceptor.ts';
 
 export type ListenerLimits = ConnectionLimits & {
   /**

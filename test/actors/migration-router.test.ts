@@ -6,7 +6,7 @@ import type { Subtopology } from '../../machines/model/topology.ts';
 import { GroupHistory } from '../../src/history/group-history.ts';
 import { withNames } from '../../src/history/member-names.ts';
 import { recentTransitions } from '../../src/history/transitions.ts';
-import { VisiblePatterns } from '../../src/security/visible-patterns.ts';
+import { VisiblePatterns } from '../../src/server/security/visible-patterns.ts';
 import { DescriptionFixture } from '../description/fixture.ts';
 import { joinHeartbeat } from '../support/actors/harness.ts';
 import {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { formatHostPort } from '../../src/config/host-port.ts';
 import { systemClock } from '../../src/lib/clock.ts';
+import { formatHostPort } from '../../src/lib/host-port.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import { withGatewayApp } from '../support/gateway/gateway-app.ts';

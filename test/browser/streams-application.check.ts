@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import type { Page } from 'playwright-core';
-import { formatHostPort } from '../../src/config/host-port.ts';
+import { formatHostPort } from '../../src/lib/host-port.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { Deployment, PARTITIONS } from '../support/kafka/deployment.ts';
 import { KAFKA_VERSION } from '../support/kafka/java-program.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
-import { formatHostPort } from '../../src/config/host-port.ts';
+import { formatHostPort } from '../../src/lib/host-port.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { projectRoot } from '../support/oracle.ts';
 import {

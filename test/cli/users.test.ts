@@ -10,8 +10,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { UsersBackend } from '../../src/security/standalone/users-backend.ts';
-import { parseUsers } from '../../src/security/standalone/users-file.ts';
+import { UsersBackend } from '../../src/server/security/standalone/users-backend.ts';
+import { parseUsers } from '../../src/server/security/standalone/users-file.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { incoming } from '../support/server/incoming.ts';
 

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
-import { formatHostPort } from '../../src/config/host-port.ts';
+import { formatHostPort } from '../../src/lib/host-port.ts';
 import { FAULT } from '../support/assignors/faulty-thread.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import {

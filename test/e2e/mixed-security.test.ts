@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import type { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { clientSecurityOf } from '../../src/config/client-properties.ts';
-import type { HostPort } from '../../src/config/host-port.ts';
 import { type GuardedApi, NEEDED_RIGHTS } from '../../src/gateway/security/needed-rights.ts';
+import type { HostPort } from '../../src/lib/host-port.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import {
   FakeDeployment,

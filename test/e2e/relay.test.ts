@@ -3,7 +3,7 @@ import type { GroupListResponse, InstancesResponse } from '../../src/admin/api/t
 import type { GroupsResponse } from '../../src/admin/views.ts';
 import type { ClientConnection } from '../../src/client/connection.ts';
 import type { ScriptedMember } from '../../src/client/member.ts';
-import { formatHostPort } from '../../src/config/host-port.ts';
+import { formatHostPort } from '../../src/lib/host-port.ts';
 import { RESOURCE_TYPES } from '../../src/server/handlers/config-resources.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { commitRequest, partitionErrors } from '../gateway/commits.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { formatHostPort } from '../../src/config/host-port.ts';
+import { formatHostPort } from '../../src/lib/host-port.ts';
 import { RestartableGateway } from '../support/gateway/restartable-gateway.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import {

@@ -9,7 +9,7 @@ import { expect } from 'chai';
 import kafkajs, { type Admin, type SASLOptions } from 'kafkajs';
 import { streamAdmin } from '../../src/cli/fetch-admin.ts';
 import { parseAddress } from '../../src/cli/flags.ts';
-import { formatHostPort } from '../../src/config/host-port.ts';
+import { formatHostPort } from '../../src/lib/host-port.ts';
 import { Secret } from '../../src/lib/secret.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
-import { formatHostPort, type HostPort, parseHostPort } from '../../src/config/host-port.ts';
+import { formatHostPort, type HostPort, parseHostPort } from '../../src/lib/host-port.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { KafkaTools, type ToolName } from '../support/kafka/kafka-tools.ts';
 import { ToolsFixture } from '../support/kafka/tools-fixture.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import type { BrokerAddress } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
-import { formatHostPort } from '../../src/config/host-port.ts';
+import { formatHostPort } from '../../src/lib/host-port.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { kafkaTool, oracleSkipReason } from '../support/oracle.ts';
 

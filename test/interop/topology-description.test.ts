@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { formatHostPort } from '../../src/config/host-port.ts';
+import { formatHostPort } from '../../src/lib/host-port.ts';
 import { PLUGIN_SETTING } from '../description/samples.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { Deployment } from '../support/kafka/deployment.ts';

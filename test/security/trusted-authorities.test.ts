@@ -10,7 +10,7 @@ import { fetchAdmin } from '../../src/cli/fetch-admin.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { clientSecurityOf } from '../../src/config/client-properties.ts';
 import { readKeyStore } from '../../src/security/keystore/read-store.ts';
-import { openTlsContext } from '../../src/security/listener/tls-context.ts';
+import { openTlsContext } from '../../src/server/security/listener/tls-context.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';

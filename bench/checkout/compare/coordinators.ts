@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { formatHostPort } from '../../../src/config/host-port.ts';
+import { formatHostPort } from '../../../src/lib/host-port.ts';
 import { KAFKA_VERSION } from '../../../test/support/kafka/java-program.ts';
 import { startKafka } from '../../../test/support/oracle.ts';
 import { inTemporaryFolder } from '../../../test/support/temporary-folder.ts';

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
-import { formatHostPort } from '../../config/host-port.ts';
+import { formatHostPort } from '../../lib/host-port.ts';
 import { TimeSlicer } from '../../lib/time-slicer.ts';
 import { HttpError } from '../http-error.ts';
 import { GROUP_ERRORS, json, parseLimit, type Route, requireGroup } from '../route.ts';

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type AssignorModule, parseModuleEntries } from '../../config/assignor-modules.ts';
-import type { HostPort } from '../../config/host-port.ts';
+import type { HostPort } from '../../lib/host-port.ts';
 import type { NewMember, ProblemEdits } from '../../problem/edit-problem.ts';
 import { PROBLEM_STANDBYS_MAX, TAG_KEYS_MAX } from '../../problem/read-problem-file.ts';
 import { INT64_MAX } from '../../problem/validators.ts';

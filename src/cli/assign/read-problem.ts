@@ -1,9 +1,9 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
-import type { HostPort } from '../../config/host-port.ts';
 import { decodeText } from '../../lib/decode-text.ts';
 import { describeReadError } from '../../lib/file-errors.ts';
+import type { HostPort } from '../../lib/host-port.ts';
 import type { ProblemFile } from '../../problem/problem-file.ts';
 import {
   PROBLEM_BYTES_MAX,

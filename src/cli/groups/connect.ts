@@ -1,7 +1,7 @@
 import type { StatusResponse } from '../../admin/views.ts';
 import { AdminClient } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
-import { formatHostPort, type HostPort, parseHostPort } from '../../config/host-port.ts';
+import { formatHostPort, type HostPort, parseHostPort } from '../../lib/host-port.ts';
 import type { ClientSecurity } from '../../security/client/client-security.ts';
 import { findSecurityError } from '../../security/client/errors.ts';
 import { WITHOUT_COMMAND_CONFIG } from '../command-config.ts';

@@ -1,6 +1,6 @@
 import type { Diagnosis, OverviewResponse } from '../../admin/api/types.ts';
-import type { HostPort } from '../../config/host-port.ts';
 import { escapeLine } from '../../lib/escape.ts';
+import type { HostPort } from '../../lib/host-port.ts';
 import { CommandError } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
 

@@ -26,9 +26,9 @@ import {
   type InternalTopicCheck,
   mismatchText,
 } from '../../cluster/internal-topic-check.ts';
-import type { HostPort } from '../../config/host-port.ts';
 import { nameMembers, withNames } from '../../history/member-names.ts';
 import { escapeLine } from '../../lib/escape.ts';
+import type { HostPort } from '../../lib/host-port.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
 import { formatQualityLine, pluralize } from '../output/quality.ts';

@@ -2,7 +2,7 @@
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { TopologyVersionsResponse } from '../../admin/topology-routes.ts';
-import type { HostPort } from '../../config/host-port.ts';
+import type { HostPort } from '../../lib/host-port.ts';
 import type { TopologyDiff } from '../../topology-view/diff.ts';
 import {
   renderTopology,

@@ -3,11 +3,11 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import type { JournalEntry } from '../../../actors/ports.ts';
 import type { JournalResponse } from '../../admin/views.ts';
-import type { HostPort } from '../../config/host-port.ts';
 import { entryLines } from '../../history/entry-text.ts';
 import { type JournalFilter, searchJournal } from '../../history/search.ts';
 import { taskHistory } from '../../history/task-history.ts';
 import { escapeLine } from '../../lib/escape.ts';
+import type { HostPort } from '../../lib/host-port.ts';
 import { commandConfigOption } from '../command-config.ts';
 import type { CommandIo } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';

@@ -7,7 +7,7 @@ import {
   isValidUserName,
   parseUsers,
   type Users,
-} from '../../security/standalone/users-file.ts';
+} from '../../server/security/standalone/users-file.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from '../command-io.ts';
 import { readPassword } from './read-password.ts';
 import { updateFile } from './update-file.ts';

@@ -1,11 +1,11 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
+import type { KeyedLocks } from '../../lib/keyed-locks.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
 import { undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import { apis, type RequestOf, type ResponseInput, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
-import type { KeyedLocks } from '../placeholder/keyed-locks.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import type { AuthorizeGroup } from '../security/authorization-layer.ts';

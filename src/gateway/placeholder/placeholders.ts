@@ -1,10 +1,10 @@
 import type { GroupWatcher } from '../../../actors/ports.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
+import { KeyedLocks } from '../../lib/keyed-locks.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { PlaceholderJoiner, type PlaceholderJoinerDependencies } from './joiner.ts';
-import { KeyedLocks } from './keyed-locks.ts';
 import {
   type GroupOwnership,
   Placeholder,

@@ -1,4 +1,4 @@
-import type { SaslBackend } from '../../security/listener/sasl-backend.ts';
+import type { SaslBackend } from '../../server/security/listener/sasl-backend.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { AuthorizationLayer } from './authorization-layer.ts';
 import { ClusterAuthorizer, type ClusterAuthorizerDependencies } from './cluster-authorizer.ts';

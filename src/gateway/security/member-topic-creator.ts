@@ -2,10 +2,10 @@ import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock, TopicCreatorPort } from '../../../actors/ports.ts';
 import { truncateList } from '../../../machines/lib/truncate-list.ts';
 import type { CreatableTopic } from '../../../machines/model/topology.ts';
+import { toCreateOutcomes, toWireTopics } from '../../cluster/create-topics.ts';
 import type { CreateOutcome, TopicCreator } from '../../cluster/topic-creator.ts';
 import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts';
 import { highestCommonVersion } from '../../upstream/broker-versions.ts';
-import { toCreateOutcomes, toWireTopics } from '../../upstream/create-topics.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import type { ClusterAuthorizer } from './cluster-authorizer.ts';
 

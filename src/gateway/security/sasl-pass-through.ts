@@ -1,4 +1,4 @@
-import type { SaslBackend, SaslExchange } from '../../security/listener/sasl-backend.ts';
+import type { SaslBackend, SaslExchange } from '../../server/security/listener/sasl-backend.ts';
 import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import type { ReservedConnection } from '../proxy/client-link.ts';

@@ -1,5 +1,5 @@
 import type { Log } from '../../../actors/ports.ts';
-import { formatHostPort } from '../../config/host-port.ts';
+import { formatHostPort } from '../../lib/host-port.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import { isIncumbent } from './choose-connected.ts';
 import { computeShardMap } from './compute-shard-map.ts';

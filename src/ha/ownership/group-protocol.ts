@@ -5,7 +5,7 @@
  */
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import type { HostPort } from '../../config/host-port.ts';
+import type { HostPort } from '../../lib/host-port.ts';
 import type { Instance } from './shard-directory.ts';
 
 export type InstanceMetadata = Instance & {

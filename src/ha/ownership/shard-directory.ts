@@ -1,4 +1,4 @@
-import type { HostPort } from '../../config/host-port.ts';
+import type { HostPort } from '../../lib/host-port.ts';
 
 /** A live Headgate process, as it describes itself to the other instances. */
 export type Instance = {

@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
-import { formatHostPort } from '../../config/host-port.ts';
+import { formatHostPort } from '../../lib/host-port.ts';
 import type { Instance } from '../ownership/shard-directory.ts';
 import {
   HANDSHAKE_TIMEOUT_MS,

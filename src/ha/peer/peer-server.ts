@@ -2,7 +2,7 @@ import { createServer, type Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
 import type { Log } from '../../../actors/ports.ts';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
-import type { HostPort } from '../../config/host-port.ts';
+import type { HostPort } from '../../lib/host-port.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import type { SecurityRecorder } from '../../security/security-recorder.ts';
 import { listen } from '../../server/listener.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../actors/ports.ts';
-import type { HostPort } from '../../config/host-port.ts';
+import type { HostPort } from '../../lib/host-port.ts';
 import type { PeerChannel, PeerHandlers } from '../peer/peer-channel.ts';
 import { type BrokerAddresses, spreadBrokers } from './spread-brokers.ts';
 

@@ -1,11 +1,11 @@
 import type { Clock } from '../../../actors/ports.ts';
 import { CLASSIC_PROTOCOL_NAME } from '../../../machines/model/classic-metadata.ts';
 import type { ReadyResponse } from '../../admin/views.ts';
-import type { HostPort } from '../../config/host-port.ts';
 import { GATED_APIS } from '../../gateway/migration/gated-requests.ts';
 import { INSTANCE_ID_PREFIX, PROTOCOL_TYPE } from '../../gateway/placeholder/protocols.ts';
 import type { Forwarder } from '../../gateway/proxy/forward.ts';
 import { readGroupId } from '../../gateway/proxy/request-prefix.ts';
+import type { HostPort } from '../../lib/host-port.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import type { HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { apis } from '../../wire/apis.ts';

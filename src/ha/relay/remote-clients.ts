@@ -1,6 +1,6 @@
 import type { Log } from '../../../actors/ports.ts';
-import { formatHostPort } from '../../config/host-port.ts';
 import type { Forwarder } from '../../gateway/proxy/forward.ts';
+import { formatHostPort } from '../../lib/host-port.ts';
 import type { Dispatch } from '../../server/dispatch.ts';
 import type { PeerChannel, PeerHandlers } from '../peer/peer-channel.ts';
 import type { Params, Result } from '../peer/protocol.ts';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { formatHostPort, type HostPort } from '../../config/host-port.ts';
+import { formatHostPort, type HostPort } from '../../lib/host-port.ts';
 
 /** The address at which clients reach each broker through one instance, by node id. */
 export type BrokerAddresses = ReadonlyMap<number, HostPort>;

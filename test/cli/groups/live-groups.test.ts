@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import { type RunningCoordinator, startCoordinator } from '../../../src/app/coordinator.ts';
 import { ClientConnection } from '../../../src/client/connection.ts';
 import { ScriptedMember } from '../../../src/client/member.ts';
-import { formatHostPort } from '../../../src/config/host-port.ts';
 import { resolveConfig } from '../../../src/config/resolve.ts';
+import { formatHostPort } from '../../../src/lib/host-port.ts';
 import { FakeIo } from '../../support/fake-io.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 

@@ -8,7 +8,7 @@ import { parseResetRequest, type ResetFlags } from '../../../src/cli/groups/rese
 import { AdminClient } from '../../../src/client/admin.ts';
 import { ScriptedMember } from '../../../src/client/member.ts';
 import { listOffsets } from '../../../src/client/offsets.ts';
-import { formatHostPort } from '../../../src/config/host-port.ts';
+import { formatHostPort } from '../../../src/lib/host-port.ts';
 import { FakeIo } from '../../support/fake-io.ts';
 import { type OpenCoordinator, openCoordinator } from '../../support/server/open-coordinator.ts';
 

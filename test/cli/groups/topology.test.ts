@@ -1,8 +1,8 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { formatHostPort } from '../../../src/config/host-port.ts';
 import type { DescriptionHistory } from '../../../src/description/history.ts';
+import { formatHostPort } from '../../../src/lib/host-port.ts';
 import { FakeIo } from '../../support/fake-io.ts';
 import { AdminFixture } from '../../support/server/admin-fixture.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';

@@ -3,8 +3,8 @@
 import { ClientConnection } from '../../../src/client/connection.ts';
 import { type Authorizer, CLUSTER_RESOURCE } from '../../../src/security/authorize.ts';
 import type { ProtectedApi } from '../../../src/security/required-rights.ts';
-import { parseAcls } from '../../../src/security/standalone/acl-file.ts';
-import { AclTable } from '../../../src/security/standalone/acl-table.ts';
+import { parseAcls } from '../../../src/server/security/standalone/acl-file.ts';
+import { AclTable } from '../../../src/server/security/standalone/acl-table.ts';
 import { encodeSubscription } from '../../../src/wire/classic-streams/subscription.ts';
 import { errorName } from '../../../src/wire/errors.ts';
 import type { Acl } from '../../support/kafka/acls.ts';

@@ -15,7 +15,6 @@ import { ROLES } from '../../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
 import type { GroupDecision } from '../../../machines/state/decision.ts';
 import { Chance } from '../../differential/chance.ts';
-import { syntheticAssignor } from '../../refiner-simulation/synthetic-assignor.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
 import {
   COORDINATOR_SETTINGS,
@@ -24,6 +23,7 @@ import {
   InMemoryCoordinator,
   type Outcome,
 } from '../../support/machines/in-memory-coordinator.ts';
+import { syntheticAssignor } from '../refiner-simulation/synthetic-assignor.ts';
 import type { Scenario } from './scenario.ts';
 import { type Process, StreamThread, TICK_MS } from './stream-thread.ts';
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { Authorizer } from '../../../src/security/authorize.ts';
-import { VisiblePatterns } from '../../../src/security/visible-patterns.ts';
+import { VisiblePatterns } from '../../../src/server/security/visible-patterns.ts';
 import { errorName } from '../../../src/wire/errors.ts';
 import { joinHeartbeat } from '../../support/actors/harness.ts';
 import { subtopology, topology } from '../../support/machines/topology-samples.ts';

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { VisiblePatterns } from '../../../src/security/visible-patterns.ts';
 import { lendRights } from '../../../src/server/handlers/hidden-topics.ts';
+import { VisiblePatterns } from '../../../src/server/security/visible-patterns.ts';
 import { ClassicMembersFixture } from '../../support/server/classic-members-fixture.ts';
 import { incoming } from '../../support/server/incoming.ts';
 

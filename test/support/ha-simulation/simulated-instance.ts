@@ -1,12 +1,12 @@
 import type { RecordLog } from '../../../actors/ports.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
 import { Migrations } from '../../../src/gateway/migration/migrations.ts';
-import { KeyedLocks } from '../../../src/gateway/placeholder/keyed-locks.ts';
 import type { GroupOwnership } from '../../../src/gateway/placeholder/placeholder.ts';
 import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
 import { Forwarder, type ForwarderDependencies } from '../../../src/gateway/proxy/forward.ts';
 import { followClaims, groupOwnership } from '../../../src/ha/ownership/shard-claims.ts';
 import { ShardOwnership } from '../../../src/ha/ownership/shard-ownership.ts';
+import { KeyedLocks } from '../../../src/lib/keyed-locks.ts';
 import type { Handler } from '../../../src/server/dispatch.ts';
 import type { Brokers } from '../../../src/store/kafka/brokers.ts';
 import { KafkaLog } from '../../../src/store/kafka/kafka-log.ts';

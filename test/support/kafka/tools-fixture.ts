@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { ClientConnection } from '../../../src/client/connection.ts';
 import { type MemberTopology, ScriptedMember } from '../../../src/client/member.ts';
-import type { HostPort } from '../../../src/config/host-port.ts';
+import type { HostPort } from '../../../src/lib/host-port.ts';
 import { encodeRecordBatches } from '../../../src/wire/record-batch.ts';
 
 /** The number of records in each input partition, and therefore its end offset. */

@@ -1,14 +1,14 @@
-import { AuthenticationGate } from '../../../src/security/listener/authentication-gate.ts';
-import type { SaslBackend } from '../../../src/security/listener/sasl-backend.ts';
-import {
-  TlsAcceptor,
-  type TlsAcceptorOptions,
-} from '../../../src/security/listener/tls-acceptor.ts';
 import type { AuthenticationFailure } from '../../../src/security/security-recorder.ts';
 import type { Session } from '../../../src/security/session.ts';
 import { bindHandler } from '../../../src/server/api-handler.ts';
 import { Capacity } from '../../../src/server/capacity.ts';
 import { openListener } from '../../../src/server/listener.ts';
+import { AuthenticationGate } from '../../../src/server/security/listener/authentication-gate.ts';
+import type { SaslBackend } from '../../../src/server/security/listener/sasl-backend.ts';
+import {
+  TlsAcceptor,
+  type TlsAcceptorOptions,
+} from '../../../src/server/security/listener/tls-acceptor.ts';
 import { ManualClock } from '../manual-clock.ts';
 import { RecordingLogger } from '../recording-logger.ts';
 import { serving, TEST_LIMITS } from '../server/open-server.ts';

@@ -5,8 +5,8 @@ import type { ClassicSubscription } from '../../../machines/model/classic-metada
 import type { CommitRequest, HeartbeatRequest } from '../../../machines/state/commands.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { type Authorizer, allowAll } from '../../../src/security/authorize.ts';
-import type { VisiblePatterns } from '../../../src/security/visible-patterns.ts';
 import { classicMemberHandlers } from '../../../src/server/handlers/classic-members.ts';
+import type { VisiblePatterns } from '../../../src/server/security/visible-patterns.ts';
 import { type ApiName, apis, decodeResponse, type RequestInput } from '../../../src/wire/apis.ts';
 import { decodeAssignment } from '../../../src/wire/classic-streams/assignment.ts';
 import { encodeSubscription } from '../../../src/wire/classic-streams/subscription.ts';

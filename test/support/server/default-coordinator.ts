@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { startCoordinator } from '../../../src/app/coordinator.ts';
 import { ClientConnection } from '../../../src/client/connection.ts';
-import { formatHostPort } from '../../../src/config/host-port.ts';
 import { resolveConfig } from '../../../src/config/resolve.ts';
+import { formatHostPort } from '../../../src/lib/host-port.ts';
 import { FakeIo } from '../fake-io.ts';
 import { RecordingLogger } from '../recording-logger.ts';
 import { inTemporaryFolder } from '../temporary-folder.ts';

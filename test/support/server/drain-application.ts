@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { ClientConnection } from '../../../src/client/connection.ts';
 import { expectAccepted, ScriptedMember } from '../../../src/client/member.ts';
-import type { HostPort } from '../../../src/config/host-port.ts';
+import type { HostPort } from '../../../src/lib/host-port.ts';
 import { waitFor } from '../wait-for.ts';
 
 export const END_OFFSET = 1_000_000n;

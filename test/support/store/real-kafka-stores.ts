@@ -1,8 +1,8 @@
 import { resolveConfig } from '../../../src/config/resolve.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
+import { StoreConnections } from '../../../src/store/kafka/connections.ts';
 import { openKafkaStore } from '../../../src/store/kafka/kafka-store.ts';
 import { StoreClient } from '../../../src/store/kafka/store-client.ts';
-import { StoreConnections } from '../../../src/upstream/store-connections.ts';
 import { RecordingLogger } from '../recording-logger.ts';
 
 /**

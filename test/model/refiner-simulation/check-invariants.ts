@@ -1,0 +1,78 @@
+import { isDeepStrictEqual } from 'node:util';
+import { expect } from 'chai';
+import { INITIAL_MEMBER_TRANSIENT } from '../../../machines/model/empty.ts';
+import type { GroupEntry } from '../../../machines/model/group.ts';
+import { NONE, type RefinerMember } from '../../../machines/model/movement-index.ts';
+import { type Refinement, UNREFINED } from '../../../machines/model/refinement.ts';
+import { NO_TASKS_BY_ROLE } from '../../../machines/model/tasks.ts';
+import type { CachedRefinement } from '../../../machines/model/transient-state.ts';
+import type { DecisionContext } from '../../../machines/state/decision.ts';
+import type { RefinerInput } from '../../../machines/warmup/refine.ts';
+import { taskEndLookup, taskSizeLookup } from '../../../machines/warmup/task-sizes.ts';
+import { materialize, refineOrThrow } from '../../support/warmup/refiner.ts';
+import { checkRefinement } from '../../support/warmup/refiner-invariants.ts';
+
+/**
+ * Checks each of a coordinator's refinements against the invariants, and against a full refinement
+ * of all members with their reports reversed. Call `check` after every decision.
+ */
+export class RefinementChecker {
+  #last: CachedRefinement | undefined;
+  /** The number of checked refinements in which tasks moved. */
+  checked = 0;
+
+  check({ transient }: GroupEntry, context: DecisionContext): void {
+    const { cachedRefinement: cached } = transient;
+    const before = this.#last;
+    this.#last = cached;
+    if (cached === undefined || cached === before || cached.refinement === UNREFINED) return;
+    const input = inputOf(cached, transient.members, before?.refinement ?? UNREFINED, context);
+    checkRefinement(input, cached.refinement);
+    const [actual, expected] = [materialize(cached.refinement), materialize(refineOrThrow(input))];
+    // Chai's comparison is slow, so use it only to print the diff.
+    if (!isDeepStrictEqual(actual, expected))
+      expect(actual, 'the cached refinement must equal a full refinement').to.deep.equal(expected);
+    this.checked++;
+  }
+}
+
+/** Rebuilds the refiner's input with all members and with their offset lists reversed. */
+function inputOf(
+  { members, targets, configured, limits, index, draining }: CachedRefinement,
+  memberStates: GroupEntry['transient']['members'],
+  { waits, standbyWaits }: Refinement,
+  context: DecisionContext,
+): RefinerInput {
+  return {
+    subtopologies: configured?.subtopologies ?? [],
+    members: [...members.values()]
+      .sort((a, b) => (a.memberId < b.memberId ? -1 : 1))
+      .map(({ memberId, processId, assigned, pendingRevocation }): RefinerMember => {
+        const memberState = memberStates.get(memberId) ?? INITIAL_MEMBER_TRANSIENT;
+        // The response changes these two fields, so they are read from the refiner's own input.
+        const seen = index?.members[index.memberIndexById.get(memberId) ?? NONE];
+        const { reportDueAtMs = Number.POSITIVE_INFINITY, isAttentive = false } = seen ?? {};
+        return {
+          memberId,
+          processId,
+          assigned,
+          revokedWarmups: pendingRevocation.warmup,
+          target: targets.get(memberId) ?? NO_TASKS_BY_ROLE,
+          taskOffsets: memberState.taskOffsets.toReversed(),
+          taskEndOffsets: memberState.taskEndOffsets.toReversed(),
+          reportedAtMs: memberState.reportedAtMs,
+          reportsOffsets: memberState.heartbeatVersion === undefined ? 'unknown' : 'yes',
+          reportDueAtMs,
+          isDraining: draining.has(processId),
+          acceptsNewTasks: !draining.has(processId) && targets.has(memberId),
+          isAttentive,
+        };
+      }),
+    isSubset: false,
+    sizeOf: configured && taskSizeLookup(configured, context),
+    measuredEndOf: configured && taskEndLookup(configured, context),
+    waits,
+    standbyWaits,
+    ...limits,
+  };
+}

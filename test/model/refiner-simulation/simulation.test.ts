@@ -1,0 +1,129 @@
+import { expect } from 'chai';
+import {
+  NO_PLACEMENT_RULES,
+  type PlacementRules,
+  resolveBehaviour,
+} from '../../../machines/model/profile.ts';
+import { RefinementChecker } from './check-invariants.ts';
+import { generateScenario, SHAPES, type Shape } from './generate-scenario.ts';
+import { aggregateMetrics, type SimulationMetrics } from './metrics.ts';
+import { simulate } from './simulation.ts';
+
+/** `TEST_SEED` replays one scenario; `TEST_REFINER_SHAPE=LARGE` takes a few larger ones. */
+const { TEST_SEED: seed, TEST_REFINER_SHAPE: shapeName = 'CI' } = process.env;
+const RUNS: Readonly<Record<string, { readonly shape: Shape; readonly scenarios: number }>> = {
+  CI: { shape: SHAPES.CI, scenarios: 100 },
+  LARGE: { shape: SHAPES.LARGE, scenarios: 5 },
+};
+const { shape, scenarios } = RUNS[shapeName] ?? { shape: SHAPES.CI, scenarios: 100 };
+const seeds =
+  seed === undefined ? Array.from({ length: scenarios }, (_, i) => i + 1) : [Number(seed)];
+const isDefaultRun = seed === undefined && shapeName === 'CI';
+
+const ALL_RULES = resolveBehaviour('kip').placement;
+
+/** Checks every refinement of the scenarios, and returns their totals. */
+function totalsWith(rulesOf: (seed: number) => PlacementRules | undefined): SimulationMetrics {
+  const runs = seeds.map((scenarioSeed) => {
+    const checker = new RefinementChecker();
+    const { metrics, pingPongs } = simulate(
+      generateScenario(scenarioSeed, shape),
+      rulesOf(scenarioSeed),
+      (entry, context) => checker.check(entry, context),
+    );
+    expect(pingPongs, `tasks that moved back with seed ${scenarioSeed}`).to.deep.equal([]);
+    return { metrics, checked: checker.checked };
+  });
+  const totals = aggregateMetrics(runs.map(({ metrics }) => metrics));
+  if (!isDefaultRun) console.table(totals);
+  else if (rulesOf(0) !== undefined) {
+    expect(runs.reduce((sum, { checked }) => sum + checked, 0)).to.be.greaterThan(1_000);
+    // Steps are counted from journal text, so a reworded line would otherwise go unnoticed.
+    expect(totals.refinementSteps).to.be.greaterThan(0);
+  }
+  return totals;
+}
+
+describe('refiner simulation', function () {
+  this.timeout(isDefaultRun ? 120_000 : 0);
+
+  it('has a baseline without the refiner', () => {
+    expectNoRegression(
+      totalsWith(() => undefined),
+      PLAIN,
+    );
+  });
+
+  it('keeps its invariants, converges without moving tasks back and reduces cold handovers (P11, P12)', () => {
+    expectNoRegression(
+      totalsWith(() => NO_PLACEMENT_RULES),
+      REFINED,
+    );
+  });
+
+  it('has fewer paused and unprotected tasks with the placement rules', () => {
+    expectNoRegression(
+      totalsWith(() => ALL_RULES),
+      PLACED,
+    );
+  });
+
+  it('keeps its invariants and converges with only some of the placement rules', () => {
+    totalsWith((scenarioSeed) => {
+      const bits = 1 + (scenarioSeed % 6);
+      return {
+        tracksLag: (bits & 1) > 0,
+        prefersBestCopy: (bits & 2) > 0,
+        keepsStandbys: (bits & 4) > 0,
+      };
+    });
+  });
+});
+
+/** Recorded totals without the refiner, with it, and with its placement rules. */
+const PLAIN: SimulationMetrics = {
+  coldHandovers: 364,
+  unavoidable: 58,
+  diskOnly: 20,
+  taskTicksNotProcessing: 1902,
+  taskTicksUnprotected: 1028,
+  ticks: 1119,
+  refinementSteps: 0,
+  warmupsMax: 0,
+  extraReplicasMax: 2,
+  wastedWarmups: 0,
+};
+const REFINED: SimulationMetrics = {
+  coldHandovers: 86,
+  unavoidable: 57,
+  diskOnly: 21,
+  taskTicksNotProcessing: 848,
+  taskTicksUnprotected: 1234,
+  ticks: 1891,
+  refinementSteps: 418,
+  warmupsMax: 12,
+  extraReplicasMax: 2,
+  wastedWarmups: 25,
+};
+const PLACED: SimulationMetrics = {
+  coldHandovers: 78,
+  unavoidable: 54,
+  diskOnly: 22,
+  taskTicksNotProcessing: 659,
+  taskTicksUnprotected: 982,
+  ticks: 2093,
+  refinementSteps: 573,
+  warmupsMax: 12,
+  extraReplicasMax: 3,
+  wastedWarmups: 40,
+};
+
+/** Allows sums to exceed the recorded totals by 5%. Peaks must not exceed them at all. */
+function expectNoRegression(totals: SimulationMetrics, pinned: SimulationMetrics): void {
+  if (!isDefaultRun) return;
+  for (const name of Object.keys(pinned) as (keyof SimulationMetrics)[]) {
+    const isPeak = name.endsWith('Max');
+    const bound = isPeak ? pinned[name] : Math.floor(pinned[name] * 1.05);
+    expect(totals[name], name).to.be.at.most(bound);
+  }
+}
