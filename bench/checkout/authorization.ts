@@ -10,8 +10,11 @@ import { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { clientSecurityOf } from '../../src/config/client-properties.ts';
 import { systemClock } from '../../src/lib/clock.ts';
-import { FakeCluster } from '../../test/support/gateway/fake-cluster.ts';
-import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../../test/support/gateway/fake-security.ts';
+import { FakeCluster } from '../../test/support/fake-kafka/fake-cluster.ts';
+import {
+  FakeSecurity,
+  SASL_GATEWAY_SETTINGS,
+} from '../../test/support/fake-kafka/fake-security.ts';
 import { joinAndReconcile, SOURCE_TOPIC } from '../lib/load-client.ts';
 import { readCpuSeconds, withServer } from '../lib/server-process.ts';
 

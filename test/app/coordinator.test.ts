@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import { startCoordinator } from '../../src/app/coordinator.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
 import { systemClock } from '../../src/lib/clock.ts';
-import { FakeBroker } from '../support/gateway/fake-broker.ts';
+import { FakeBroker } from '../support/fake-kafka/fake-broker.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { openCoordinator } from '../support/server/open-coordinator.ts';

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { systemClock } from '../../src/lib/clock.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { partitionErrors } from '../gateway/commits.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { withGatewayApp } from '../support/gateway/gateway-app.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 

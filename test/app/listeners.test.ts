@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { systemClock } from '../../src/lib/clock.ts';
 import { formatHostPort } from '../../src/lib/host-port.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { withGatewayApp } from '../support/gateway/gateway-app.ts';
 import { freePorts } from '../support/oracle.ts';
 import { rejectionOf } from '../support/rejection-of.ts';

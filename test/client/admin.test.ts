@@ -3,7 +3,7 @@ import { AdminClient } from '../../src/client/admin.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { apis } from '../../src/wire/apis.ts';
 import { ERROR_CODES, errorCode, type WireErrorName } from '../../src/wire/errors.ts';
-import { FakeBroker } from '../support/gateway/fake-broker.ts';
+import { FakeBroker } from '../support/fake-kafka/fake-broker.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 const host = '127.0.0.1';

@@ -3,7 +3,7 @@ import { ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { apis, type ResponseInput } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { FakeBroker, versionsWithoutStreams } from '../support/gateway/fake-broker.ts';
+import { FakeBroker, versionsWithoutStreams } from '../support/fake-kafka/fake-broker.ts';
 
 const NO_TASKS = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
 

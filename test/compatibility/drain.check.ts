@@ -8,8 +8,9 @@ import type { DrainResponse } from '../../src/admin/api/types.ts';
 import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { ClassicCoordinator } from '../support/gateway/classic-coordinator.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
+import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
 import { HeadgateProcess, mainFile } from '../support/headgate-process.ts';
 import { ScriptedGroup } from '../support/migration/scripted-group.ts';
@@ -18,7 +19,6 @@ import { freePorts } from '../support/oracle.ts';
 import { releasedMainFile, skipWithoutRelease } from '../support/released-build.ts';
 import { createTopics } from '../support/server/open-coordinator.ts';
 import { WireClient } from '../support/server/wire-client.ts';
-import { mountFakeKafka } from '../support/store/fake-kafka.ts';
 
 const FLAGS = [
   'offsets.topic.num.partitions=2',

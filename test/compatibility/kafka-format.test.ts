@@ -2,7 +2,7 @@ import { gunzipSync } from 'node:zlib';
 import { expect } from 'chai';
 import { BuiltInStore } from '../../src/description/built-in-store.ts';
 import { crc32c } from '../../src/wire/crc32c.ts';
-import { FakeKafka } from '../support/store/fake-kafka.ts';
+import { FakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { batchOf, epochRecord } from '../support/store/group-records.ts';
 import {
   JOURNAL_TOPIC,

@@ -3,14 +3,14 @@ import { connect } from 'node:net';
 import { expect } from 'chai';
 import { decodeSubscription } from '../../src/ha/ownership/group-protocol.ts';
 import { systemClock } from '../../src/lib/clock.ts';
-import { ClassicCoordinator } from '../support/gateway/classic-coordinator.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
+import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
 import { ScriptedGroup } from '../support/migration/scripted-group.ts';
 import { type ClassicMember, PARTITIONS, TOPIC } from '../support/migration/scripted-members.ts';
 import { skipWithoutRelease } from '../support/released-build.ts';
 import { WireClient } from '../support/server/wire-client.ts';
-import { mountFakeKafka } from '../support/store/fake-kafka.ts';
 import { RESOURCE_TYPE } from './scenario.ts';
 
 const [FIRST, SECOND] = INSTANCE_HOSTS;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { LATEST } from '../../src/upstream/list-offsets.ts';
 import type { RequestInput } from '../../src/wire/apis.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { type Server, type Settings, waitFor } from './build.ts';
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { resolveConfig } from '../../src/config/resolve.ts';
-import { SASL_GATEWAY_SETTINGS } from '../support/gateway/fake-security.ts';
+import { SASL_GATEWAY_SETTINGS } from '../support/fake-kafka/fake-security.ts';
 import { createAuthority } from '../support/security/certificates.ts';
 
 const resolving = (flags: Record<string, string>) => () =>

@@ -3,6 +3,7 @@ import { createServer, type Server } from 'node:net';
 import { expect } from 'chai';
 import { systemClock } from '../../src/lib/clock.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
+import { type FakeKafka, mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import {
   FakeDeployment,
   joinMember,
@@ -10,7 +11,6 @@ import {
 } from '../support/gateway/fake-deployment.ts';
 import { hangBroker } from '../support/gateway/hang-broker.ts';
 import { freePorts } from '../support/oracle.ts';
-import { type FakeKafka, mountFakeKafka } from '../support/store/fake-kafka.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 const HOST = '127.0.0.1';

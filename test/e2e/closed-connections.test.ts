@@ -11,8 +11,9 @@ import { heartbeatErrorResponse } from '../../machines/state/commands.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import type { HostPort } from '../../src/lib/host-port.ts';
 import { RESOURCE_TYPES } from '../../src/server/handlers/config-resources.ts';
-import { ClassicCoordinator } from '../support/gateway/classic-coordinator.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
+import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
 import { SimulatedMember } from '../support/machines/simulated-member.ts';
 import { STATEFUL } from '../support/machines/topology-samples.ts';
@@ -24,7 +25,6 @@ import {
   openCoordinator,
 } from '../support/server/open-coordinator.ts';
 import { WireClient } from '../support/server/wire-client.ts';
-import { mountFakeKafka } from '../support/store/fake-kafka.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 const TIMEOUT_MS = 2_000;

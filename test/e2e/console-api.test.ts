@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import type * as api from '../../src/admin/api/types.ts';
 import { expectAccepted, ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { topicIdOf } from '../support/machines/topology-samples.ts';
 import { withDefaultCoordinator } from '../support/server/default-coordinator.ts';
 import { waitFor } from '../support/wait-for.ts';

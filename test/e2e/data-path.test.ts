@@ -8,8 +8,8 @@ import { expect } from 'chai';
 import { withServer } from '../../bench/lib/server-process.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { apis } from '../../src/wire/apis.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
-import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/gateway/fake-security.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
+import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/fake-kafka/fake-security.ts';
 import {
   fetchRequest,
   isFetchResponse,

@@ -7,11 +7,11 @@ import { parseAllDocuments } from 'yaml';
 import { systemClock } from '../../src/lib/clock.ts';
 import { EARLIEST } from '../../src/upstream/list-offsets.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import type { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import type { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
+import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { FakeDeployment, groupOn, type TestInstance } from '../support/gateway/fake-deployment.ts';
 import { projectRoot } from '../support/oracle.ts';
 import { DrainApplication, END_OFFSET } from '../support/server/drain-application.ts';
-import { mountFakeKafka } from '../support/store/fake-kafka.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 const ADMIN_TOKEN = 'admin-secret-0123456789';

@@ -7,12 +7,12 @@ import { expect } from 'chai';
 import type { ReadyResponse } from '../../src/admin/views.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { ClassicCoordinator } from '../support/gateway/classic-coordinator.ts';
+import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
+import { type FakeKafka, mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { FakeDeployment, groupOn, joinMember } from '../support/gateway/fake-deployment.ts';
 import { HeadgateProcess, mainFile } from '../support/headgate-process.ts';
 import { freePorts } from '../support/oracle.ts';
 import { releasedMainFile, skipWithoutRelease } from '../support/released-build.ts';
-import { type FakeKafka, mountFakeKafka } from '../support/store/fake-kafka.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 type Settings = Readonly<Record<string, string>>;

@@ -6,9 +6,9 @@ import { GROUPS, withDeployment } from '../compatibility/scenario.ts';
 import { readStoredData } from '../compatibility/server-probes.ts';
 import { breakingChanges, fixture, PROJECT_ROOT, readSnapshot } from '../compatibility/snapshot.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { ClassicCoordinator } from '../support/gateway/classic-coordinator.ts';
+import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
+import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { ManualClock } from '../support/manual-clock.ts';
-import { mountFakeKafka } from '../support/store/fake-kafka.ts';
 
 describe('store=kafka', () => {
   it("imports the first release's store, serves it without a data directory, and backs it up", () =>

@@ -7,7 +7,7 @@ import { ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import type { RequestInput } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import {
   closeCoordinators,

@@ -2,15 +2,15 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { ClassicCoordinator } from '../support/gateway/classic-coordinator.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
+import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { Interruptions } from '../support/migration/interruptions.ts';
 import { type GatewayPorts, ScriptedGroup } from '../support/migration/scripted-group.ts';
 import { PARTITIONS, TOPIC } from '../support/migration/scripted-members.ts';
 import { freePorts } from '../support/oracle.ts';
-import { mountFakeKafka } from '../support/store/fake-kafka.ts';
 
 /** The number of requests that change the upstream group in each procedure. */
 const STEP_COUNTS = { takeover: 8, 'hand-back': 9, 'native hand-back': 4 };

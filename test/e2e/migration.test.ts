@@ -6,9 +6,9 @@ import { resolveConfig } from '../../src/config/resolve.ts';
 import { decodeConsumerSubscription } from '../../src/wire/classic-streams/consumer-protocol.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { ClassicCoordinator } from '../support/gateway/classic-coordinator.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
-import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/gateway/fake-security.ts';
+import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
+import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/fake-kafka/fake-security.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { type GatewayPorts, ScriptedGroup } from '../support/migration/scripted-group.ts';
 import {

@@ -5,13 +5,13 @@ import { clientSecurityOf } from '../../src/config/client-properties.ts';
 import { type GuardedApi, NEEDED_RIGHTS } from '../../src/gateway/security/needed-rights.ts';
 import type { HostPort } from '../../src/lib/host-port.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
+import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/fake-kafka/fake-security.ts';
 import {
   FakeDeployment,
   groupOn,
   joinMember,
   type TestInstance,
 } from '../support/gateway/fake-deployment.ts';
-import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/gateway/fake-security.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { releasedMainFile, skipWithoutRelease } from '../support/released-build.ts';
 import {

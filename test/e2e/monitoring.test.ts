@@ -6,7 +6,7 @@ import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { LEGACY_NAMES } from '../../src/observe/legacy-names.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { FakeDeployment } from '../support/gateway/fake-deployment.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { projectRoot } from '../support/oracle.ts';

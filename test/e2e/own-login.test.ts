@@ -9,12 +9,12 @@ import { withBody } from '../../src/gateway/proxy/local-response.ts';
 import { decodeBody, reply } from '../../src/server/api-handler.ts';
 import { apis } from '../../src/wire/apis.ts';
 import { ERROR_CODES, errorName } from '../../src/wire/errors.ts';
+import { FakeSecurity } from '../support/fake-kafka/fake-security.ts';
 import {
   FakeDeployment,
   joinMember,
   type TestInstance,
 } from '../support/gateway/fake-deployment.ts';
-import { FakeSecurity } from '../support/gateway/fake-security.ts';
 import { freePorts } from '../support/oracle.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { waitFor } from '../support/wait-for.ts';

@@ -6,13 +6,13 @@ import type { ApiName, RequestInput } from '../../src/wire/apis.ts';
 import { collectErrorCodes } from '../../src/wire/collect-error-codes.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { commitRequest } from '../gateway/commits.ts';
+import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/fake-kafka/fake-security.ts';
 import {
   FakeDeployment,
   groupOn,
   joinMember,
   type TestInstance,
 } from '../support/gateway/fake-deployment.ts';
-import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/gateway/fake-security.ts';
 import { createAuthority, writeIdentity } from '../support/security/certificates.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 import { waitFor } from '../support/wait-for.ts';

@@ -4,12 +4,12 @@ import { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { ClassicCoordinator } from '../support/gateway/classic-coordinator.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
+import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { freePorts } from '../support/oracle.ts';
 import { parseSamples } from '../support/server/metric-samples.ts';
-import { mountFakeKafka } from '../support/store/fake-kafka.ts';
 
 /** One of these groups is in the lower half of the 50 shards, and the other in the upper half. */
 const GROUP_IDS = ['a', 'e'];

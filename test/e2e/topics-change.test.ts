@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { type MemberTopology, ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import {
   closeCoordinators,
   type OpenCoordinator,

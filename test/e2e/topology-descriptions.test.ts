@@ -7,7 +7,7 @@ import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { EXAMPLE_PLUGIN, PLUGIN_SETTING, sampleDescription } from '../description/samples.ts';
 import { joinHeartbeat } from '../support/actors/harness.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { withGatewayApp } from '../support/gateway/gateway-app.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { rejectionOf } from '../support/rejection-of.ts';

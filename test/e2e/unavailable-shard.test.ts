@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import type { ClientConnection } from '../../src/client/connection.ts';
 import { errorName } from '../../src/wire/errors.ts';
+import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { FakeDeployment, joinMember } from '../support/gateway/fake-deployment.ts';
-import { mountFakeKafka } from '../support/store/fake-kafka.ts';
 import { STATE_TOPIC } from '../support/store/kafka-instance.ts';
 import { waitFor } from '../support/wait-for.ts';
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { apis } from '../../src/wire/apis.ts';
 import { advanceUntil } from '../support/advance-until.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { hangBroker } from '../support/gateway/hang-broker.ts';
 import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { advanceUntil } from '../support/advance-until.ts';
-import type { FakeBroker } from '../support/gateway/fake-broker.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import type { FakeBroker } from '../support/fake-kafka/fake-broker.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
 import { STATELESS } from '../support/machines/topology-samples.ts';
 import { ManualClock } from '../support/manual-clock.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect } from 'chai';
 import { systemClock } from '../../src/lib/clock.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { withGatewayApp } from '../support/gateway/gateway-app.ts';
 import { openServer, serving, until } from '../support/server/open-server.ts';
 import { WireClient } from '../support/server/wire-client.ts';

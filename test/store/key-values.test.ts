@@ -3,8 +3,8 @@ import { type KeyRange, type KeyValues, keysUnder } from '../../src/store/key-va
 import { keyOf, prefixes, uint16Key } from '../../src/store/layout.ts';
 import { LevelKeyValues } from '../../src/store/level/level-key-values.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
+import { FakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
-import { FakeKafka } from '../support/store/fake-kafka.ts';
 import { KafkaInstance } from '../support/store/kafka-instance.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 

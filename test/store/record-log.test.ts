@@ -4,9 +4,9 @@ import { LogError, type RecordBatch, type RecordLog } from '../../actors/ports.t
 import { LevelKeyValues } from '../../src/store/level/level-key-values.ts';
 import { LevelLog } from '../../src/store/level/level-log.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
+import { FakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { immediateClock } from '../support/immediate-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
-import { FakeKafka } from '../support/store/fake-kafka.ts';
 import { FaultyLog } from '../support/store/faulty-log.ts';
 import { anyRecord, batchOf, compacted, epochRecord } from '../support/store/group-records.ts';
 import { KafkaInstance, loadRecords } from '../support/store/kafka-instance.ts';

@@ -4,7 +4,7 @@ import { ClusterMap } from '../../src/upstream/cluster-map.ts';
 import { UpstreamPool } from '../../src/upstream/pool.ts';
 import type { ApiName } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { hangBroker } from '../support/gateway/hang-broker.ts';
 import { StoredAddresses } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';

@@ -5,7 +5,7 @@ import type { UpstreamError } from '../../src/upstream/upstream-error.ts';
 import { apis } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { encodeRequestFrame } from '../../src/wire/headers.ts';
-import { FakeBroker } from '../support/gateway/fake-broker.ts';
+import { FakeBroker } from '../support/fake-kafka/fake-broker.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { until } from '../support/server/open-server.ts';

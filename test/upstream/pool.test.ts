@@ -4,7 +4,7 @@ import { PLAINTEXT, type SaslLogin } from '../../src/security/client/client-secu
 import { SecurityError } from '../../src/security/client/errors.ts';
 import { ClusterMap } from '../../src/upstream/cluster-map.ts';
 import { UpstreamPool } from '../../src/upstream/pool.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { waitFor } from '../support/wait-for.ts';

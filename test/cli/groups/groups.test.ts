@@ -3,7 +3,7 @@ import { systemClock } from '../../../src/lib/clock.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import { errorCode } from '../../../src/wire/errors.ts';
 import { FakeIo } from '../../support/fake-io.ts';
-import { FakeBroker } from '../../support/gateway/fake-broker.ts';
+import { FakeBroker } from '../../support/fake-kafka/fake-broker.ts';
 import { AdminFixture } from '../../support/server/admin-fixture.ts';
 
 const host = '127.0.0.1';

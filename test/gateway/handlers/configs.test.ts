@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';

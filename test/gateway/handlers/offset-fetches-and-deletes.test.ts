@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
+import type { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { until } from '../../support/server/open-server.ts';

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { advanceUntil } from '../../support/advance-until.ts';
-import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
+import type { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';

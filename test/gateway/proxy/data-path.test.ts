@@ -7,7 +7,7 @@ import { apis } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { SEGMENT_BYTES } from '../../../src/wire/socket/frame-reader.ts';
-import type { FakeBroker } from '../../support/gateway/fake-broker.ts';
+import type { FakeBroker } from '../../support/fake-kafka/fake-broker.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import {
   fetchRequest,

@@ -3,7 +3,7 @@ import { type ApiName, apis, decodeRequest, type RequestInput } from '../../../s
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { encodeRequestFrame } from '../../../src/wire/headers.ts';
 import { Reader } from '../../../src/wire/reader.ts';
-import { FakeCluster, UPSTREAM_HOST } from '../../support/gateway/fake-cluster.ts';
+import { FakeCluster, UPSTREAM_HOST } from '../../support/fake-kafka/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { until } from '../../support/server/open-server.ts';

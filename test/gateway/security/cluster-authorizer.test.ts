@@ -10,7 +10,7 @@ import { RESOURCE_TYPES } from '../../../src/server/handlers/config-resources.ts
 import { NO_VERSIONS } from '../../../src/upstream/broker-versions.ts';
 import type { ApiName } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { versionsWithoutStreams } from '../../support/gateway/fake-broker.ts';
+import { versionsWithoutStreams } from '../../support/fake-kafka/fake-broker.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 import { incoming } from '../../support/server/incoming.ts';

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { type ClientSecurity, PLAINTEXT } from '../../../src/security/client/client-security.ts';
 import { createClientSecurity } from '../../../src/security/client/create-security.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
+import { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';

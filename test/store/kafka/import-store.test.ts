@@ -5,8 +5,8 @@ import { importStore } from '../../../src/store/kafka/import-store.ts';
 import { keyOf, prefixes, toJson } from '../../../src/store/layout.ts';
 import { LevelKeyValues } from '../../../src/store/level/level-key-values.ts';
 import { encodeRecord } from '../../../src/wire/records/group-record.ts';
+import { FakeKafka } from '../../support/fake-kafka/fake-kafka.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
-import { FakeKafka } from '../../support/store/fake-kafka.ts';
 import { batchOf, epochRecord, markRecord } from '../../support/store/group-records.ts';
 import {
   JOURNAL_BOUNDS,

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { JournalReader } from '../../../src/store/level/level-journal.ts';
+import { FakeKafka } from '../../support/fake-kafka/fake-kafka.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
-import { FakeKafka } from '../../support/store/fake-kafka.ts';
 import {
   JOURNAL_BOUNDS,
   JOURNAL_TOPIC,

@@ -4,9 +4,9 @@ import type { GroupRecord } from '../../../machines/state/records.ts';
 import { CLAIM_KEY } from '../../../src/store/kafka/format.ts';
 import { toJson } from '../../../src/store/layout.ts';
 import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
+import { FakeKafka } from '../../support/fake-kafka/fake-kafka.ts';
+import { FakePartition } from '../../support/fake-kafka/fake-partition.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
-import { FakeKafka } from '../../support/store/fake-kafka.ts';
-import { FakePartition } from '../../support/store/fake-partition.ts';
 import { anyRecord, batchOf, compacted, epochRecord } from '../../support/store/group-records.ts';
 import {
   KafkaInstance,

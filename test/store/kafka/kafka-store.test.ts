@@ -6,8 +6,8 @@ import { CLAIM_KEY, decodeClaim, decodeJournalRecord } from '../../../src/store/
 import { toJson } from '../../../src/store/layout.ts';
 import { StoreError } from '../../../src/store/store-error.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { FakeKafka } from '../../support/fake-kafka/fake-kafka.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
-import { FakeKafka } from '../../support/store/fake-kafka.ts';
 import {
   JOURNAL_TOPIC,
   KafkaInstance,

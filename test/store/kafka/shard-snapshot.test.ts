@@ -5,8 +5,8 @@ import { CLAIM_KEY, encodeClaim } from '../../../src/store/kafka/format.ts';
 import { repairStore } from '../../../src/store/kafka/repair-store.ts';
 import { crc32c } from '../../../src/wire/crc32c.ts';
 import { encodeRecord } from '../../../src/wire/records/group-record.ts';
+import { FakeKafka } from '../../support/fake-kafka/fake-kafka.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
-import { FakeKafka } from '../../support/store/fake-kafka.ts';
 import { batchOf, epochRecord, markRecord } from '../../support/store/group-records.ts';
 import {
   journalEntry,

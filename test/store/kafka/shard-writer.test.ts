@@ -8,8 +8,8 @@ import { toJson } from '../../../src/store/layout.ts';
 import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
 import type { ResponseInput } from '../../../src/wire/apis.ts';
 import { encodeRecord } from '../../../src/wire/records/group-record.ts';
+import { FakeKafka } from '../../support/fake-kafka/fake-kafka.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
-import { FakeKafka } from '../../support/store/fake-kafka.ts';
 import { anyRecord, batchOf, compacted, epochRecord } from '../../support/store/group-records.ts';
 import {
   JOURNAL_TOPIC,

@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import type { TopicProblem } from '../../../src/store/kafka/topic-monitor.ts';
 import type { RequestOf } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { FakeKafka } from '../../support/fake-kafka/fake-kafka.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
-import { FakeKafka } from '../../support/store/fake-kafka.ts';
 import { batchOf } from '../../support/store/group-records.ts';
 import {
   JOURNAL_TOPIC,

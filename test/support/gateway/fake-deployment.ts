@@ -7,11 +7,11 @@ import { resolveConfig } from '../../../src/config/resolve.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import type { HostPort } from '../../../src/lib/host-port.ts';
 import type { ClientSecurity } from '../../../src/security/client/client-security.ts';
+import { ClassicCoordinator } from '../fake-kafka/classic-coordinator.ts';
+import { FakeCluster } from '../fake-kafka/fake-cluster.ts';
+import { mountFakeKafka } from '../fake-kafka/fake-kafka.ts';
 import { RecordingLogger } from '../recording-logger.ts';
-import { mountFakeKafka } from '../store/fake-kafka.ts';
 import { waitFor } from '../wait-for.ts';
-import { ClassicCoordinator } from './classic-coordinator.ts';
-import { FakeCluster } from './fake-cluster.ts';
 
 type Settings = Readonly<Record<string, string>>;
 

@@ -1,8 +1,8 @@
 import { startCoordinator } from '../../../src/app/coordinator.ts';
 import { resolveConfig } from '../../../src/config/resolve.ts';
+import type { FakeCluster } from '../fake-kafka/fake-cluster.ts';
 import { RecordingLogger } from '../recording-logger.ts';
 import { WireClient } from '../server/wire-client.ts';
-import type { FakeCluster } from './fake-cluster.ts';
 
 /** Runs `work` with a client of a complete in-process gateway that is built from `settings`. */
 export async function withGatewayApp<T>(

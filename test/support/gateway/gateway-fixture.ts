@@ -1,5 +1,5 @@
+import { FakeCluster } from '../fake-kafka/fake-cluster.ts';
 import { ManualClock } from '../manual-clock.ts';
-import { FakeCluster } from './fake-cluster.ts';
 import { openGateway, type RunningGateway } from './open-gateway.ts';
 
 /** A gateway in front of a fake cluster, with a manual clock. */

@@ -1,5 +1,5 @@
 import { apis } from '../../../src/wire/apis.ts';
-import type { FakeBroker } from './fake-broker.ts';
+import type { FakeBroker } from '../fake-kafka/fake-broker.ts';
 
 /** Makes a broker accept connections and requests without ever responding. */
 export function hangBroker(broker: FakeBroker): void {

@@ -3,8 +3,8 @@
 import { decodeBody } from '../../../src/server/api-handler.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import { lengthPrefix } from '../../../src/wire/frame.ts';
+import type { FakeBroker } from '../fake-kafka/fake-broker.ts';
 import type { WireClient } from '../server/wire-client.ts';
-import type { FakeBroker } from './fake-broker.ts';
 
 export function recordsOf(label: string, bytes: number): Buffer {
   return Buffer.alloc(bytes, `<${label}>`);

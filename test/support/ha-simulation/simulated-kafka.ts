@@ -11,8 +11,8 @@ import {
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { Reader } from '../../../src/wire/reader.ts';
 import { Writer } from '../../../src/wire/writer.ts';
-import { ClassicCoordinator } from '../gateway/classic-coordinator.ts';
-import { FakeKafka } from '../store/fake-kafka.ts';
+import { ClassicCoordinator } from '../fake-kafka/classic-coordinator.ts';
+import { FakeKafka } from '../fake-kafka/fake-kafka.ts';
 import { CommittedOffsets } from './committed-offsets.ts';
 import { type ClientApi, SHARD_COUNT, VERSIONS } from './parameters.ts';
 import type { World } from './world.ts';

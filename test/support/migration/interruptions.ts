@@ -4,7 +4,7 @@ import { decodeBody, reply } from '../../../src/server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../../src/server/dispatch.ts';
 import { apiByKey } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import type { FakeBroker } from '../gateway/fake-broker.ts';
+import type { FakeBroker } from '../fake-kafka/fake-broker.ts';
 
 /** The request that changes the upstream group for the `step`th time, counting from 1. */
 export type Interruption = { readonly step: number; readonly isApplied: boolean };

@@ -7,9 +7,9 @@ import { type KafkaStore, openKafkaStore } from '../../../src/store/kafka/kafka-
 import { StoreClient } from '../../../src/store/kafka/store-client.ts';
 import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
 import type { ApiName, ResponseOf } from '../../../src/wire/apis.ts';
+import type { FakeKafka } from '../fake-kafka/fake-kafka.ts';
 import { ManualClock } from '../manual-clock.ts';
 import { RecordingLogger } from '../recording-logger.ts';
-import type { FakeKafka } from './fake-kafka.ts';
 
 export const STATE_TOPIC = 'headgate-state';
 export const JOURNAL_TOPIC = 'headgate-journal';

@@ -15,7 +15,7 @@ import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { Reader } from '../../../src/wire/reader.ts';
 import { decodeRecordBatches } from '../../../src/wire/record-batch.ts';
 import { Writer } from '../../../src/wire/writer.ts';
-import type { FakeCluster } from '../gateway/fake-cluster.ts';
+import type { FakeCluster } from './fake-cluster.ts';
 import { FakePartition } from './fake-partition.ts';
 
 type Topic = {
