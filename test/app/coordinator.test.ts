@@ -7,8 +7,8 @@ import { FakeBroker } from '../support/fake-kafka/fake-broker.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { openCoordinator } from '../support/server/open-coordinator.ts';
-import { until } from '../support/server/open-server.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const REASON = new Error('Startup aborted');
 
@@ -33,10 +33,10 @@ describe('startCoordinator()', () => {
       const controller = new AbortController();
       const config = configOf(folder, { 'upstream.bootstrap.servers': bootstrap });
       const starting = rejectionOf(startCoordinator(config, { log, signal: controller.signal }));
-      await until(() => sockets.some((socket) => socket.bytesRead > 0));
+      await waitFor('the first request', () => sockets.some((socket) => socket.bytesRead > 0));
       controller.abort(REASON);
       expect(await starting).to.equal(REASON);
-      await until(() => sockets.every((socket) => socket.destroyed));
+      await waitFor('the sockets to close', () => sockets.every((socket) => socket.destroyed));
       silent.close();
       expect(log.nonDebugLines).to.deep.equal([]);
       // The fault is `wrongMode` and not `locked`, which shows that the store was closed.
@@ -56,7 +56,7 @@ describe('startCoordinator()', () => {
       const controller = new AbortController();
       const config = configOf(folder, { 'upstream.bootstrap.servers': bootstrap });
       const starting = rejectionOf(startCoordinator(config, { log, signal: controller.signal }));
-      await until(() => connections > 1);
+      await waitFor('a second connection', () => connections > 1);
       const debug = log.texts('debug');
       controller.abort(REASON);
       expect(await starting).to.equal(REASON);

@@ -4,8 +4,8 @@ import { LevelKeyValues } from '../../src/store/level/level-key-values.ts';
 import { LevelLog } from '../../src/store/level/level-log.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { closeCoordinators, openCoordinator } from '../support/server/open-coordinator.ts';
-import { until } from '../support/server/open-server.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const GROUP_METADATA_RECORD_TYPE = 17;
 const ONE_SHARD_FAILED = { ready: false, shards: { active: 49, failed: 1 }, upstreamReached: true };
@@ -40,7 +40,7 @@ describe('startup with a shard that fails to load', () => {
 
       LevelLog.prototype.load = load;
       const state = () => coordinator.running.coordinator.shards()[3]?.state;
-      await until(() => state() === 'active' || state() === 'closed');
+      await waitFor('the load to end', () => state() === 'active' || state() === 'closed');
       expect(await readiness()).to.deep.equal({
         ready: true,
         shards: { active: 50 },

@@ -13,7 +13,7 @@ import {
   type OpenCoordinator,
   openCoordinator,
 } from '../support/server/open-coordinator.ts';
-import { until } from '../support/server/open-server.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const NO_ADDRESS = { host: '', port: 0 };
 
@@ -140,7 +140,7 @@ describe('a coordinator with a custom assignor', () => {
     await io.run('groups', 'why', 'failing', ...admin());
     const [, file = ''] = /; the problem is in (\S+-failing-threw\.json)$/m.exec(io.output) ?? [];
     expect(file).to.contain(join(folder, 'data', 'problems'));
-    await until(() => existsSync(file));
+    await waitFor('the problem file', () => existsSync(file));
     const replay = ['assign', '--problem', file, '--module', `own=${join(folder, 'own.mjs')}`];
     expect(await io.run(...replay)).to.equal(1);
     // The epoch is absent if the run finishes before the group's first commit.
@@ -187,10 +187,9 @@ describe('a coordinator with a custom assignor', () => {
     await io.run('groups', 'describe', groupId, ...bootstrap, ...admin);
     expect(io.output).to.contain(expected);
     // The journal entry is written only after the assignment analysis.
-    let journal = '';
-    while (!journal.includes('target ready')) {
-      journal = await second.get(`/groups/${groupId}/journal?word=own`);
-    }
+    await waitFor('the journal entry', async () =>
+      (await second.get(`/groups/${groupId}/journal?word=own`)).includes('target ready'),
+    );
     await io.run('groups', 'why', groupId, ...admin);
     expect(io.output).to.contain(expected);
     await io.run('groups', 'config', groupId, ...bootstrap);
@@ -214,12 +213,12 @@ describe('a coordinator with a custom assignor', () => {
       );
     const before = await failureCount();
     const member = new ScriptedMember(coordinator.connection, { groupId, topics: ['in'] });
-    const reachEpoch = async (epoch: number) => {
-      while (member.memberEpoch < epoch) await member.acknowledge();
-    };
+    const acknowledging = { pause: () => member.acknowledge() };
+    const reachEpoch = (epoch: number) =>
+      waitFor(`epoch ${epoch}`, () => member.memberEpoch >= epoch, acknowledging);
     await member.join();
     await reachEpoch(1);
-    while ((await failureCount()) === before) await member.acknowledge();
+    await waitFor('the failure', async () => (await failureCount()) !== before, acknowledging);
     const epoch = member.memberEpoch;
     await member.heartbeat();
     await member.heartbeat();

@@ -5,9 +5,11 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { WireClient } from '../support/server/wire-client.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const PROCESS_TIMEOUT_MS = 300_000;
-const WAIT_TIMEOUT_MS = 30_000;
+/** A server process can be slow to start and to compute on a loaded machine. */
+export const SERVER_WAIT = { timeoutMs: 30_000, pause: () => sleep(20) };
 
 export type Settings = Readonly<Record<string, string | number>>;
 type LogRecord = { level?: number | string; admin?: string; nodeId?: number; port?: number };
@@ -63,11 +65,19 @@ export class Build {
     });
     let client: WireClient | undefined;
     try {
-      const port = await waitFor('the "Headgate ready on" line', () => {
-        if (child.exitCode !== null) throw new Error(`The server exited: ${stderr.join('\n')}`);
-        return /^Headgate ready on 127\.0\.0\.1:(\d+)$/m.exec(stdout.join('\n'))?.[1];
-      });
-      const admin = await waitFor('"admin" in the log', () => log.find((r) => r.admin)?.admin);
+      const port = await waitFor(
+        'the "Headgate ready on" line',
+        () => {
+          if (child.exitCode !== null) throw new Error(`The server exited: ${stderr.join('\n')}`);
+          return /^Headgate ready on 127\.0\.0\.1:(\d+)$/m.exec(stdout.join('\n'))?.[1];
+        },
+        SERVER_WAIT,
+      );
+      const admin = await waitFor(
+        '"admin" in the log',
+        () => log.find((r) => r.admin)?.admin,
+        SERVER_WAIT,
+      );
       const request = (path: string) => fetch(`http://${admin}${path}`);
       const get = async <R>(path: string) => (await (await request(path)).json()) as R;
       client = await WireClient.connect(Number(port));
@@ -78,18 +88,4 @@ export class Build {
       await closed;
     }
   }
-}
-
-/** Polls until `read` returns a truthy value. A separate process cannot use a fake clock. */
-export async function waitFor<T>(
-  what: string,
-  read: () => T | Promise<T>,
-): Promise<NonNullable<T>> {
-  const deadline = performance.now() + WAIT_TIMEOUT_MS;
-  while (performance.now() < deadline) {
-    const value = await read();
-    if (value) return value;
-    await sleep(20);
-  }
-  throw new Error(`Timed out waiting for ${what}`);
 }

@@ -6,7 +6,8 @@ import { LATEST } from '../../src/upstream/list-offsets.ts';
 import type { RequestInput } from '../../src/wire/apis.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { ManualClock } from '../support/manual-clock.ts';
-import { type Server, type Settings, waitFor } from './build.ts';
+import { waitFor } from '../support/wait-for.ts';
+import { SERVER_WAIT, type Server, type Settings } from './build.ts';
 
 export type Mode = 'standalone' | 'gateway';
 type Heartbeat = RequestInput<'StreamsGroupHeartbeat'>;
@@ -75,12 +76,16 @@ export async function runScenario(server: Server, mode: Mode, { failAssignor = t
     const heartbeat = async (request: Heartbeat = {}) => {
       await send(request);
       // A gateway measures the changelogs first, and starts the warm-ups at a later heartbeat.
-      await waitFor('the changelog sizes', async () => {
-        const state = JSON.stringify(await get(`/groups/${groupId}/state`));
-        if (!state.includes('"measuring"')) return true;
-        await send({});
-        return false;
-      });
+      await waitFor(
+        'the changelog sizes',
+        async () => {
+          const state = JSON.stringify(await get(`/groups/${groupId}/state`));
+          if (!state.includes('"measuring"')) return true;
+          await send({});
+          return false;
+        },
+        SERVER_WAIT,
+      );
       states.push(await get(`/groups/${groupId}/state`));
       problems.push(await get(`/groups/${groupId}/problem`));
     };
@@ -89,7 +94,11 @@ export async function runScenario(server: Server, mode: Mode, { failAssignor = t
     return heartbeat;
   };
   const waitForText = (path: string, text: string) =>
-    waitFor(`${text} in ${path}`, async () => JSON.stringify(await get(path)).includes(text));
+    waitFor(
+      `${text} in ${path}`,
+      async () => JSON.stringify(await get(path)).includes(text),
+      SERVER_WAIT,
+    );
   const waitForFigures = (group: string) =>
     waitForText(`/groups/${group}/state`, '"targetFigures":{');
 

@@ -10,8 +10,8 @@ import {
   createTopics,
   openCoordinator,
 } from '../support/server/open-coordinator.ts';
-import { until } from '../support/server/open-server.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const assignorThread = new URL('../support/assignors/faulty-thread.js', import.meta.url);
 const NO_ADDRESS = { host: '', port: 0 };
@@ -33,7 +33,9 @@ describe('a coordinator whose assignor returns an invalid assignment', () => {
       await a.acknowledge();
       const topics = [{ name: 'grows', count: FAULT.break, assignments: null }];
       await connection.request('CreatePartitions', { topics, timeoutMs: 5_000 });
-      while (log.texts('error').length === 0) await a.acknowledge();
+      await waitFor('the error', () => log.texts('error').length > 0, {
+        pause: () => a.acknowledge(),
+      });
       expect(partitionsOf(a)).to.deep.equal([0, 1]);
 
       const [line] = log.lines.filter(({ level }) => level === 'error');
@@ -46,7 +48,7 @@ describe('a coordinator whose assignor returns an invalid assignment', () => {
         reason,
       });
       expect(dirname(file)).to.equal(join(folder, 'problems'));
-      await until(() => existsSync(file));
+      await waitFor('the problem file', () => existsSync(file));
 
       const io = new FakeIo();
       const admin = ['--admin', formatHostPort(running.adminAddress ?? NO_ADDRESS)];

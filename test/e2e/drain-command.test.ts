@@ -16,7 +16,7 @@ import {
   type OpenCoordinator,
   openCoordinator,
 } from '../support/server/open-coordinator.ts';
-import { waitFor } from '../support/wait-for.ts';
+import { advancing, waitFor } from '../support/wait-for.ts';
 
 const ADMIN_TOKEN = 'admin-secret-0123456789';
 const tokenOf = (groupId: string, secret = ADMIN_TOKEN) => groupToken(new Secret(secret), groupId);
@@ -80,17 +80,16 @@ describe('the drain routes and commands', () => {
     void io.run('groups', ...line.split(' ')).then((result) => {
       code = result;
     });
-    const until = <T>(check: () => T | undefined) =>
-      waitFor(line, async () => {
-        await io.clock.advance(100);
-        return check();
-      }).catch((cause: unknown) => {
-        throw new Error(`The command printed: ${io.errors}`, { cause });
-      });
+    const running = { ...advancing(io.clock, 100), details: () => io.errors };
     return {
       io,
-      prints: (pattern: RegExp) => until(() => pattern.test(io.errors) || undefined),
-      exit: async () => ({ code: await until(() => code), out: io.output, err: io.errors }),
+      prints: (pattern: RegExp) =>
+        waitFor(`"${line}" to print ${pattern}`, () => pattern.test(io.errors), running),
+      exit: async () => ({
+        code: await waitFor(`"${line}" to exit`, () => code, running),
+        out: io.output,
+        err: io.errors,
+      }),
     };
   }
 

@@ -6,6 +6,7 @@ import { ScriptedMember } from '../../src/client/member.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 describe('group history with default settings', () => {
   afterEach(() => HeadgateProcess.killAll());
@@ -34,10 +35,13 @@ describe('group history with default settings', () => {
       };
       const rebalance = async (...members: ScriptedMember[]) => {
         const start = server.err.length;
-        while (!server.err.slice(start).some((line) => line.includes('Rebalance completed'))) {
+        const pause = async () => {
           for (const member of members) await member.acknowledge();
           await sleep(100);
-        }
+        };
+        const isCompleted = () =>
+          server.err.slice(start).some((line) => line.includes('Rebalance completed'));
+        await waitFor('the rebalance', isCompleted, { pause });
       };
       const [leaving, staying] = await Promise.all([join('3f2a9c1b'), join('80c4d2e6')]);
       await rebalance(leaving, staying);

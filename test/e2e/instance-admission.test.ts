@@ -83,7 +83,7 @@ describe('the admission of instances', function () {
   }
 
   const firstSample = (instance: Admin, name: string) =>
-    waitFor(name, async () => (await samples(instance, name))[0], 30_000);
+    waitFor(name, async () => (await samples(instance, name))[0], { timeoutMs: 30_000 });
   const serving = (instance: Admin, count: number) =>
     waitFor(`${count} shards`, async () => (await health(instance)).active === count || undefined);
   const exclusion = (settings: Settings, reason: string) =>

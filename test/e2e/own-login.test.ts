@@ -31,8 +31,6 @@ describe('a gateway whose own credentials change', () => {
   let passwordsByBroker: Map<number, string[]>;
 
   const write = (name: string, text: string) => writeFileSync(join(folder, name), text);
-  const until = (what: string, condition: () => Promise<boolean> | boolean) =>
-    waitFor(what, async () => (await condition()) || undefined);
   const status = async ({ adminUrl }: TestInstance) =>
     (await fetch(`${adminUrl}/health/ready`)).status;
   const metric = async ({ adminUrl }: TestInstance, name: string) =>
@@ -66,7 +64,7 @@ describe('a gateway whose own credentials change', () => {
   async function lockOut(instance: TestInstance, accepted: string): Promise<void> {
     passwords = [accepted];
     await restartBrokers();
-    await until(
+    await waitFor(
       'a poll to fail at the login',
       async () =>
         (await metric(instance, 'headgate_upstream_reachable')) === '0' &&
@@ -205,15 +203,15 @@ describe('a gateway whose own credentials change', () => {
     const [outdated, current] = [await start('old'), await start('new')];
     await deployment.balanced();
     await lockOut(outdated, 'new');
-    await until('the shards to move', () =>
+    await waitFor('the shards to move', async () =>
       current.coordinator.shards().every(({ state }) => state === 'active'),
     );
-    await until('the instance to turn unready', async () => (await status(outdated)) === 503);
+    await waitFor('the instance to turn unready', async () => (await status(outdated)) === 503);
     expect(await status(current)).to.equal(200);
     await current.stop();
-    await until('the instance to turn ready', async () => (await status(outdated)) === 200);
+    await waitFor('the instance to turn ready', async () => (await status(outdated)) === 200);
     await deployment.cluster.stop();
-    await until('the outage to be noticed', async () => (await status(outdated)) === 503);
+    await waitFor('the outage to be noticed', async () => (await status(outdated)) === 503);
   });
 
   it('leaves the load balancer once another instance has restarted with a working login', async () => {
@@ -222,17 +220,17 @@ describe('a gateway whose own credentials change', () => {
     await deployment.balanced();
     await lockOut(outdated, 'new');
     await other.stop();
-    await until('the lease to end', () => hasNoShards(outdated));
+    await waitFor('the lease to end', async () => hasNoShards(outdated));
     expect(await status(outdated)).to.equal(200);
     const restarted = await start('new', address);
-    await until('the instance to turn unready', async () => (await status(outdated)) === 503);
+    await waitFor('the instance to turn unready', async () => (await status(outdated)) === 503);
     expect(await status(restarted)).to.equal(200);
   });
 
   it('logs in to every broker while a new password reaches them one by one', async () => {
     const instance = await start('old', { store: 'level', 'data.dir': join(folder, 'data') });
     write('old', 'new');
-    await until('the reload', () =>
+    await waitFor('the reload', async () =>
       deployment.log.texts('info').includes('Reloaded the upstream credentials'),
     );
     const [coordinator, updated] = [deployment.cluster.broker(1), deployment.cluster.broker(2)];
@@ -240,7 +238,10 @@ describe('a gateway whose own credentials change', () => {
     await updated.stop();
     await updated.restart();
     updated.received.length = 0;
-    await until('a login with the new password', () => updated.requests('Metadata').length > 0);
+    await waitFor(
+      'a login with the new password',
+      async () => updated.requests('Metadata').length > 0,
+    );
     await coordinator.stop();
     await coordinator.restart();
     await waitFor('a join', async () =>
@@ -251,7 +252,7 @@ describe('a gateway whose own credentials change', () => {
   it('keeps logging in with the old password until the cluster has the new one', async () => {
     const instance = await start('old', { store: 'level', 'data.dir': join(folder, 'data') });
     write('old', 'new');
-    await until('the reload', () =>
+    await waitFor('the reload', async () =>
       deployment.log.texts('info').includes('Reloaded the upstream credentials'),
     );
     for (const password of ['old', 'new']) {
@@ -287,7 +288,7 @@ describe('a gateway whose own credentials change', () => {
       isStreaming = false;
     });
     setTokens(second, first);
-    await until('the new token', async () => (await get(second)).ok);
+    await waitFor('the new token', async () => (await get(second)).ok);
     expect([(await get(first)).status, stream.status, isStreaming]).to.deep.equal([200, 200, true]);
     setTokens(second, second);
     await ended;

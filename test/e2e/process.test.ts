@@ -6,6 +6,7 @@ import { ScriptedMember } from '../../src/client/member.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const READY = /^Headgate ready on 127\.0\.0\.1:\d+$/;
 
@@ -242,11 +243,11 @@ describe('headgate serve and its clients', () => {
     };
     expect((await get('/health/ready')).status).to.equal(200);
     // A target appears in the journal only after its asynchronous analysis has finished.
-    let because: string[] = [];
-    while (!because.some((line) => line.startsWith('Target of epoch '))) {
+    const because = await waitFor('the target in the journal', async () => {
       const { entries } = JSON.parse((await get('/groups/seen/journal')).text);
-      because = entries.flatMap((entry: { because: string[] }) => entry.because);
-    }
+      const lines: string[] = entries.flatMap((entry: { because: string[] }) => entry.because);
+      return lines.some((line) => line.startsWith('Target of epoch ')) && lines;
+    });
     expect(because).to.include(`Member ${member.memberId} was assigned 0_0, 0_1, 0_2, 0_3`);
     const metrics = await get('/metrics');
     expect(metrics.text).to.match(/\{[^}]*[Ss]table[^}]*\} [1-9]/);

@@ -10,17 +10,12 @@ import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { freePorts } from '../support/oracle.ts';
 import { parseSamples } from '../support/server/metric-samples.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 /** One of these groups is in the lower half of the 50 shards, and the other in the upper half. */
 const GROUP_IDS = ['a', 'e'];
 
-async function eventually(read: () => Promise<unknown>, expected: unknown): Promise<void> {
-  const deadlineMs = performance.now() + 20_000;
-  let actual = await read();
-  while (actual !== expected && performance.now() < deadlineMs)
-    actual = await sleep(100).then(read);
-  expect(actual).to.equal(expected);
-}
+const SLOW_WAIT = { timeoutMs: 20_000, pause: () => sleep(100) };
 
 describe('two instances with default settings', function () {
   this.timeout(90_000);
@@ -50,22 +45,30 @@ describe('two instances with default settings', function () {
       ]);
     const leaving = serve('off');
     const [address] = await Promise.all([serve(String(adminPort)).ready(), leaving.ready()]);
-    await eventually(activeShards, 25);
+    await waitFor('25 shards', async () => (await activeShards()) === 25, SLOW_WAIT);
     expect((await get('/health/ready')).status).to.equal(200);
 
     const members = await Promise.all(
       GROUP_IDS.map(async (groupId) => {
         const connection = await ClientConnection.open(address, { clientId: 'test' });
         const member = new ScriptedMember(connection, { groupId, topics: ['in'] });
-        await eventually(async () => (await member.join()).errorCode, ERROR_CODES.NONE);
-        await eventually(() => member.acknowledge().then(() => member.owned.activeTasks.length), 1);
+        await waitFor(
+          'the join',
+          async () => (await member.join()).errorCode === ERROR_CODES.NONE,
+          SLOW_WAIT,
+        );
+        await waitFor(
+          'the task',
+          () => member.acknowledge().then(() => member.owned.activeTasks.length === 1),
+          SLOW_WAIT,
+        );
         return { groupId, connection, member, memberEpoch: member.memberEpoch };
       }),
     );
 
     expect(await leaving.kill('SIGTERM')).to.equal(0);
     expect(coordinator.groups.get('headgate-instances')?.members).to.have.length(1);
-    await eventually(activeShards, 50);
+    await waitFor('50 shards', async () => (await activeShards()) === 50, SLOW_WAIT);
     for (const { groupId, connection, member, memberEpoch } of members) {
       const commit = {
         groupId,
@@ -73,12 +76,13 @@ describe('two instances with default settings', function () {
         generationIdOrMemberEpoch: memberEpoch,
         topics: [{ name: 'in', partitions: [{ partitionIndex: 0, committedOffset: 7n }] }],
       };
-      await eventually(
+      await waitFor(
+        'the commit',
         () =>
           connection
             .request('OffsetCommit', commit)
-            .then(() => cluster.group(groupId).offsets.get('in 0')),
-        7n,
+            .then(() => cluster.group(groupId).offsets.get('in 0') === 7n),
+        SLOW_WAIT,
       );
       expect(await member.heartbeat()).to.include({ errorCode: ERROR_CODES.NONE, memberEpoch });
       member.close();

@@ -10,6 +10,7 @@ import {
   openCoordinator,
 } from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const GROUP = 'orders';
 
@@ -57,11 +58,11 @@ describe('source topic patterns, over sockets', () => {
           memberEpoch: 3,
         });
       const errors = new Set<number>();
-      for (;;) {
+      await waitFor('the shard to load', async () => {
         const response = await heartbeat();
         errors.add(response.errorCode);
-        if (response.errorCode === 0) break;
-      }
+        return response.errorCode === 0;
+      });
       expect([...errors]).to.deep.equal([errorCode('COORDINATOR_LOAD_IN_PROGRESS'), 0]);
       expect(await describeGroup(second.connection)).to.deep.equal(reads);
     }));
@@ -115,10 +116,14 @@ describe('source topic patterns, over sockets', () => {
         expect(await client.join()).to.include({ errorCode: 0, memberEpoch: 2 });
         expect(tasks(client)).to.deep.equal([0, 1]);
         cluster.setTopic('in-b', 3);
-        while (tasks(client).length < 3) await client.join();
+        await waitFor('the new task', () => tasks(client).length >= 3, {
+          pause: () => client.join(),
+        });
         expect((await describeGroup(coordinator.connection)).reads).to.deep.equal(['in-a', 'in-b']);
         cluster.topics.delete('in-b');
-        while (tasks(client).length > 2) await client.acknowledge();
+        await waitFor('the revocation', () => tasks(client).length <= 2, {
+          pause: () => client.acknowledge(),
+        });
         expect((await describeGroup(coordinator.connection)).reads).to.deep.equal(['in-a']);
       } finally {
         await closeCoordinators();

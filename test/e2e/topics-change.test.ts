@@ -8,6 +8,7 @@ import {
   openCoordinator,
 } from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 /** A coordinator, with functions that change its cluster's topics. */
 type Fixture = {
@@ -86,12 +87,16 @@ for (const [mode, withFixture] of [
           expect(await statuses()).to.deep.equal([1]);
           for (const count of [2, 4]) {
             await setTopic('in', count);
-            while (tasks(member).length < count) await member.acknowledge();
+            await waitFor(`${count} tasks`, () => tasks(member).length >= count, {
+              pause: () => member.acknowledge(),
+            });
             await member.acknowledge();
             epochs.push(member.memberEpoch);
           }
           await deleteTopic('in');
-          while (tasks(member).length > 0) await member.acknowledge();
+          await waitFor('the revocation', () => tasks(member).length === 0, {
+            pause: () => member.acknowledge(),
+          });
           expect(await statuses()).to.deep.equal([1]);
           epochs.push(member.memberEpoch);
           expect(epochs, 'one epoch bump per change').to.deep.equal([2, 3, 4, 5]);
@@ -115,7 +120,9 @@ for (const [mode, withFixture] of [
             topology,
           });
           await member.join();
-          while (tasks(member).length < 3) await member.acknowledge();
+          await waitFor('3 tasks', () => tasks(member).length >= 3, {
+            pause: () => member.acknowledge(),
+          });
           expect(member.memberEpoch, 'one bump for the join and one for the topics').to.equal(3);
           const requests = coordinator.log.lines.flatMap(({ text, fields }) =>
             text === 'Creating internal topics' ? [fields] : [],

@@ -7,7 +7,7 @@ import { versionsWithoutStreams } from '../support/fake-kafka/fake-broker.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
-import { until } from '../support/server/open-server.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const WRITE_TXN_MARKERS_KEY = 27;
 const DESCRIBE_QUORUM_KEY = 55;
@@ -241,7 +241,7 @@ describe('GatewayApiVersions', () => {
   it('uses cached versions while the cluster is unreachable', async () => {
     const gateway = await start(versionsWithoutStreams());
     await cluster.broker(1).stop();
-    await until(() => cluster.broker(1).connections === 0);
+    await waitFor('the connection to close', () => cluster.broker(1).connections === 0);
     const client = await gateway.client(1);
     expect((await client.call('ApiVersions', 4, CLIENT_SOFTWARE)).errorCode).to.equal(
       ERROR_CODES.NONE,

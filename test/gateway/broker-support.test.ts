@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import { type ApiName, apis } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { advanceUntil } from '../support/advance-until.ts';
 import { versionsWithoutStreams } from '../support/fake-kafka/fake-broker.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
+import { advancing, waitFor } from '../support/wait-for.ts';
 import { commitRequest, partitionErrors } from './commits.ts';
 
 const NO_MEMBER = { memberId: '', generationIdOrMemberEpoch: -1 };
@@ -92,7 +92,11 @@ describe('A gateway in front of old brokers', () => {
       'Upstream broker 2 is not supported: Headgate needs JoinGroup version 5 (found 4). Use Apache Kafka 2.8 or later.',
     ]);
     cluster.broker(2).versions = versions;
-    await advanceUntil(clock, () => running.gateway.brokerProblems().length === 0, 500);
+    await waitFor(
+      'the broker problem to clear',
+      () => running.gateway.brokerProblems().length === 0,
+      advancing(clock, 500),
+    );
   });
 
   it('serves a cluster without transactions', async () => {

@@ -1,12 +1,11 @@
 import { expect } from 'chai';
 import { apis } from '../../src/wire/apis.ts';
-import { advanceUntil } from '../support/advance-until.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { hangBroker } from '../support/gateway/hang-broker.ts';
 import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
-import { until } from '../support/server/open-server.ts';
+import { advancing, waitFor } from '../support/wait-for.ts';
 
 const TLS_ALERT = Buffer.from('15030300020250', 'hex');
 
@@ -69,7 +68,7 @@ describe('the gateway in front of a faulty cluster', () => {
   it('resolves ready() when it is closed during the startup back-off', async () => {
     await cluster.stop();
     const ready = start(false);
-    await until(() => running.log.texts('warn').length > 0);
+    await waitFor('the warning', () => running.log.texts('warn').length > 0);
     running.gateway.close();
     await ready;
   });
@@ -80,7 +79,7 @@ describe('the gateway in front of a faulty cluster', () => {
     hangBroker(broker);
     const received = broker.received.length;
     const response = (await running.client('bootstrap')).call('Metadata', 12, { topics: [] });
-    await until(() => broker.received.length > received);
+    await waitFor('the request', () => broker.received.length > received);
     await clock.advance(1_000);
     expect((await response).brokers).to.have.length(3);
   });
@@ -97,10 +96,14 @@ describe('the gateway in front of a faulty cluster', () => {
     expect(problems()).to.deep.equal([{ nodeId: 3, reason: 'unreachable' }]);
     const hasWarned = () =>
       /broker 3 is slow or unreachable/.test(running.log.texts('warn').join());
-    await advanceUntil(clock, hasWarned, 500);
+    await waitFor('the warning', hasWarned, advancing(clock, 500));
     expect(problems()).to.deep.include({ nodeId: 3, reason: 'unreachable' });
     broker.intercept = intercept;
-    await advanceUntil(clock, () => problems().length === 0, 500);
+    await waitFor(
+      'the broker problem to clear',
+      () => problems().length === 0,
+      advancing(clock, 500),
+    );
   });
 
   it('advertises a changed feature level after the next poll', async () => {
@@ -127,7 +130,11 @@ describe('the gateway in front of a faulty cluster', () => {
     const connected = await running.client(2);
     await connected.call('Heartbeat', 4, {});
     reportClusterId('other');
-    await advanceUntil(clock, () => !running.gateway.isReachable(), 500);
+    await waitFor(
+      'the cluster to be unreachable',
+      () => !running.gateway.isReachable(),
+      advancing(clock, 500),
+    );
     for (const client of [connected, await running.client(2)]) {
       await rejectionOf(client.call('Heartbeat', 4, {}));
     }
@@ -136,7 +143,11 @@ describe('the gateway in front of a faulty cluster', () => {
       'belongs to cluster other, but Headgate serves cluster fake-cluster',
     );
     reportClusterId(cluster.clusterId);
-    await advanceUntil(clock, () => running.gateway.isReachable(), 500);
+    await waitFor(
+      'the cluster to be reachable',
+      () => running.gateway.isReachable(),
+      advancing(clock, 500),
+    );
     await (await running.client(2)).call('Heartbeat', 4, {});
   });
 

@@ -2,12 +2,11 @@ import { expect } from 'chai';
 import type { Topology } from '../../machines/model/topology.ts';
 import type { UpstreamError } from '../../src/upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { advanceUntil } from '../support/advance-until.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { openGateway, ScriptedGroups, StoredAddresses } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
-import { until } from '../support/server/open-server.ts';
+import { advancing, waitFor } from '../support/wait-for.ts';
 
 const TOPOLOGY: Topology = {
   epoch: 0,
@@ -46,7 +45,7 @@ describe('createGateway()', () => {
     await clock.advance(30_000);
     expect([isReady, running.gateway.isReachable()]).to.deep.equal([false, false]);
     await cluster.broker(1).restart();
-    await advanceUntil(clock, () => isReady, 1_000);
+    await waitFor('the gateway to start', () => isReady, advancing(clock, 1_000));
     await ready;
     expect(running.gateway.isReachable()).to.equal(true);
     await running.stop();
@@ -73,7 +72,7 @@ describe('createGateway()', () => {
     await cluster.broker(1).stop();
     const second = await openGateway(cluster, clock, { addressBook, notReady: true });
     void second.gateway.ready({ failFast: false });
-    await until(() => second.listeners.has(1));
+    await waitFor('the broker listener', () => second.listeners.has(1));
     expect(second.port(1)).to.equal(port);
     const client = await second.client(1);
     client.write(client.request('Metadata', 12, { topics: [] }));
@@ -109,9 +108,13 @@ describe('createGateway()', () => {
     const running = await openGateway(cluster, clock);
     await cluster.broker(1).stop();
     await clock.advance(5_000);
-    await until(() => !running.gateway.isReachable());
+    await waitFor('the cluster to be unreachable', () => !running.gateway.isReachable());
     await cluster.broker(1).restart();
-    await advanceUntil(clock, () => running.gateway.isReachable(), 1_000);
+    await waitFor(
+      'the cluster to be reachable',
+      () => running.gateway.isReachable(),
+      advancing(clock, 1_000),
+    );
     await running.stop();
   });
 
@@ -120,7 +123,10 @@ describe('createGateway()', () => {
     cluster.broker(1).on('JoinGroup', () => new Promise(() => undefined));
     const client = await running.client(1);
     const response = client.call('StreamsGroupHeartbeat', 1, { ...HEARTBEAT, memberEpoch: 0 });
-    await until(() => cluster.broker(1).requests('JoinGroup').length === 1);
+    await waitFor(
+      'the JoinGroup request',
+      () => cluster.broker(1).requests('JoinGroup').length === 1,
+    );
     running.gateway.close();
     expect((await response).errorCode).to.equal(ERROR_CODES.COORDINATOR_NOT_AVAILABLE);
     await running.stop();
@@ -161,7 +167,10 @@ describe('createGateway()', () => {
     const running = await openGateway(cluster, clock, { groups });
     cluster.setTopic('in', 3);
     await clock.advance(6_000);
-    await until(() => running.gateway.topics.view().topic('in')?.partitionCount === 3);
+    await waitFor(
+      'the new partition count',
+      () => running.gateway.topics.view().topic('in')?.partitionCount === 3,
+    );
     expect(running.gateway.topics.view().topic('in')?.racks).to.deep.equal([
       ['rack-1'],
       ['rack-1'],

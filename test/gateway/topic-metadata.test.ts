@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { advanceUntil } from '../support/advance-until.ts';
 import type { FakeBroker } from '../support/fake-kafka/fake-broker.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
 import { STATELESS } from '../support/machines/topology-samples.ts';
 import { ManualClock } from '../support/manual-clock.ts';
+import { advancing, waitFor } from '../support/wait-for.ts';
 
 const { NONE, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION } = ERROR_CODES;
 const DENIED = 'The gateway needs the DESCRIBE permission on these upstream topics: in';
@@ -64,14 +64,14 @@ describe("the gateway's topic metadata", () => {
   it('ignores responses that list no brokers', async () => {
     await startGroup();
     failTopics(cluster.brokers, UNKNOWN_TOPIC_OR_PARTITION, []);
-    await advanceUntil(clock, () => failedLookups > 20, 250);
+    await waitFor('more failed lookups', () => failedLookups > 20, advancing(clock, 250));
     expect(changes).to.deep.equal([]);
   });
 
   it('keeps a topic that only one broker reports as missing', async () => {
     await startGroup();
     failTopics([cluster.broker(1)], UNKNOWN_TOPIC_OR_PARTITION);
-    await advanceUntil(clock, () => failedLookups > 3, 250);
+    await waitFor('more failed lookups', () => failedLookups > 3, advancing(clock, 250));
     expect(changes).to.deep.equal([]);
   });
 
@@ -79,7 +79,7 @@ describe("the gateway's topic metadata", () => {
     await startGroup();
     await running.gateway.topics.listAll();
     failTopics(cluster.brokers, TOPIC_AUTHORIZATION_FAILED);
-    await advanceUntil(clock, () => failedLookups > 12, 250);
+    await waitFor('more failed lookups', () => failedLookups > 12, advancing(clock, 250));
     expect([changes, running.log.texts('warn')]).to.deep.equal([[], [DENIED]]);
   });
 
@@ -119,7 +119,11 @@ describe("the gateway's topic metadata", () => {
     await startGroup();
     cluster.topics.delete('in');
     const joining = join();
-    await advanceUntil(clock, () => running.groups.heartbeats.length === 2, 50);
+    await waitFor(
+      '2 heartbeats',
+      () => running.groups.heartbeats.length === 2,
+      advancing(clock, 50),
+    );
     expect(changes).to.deep.equal([['in']]);
     expect((await joining).errorCode).to.equal(NONE);
   });

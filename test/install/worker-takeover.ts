@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { expect } from 'chai';
 import { ambientEnvironment } from '../support/headgate-process.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const STEP_TIMEOUT_MS = 120_000;
 const ALL_TASKS = ['0_0', '0_1', '0_2', '0_3'];
@@ -40,18 +41,15 @@ export async function checkWorkerTakeover(
     return { lines, kill };
   }
 
-  async function until(description: string, isDone: () => boolean): Promise<void> {
-    const deadlineMs = performance.now() + STEP_TIMEOUT_MS;
-    while (!isDone()) {
-      if (performance.now() > deadlineMs)
-        expect.fail(`Timed out waiting for ${description}:\n${output}`);
-      await sleep(100, undefined, { signal });
-    }
-  }
+  const patiently = {
+    timeoutMs: STEP_TIMEOUT_MS,
+    pause: () => sleep(100, undefined, { signal }),
+    details: () => output,
+  };
 
   try {
     const server = start(executable, 'serve', '--port=0', '--admin-port=0');
-    await until('the server', () => server.lines.length > 0);
+    await waitFor('the server', () => server.lines.length > 0, patiently);
     const bootstrap = server.lines[0]?.split(' ').at(-1) ?? '';
     const headgate = (args: string) =>
       promisify(execFile)(executable, [...args.split(' '), '--bootstrap', bootstrap], options);
@@ -59,10 +57,10 @@ export async function checkWorkerTakeover(
     await headgate('groups reset-offsets workers --topic jobs --to-offset 100 --execute');
 
     const survivor = start('worker.mjs', bootstrap);
-    await until('the first assignment', () => runningTasks(survivor.lines).size === 4);
+    await waitFor('the first assignment', () => runningTasks(survivor.lines).size === 4, patiently);
     expect([...runningTasks(survivor.lines).values()]).to.deep.equal([100, 100, 100, 100]);
     const victim = start('worker.mjs', bootstrap);
-    await until('the handover', () => runningTasks(victim.lines).size === 2);
+    await waitFor('the handover', () => runningTasks(victim.lines).size === 2, patiently);
     const moved = [...runningTasks(victim.lines).keys()];
     expect([...runningTasks(survivor.lines).keys(), ...moved].sort()).to.deep.equal(ALL_TASKS);
 
@@ -70,7 +68,7 @@ export async function checkWorkerTakeover(
     const committed: { offset: string }[] = JSON.parse(
       (await headgate('groups offsets workers --json')).stdout,
     );
-    await until('the takeover', () => runningTasks(survivor.lines).size === 4);
+    await waitFor('the takeover', () => runningTasks(survivor.lines).size === 4, patiently);
     for (const id of moved) {
       const offset = Number(committed[ALL_TASKS.indexOf(id)]?.offset);
       expect(runningTasks(survivor.lines).get(id)).to.equal(offset).and.be.above(100);

@@ -13,6 +13,7 @@ import { HeadgateProcess } from '../support/headgate-process.ts';
 import { type KafkaCluster, startKafkaCluster } from '../support/kafka/cluster.ts';
 import { CountingWorkload } from '../support/kafka/counting-workload.ts';
 import { oracleSkipReason } from '../support/oracle.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const BROKER_IDS = [1, 2, 3];
 const GROUP_ID = 'counts';
@@ -37,16 +38,18 @@ describe('an exactly-once application on three brokers, with default Headgate se
 
   /** The cluster tolerates the next failure only once the last broker has caught up. */
   async function waitForReplicas(): Promise<void> {
-    for (;;) {
+    const isInSync = async () => {
       const { topics } = await request('Metadata', { topics: null });
       const partitions = topics.flatMap((topic) => topic.partitions);
-      if (
+      return (
         partitions.length > 0 &&
         partitions.every(({ isrNodes }) => isrNodes.length === BROKER_IDS.length)
-      )
-        return;
-      await sleep(POLL_MS);
-    }
+      );
+    };
+    await waitFor('all replicas to be in sync', isInSync, {
+      timeoutMs: 180_000,
+      pause: () => sleep(POLL_MS),
+    });
   }
 
   async function coordinatorId(): Promise<number> {

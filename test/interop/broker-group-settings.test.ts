@@ -206,10 +206,12 @@ describe('a gateway in front of a broker with narrow session timeout bounds and 
       await leave('b');
       let memberEpoch = 1;
       const leftAtMs = performance.now();
-      while ((await streamsGroups()).includes('b')) {
+      const pause = async () => {
         ({ memberEpoch } = await heartbeat('c', memberEpoch));
         await setTimeout(1_000);
-      }
+      };
+      const hasExpired = async () => !(await streamsGroups()).includes('b');
+      await waitFor('the expiry', hasExpired, { timeoutMs: 3 * RETENTION_MS, pause });
       expect(performance.now() - leftAtMs).to.be.above(RETENTION_MS - 1_000);
       expect(await topicsWithOffsets('b')).to.deep.equal([]);
       expect(await topicsWithOffsets('c')).to.deep.equal(['in', 'other']);

@@ -44,7 +44,7 @@ export function classicHistoryCases(cluster: () => string): void {
               assignment.every(({ active }) => active.length * count === 2 * PARTITIONS);
             return isSettled || undefined;
           },
-          TIMEOUT_MS,
+          { timeoutMs: TIMEOUT_MS },
         );
       try {
         const { host, port } = await gateway.ready();

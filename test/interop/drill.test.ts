@@ -139,8 +139,8 @@ describe('an exactly-once application during ordinary cluster events', function 
     (await request(user, 'StreamsGroupDescribe', { groupIds: [GROUP_ID] })).groups[0];
 
   /** Brokers apply a change at different times, and the load balancer may lag behind a restart. */
-  const eventually = (description: string, holds: () => Promise<boolean>) =>
-    waitFor(description, async () => (await holds().catch(() => false)) || undefined, TIMEOUT_MS);
+  const waitThroughErrors = (description: string, holds: () => Promise<boolean>) =>
+    waitFor(description, () => holds().catch(() => false), { timeoutMs: TIMEOUT_MS });
 
   function stableMembers(): Promise<readonly string[]> {
     const poll = async () => {
@@ -150,7 +150,7 @@ describe('an exactly-once application during ordinary cluster events', function 
         return undefined;
       return group.members.map(({ memberId }) => memberId).sort();
     };
-    return waitFor('a stable group', poll, TIMEOUT_MS);
+    return waitFor('a stable group', poll, { timeoutMs: TIMEOUT_MS });
   }
 
   /**
@@ -158,7 +158,7 @@ describe('an exactly-once application during ordinary cluster events', function 
    * that is taken for dead is then removed early.
    */
   const standbysCatchUp = () =>
-    eventually('caught-up standbys', async () => {
+    waitThroughErrors('caught-up standbys', async () => {
       const members = (await describeGroup('alice'))?.members ?? [];
       const statefulIn = (
         tasks: readonly { subtopologyId: string; partitions: readonly number[] }[],
@@ -182,13 +182,13 @@ describe('an exactly-once application during ordinary cluster events', function 
     });
 
   const advertises = (...nodeIds: number[]) =>
-    eventually(`Metadata with brokers ${nodeIds}`, async () => {
+    waitThroughErrors(`Metadata with brokers ${nodeIds}`, async () => {
       const { brokers } = await request('alice', 'Metadata', { topics: [] });
       return `${brokers.map(({ nodeId }) => nodeId).sort((a, b) => a - b)}` === `${nodeIds}`;
     });
 
   const logs = (pattern: RegExp) =>
-    eventually(`the log line ${pattern}`, async () =>
+    waitThroughErrors(`the log line ${pattern}`, async () =>
       instances.log.some((line) => pattern.test(line)),
     );
 
@@ -196,7 +196,7 @@ describe('an exactly-once application during ordinary cluster events', function 
   async function writeState(): Promise<void> {
     sessionTimeoutMs += 1;
     const configs = [{ name: SESSION_TIMEOUT, configOperation: 0, value: `${sessionTimeoutMs}` }];
-    await eventually('a write to the store', async () => {
+    await waitThroughErrors('a write to the store', async () => {
       const resources = [{ ...GROUP_RESOURCE, configs }];
       const { responses } = await request('admin', 'IncrementalAlterConfigs', { resources });
       return responses[0]?.errorCode === 0;
@@ -210,7 +210,7 @@ describe('an exactly-once application during ordinary cluster events', function 
       await instances.restart(host, flagsOf(host));
       await instances.settled();
     }
-    await eventually('the latest write', async () => {
+    await waitThroughErrors('the latest write', async () => {
       const resources = [{ ...GROUP_RESOURCE, configurationKeys: [SESSION_TIMEOUT] }];
       const { results } = await request('admin', 'DescribeConfigs', { resources });
       return results[0]?.configs[0]?.value === `${sessionTimeoutMs}`;
@@ -277,7 +277,7 @@ describe('an exactly-once application during ordinary cluster events', function 
     const topic = { name: 'stray', numPartitions: -1, replicationFactor: -1, assignments };
     await request('admin', 'CreateTopics', { topics: [topic], timeoutMs: TIMEOUT_MS });
     const partitionHas = (error: string) =>
-      eventually(error, async () => {
+      waitThroughErrors(error, async () => {
         const { topics } = await request('admin', 'Metadata', { topics: [topic] });
         return topics[0]?.partitions.map(({ errorCode }) => errorName(errorCode)).join() === error;
       });
@@ -313,10 +313,10 @@ describe('an exactly-once application during ordinary cluster events', function 
   step('passwords', "a user's password and Headgate's own are changed", async () => {
     const logsIn = () => request('bob', 'Metadata', { topics: [] });
     await operator.setPassword('bob', 'bob-second');
-    await eventually('a rejected login', () => rejectionOf(logsIn()).then(() => true));
+    await waitThroughErrors('a rejected login', () => rejectionOf(logsIn()).then(() => true));
     await watch.until('headgate_authentication_failures_total', (values) => values.some(Boolean));
     storePassword('bob', 'bob-second');
-    await eventually('a login', () => logsIn().then(() => true));
+    await waitThroughErrors('a login', () => logsIn().then(() => true));
     await operator.setPassword('headgate', 'headgate-second');
     storePassword('headgate', 'headgate-second');
     // Headgate logs in again only on new connections.
@@ -328,7 +328,7 @@ describe('an exactly-once application during ordinary cluster events', function 
     const acl = (action: string, text: string) =>
       operator.run('kafka-acls', action, '--force', ...text.split(' '));
     const bobGets = (error: string) =>
-      eventually(
+      waitThroughErrors(
         error,
         async () => errorName((await describeGroup('bob'))?.errorCode ?? -1) === error,
       );
@@ -366,7 +366,7 @@ describe('an exactly-once application during ordinary cluster events', function 
   step('add-broker', 'a new broker takes over every partition and coordinator', async () => {
     await leadFromBroker4();
     await advertises(1, 2, 3, 4);
-    await eventually('the new coordinator', async () => {
+    await waitThroughErrors('the new coordinator', async () => {
       const { coordinators } = await request('alice', 'FindCoordinator', {
         coordinatorKeys: [GROUP_ID],
       });
@@ -399,10 +399,10 @@ describe('an exactly-once application during ordinary cluster events', function 
     const { brokers } = await request('alice', 'Metadata', { topics: [] });
     const broker = brokers.find(({ nodeId }) => nodeId === 5);
     const connect = () => request('alice', 'Metadata', { topics: [] }, broker);
-    await eventually('a connection', () => connect().then(() => true));
+    await waitThroughErrors('a connection', () => connect().then(() => true));
     await cluster.certify('broker', 60, 'other-ca');
     await operator.reloadCertificate(5);
-    await eventually('a failed connection', () => rejectionOf(connect()).then(() => true));
+    await waitThroughErrors('a failed connection', () => rejectionOf(connect()).then(() => true));
     await watch.until(problem, (values) => values.some(Boolean));
     await logs(/(?=.*broker 5 is slow or unreachable).*"reason":"[^"]*certificate/);
     await workload.catchUp();
@@ -461,7 +461,7 @@ describe('an exactly-once application during ordinary cluster events', function 
     await standbysCatchUp();
     const startMs = performance.now();
     killSecondProcess();
-    await eventually('its tasks to move', async () => {
+    await waitThroughErrors('its tasks to move', async () => {
       const group = await describeGroup('alice');
       return group?.groupState === 'Stable' && group.members.length === THREADS;
     });

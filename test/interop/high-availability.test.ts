@@ -106,7 +106,7 @@ describe('an exactly-once application on three instances and three brokers', fun
         ]);
         return { groupEpoch: group.groupEpoch, members: Object.fromEntries(members) };
       },
-      STABLE_TIMEOUT_MS,
+      { timeoutMs: STABLE_TIMEOUT_MS },
     );
   }
 

@@ -178,7 +178,7 @@ export function kafkaStoreCases(cluster: () => ClusterAccess): void {
         await reader.read({ onBatch() {} });
         return reader.startOffset > 0n || undefined;
       },
-      RETENTION_START_MS,
+      { timeoutMs: RETENTION_START_MS },
     );
     await alterTopic(client, topic, { 'cleanup.policy': 'compact' });
     const next = await open('store-expired');

@@ -19,6 +19,7 @@ import {
 } from '../support/oracle.ts';
 import { mapPorts } from '../support/port-mapping.ts';
 import { WireClient } from '../support/server/wire-client.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const RELEASES = process.env['TEST_EXTENDED'] === '1' ? ['3.5.2', '2.8.2'] : ['3.5.2'];
 const RECORD_COUNT = 100;
@@ -190,13 +191,16 @@ function startApplication(options: Readonly<Record<string, string>>) {
   }
   return {
     async runUntil(condition: () => boolean | Promise<boolean>): Promise<void> {
-      const deadlineMs = performance.now() + TIMEOUT_MS;
-      while (!(await condition())) {
-        if (!isRunning() || performance.now() > deadlineMs) {
-          throw new Error(`The application exited or timed out:\n${log}`);
-        }
-        await sleep(200);
-      }
+      const poll = async () => {
+        if (await condition()) return true;
+        if (!isRunning()) throw new Error(`The application exited:\n${log}`);
+        return false;
+      };
+      await waitFor(`the application to satisfy ${condition}`, poll, {
+        timeoutMs: TIMEOUT_MS,
+        pause: () => sleep(200),
+        details: () => log,
+      });
     },
     async close(): Promise<void> {
       child.stdin.write('close\n');

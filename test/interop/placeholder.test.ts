@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
 import type { ResponseOf } from '../../src/wire/apis.ts';
@@ -13,8 +14,10 @@ import {
 } from '../support/server/open-coordinator.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const TICK_MS = 20;
+const BROKER_WAIT = { timeoutMs: 110_000, pause: () => sleep(100) };
 const JOIN = { groupId: 'g', memberId: 'm', memberEpoch: 0 };
 const MEMBER = { groupId: 'g', memberId: 'm', generationIdOrMemberEpoch: 3 };
 /**
@@ -24,12 +27,12 @@ const MEMBER = { groupId: 'g', memberId: 'm', generationIdOrMemberEpoch: 3 };
  */
 const RETRIABLE_ERRORS: readonly number[] = [3, 14, 15, 16, 51];
 
-async function withRetries<T>(send: () => Promise<T>, codeOf: (response: T) => number): Promise<T> {
-  for (;;) {
+function withRetries<T>(send: () => Promise<T>, codeOf: (response: T) => number): Promise<T> {
+  const poll = async () => {
     const response = await send();
-    if (!RETRIABLE_ERRORS.includes(codeOf(response))) return response;
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
+    return !RETRIABLE_ERRORS.includes(codeOf(response)) && response;
+  };
+  return waitFor('a response without a retriable error', poll, BROKER_WAIT);
 }
 
 for (const version of ['4.4.0', '3.9.2']) {
@@ -187,7 +190,7 @@ for (const version of ['4.4.0', '3.9.2']) {
       };
       expect(await commitWithShortRetention('g', placeholder)).to.equal(0);
       expect(await commitWithShortRetention('unprotected', {})).to.equal(0);
-      while ((await offsetOf('unprotected')) !== -1n) await new Promise((r) => setTimeout(r, 100));
+      await waitFor('the expiry', async () => (await offsetOf('unprotected')) === -1n, BROKER_WAIT);
       expect(await offsetOf('g')).to.equal(6n);
     });
 
@@ -224,7 +227,11 @@ for (const version of ['4.4.0', '3.9.2']) {
       expect(
         (await client.call('EndTxn', 3, { ...transaction, committed: true })).errorCode,
       ).to.equal(0);
-      while ((await fetchOffset()).startsWith('88')) await new Promise((r) => setTimeout(r, 50));
+      await waitFor(
+        'a stable offset',
+        async () => !(await fetchOffset()).startsWith('88'),
+        BROKER_WAIT,
+      );
       expect(await fetchOffset()).to.equal('0 20');
     });
 
@@ -251,9 +258,11 @@ for (const version of ['4.4.0', '3.9.2']) {
     it('leaves with the last member; the group can then be deleted', async () => {
       running.groups.states.set('g', 'Empty');
       running.gateway.groupWatcher.groupChanged('g', 'Empty');
-      while ((await describeUpstream()) !== 'Empty streams-gateway 0') {
-        await new Promise((resolve) => setTimeout(resolve, 50));
-      }
+      await waitFor(
+        'the placeholder to leave',
+        async () => (await describeUpstream()) === 'Empty streams-gateway 0',
+        BROKER_WAIT,
+      );
       const deleted = await client.call('DeleteGroups', 2, { groupsNames: ['g'] });
       expect(deleted.results[0]?.errorCode).to.equal(0);
       expect(await describeUpstream()).to.match(/^Dead/);

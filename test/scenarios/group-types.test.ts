@@ -9,8 +9,8 @@ import {
   type OpenCoordinator,
   openCoordinator,
 } from '../support/server/open-coordinator.ts';
-import { until } from '../support/server/open-server.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const ALL_STATES = ['Empty', 'NotReady', 'Assigning', 'Reconciling', 'Stable', 'Dead'];
 const TYPES = ['classic', 'consumer', 'share', 'streams'];
@@ -217,7 +217,7 @@ describe('groups of other types', () => {
         expect(await offsetOf(again, 'g')).to.equal(from + 4n);
         const left = { groupId: 'g', memberId: 'A', memberEpoch: -1 };
         expect((await again.request('StreamsGroupHeartbeat', left)).errorCode).to.equal(0);
-        await until(() => upstream.members.length === 0);
+        await waitFor('the placeholder to leave', () => upstream.members.length === 0);
 
         expect(await classicJoin(again, 'g')).to.equal(0);
         expect(await listGroups(again)).to.deep.equal(['g classic Stable']);
@@ -302,7 +302,9 @@ describe('groups of other types', () => {
         const converted = ['group-0', 'group-1'];
         const { connection } = coordinator;
         if (mode === 'gateway') {
-          await until(() => converted.every((id) => cluster?.group(id).members.length === 0));
+          await waitFor('the placeholders to leave', () =>
+            converted.every((id) => cluster?.group(id).members.length === 0),
+          );
           for (const groupId of converted) {
             expect(await classicJoin(connection, groupId)).to.equal(0);
           }

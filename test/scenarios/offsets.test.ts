@@ -9,8 +9,8 @@ import {
   type OpenCoordinator,
   openCoordinator,
 } from '../support/server/open-coordinator.ts';
-import { until } from '../support/server/open-server.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 type Committer = { readonly memberId: string; readonly epoch: number };
 
@@ -185,7 +185,10 @@ for (const mode of ['standalone', 'gateway'] as const) {
         expect((await member.heartbeat()).errorCode).to.equal(0);
 
         await member.leave();
-        await until(() => (cluster?.group('g').members.length ?? 0) === 0);
+        await waitFor(
+          'the placeholder to leave',
+          () => (cluster?.group('g').members.length ?? 0) === 0,
+        );
         expect(await offsets.commit(ADMIN, 0, 5n)).to.equal(0);
         expect(await offsets.deleteOne(1)).to.equal(0);
         expect(await offsets.fetch(null, -1)).to.deep.equal([0, 5n, -1n]);

@@ -17,6 +17,7 @@ import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { createAuthority, type TestIdentity } from '../support/security/certificates.ts';
 import { startTokenServer, unsignedToken } from '../support/security/token-server.ts';
+import { advancing, waitFor } from '../support/wait-for.ts';
 
 const [FIRST, SECOND] = ['first-hunter2-0123456789', 'second-hunter2-0123456789'];
 const PLAIN = 'security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=u\n';
@@ -43,10 +44,6 @@ describe('secrets that come from files', () => {
     String(
       createPrivateKey(key).export({ type: 'pkcs8', format: 'pem', cipher: 'aes128', passphrase }),
     );
-
-  async function pollUntil(condition: () => boolean): Promise<void> {
-    while (!condition()) await clock.advance(200);
-  }
 
   function configure(text: string, flags: Record<string, string> = {}) {
     write('server', text);
@@ -99,7 +96,7 @@ describe('secrets that come from files', () => {
         const [client, server = ''] = filesFor(SECOND);
         write('client', client);
         write('server', server);
-        await pollUntil(() => log.texts('info').length > 0);
+        await waitFor('the reload', () => log.texts('info').length > 0, advancing(clock, 200));
         expect(await loginMessage(security)).to.equal(`\0u\0${SECOND}`);
         expect(log.texts('warn')).to.deep.equal([]);
       });
@@ -122,11 +119,11 @@ describe('secrets that come from files', () => {
     it('follows a reference to a file that appears later', async () => {
       const { security, files } = upstream(`${PLAIN}sasl.password=${FIRST}`);
       write('client', `${PLAIN}sasl.password=${reference('later')}`);
-      await pollUntil(() => files.isStale);
+      await waitFor('the reload to fail', () => files.isStale, advancing(clock, 200));
       expect(inspect(log.lines)).to.include(`${path('later')}: no such file`);
       expect(await loginMessage(security)).to.include(FIRST);
       write('later', SECOND);
-      await pollUntil(() => !files.isStale);
+      await waitFor('the files to load again', () => !files.isStale, advancing(clock, 200));
       expect(await loginMessage(security)).to.include(SECOND);
     });
 
@@ -182,10 +179,18 @@ describe('secrets that come from files', () => {
           new X509Certificate(listener.current.options.cert).subject,
         ];
         write(order[0], renewed[order[0]]);
-        await pollUntil(() => files.isStale && listener.isStale);
+        await waitFor(
+          'the reload to fail',
+          () => files.isStale && listener.isStale,
+          advancing(clock, 200),
+        );
         expect(subjects()).to.deep.equal(['CN=old', 'CN=old']);
         write(order[1], renewed[order[1]]);
-        await pollUntil(() => !files.isStale && !listener.isStale);
+        await waitFor(
+          'the files to load again',
+          () => !files.isStale && !listener.isStale,
+          advancing(clock, 200),
+        );
         expect(subjects()).to.deep.equal(['CN=renewed', 'CN=renewed']);
       });
     }
@@ -197,7 +202,7 @@ describe('secrets that come from files', () => {
         `security.protocol=SSL\nssl.keystore.location=${path('key')}`,
       );
       install(authority.issue('expired', { validDays: [-2, -1] }));
-      await pollUntil(() => files.isStale);
+      await waitFor('the reload to fail', () => files.isStale, advancing(clock, 200));
       expect(security.tls?.clientCertificate()?.subject).to.equal('CN=valid');
     });
   });
@@ -214,10 +219,10 @@ describe('secrets that come from files', () => {
         'g',
       );
     write('acls', '');
-    await pollUntil(() => acls.isStale);
+    await waitFor('the reload to fail', () => acls.isStale, advancing(clock, 200));
     expect(isAllowed()).to.equal(false);
     write('acls', '# No rules');
-    await pollUntil(() => !acls.isStale);
+    await waitFor('the files to load again', () => !acls.isStale, advancing(clock, 200));
     expect(isAllowed()).to.equal(true);
   });
 
@@ -242,7 +247,7 @@ describe('secrets that come from files', () => {
         write('token', FIRST);
         const tokens = follow(`admin.token=${reference('token')}`);
         cause();
-        await pollUntil(() => tokens.isStale);
+        await waitFor('the reload to fail', () => tokens.isStale, advancing(clock, 200));
         expect(tokens.current.current.reveal()).to.equal(FIRST);
         expect(log.texts('warn')).to.deep.equal([
           'Cannot reload admin.token; the previous version stays in use',
@@ -253,7 +258,7 @@ describe('secrets that come from files', () => {
     it('changes although another setting has become invalid', async () => {
       const tokens = follow(`admin.token=${FIRST}`);
       write('server', `port=x\nadmin.token=${SECOND}\nadmin.previous.token=${FIRST}`);
-      await pollUntil(() => log.texts('info').length > 0);
+      await waitFor('the reload', () => log.texts('info').length > 0, advancing(clock, 200));
       const { current, previous } = tokens.current;
       expect([current.reveal(), previous?.reveal()]).to.deep.equal([SECOND, FIRST]);
     });

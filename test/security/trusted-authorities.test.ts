@@ -20,8 +20,8 @@ import {
   writeIdentity,
 } from '../support/security/certificates.ts';
 import { openSecureListener } from '../support/security/secure-listener.ts';
-import { until } from '../support/server/open-server.ts';
 import { WireClient } from '../support/server/wire-client.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 describe('trusted authorities', () => {
   const root = createAuthority();
@@ -56,7 +56,7 @@ describe('trusted authorities', () => {
     return new WireClient(socket).call('ListGroups', 0, {}).then(
       () => 'served',
       async () => {
-        await until(() => server.failures.length > 0);
+        await waitFor('the failure', () => server.failures.length > 0);
         return String(server.failures[0]?.detail);
       },
     );

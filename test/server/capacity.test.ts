@@ -7,8 +7,9 @@ import { RequestQueue } from '../../src/server/request-queue.ts';
 import { type ApiName, apis } from '../../src/wire/apis.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
-import { TEST_LIMITS, until } from '../support/server/open-server.ts';
+import { TEST_LIMITS } from '../support/server/open-server.ts';
 import { WireClient } from '../support/server/wire-client.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const BUFFER_BYTES_MAX = 100_000;
 const neverRespond = () => new Promise<HandlerResult>(() => {});
@@ -68,7 +69,7 @@ describe('Capacity', () => {
 
   it('counts the connections of all listeners together', async () => {
     const first = await connect(undefined, { connectionsMax: 1 });
-    await until(() => capacity.openConnections === 1);
+    await waitFor('one open connection', () => capacity.openConnections === 1);
     await (await connect(undefined, { connectionsMax: 1 })).closed;
     expect([first.isClosed, log.texts('warn')]).to.deep.equal([false, ['Connections refused']]);
   });
@@ -76,7 +77,7 @@ describe('Capacity', () => {
   it('evicts a stalled frame to make room for a larger one', async () => {
     const [stalled, active] = [await connect(), await connect()];
     stalled.write(frameOf(50_000).subarray(0, 40_004));
-    await until(() => capacity.buffers.bytes === 40_000);
+    await waitFor('the buffered request', () => capacity.buffers.bytes === 40_000);
     await clock.advance(100);
     const frame = frameOf(90_000);
     active.write(frame.subarray(0, -1));
@@ -98,7 +99,7 @@ describe('Capacity', () => {
 
   it('serves one request at a time while more than half of the buffer is in use', async () => {
     (await connect()).write(frameOf(60_000).subarray(0, -1));
-    await until(() => capacity.buffers.isUnderPressure);
+    await waitFor('memory pressure', () => capacity.buffers.isUnderPressure);
     const events: string[] = [];
     const client = await connect(async () => {
       events.push('start');
@@ -120,10 +121,10 @@ describe('Capacity', () => {
       });
     });
     heavy.write(frameOf(1));
-    await until(() => capacity.isHeapFull);
+    await waitFor('a full heap', () => capacity.isHeapFull);
     const [large, small] = [await connect(), await connect()];
     large.write(requestFrame('Metadata', 10_000));
-    await until(() => capacity.backloggedConnections === 1);
+    await waitFor('a backlogged connection', () => capacity.backloggedConnections === 1);
     small.write(requestFrame('StreamsGroupHeartbeat', 100));
     expect([(await small.take(1)).length, large.frames.length]).to.deep.equal([1, 0]);
     finish('none');
@@ -218,7 +219,7 @@ describe('Capacity', () => {
       await witness.take(1);
     }
     await clock.advance(25_000);
-    await until(() => capacity.openConnections === 1);
+    await waitFor('one open connection', () => capacity.openConnections === 1);
     expect(witness.isClosed).to.equal(false);
   });
 });

@@ -7,8 +7,9 @@ import type {
 } from '../../src/server/dispatch.ts';
 import { apis } from '../../src/wire/apis.ts';
 import { encodeResponseFrame } from '../../src/wire/headers.ts';
-import { type OpenServer, openServer, serving, until } from '../support/server/open-server.ts';
+import { type OpenServer, openServer, serving } from '../support/server/open-server.ts';
 import { WireClient } from '../support/server/wire-client.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 /** A handler that completes each request only when the test calls `respond`. */
 class DeferredHandler {
@@ -60,7 +61,7 @@ describe('Connection', () => {
     server = await openServer(servingHeartbeat(deferred.handler));
     const client = await connect();
     client.write(Buffer.concat(upTo(30).map(() => client.request('Heartbeat', 4, HEARTBEAT))));
-    await until(() => deferred.requests.length === 30);
+    await waitFor('30 requests', () => deferred.requests.length === 30);
     for (const index of upTo(30)
       .reverse()
       .filter((n) => n > 0))
@@ -76,7 +77,7 @@ describe('Connection', () => {
     server = await openServer(servingHeartbeat(deferred.handler));
     const client = await connect();
     client.write(Buffer.concat(upTo(50).map(() => client.request('Heartbeat', 4, HEARTBEAT))));
-    await until(() => deferred.requests.length === 50);
+    await waitFor('50 requests', () => deferred.requests.length === 50);
     expect(deferred.requests.map((request) => request.correlationId)).to.deep.equal(upTo(50));
   });
 
@@ -89,7 +90,7 @@ describe('Connection', () => {
     );
     const client = await connect();
     client.write(Buffer.concat(upTo(4).map(() => client.request('Heartbeat', 4, HEARTBEAT))));
-    await until(() => deferred.requests.length === 2);
+    await waitFor('2 requests', () => deferred.requests.length === 2);
     deferred.respond(1);
     deferred.respond(0);
     expect(correlationIds(await client.take(4))).to.deep.equal([0, 1, 2, 3]);
@@ -105,7 +106,7 @@ describe('Connection', () => {
     );
     const client = await connect();
     client.write(Buffer.concat(upTo(5).map(() => client.request('Heartbeat', 4, HEARTBEAT))));
-    await until(() => deferred.requests.length === 3);
+    await waitFor('3 requests', () => deferred.requests.length === 3);
     for (const index of upTo(3)) deferred.respond(index);
     expect(correlationIds(await client.take(3))).to.deep.equal([0, 2, 4]);
   });
@@ -129,14 +130,14 @@ describe('Connection', () => {
     server = await openServer(servingHeartbeat(deferred.handler), { requestsInFlightMax: 5 });
     const client = await connect();
     client.write(Buffer.concat(upTo(12).map(() => client.request('Heartbeat', 4, HEARTBEAT))));
-    await until(() => deferred.requests.length === 5);
+    await waitFor('5 requests', () => deferred.requests.length === 5);
     await server.clock.settle();
     expect(deferred.requests).to.have.length(5);
     deferred.respond(0);
     deferred.respond(1);
-    await until(() => deferred.requests.length === 7);
+    await waitFor('7 requests', () => deferred.requests.length === 7);
     for (const index of upTo(12)) {
-      await until(() => deferred.requests.length > index);
+      await waitFor('the next request', () => deferred.requests.length > index);
       deferred.respond(index);
     }
     expect(correlationIds(await client.take(12))).to.deep.equal(upTo(12));
@@ -170,12 +171,12 @@ describe('Connection', () => {
     client.write(Buffer.concat(upTo(3).map(() => client.request('Heartbeat', 4, HEARTBEAT))));
     client.socket.end();
     for (const index of upTo(3)) {
-      await until(() => deferred.requests.length === index + 1);
+      await waitFor('the next request', () => deferred.requests.length === index + 1);
       deferred.respond(index);
     }
     expect(correlationIds(await client.take(3))).to.deep.equal([0, 1, 2]);
     await client.closed;
-    await until(() => server.listener.connections === 0);
+    await waitFor('the connection to close', () => server.listener.connections === 0);
     expect(server.log.nonDebugLines).to.deep.equal([]);
   });
 
@@ -184,14 +185,14 @@ describe('Connection', () => {
     server = await openServer(servingHeartbeat(deferred.handler), { requestsInFlightMax: 1 });
     const client = await connect();
     client.write(Buffer.concat(upTo(3).map(() => client.request('Heartbeat', 4, HEARTBEAT))));
-    await until(() => deferred.requests.length === 1);
+    await waitFor('the request', () => deferred.requests.length === 1);
     client.socket.resetAndDestroy();
     deferred.respond(0);
-    await until(() => deferred.requests.length === 2);
+    await waitFor('2 requests', () => deferred.requests.length === 2);
     deferred.respond(1);
-    await until(() => deferred.requests.length === 3);
+    await waitFor('3 requests', () => deferred.requests.length === 3);
     deferred.respond(2);
-    await until(() => server.listener.connections === 0);
+    await waitFor('the connection to close', () => server.listener.connections === 0);
     expect(server.log.nonDebugLines).to.deep.equal([]);
   });
 
@@ -245,7 +246,7 @@ describe('Connection', () => {
     stalled.write(Buffer.concat(requests));
     await server.clock.settle();
     stalled.socket.resetAndDestroy();
-    await until(() => server.listener.connections === 0);
+    await waitFor('the connection to close', () => server.listener.connections === 0);
     expect(server.log.nonDebugLines).to.deep.equal([]);
   });
 
@@ -313,11 +314,11 @@ describe('Connection', () => {
     const stalled = await connect();
     stalled.socket.pause();
     stalled.write(stalled.request('Heartbeat', 4, HEARTBEAT));
-    await until(() => server.listener.connections === 1);
+    await waitFor('one open connection', () => server.listener.connections === 1);
     await server.clock.advance(500_000);
     expect(server.listener.connections).to.equal(1);
     await server.clock.advance(200_000);
-    await until(() => server.listener.connections === 0);
+    await waitFor('the connection to close', () => server.listener.connections === 0);
     expect(server.log.nonDebugLines).to.deep.equal([]);
   });
 
@@ -326,7 +327,7 @@ describe('Connection', () => {
     server = await openServer(servingHeartbeat(deferred.handler), { idleMs: 60_000 });
     const client = await connect();
     client.write(client.request('Heartbeat', 4, HEARTBEAT));
-    await until(() => deferred.requests.length === 1);
+    await waitFor('the request', () => deferred.requests.length === 1);
     await server.clock.advance(300_000);
     deferred.respond(0);
     expect(correlationIds(await client.take(1))).to.deep.equal([0]);
@@ -382,7 +383,7 @@ describe('Connection', () => {
     const good = client.request('Heartbeat', 4, HEARTBEAT);
     const unknown = Buffer.from('0000000a270f0000000000010000', 'hex');
     client.write(Buffer.concat([good, unknown, client.request('Heartbeat', 4, HEARTBEAT)]));
-    await until(() => deferred.requests.length === 1);
+    await waitFor('the request', () => deferred.requests.length === 1);
     deferred.respond(0);
     expect(correlationIds(await client.take(2))).to.deep.equal([0]);
     await client.closed;
@@ -409,7 +410,7 @@ describe('Connection', () => {
     server = await openServer(servingHeartbeat(deferred.handler));
     const client = await connect();
     client.write(Buffer.concat(upTo(3).map(() => client.request('Heartbeat', 4, HEARTBEAT))));
-    await until(() => deferred.requests.length === 3);
+    await waitFor('3 requests', () => deferred.requests.length === 3);
     deferred.respond(0);
     await server.clock.settle();
     deferred.requests[1]?.connection.closeSoon('upstream is gone');
@@ -430,12 +431,12 @@ describe('Connection', () => {
     const client = await connect();
     client.socket.pause();
     client.write(client.request('Heartbeat', 4, HEARTBEAT));
-    await until(() => connections[0]?.isCongested === true);
+    await waitFor('congestion', () => connections[0]?.isCongested === true);
     const events: string[] = [];
     connections[0]?.whenWritable(() => events.push('writable'));
     expect(events).to.deep.equal([]);
     client.socket.resume();
-    await until(() => events.length === 1);
+    await waitFor('the event', () => events.length === 1);
     connections[0]?.whenWritable(() => events.push('immediate'));
     expect(events).to.deep.equal(['writable', 'immediate']);
   });

@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import { systemClock } from '../../src/lib/clock.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { withGatewayApp } from '../support/gateway/gateway-app.ts';
-import { openServer, serving, until } from '../support/server/open-server.ts';
+import { openServer, serving } from '../support/server/open-server.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { waitFor } from '../support/wait-for.ts';
 
@@ -35,11 +35,11 @@ describe('TCP keep-alive', () => {
     const { listener, port } = await openServer(serving(new Map()));
     const client = await WireClient.connect(port);
     try {
-      await until(() => listener.connections === 1);
+      await waitFor('one open connection', () => listener.connections === 1);
       expect(await secondsUntilProbe('local', port)).to.be.at.most(15);
     } finally {
       client.destroy();
-      await until(() => listener.connections === 0);
+      await waitFor('the connection to close', () => listener.connections === 0);
       await listener.stop(0);
     }
   });

@@ -6,8 +6,9 @@ import { encodeResponseFrame } from '../../src/wire/headers.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
-import { openServer, serving, TEST_LIMITS, until } from '../support/server/open-server.ts';
+import { openServer, serving, TEST_LIMITS } from '../support/server/open-server.ts';
 import { WireClient } from '../support/server/wire-client.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const respondImmediately: Handler = ({ apiVersion, correlationId }) =>
   encodeResponseFrame('Heartbeat', apiVersion, correlationId, {});
@@ -25,7 +26,7 @@ describe('openListener()', () => {
     expect(responses.map(({ errorCode }) => errorCode)).to.deep.equal(upTo(100).map(() => 0));
     expect(listener.connections).to.equal(100);
     for (const client of clients) client.destroy();
-    await until(() => listener.connections === 0);
+    await waitFor('the connection to close', () => listener.connections === 0);
     await listener.stop(0);
     await clock.settle();
   });
@@ -70,7 +71,7 @@ describe('openListener()', () => {
     const client = await WireClient.connect(listener.port);
     await client.call('Heartbeat', 4, HEARTBEAT);
     client.destroy();
-    await until(() => events.includes('closed'));
+    await waitFor('the connection to close', () => events.includes('closed'));
     expect(events).to.deep.equal(['opened', 'answered 12 after 0 ms', 'closed']);
     await listener.stop(0);
   });
@@ -109,7 +110,7 @@ describe('openListener()', () => {
     const client = await WireClient.connect(port);
     const idle = await WireClient.connect(port);
     client.write(Buffer.concat(upTo(2).map(() => client.request('Heartbeat', 4, HEARTBEAT))));
-    await until(() => frames.length === 2);
+    await waitFor('2 frames', () => frames.length === 2);
     const stopped = listener.stop(10_000);
     await idle.closed;
     client.write(client.request('Heartbeat', 4, HEARTBEAT));
@@ -137,9 +138,12 @@ describe('openListener()', () => {
     const idle = await WireClient.connect(port, { allowHalfOpen: true });
     const waiting = await WireClient.connect(port, { allowHalfOpen: true });
     waiting.write(waiting.request('Heartbeat', 4, HEARTBEAT));
-    await until(() => listener.connections === 2 && responses.length === 1);
+    await waitFor(
+      'both connections and the request',
+      () => listener.connections === 2 && responses.length === 1,
+    );
     const stopped = listener.stop(30_000);
-    await until(() => listener.connections === 1);
+    await waitFor('one open connection', () => listener.connections === 1);
     responses[0]?.();
     expect(await waiting.take(1)).to.have.length(1);
     await waiting.closed;
@@ -159,7 +163,7 @@ describe('openListener()', () => {
     );
     const client = await WireClient.connect(port);
     client.write(client.request('Heartbeat', 4, HEARTBEAT));
-    await until(() => received === 1);
+    await waitFor('the request', () => received === 1);
     let isStopped = false;
     const stopped = listener.stop(5_000).then(() => {
       isStopped = true;

@@ -10,7 +10,7 @@ import { StoredAddresses } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
-import { until } from '../support/server/open-server.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 describe('UpstreamClient', () => {
   let clock: ManualClock;
@@ -65,7 +65,7 @@ describe('UpstreamClient', () => {
     it('tries another broker after a second, then avoids the hung one for clients too', async () => {
       hangBroker(cluster.broker(1));
       const listing = upstream.requestAny('ListGroups', {});
-      await until(() => counts('ListGroups')[0] === 1);
+      await waitFor('the ListGroups request', () => counts('ListGroups')[0] === 1);
       await clock.advance(1_000);
       await listing;
       const received = cluster.broker(1).received.length;

@@ -8,7 +8,7 @@ import { encodeRequestFrame } from '../../src/wire/headers.ts';
 import { FakeBroker } from '../support/fake-kafka/fake-broker.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
-import { until } from '../support/server/open-server.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const HEARTBEAT = { groupId: 'g', generationId: 1, memberId: 'm' };
 
@@ -97,7 +97,7 @@ describe('UpstreamConnection', () => {
     const sockets: Socket[] = [];
     server = createServer((socket) => sockets.push(socket));
     const opening = faultOf(open(await listen(server)));
-    await until(() => sockets.length === 1);
+    await waitFor('the connection', () => sockets.length === 1);
     await clock.advance(30_000);
     expect(await opening).to.equal('unreachable');
   });
@@ -161,7 +161,7 @@ describe('UpstreamConnection', () => {
       faultOf(connection.forward(heartbeatFrame(1))),
       faultOf(connection.request('Heartbeat', HEARTBEAT, { timeoutMs: 500 })),
     ];
-    await until(() => broker.requests('Heartbeat').length === 2);
+    await waitFor('2 Heartbeat requests', () => broker.requests('Heartbeat').length === 2);
     await clock.advance(500);
     expect(await Promise.all(outcomes)).to.deep.equal(['timeout', 'timeout']);
     expect(connection.isOpen).to.equal(false);
@@ -185,10 +185,13 @@ describe('UpstreamConnection', () => {
     const late = new AbortController();
     const before = sockets.length;
     const negotiating = faultOf(open(port, { signal: late.signal }));
-    await until(() => sockets.length > before && sockets.some((socket) => socket.bytesRead > 0));
+    await waitFor(
+      'the first request',
+      () => sockets.length > before && sockets.some((socket) => socket.bytesRead > 0),
+    );
     late.abort();
     expect(await negotiating).to.equal('unreachable');
-    await until(() => sockets.every((socket) => socket.destroyed));
+    await waitFor('the sockets to close', () => sockets.every((socket) => socket.destroyed));
   });
 
   it('end() waits for in-flight requests', async () => {
@@ -196,12 +199,12 @@ describe('UpstreamConnection', () => {
     broker.on('Heartbeat', () => new Promise((resolve) => (respond = resolve)));
     connection = await open(broker.port);
     const forwarded = connection.forward(heartbeatFrame(8));
-    await until(() => broker.requests('Heartbeat').length === 1);
+    await waitFor('the Heartbeat request', () => broker.requests('Heartbeat').length === 1);
     connection.end();
     expect(await faultOf(connection.forward(heartbeatFrame(9)))).to.equal('lost');
     respond({ errorCode: ERROR_CODES.NONE });
     expect((await forwarded).readInt32BE(0)).to.equal(8);
-    await until(() => broker.connections === 0);
+    await waitFor('the connection to close', () => broker.connections === 0);
   });
 });
 

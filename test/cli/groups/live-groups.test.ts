@@ -6,6 +6,7 @@ import { resolveConfig } from '../../../src/config/resolve.ts';
 import { formatHostPort } from '../../../src/lib/host-port.ts';
 import { FakeIo } from '../../support/fake-io.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
+import { waitFor } from '../../support/wait-for.ts';
 
 describe('headgate groups against a coordinator', () => {
   let running: RunningCoordinator | undefined;
@@ -70,10 +71,10 @@ describe('headgate groups against a coordinator', () => {
   /** Quality metrics become available shortly after the target assignment is installed. */
   async function waitForQualityMetrics(groupId: string): Promise<void> {
     const path = `http://${formatHostPort(running?.adminAddress ?? noAddress)}/groups/${groupId}/state`;
-    for (;;) {
+    await waitFor('the quality metrics', async () => {
       const state = (await (await fetch(path)).json()) as { readonly targetFigures: object | null };
-      if (state.targetFigures !== null) return;
-    }
+      return state.targetFigures !== null;
+    });
   }
 
   after(async () => {

@@ -1,13 +1,12 @@
 import { expect } from 'chai';
 import { apis } from '../../../src/wire/apis.ts';
 import { ERROR_CODES, errorName } from '../../../src/wire/errors.ts';
-import { advanceUntil } from '../../support/advance-until.ts';
 import { versionsWithoutStreams } from '../../support/fake-kafka/fake-broker.ts';
 import { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { until } from '../../support/server/open-server.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
+import { advancing, waitFor } from '../../support/wait-for.ts';
 
 describe('Gateway group and topic administration', () => {
   let clock: ManualClock;
@@ -234,7 +233,7 @@ describe('Gateway group and topic administration', () => {
       void client.closed.then(() => {
         isClosed = true;
       });
-      await advanceUntil(clock, () => isClosed, 1_000);
+      await waitFor('the connection to close', () => isClosed, advancing(clock, 1_000));
       expect(cluster.broker(1).requests('JoinGroup')).to.deep.equal([]);
     });
 
@@ -266,7 +265,10 @@ describe('Gateway group and topic administration', () => {
     await running.gateway.topics.ensureKnown(['out']);
     expect(running.gateway.topics.view().topic('out')).to.equal(undefined);
     await client.call('CreateTopics', 7, { topics: [{ name: 'out', numPartitions: 4 }] });
-    await until(() => running.gateway.topics.view().topic('out') !== undefined);
+    await waitFor(
+      'the topic metadata',
+      () => running.gateway.topics.view().topic('out') !== undefined,
+    );
     expect(running.gateway.topics.view().topic('out')?.partitionCount).to.equal(4);
   });
 
@@ -282,7 +284,7 @@ describe('Gateway group and topic administration', () => {
       ],
       10_000,
     );
-    await until(() => cluster.topics.has('app-changelog'));
+    await waitFor('the topic', () => cluster.topics.has('app-changelog'));
     const [request] = cluster.broker(1).requests('CreateTopics');
     expect(request?.topics).to.deep.equal([
       {
@@ -313,7 +315,7 @@ describe('Gateway group and topic administration', () => {
     }
     const topic = { name: 'new-topic', partitions: 1, replicationFactor: -1, configs: [] };
     running.gateway.topicCreator.create([topic], 10_000);
-    await until(() => cluster.topics.has('new-topic'));
+    await waitFor('the topic', () => cluster.topics.has('new-topic'));
     expect(running.gateway.topicCreator.failures([topic])).to.equal(undefined);
   });
 });

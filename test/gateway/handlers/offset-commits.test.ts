@@ -5,8 +5,8 @@ import type { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
-import { until } from '../../support/server/open-server.ts';
 import { decodeResponseFrame, type WireClient } from '../../support/server/wire-client.ts';
+import { waitFor } from '../../support/wait-for.ts';
 import { commitRequest, MEMBER, partitionErrors } from '../commits.ts';
 
 const IDENTITY = {
@@ -148,7 +148,7 @@ describe('Gateway offset commits', () => {
 
   it('commits to an empty group without a member identity', async () => {
     fixture.setGroupState('Empty');
-    await until(() => cluster.group('g').members.length === 0);
+    await waitFor('the placeholder to leave', () => cluster.group('g').members.length === 0);
     const simple = commitRequest([0], { memberId: '', generationIdOrMemberEpoch: -1 });
     expect(partitionErrors(await client.call('OffsetCommit', 8, simple))).to.deep.equal([
       ERROR_CODES.NONE,
@@ -168,7 +168,7 @@ describe('Gateway offset commits', () => {
       return { members: [{ memberId: IDENTITY.memberId }] };
     });
     fixture.setGroupState('Empty');
-    await until(() => leaves.length === 1);
+    await waitFor('the LeaveGroup request', () => leaves.length === 1);
     const simple = commitRequest([0], { memberId: '', generationIdOrMemberEpoch: -1 });
     const response = client.call('OffsetCommit', 8, simple);
     // These round trips give a commit that is not held the time to reach the broker.
@@ -202,7 +202,10 @@ describe('Gateway offset commits', () => {
       expect(
         partitionErrors(await client.call('OffsetCommit', 9, commitRequest([0]))),
       ).to.deep.equal([ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS]);
-      await until(() => cluster.broker(1).requests('JoinGroup').length === 2);
+      await waitFor(
+        '2 JoinGroup requests',
+        () => cluster.broker(1).requests('JoinGroup').length === 2,
+      );
     });
   }
 
@@ -228,7 +231,7 @@ describe('Gateway offset commits', () => {
   it('validates a transactional commit again after the broker accepts it', async () => {
     const pending = delayResponses('TxnOffsetCommit', commitResponse);
     client.write(client.request('TxnOffsetCommit', 5, commitRequest([0])));
-    await until(() => pending.length === 1);
+    await waitFor('the delayed request', () => pending.length === 1);
     running.groups.validateCommit = () => 'STALE_MEMBER_EPOCH';
     pending[0]?.();
     const [frame] = await client.take(1);
@@ -242,7 +245,7 @@ describe('Gateway offset commits', () => {
     const pending = delayResponses('TxnOffsetCommit', commitResponse);
     cluster.group('g').offsets.set('in 1', 3n);
     client.write(client.request('TxnOffsetCommit', 5, commitRequest([0])));
-    await until(() => pending.length === 1);
+    await waitFor('the delayed request', () => pending.length === 1);
     const other = await running.client(1);
     const fetch = (requireStable: boolean) =>
       other.call('OffsetFetch', 9, {
@@ -276,12 +279,12 @@ describe('Gateway offset commits', () => {
     others[0]?.write(client.request('OffsetCommit', 9, commitRequest([0])));
     others[1]?.write(client.request('OffsetCommit', 9, commitRequest([0, 1])));
     others[2]?.write(client.request('OffsetCommit', 9, commitRequest([2])));
-    await until(() => pending.length === 2);
+    await waitFor('2 delayed requests', () => pending.length === 2);
     await clock.settle();
     expect(pending).to.have.length(2);
     // The two commits to partition 0 may arrive in either order.
     for (const release of pending.splice(0)) release();
-    await until(() => pending.length === 1);
+    await waitFor('the delayed request', () => pending.length === 1);
   });
 
   it('disconnects the client if the outcome of its commit is unknown', async () => {

@@ -3,8 +3,8 @@ import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
-import { until } from '../../support/server/open-server.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
+import { waitFor } from '../../support/wait-for.ts';
 import { commitRequest, partitionErrors } from '../commits.ts';
 
 describe('Gateway offset fetches and deletions', () => {
@@ -130,7 +130,7 @@ describe('Gateway offset fetches and deletions', () => {
         },
       ]);
       expect([...offsets.keys()]).to.deep.equal(['in 0']);
-      await until(() => cluster.group('g').members.length === 1);
+      await waitFor('the placeholder to join', () => cluster.group('g').members.length === 1);
       const steps = cluster.broker(1).received.map(({ name }) => name);
       expect(
         steps.filter((name) => /^(JoinGroup|LeaveGroup|OffsetDelete)$/.test(name)),

@@ -13,6 +13,7 @@ import type { SimulatedInstance } from '../../support/ha-simulation/simulated-in
 import type { StreamThread } from '../../support/ha-simulation/stream-thread.ts';
 import { World } from '../../support/ha-simulation/world.ts';
 import { classicJoin } from '../../support/migration/scripted-members.ts';
+import { advancing, waitFor } from '../../support/wait-for.ts';
 
 const GROUP = 'a';
 const WAIT_MS_MAX = 30_000;
@@ -25,17 +26,17 @@ describe('members whose group changes its coordinator while they are away', () =
   const upstreamMembers = () => world.kafka.coordinator.groups.get(GROUP)?.members ?? [];
 
   /** Stops at the first violation, which fails the test. */
-  async function advanceUntil(condition: () => boolean): Promise<void> {
+  async function advanceUntil(description: string, condition: () => boolean): Promise<void> {
     const deadlineMs = world.time.nowMs + WAIT_MS_MAX;
     const { violations } = world.invariants;
-    while (!condition() && violations.size === 0 && world.time.nowMs < deadlineMs)
-      await world.time.advance(100);
-    expect([[...violations], condition()]).to.deep.equal([[], true]);
+    const isOver = () => condition() || violations.size > 0 || world.time.nowMs >= deadlineMs;
+    await waitFor(description, isOver, advancing(world.time, 100));
+    expect([[...violations], condition()], description).to.deep.equal([[], true]);
   }
 
   function commitsAgain(...threads: StreamThread[]): Promise<void> {
     const sinceMs = world.time.nowMs;
-    return advanceUntil(() =>
+    return advanceUntil('new commits', () =>
       threads.every(({ tasks }) =>
         [...tasks.values()].some(({ committedAtMs = 0 }) => committedAtMs > sinceMs),
       ),
@@ -57,21 +58,29 @@ describe('members whose group changes its coordinator while they are away', () =
   beforeEach(async () => {
     world = new World(1);
     instance = world.addInstance();
-    await advanceUntil(() => instance.servedShards().length === SHARD_COUNT);
+    await advanceUntil('all shards', () => instance.servedShards().length === SHARD_COUNT);
   });
 
   it('admits classic members after a streams member has left only its placeholder behind', async () => {
     void instance.placeholders.ensureJoined(GROUP);
-    await advanceUntil(() => instance.placeholders.identity(GROUP) !== undefined);
+    await advanceUntil(
+      'the placeholder',
+      () => instance.placeholders.identity(GROUP) !== undefined,
+    );
     await commitsAgain(world.addThread(GROUP, 'classic'), world.addThread(GROUP, 'classic'));
   });
 
   it('admits a classic member after an instance has crashed between the join of a placeholder and the first write', async () => {
     void instance.placeholders.ensureJoined(GROUP);
-    await advanceUntil(() => instance.placeholders.identity(GROUP) !== undefined);
+    await advanceUntil(
+      'the placeholder',
+      () => instance.placeholders.identity(GROUP) !== undefined,
+    );
     instance.kill();
     instance = world.addInstance();
-    await advanceUntil(() => instance.servedShards().includes(shardOf(GROUP, SHARD_COUNT)));
+    await advanceUntil('the shard', () =>
+      instance.servedShards().includes(shardOf(GROUP, SHARD_COUNT)),
+    );
     await commitsAgain(world.addThread(GROUP, 'classic'));
   });
 
@@ -79,7 +88,7 @@ describe('members whose group changes its coordinator while they are away', () =
     const streams = world.addThread(GROUP);
     await commitsAgain(streams);
     streams.leave();
-    await advanceUntil(() => group()?.state === 'Empty');
+    await advanceUntil('an empty group', () => group()?.state === 'Empty');
     const classic = world.addThread(GROUP, 'classic');
     classic.memberId = 'issued-id';
     await commitsAgain(classic);
@@ -91,8 +100,8 @@ describe('members whose group changes its coordinator while they are away', () =
     const classic = world.addThread(GROUP, 'classic');
     await commitsAgain(streams, classic);
     streams.process.pause(3 * MEMBER_SESSION_MS);
-    await advanceUntil(() => group() === undefined);
-    await advanceUntil(() => group()?.members.size === 2);
+    await advanceUntil('the streams group to be removed', () => group() === undefined);
+    await advanceUntil('both members', () => group()?.members.size === 2);
     await commitsAgain(streams, classic);
   });
 
@@ -100,14 +109,14 @@ describe('members whose group changes its coordinator while they are away', () =
     const classic = world.addThread(GROUP, 'classic');
     await commitsAgain(classic);
     void instance.placeholders.joiner.joinOpen(GROUP);
-    await advanceUntil(() => upstreamMembers().length === 2);
-    await advanceUntil(() => upstreamMembers().length === 1);
+    await advanceUntil('two upstream members', () => upstreamMembers().length === 2);
+    await advanceUntil('one upstream member', () => upstreamMembers().length === 1);
     await commitsAgain(classic);
   });
 
   it('removes a late placeholder for which the rebalance of a classic group is waiting', async () => {
     void instance.placeholders.joiner.joinOpen(GROUP);
-    await advanceUntil(() => upstreamMembers().length === 1);
+    await advanceUntil('one upstream member', () => upstreamMembers().length === 1);
     await commitsAgain(world.addThread(GROUP, 'classic'));
   });
 
@@ -115,9 +124,9 @@ describe('members whose group changes its coordinator while they are away', () =
     const [late] = await startStaticMembers();
     await world.time.advance(MEMBER_SESSION_MS / 2);
     late.process.isAlive = false;
-    await advanceUntil(() => upstreamMembers().length === 2);
+    await advanceUntil('two upstream members', () => upstreamMembers().length === 2);
     instance.link.interceptors.add(({ api }) => (api === 'LeaveGroup' ? 300 : 0));
-    await advanceUntil(() => instance.migrations.gate.released(GROUP) !== undefined);
+    await advanceUntil('the release', () => instance.migrations.gate.released(GROUP) !== undefined);
     const { memberId, memberEpoch: generationId } = late;
     const client = new SimulatedClient(world, instance.process, 'late', GROUP);
     const response = client.call('Heartbeat', { groupId: GROUP, memberId, generationId });
@@ -138,7 +147,10 @@ describe('members whose group changes its coordinator while they are away', () =
       }
       return forward(request);
     };
-    await advanceUntil(() => group() === undefined && upstreamMembers().length === 2);
+    await advanceUntil(
+      'the hand-back',
+      () => group() === undefined && upstreamMembers().length === 2,
+    );
     await commitsAgain(late, other);
     expect(tasksBefore).not.to.include([...late.tasks.values()][0]);
   });
@@ -181,8 +193,14 @@ describe('members whose group changes its coordinator while they are away', () =
         await late.process.sleep(pauseMs);
         return undefined;
       };
-      await advanceUntil(() => instance.frozenPhase(GROUP) === 'HandingBack');
-      await advanceUntil(() => group() === undefined && upstreamMembers().length === 2);
+      await advanceUntil(
+        'the hand-back to start',
+        () => instance.frozenPhase(GROUP) === 'HandingBack',
+      );
+      await advanceUntil(
+        'the hand-back',
+        () => group() === undefined && upstreamMembers().length === 2,
+      );
       await commitsAgain(late, other);
       expect(tasksBefore.includes([...late.tasks.values()][0] ?? {})).to.equal(keepsTask);
     });

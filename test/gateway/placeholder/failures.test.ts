@@ -1,11 +1,10 @@
 import { expect } from 'chai';
 import { ERROR_CODES, errorName } from '../../../src/wire/errors.ts';
-import { advanceUntil } from '../../support/advance-until.ts';
 import type { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
-import { until } from '../../support/server/open-server.ts';
+import { advancing, waitFor } from '../../support/wait-for.ts';
 
 const FORBIDDEN = ERROR_CODES.GROUP_AUTHORIZATION_FAILED;
 
@@ -67,7 +66,10 @@ describe('Placeholder failures', () => {
       await join('later');
       expect(logged('info', 'sessionTimeoutMs')).to.deep.equal([10_000, 1_800_000]);
       await clock.advance(1_000);
-      await until(() => cluster.broker(1).requests('Heartbeat')[0]?.groupId === 'g');
+      await waitFor(
+        'the Heartbeat request',
+        () => cluster.broker(1).requests('Heartbeat')[0]?.groupId === 'g',
+      );
     });
 
     it('warns once, names the setting and backs off if no timeout fits', async () => {
@@ -93,12 +95,12 @@ describe('Placeholder failures', () => {
         await startGroup();
         if (when === 'before') {
           fixture.setGroupState('Empty');
-          await until(() => cluster.group('g').members.length === 0);
+          await waitFor('the placeholder to leave', () => cluster.group('g').members.length === 0);
         }
         await coordinator.stop();
         cluster.coordinatorId = 1;
         fixture.setGroupState('Empty');
-        await until(() => cluster.group('g').members.length === 0);
+        await waitFor('the placeholder to leave', () => cluster.group('g').members.length === 0);
         expect(await deleteGroup()).to.equal('NONE');
         expect(cluster.groups.has('g')).to.equal(false);
       });
@@ -110,8 +112,8 @@ describe('Placeholder failures', () => {
         groups: [{ groupId: 'g', errorCode: codes.shift() }],
       }));
       const response = join();
-      await until(() => codes.length === 1);
-      await advanceUntil(clock, () => codes.length === 0, 1);
+      await waitFor('the first lookup', () => codes.length === 1);
+      await waitFor('the second lookup', () => codes.length === 0, advancing(clock, 1));
       expect(await response).to.equal('GROUP_ID_NOT_FOUND');
     });
   });
@@ -138,7 +140,11 @@ describe('Placeholder failures', () => {
       expect(running.log.texts('warn')).to.deep.equal(['Placeholder could not leave']);
 
       cluster.broker(1).on('LeaveGroup', () => ({}));
-      await advanceUntil(clock, () => running.gateway.placeholders().size === 0, 500);
+      await waitFor(
+        'the gateway to forget the placeholder',
+        () => running.gateway.placeholders().size === 0,
+        advancing(clock, 500),
+      );
     });
   }
 
@@ -153,7 +159,11 @@ describe('Placeholder failures', () => {
         expect(logged('warn', 'reason')).to.have.length(1);
         expect(logged('warn', 'reason')[0]).to.contain('READ on group "g"');
         // The group was never created, so the gateway forgets it.
-        await advanceUntil(clock, () => running.gateway.placeholders().size === 0, 500);
+        await waitFor(
+          'the gateway to forget the placeholder',
+          () => running.gateway.placeholders().size === 0,
+          advancing(clock, 500),
+        );
       });
     }
 
@@ -183,7 +193,7 @@ describe('Placeholder failures', () => {
     it('keeps its placeholder when the first one is asked to delete the group', async () => {
       await startGroup();
       fixture.setGroupState('Empty');
-      await until(() => cluster.group('g').members.length === 0);
+      await waitFor('the placeholder to leave', () => cluster.group('g').members.length === 0);
       cluster.group('g').members = [successor()];
       expect(await deleteGroup()).to.equal('NON_EMPTY_GROUP');
       expect(cluster.group('g').members).to.deep.equal([successor()]);

@@ -1,8 +1,7 @@
 import { expect } from 'chai';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { advanceUntil } from '../../support/advance-until.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
-import { until } from '../../support/server/open-server.ts';
+import { advancing, waitFor } from '../../support/wait-for.ts';
 
 const CHECK_INTERVAL_MS = 600_000;
 
@@ -13,23 +12,27 @@ describe('GroupExpiry', () => {
     fixture = await GatewayFixture.start();
     await fixture.heartbeat();
     fixture.setGroupState('Empty');
-    await until(() => fixture.cluster.group('g').members.length === 0);
+    await waitFor(
+      'the placeholder to leave',
+      () => fixture.cluster.group('g').members.length === 0,
+    );
   });
 
   afterEach(() => fixture.stop());
 
   const exists = () => fixture.running.groups.states.has('g');
   const checks = () => fixture.cluster.broker(1).requests('DescribeGroups').length;
-  const runUntil = (condition: () => boolean) => advanceUntil(fixture.clock, condition, 2_000);
+  const runUntil = (description: string, condition: () => boolean) =>
+    waitFor(description, condition, advancing(fixture.clock, 2_000));
 
   it('keeps an empty group for as long as the cluster does (EX-1, EX-4)', async () => {
     const startMs = fixture.clock.monotonicMs();
     const checksBefore = checks();
-    await runUntil(() => checks() >= checksBefore + 2 || !exists());
+    await runUntil('two checks', () => checks() >= checksBefore + 2 || !exists());
     expect(exists()).to.equal(true);
     expect(fixture.clock.monotonicMs() - startMs).to.be.at.least(2 * CHECK_INTERVAL_MS);
     fixture.cluster.groups.delete('g');
-    await runUntil(() => !exists());
+    await runUntil('the expiry', () => !exists());
     expect(fixture.cluster.broker(1).requests('DeleteGroups')).to.deep.equal([]);
   });
 
@@ -38,7 +41,7 @@ describe('GroupExpiry', () => {
     fixture.cluster.broker(1).on('DescribeGroups', () => ({
       groups: [{ groupId: 'g', errorCode: ERROR_CODES.GROUP_ID_NOT_FOUND }],
     }));
-    await runUntil(() => !exists());
+    await runUntil('the expiry', () => !exists());
   });
 
   for (const error of ['COORDINATOR_LOAD_IN_PROGRESS', 'GROUP_AUTHORIZATION_FAILED'] as const) {
@@ -47,7 +50,10 @@ describe('GroupExpiry', () => {
         groups: [{ groupId: 'g', groupState: 'Dead', errorCode: ERROR_CODES[error] }],
       }));
       const warning = 'Cannot check whether empty groups have expired';
-      await runUntil(() => fixture.running.log.texts('warn').includes(warning) || !exists());
+      await runUntil(
+        'the warning',
+        () => fixture.running.log.texts('warn').includes(warning) || !exists(),
+      );
       expect(exists()).to.equal(true);
     });
   }
@@ -58,7 +64,7 @@ describe('GroupExpiry', () => {
     fixture.setGroupState('Stable');
     states.set('unused', 'Empty');
     const checksBefore = checks();
-    await runUntil(() => !states.has('unused'));
+    await runUntil('the expiry', () => !states.has('unused'));
     const requests = fixture.cluster.broker(1).requests('DescribeGroups').slice(checksBefore);
     expect(requests.flatMap(({ groups }) => groups)).not.to.include('g');
   });

@@ -1,13 +1,12 @@
 import { expect } from 'chai';
 import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { advanceUntil } from '../../support/advance-until.ts';
 import type { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
-import { until } from '../../support/server/open-server.ts';
+import { advancing, waitFor } from '../../support/wait-for.ts';
 
 describe('Placeholder lifecycle', () => {
   let fixture: GatewayFixture;
@@ -26,7 +25,10 @@ describe('Placeholder lifecycle', () => {
     await fixture.heartbeat();
     fixture.setGroupState('Stable');
     await clock.advance(30_000);
-    await until(() => cluster.broker(1).requests('Heartbeat').length === 1);
+    await waitFor(
+      'the Heartbeat request',
+      () => cluster.broker(1).requests('Heartbeat').length === 1,
+    );
     expect(cluster.broker(1).requests('Heartbeat')[0]).to.deep.equal({
       groupId: 'g',
       generationId: 1,
@@ -40,7 +42,7 @@ describe('Placeholder lifecycle', () => {
     fixture.setGroupState('Stable');
     cluster.group('g').members.length = 0;
     await clock.advance(30_000);
-    await until(() => cluster.group('g').members.length === 1);
+    await waitFor('the placeholder to join', () => cluster.group('g').members.length === 1);
     expect(running.log.nonDebugLines.map(({ text }) => text)).to.include(
       'Placeholder lost its upstream membership and is rejoining',
     );
@@ -53,8 +55,15 @@ describe('Placeholder lifecycle', () => {
     cluster.broker(1).on('Heartbeat', () => ({ errorCode: ERROR_CODES.NOT_COORDINATOR }));
     cluster.coordinatorId = 2;
     await clock.advance(30_000);
-    await until(() => cluster.broker(1).requests('Heartbeat').length === 1);
-    await advanceUntil(clock, () => other.requests('Heartbeat').length > 0, 100);
+    await waitFor(
+      'the Heartbeat request',
+      () => cluster.broker(1).requests('Heartbeat').length === 1,
+    );
+    await waitFor(
+      'the Heartbeat request',
+      () => other.requests('Heartbeat').length > 0,
+      advancing(clock, 100),
+    );
     expect(cluster.group('g').members).to.have.length(1);
   });
 
@@ -63,7 +72,11 @@ describe('Placeholder lifecycle', () => {
     const [placeholder] = cluster.group('g').members;
     if (placeholder !== undefined) placeholder.memberId = 'other-gateway';
     const errors = running.log.texts('error').length;
-    await advanceUntil(clock, () => running.log.texts('error').length > errors, 1_000);
+    await waitFor(
+      'the error',
+      () => running.log.texts('error').length > errors,
+      advancing(clock, 1_000),
+    );
   }
 
   it('stops serving the group after a takeover', async () => {
@@ -117,7 +130,7 @@ describe('Placeholder lifecycle', () => {
     await fixture.heartbeat();
     fixture.setGroupState('Stable');
     fixture.setGroupState('Empty');
-    await until(() => cluster.group('g').members.length === 0);
+    await waitFor('the placeholder to leave', () => cluster.group('g').members.length === 0);
     await clock.advance(60_000);
     expect(cluster.broker(1).requests('Heartbeat')).to.deep.equal([]);
     expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NONE);
@@ -128,12 +141,12 @@ describe('Placeholder lifecycle', () => {
     await fixture.heartbeat();
     fixture.setGroupState('Stable');
     fixture.setGroupState('Empty');
-    await until(() => cluster.group('g').members.length === 0);
+    await waitFor('the placeholder to leave', () => cluster.group('g').members.length === 0);
     cluster.broker(1).on('SyncGroup', () => 'close');
     expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.COORDINATOR_NOT_AVAILABLE);
     expect(cluster.group('g').members).to.have.length(1);
     await clock.advance(20_000);
-    await until(() => cluster.group('g').members.length === 0);
+    await waitFor('the placeholder to leave', () => cluster.group('g').members.length === 0);
   });
 
   it('rejoins non-empty groups after a restart', async () => {
@@ -141,8 +154,14 @@ describe('Placeholder lifecycle', () => {
     fixture.setGroupState('Stable');
     running = await fixture.restart();
     await clock.advance(5_000);
-    await until(() => cluster.broker(1).requests('JoinGroup').length === 2);
-    await until(() => cluster.group('g').members[0]?.memberId === 'member-2');
+    await waitFor(
+      '2 JoinGroup requests',
+      () => cluster.broker(1).requests('JoinGroup').length === 2,
+    );
+    await waitFor(
+      'the new placeholder',
+      () => cluster.group('g').members[0]?.memberId === 'member-2',
+    );
     expect(cluster.group('g').members).to.have.length(1);
   });
 
@@ -151,13 +170,13 @@ describe('Placeholder lifecycle', () => {
     running.groups.states.set('g', 'Empty');
     running = await fixture.restart();
     await clock.advance(5_000);
-    await until(() => cluster.group('g').members.length === 0);
+    await waitFor('the placeholder to leave', () => cluster.group('g').members.length === 0);
   });
 
   it('leaves if the first member never completes its join', async () => {
     await fixture.heartbeat();
     await clock.advance(20_000);
-    await until(() => cluster.group('g').members.length === 0);
+    await waitFor('the placeholder to leave', () => cluster.group('g').members.length === 0);
   });
 
   it('serves heartbeats during an upstream outage and rejoins afterwards', async () => {
@@ -173,7 +192,11 @@ describe('Placeholder lifecycle', () => {
     });
     expect(heartbeat.errorCode).to.equal(ERROR_CODES.NONE);
     await cluster.broker(1).restart();
-    await advanceUntil(clock, () => cluster.group('g').members.length > 0, 1_000);
+    await waitFor(
+      'the placeholder to join',
+      () => cluster.group('g').members.length > 0,
+      advancing(clock, 1_000),
+    );
   });
 
   it('ensureJoined() logs an unexpected error instead of rejecting', async () => {
@@ -196,7 +219,7 @@ describe('Placeholder lifecycle', () => {
 
   it('handles FindCoordinator locally for a streams group during an outage', async () => {
     fixture.setGroupState('Stable');
-    await until(() => cluster.group('g').members.length === 1);
+    await waitFor('the placeholder to join', () => cluster.group('g').members.length === 1);
     await cluster.broker(1).stop();
     const client = await running.client(1);
     await client.call('ApiVersions', 0, {});
@@ -210,11 +233,14 @@ describe('Placeholder lifecycle', () => {
 
   it('handles FindCoordinator locally for a streams group if the cluster is slow', async () => {
     fixture.setGroupState('Stable');
-    await until(() => cluster.group('g').members.length === 1);
+    await waitFor('the placeholder to join', () => cluster.group('g').members.length === 1);
     const before = cluster.broker(1).requests('FindCoordinator').length;
     cluster.broker(1).on('FindCoordinator', () => new Promise(() => undefined));
     const waitForLookups = (count: number) =>
-      until(() => cluster.broker(1).requests('FindCoordinator').length === before + count);
+      waitFor(
+        'the FindCoordinator requests',
+        () => cluster.broker(1).requests('FindCoordinator').length === before + count,
+      );
     const client = await running.client(1);
     const lookup = client.call('FindCoordinator', 6, { coordinatorKeys: ['g'] });
     const other = await running.client(1);

@@ -1,8 +1,7 @@
 import { expect } from 'chai';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { advanceUntil } from '../../support/advance-until.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
-import { until } from '../../support/server/open-server.ts';
+import { advancing, waitFor } from '../../support/wait-for.ts';
 
 describe('An existing placeholder', () => {
   let fixture: GatewayFixture;
@@ -38,7 +37,7 @@ describe('An existing placeholder', () => {
     it('fences a gateway that starts with stored members', async () => {
       addPlaceholder('other');
       fixture.setGroupState('Stable');
-      await until(() => statuses().length > 0);
+      await waitFor('a placeholder status', () => statuses().length > 0);
       expect(memberIds()).to.deep.equal(['existing']);
       expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NOT_COORDINATOR);
     });
@@ -57,7 +56,7 @@ describe('An existing placeholder', () => {
         .on('Heartbeat', () => ({ errorCode: ERROR_CODES.UNKNOWN_MEMBER_ID }));
       addPlaceholder('other');
       const isDecided = () => statuses().includes('fenced') || memberIds()[0] !== 'existing';
-      await advanceUntil(fixture.clock, isDecided, 500);
+      await waitFor('the fence or the takeover', isDecided, advancing(fixture.clock, 500));
       expect(memberIds()).to.deep.equal(['existing']);
     });
 
@@ -73,7 +72,7 @@ describe('An existing placeholder', () => {
 
     it('is replaced for stored members', async () => {
       fixture.setGroupState('Stable');
-      await until(() => statuses().length > 0);
+      await waitFor('a placeholder status', () => statuses().length > 0);
       expect(memberIds()).to.deep.equal(['member-1']);
     });
 

@@ -3,14 +3,13 @@ import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
 import type { BrokerRequester } from '../../../src/upstream/client.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { advanceUntil } from '../../support/advance-until.ts';
 import { versionsWithoutStreams } from '../../support/fake-kafka/fake-broker.ts';
 import type { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
-import { until } from '../../support/server/open-server.ts';
+import { advancing, waitFor } from '../../support/wait-for.ts';
 
 describe('Placeholders', () => {
   let fixture: GatewayFixture;
@@ -142,13 +141,16 @@ describe('Placeholders', () => {
       running.groups.states.set(groupId, 'Stable');
       running.gateway.groupWatcher.groupChanged(groupId, 'Stable');
     }
-    await until(() => pending.length === 128);
+    await waitFor('128 delayed requests', () => pending.length === 128);
     await clock.settle();
     expect(pending).to.have.length(128);
     for (const release of pending.splice(0)) release();
-    await until(() => pending.length === 22);
+    await waitFor('22 delayed requests', () => pending.length === 22);
     for (const release of pending.splice(0)) release();
-    await until(() => running.gateway.placeholders().get('joined') === 150);
+    await waitFor(
+      'all placeholders to join',
+      () => running.gateway.placeholders().get('joined') === 150,
+    );
   });
 
   it('takes over an empty classic group and its offsets (O-1)', async () => {
@@ -183,7 +185,10 @@ describe('Placeholders', () => {
     });
     cluster.broker(1).on('SyncGroup', () => ({}));
     const response = fixture.heartbeat();
-    await until(() => cluster.broker(1).requests('JoinGroup').length === 1);
+    await waitFor(
+      'the JoinGroup request',
+      () => cluster.broker(1).requests('JoinGroup').length === 1,
+    );
     await clock.advance(5_000);
     expect((await response).errorCode).to.equal(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS);
     release();
@@ -207,7 +212,10 @@ describe('Placeholders', () => {
         client.request('StreamsGroupHeartbeat', 1, { ...fixture.join, memberEpoch: -1 }),
       ]),
     );
-    await until(() => cluster.broker(1).requests('SyncGroup').length === 1);
+    await waitFor(
+      'the SyncGroup request',
+      () => cluster.broker(1).requests('SyncGroup').length === 1,
+    );
     release();
     await client.take(2);
     expect(running.groups.heartbeats.map(({ memberEpoch }) => memberEpoch)).to.deep.equal([0, -1]);
@@ -225,7 +233,7 @@ describe('Placeholders', () => {
       return { coordinators: [coordinator] };
     });
     const response = fixture.heartbeat();
-    await advanceUntil(clock, () => lookups === 3, 1);
+    await waitFor('the third lookup', () => lookups === 3, advancing(clock, 1));
     expect((await response).errorCode).to.equal(ERROR_CODES.NONE);
   });
 });

@@ -17,8 +17,9 @@ import {
   responseHead,
   serveRecords,
 } from '../../support/gateway/record-traffic.ts';
-import { openServer, until } from '../../support/server/open-server.ts';
+import { openServer } from '../../support/server/open-server.ts';
 import { decodeResponseFrame, type WireClient } from '../../support/server/wire-client.ts';
+import { waitFor } from '../../support/wait-for.ts';
 import { commitRequest, partitionErrors } from '../commits.ts';
 
 const MIB = 1 << 20;
@@ -71,7 +72,7 @@ describe('Gateway data path', () => {
     const response = await intercepted;
     response.write(responseHead(response.id, MIB));
     response.write(recordsOf('a', MIB).subarray(0, SEGMENT_BYTES));
-    await until(() => client.socket.bytesRead >= SEGMENT_BYTES);
+    await waitFor('the first segment', () => client.socket.bytesRead >= SEGMENT_BYTES);
     return response;
   }
 
@@ -162,14 +163,17 @@ describe('Gateway data path', () => {
     client.socket.end(
       Buffer.concat(labels.map((label) => produceRequest(client, label, 100_000, 0))),
     );
-    await until(() => broker.requests('Produce').length === labels.length);
+    await waitFor(
+      'the Produce requests',
+      () => broker.requests('Produce').length === labels.length,
+    );
     expect(produced).to.deep.equal(labels);
   });
 
   it("does not reuse a slow reader's buffers for another client", async () => {
     client.socket.pause();
     client.write(fetchRequest(client, 'slow', STALLING_BYTES));
-    await until(() => client.socket.bytesRead > 0);
+    await waitFor('the response to begin', () => client.socket.bytesRead > 0);
     const other = await fixture.running.client();
     for (const label of ['a', 'b', 'c']) {
       other.write(
@@ -189,7 +193,7 @@ describe('Gateway data path', () => {
     client.socket.pause();
     client.write(fetchRequest(client, 'a', STALLING_BYTES));
     client.write(client.request('OffsetCommit', 9, commitRequest([0])));
-    await until(() => broker.requests('OffsetCommit').length === 1);
+    await waitFor('the OffsetCommit request', () => broker.requests('OffsetCommit').length === 1);
     const { id, end } = await intercepted;
     end([responseHead(id, STALLING_BYTES), recordsOf('a', STALLING_BYTES)]);
     const other = await fixture.running.client();
@@ -212,7 +216,7 @@ describe('Gateway data path', () => {
     );
     upstream.forwardOneWay(produceRequest(client, 'a', STALLING_BYTES, 0).subarray(4));
     upstream.end();
-    await until(() => produced.length > 0);
+    await waitFor('a Produce request', () => produced.length > 0);
     expect(produced).to.deep.equal(['a']);
   });
 
@@ -227,7 +231,7 @@ describe('Gateway data path', () => {
     });
     const stalled = connect({ host: '127.0.0.1', port: server.port }).on('error', () => {});
     stalled.write(fetchRequest(client, 'a', 1));
-    await until(() => stalled.bytesRead > 0);
+    await waitFor('the response to begin', () => stalled.bytesRead > 0);
     await server.clock.advance(1_500);
     stalled.destroy();
     await server.listener.stop(0);

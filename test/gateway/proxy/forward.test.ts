@@ -6,8 +6,8 @@ import { Reader } from '../../../src/wire/reader.ts';
 import { FakeCluster, UPSTREAM_HOST } from '../../support/fake-kafka/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { until } from '../../support/server/open-server.ts';
 import { decodeResponseFrame, type WireClient } from '../../support/server/wire-client.ts';
+import { waitFor } from '../../support/wait-for.ts';
 
 const HEARTBEAT = { groupId: 'g', memberId: 'm', memberEpoch: 1 };
 
@@ -171,7 +171,10 @@ describe('Gateway forwarding', () => {
         client.request('StreamsGroupHeartbeat', 1, HEARTBEAT),
       ]),
     );
-    await until(() => pending.length === 2 && running.groups.heartbeats.length === 2);
+    await waitFor(
+      'the requests and heartbeats',
+      () => pending.length === 2 && running.groups.heartbeats.length === 2,
+    );
     await clock.settle();
     expect(client.frames).to.have.length(0);
     pending[1]?.();
@@ -225,7 +228,7 @@ describe('Gateway forwarding', () => {
       );
       const [response] = await client.take(1);
       expect(response?.readInt32BE(0)).to.equal(1);
-      await until(() => produced.length === 2);
+      await waitFor('2 Produce requests', () => produced.length === 2);
       expect(produced).to.deep.equal([version, version]);
     });
   }
@@ -281,10 +284,13 @@ describe('Gateway forwarding', () => {
     client.write(client.request('ListOffsets', 6, {}));
     await client.flushed();
     client.destroy();
-    await until(() => cluster.broker(1).requests('ListOffsets').length === 1);
+    await waitFor(
+      'the ListOffsets request',
+      () => cluster.broker(1).requests('ListOffsets').length === 1,
+    );
     expect(cluster.broker(1).connections).to.equal(before + 1);
     respond();
-    await until(() => cluster.broker(1).connections === before);
+    await waitFor('the connection to close', () => cluster.broker(1).connections === before);
   });
 
   it('closes the upstream connection of a disconnected client if the broker hangs', async () => {
@@ -301,14 +307,14 @@ describe('Gateway forwarding', () => {
     });
     const client = await running.client(1);
     client.write(client.request('ListOffsets', 6, {}));
-    await until(() => broker.requests('ListOffsets').length === 1);
+    await waitFor('the ListOffsets request', () => broker.requests('ListOffsets').length === 1);
     client.socket.resetAndDestroy();
-    await until(() => running.listeners.get(1)?.connections === 0);
+    await waitFor('the connection to close', () => running.listeners.get(1)?.connections === 0);
     await new Promise(setImmediate);
     await clock.advance(5_000);
     // The fake broker acts on the close only when its handler has finished.
     respond();
-    await until(() => !isUpstreamOpen);
+    await waitFor('the upstream connection to close', () => !isUpstreamOpen);
   });
 
   it("gives each client its own connection to the listener's broker", async () => {
@@ -351,7 +357,7 @@ describe('Gateway forwarding', () => {
     client.socket.pause();
     const requests = Array.from({ length: 100 }, () => client.request('Fetch', 15, {}));
     client.write(Buffer.concat(requests));
-    await until(() => responseCount > 0);
+    await waitFor('a response', () => responseCount > 0);
     let seen = 0;
     for (let quiet = 0; quiet < 50; quiet = seen === responseCount ? quiet + 1 : 0) {
       seen = responseCount;

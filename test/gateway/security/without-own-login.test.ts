@@ -8,6 +8,7 @@ import { ManualClock } from '../../support/manual-clock.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { startTokenServer } from '../../support/security/token-server.ts';
 import { FakeConnection, incoming } from '../../support/server/incoming.ts';
+import { advancing, waitFor } from '../../support/wait-for.ts';
 
 const TOKEN_SECONDS = 60;
 
@@ -61,7 +62,11 @@ describe('a gateway whose token has expired while the token endpoint fails', () 
     await cluster.broker(1).restart();
     // Advancing the clock can time out a connection before its login fails.
     const { isLockedOut, logins } = running.gateway;
-    while (!isLockedOut() || !logins().isFailing) await clock.advance(5_000);
+    await waitFor(
+      'the lockout',
+      () => isLockedOut() && logins().isFailing,
+      advancing(clock, 5_000),
+    );
   });
   afterEach(async () => {
     endpoint.close();
@@ -102,7 +107,7 @@ describe('a gateway whose token has expired while the token endpoint fails', () 
     state = 'up';
     // Each address repeats its login after its own back-off, so the cluster can be reachable first.
     const { isReachable, isLockedOut, logins } = running.gateway;
-    while (!isReachable() || logins().isFailing) await clock.advance(5_000);
+    await waitFor('a login', () => isReachable() && !logins().isFailing, advancing(clock, 5_000));
     expect(isLockedOut()).to.equal(false);
   });
 });

@@ -12,6 +12,7 @@ import {
 } from '../../support/ha-simulation/parameters.ts';
 import { SimulatedInstance } from '../../support/ha-simulation/simulated-instance.ts';
 import { World } from '../../support/ha-simulation/world.ts';
+import { advancing, waitFor } from '../../support/wait-for.ts';
 
 const SHARD = shardOf('a', SHARD_COUNT);
 const TAKEOVER_MS = INSTANCE_HEARTBEAT_MS + 150;
@@ -77,7 +78,11 @@ describe('ShardOwnership', () => {
     world.addInstance();
     await world.time.advance(1.5 * INSTANCE_SESSION_MS);
     expect(owner.servedShards()).to.include(SHARD);
-    while (generation() === generationBefore) await world.time.advance(1);
+    await waitFor(
+      'the rebalance',
+      () => generation() !== generationBefore,
+      advancing(world.time, 1),
+    );
     expect(owner.servedShards()).to.deep.equal([]);
   });
 

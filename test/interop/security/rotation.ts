@@ -91,7 +91,7 @@ export function rotationCases({
           async () =>
             (await (await gateway.get('/metrics')).text()).includes(`\nheadgate_${line}\n`) ||
             undefined,
-          30_000,
+          { timeoutMs: 30_000 },
         );
       const groupId = `rotating-${store}`;
       const member = new ScriptedMember(await gateway.connect(CLIENT_LOGIN), {
@@ -106,7 +106,7 @@ export function rotationCases({
             const error = errorName((await member.heartbeat()).errorCode);
             return error.startsWith('COORDINATOR') ? undefined : error;
           },
-          30_000,
+          { timeoutMs: 30_000 },
         );
 
       install('second');

@@ -12,6 +12,7 @@ import {
   STATE_TOPIC,
   targetRecords,
 } from '../../support/store/kafka-instance.ts';
+import { waitFor } from '../../support/wait-for.ts';
 
 type NewTopic = RequestOf<'CreateTopics'>['topics'][number];
 
@@ -65,7 +66,9 @@ describe("the Kafka store's topics", () => {
     const store = await open();
     kafka.topics.clear();
     await store.instance.clock.advance(CHECK_MS);
-    while (problemsOf(store).length < 2) await store.instance.clock.settle();
+    await waitFor('both problems', () => problemsOf(store).length >= 2, {
+      pause: () => store.instance.clock.settle(),
+    });
     expect(problemsOf(store)).to.deep.equal([
       [STATE_TOPIC, 'deleted'],
       [JOURNAL_TOPIC, 'deleted'],

@@ -12,6 +12,7 @@ import { immediateClock } from '../../support/immediate-clock.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { batchOf, epochRecord } from '../../support/store/group-records.ts';
 import { ScriptedKeyValues } from '../../support/store/scripted-key-values.ts';
+import { waitFor } from '../../support/wait-for.ts';
 
 /** Builds target records for `count` members in key order, each with `tasks` tasks. */
 function targetRecords(count: number, tasks = 1): TargetMemberRecord[] {
@@ -163,12 +164,13 @@ describe('LevelLog.append()', () => {
       const { keyValues, log } = setUp({}, { soon: (callback) => scheduled.push(callback) });
       const appended = log.append([batchOf(1, ...records)]);
       let yields = 0;
-      while (keyValues.writes.length === 0) {
+      const pause = async () => {
         const callbacks = scheduled.splice(0);
         yields += callbacks.length;
         for (const callback of callbacks) callback();
         await nextIteration();
-      }
+      };
+      await waitFor('the write', () => keyValues.writes.length > 0, { pause });
       await appended;
       expect(yields).to.equal(expectedYields);
       expect(keyValues.writes.map(({ changes }) => changes.length)).to.deep.equal([records.length]);

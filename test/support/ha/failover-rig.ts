@@ -103,7 +103,7 @@ export class FailoverRig {
         const { coordinators } = await this.request('FindCoordinator', { coordinatorKeys });
         return coordinators.every(({ nodeId }) => nodeId >= 0) ? coordinators : undefined;
       },
-      CLUSTER_TIMEOUT_MS,
+      { timeoutMs: CLUSTER_TIMEOUT_MS },
     );
   }
 
@@ -120,7 +120,7 @@ export class FailoverRig {
           ) || undefined
         );
       },
-      CLUSTER_TIMEOUT_MS,
+      { timeoutMs: CLUSTER_TIMEOUT_MS },
     );
   }
 

@@ -152,7 +152,7 @@ export class InstanceSet {
           view.shards.every(({ state }) => state === 'active');
         return isSettled ? view : undefined;
       },
-      SETTLE_TIMEOUT_MS,
+      { timeoutMs: SETTLE_TIMEOUT_MS },
     );
   }
 
@@ -212,7 +212,9 @@ export class InstanceSet {
     );
     this.#started.push({ host, child });
     // The first instances create a hundred partitions, which can take a busy cluster a long time.
-    const hasOutput = waitFor(`${host} to start`, async () => child.out[0], SETTLE_TIMEOUT_MS);
+    const hasOutput = waitFor(`${host} to start`, async () => child.out[0], {
+      timeoutMs: SETTLE_TIMEOUT_MS,
+    });
     await Promise.race([hasOutput, child.exited]);
     await child.ready();
     this.#responsive.add(host);

@@ -39,8 +39,11 @@ export class InstanceWatch {
 
   /** Waits until the values of {@link read} satisfy a condition. */
   async until(prefix: string, holds: (values: readonly number[]) => boolean): Promise<void> {
-    const poll = async () => holds(await this.read(prefix)) || sleep(POLL_MS, undefined);
-    await waitFor(`${prefix} to satisfy ${holds}`, poll, METRIC_TIMEOUT_MS);
+    const poll = async () => holds(await this.read(prefix));
+    await waitFor(`${prefix} to satisfy ${holds}`, poll, {
+      timeoutMs: METRIC_TIMEOUT_MS,
+      pause: () => sleep(POLL_MS),
+    });
   }
 
   /** Waits until a gauge is positive on every instance. */

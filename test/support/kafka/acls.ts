@@ -1,10 +1,10 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { KEYS_WITHOUT_CODEC } from '../../../src/gateway/routing.ts';
 import { OPERATION_CODES } from '../../../src/security/authorize.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { Reader } from '../../../src/wire/reader.ts';
 import { Writer } from '../../../src/wire/writer.ts';
 import type { WireClient } from '../server/wire-client.ts';
+import { waitFor } from '../wait-for.ts';
 
 const OPERATIONS = { ...OPERATION_CODES, ALL: 2 };
 const RESOURCE_TYPES = { TOPIC: 2, GROUP: 3, CLUSTER: 4, TRANSACTIONAL_ID: 5 };
@@ -38,16 +38,14 @@ export async function createAcls(
 }
 
 async function waitForAcl(broker: WireClient, user: string, acl: Acl): Promise<void> {
-  const deadlineMs = performance.now() + PROPAGATION_TIMEOUT_MS;
-  while (performance.now() < deadlineMs) {
+  const isApplied = async () => {
     const matches = await call(broker, KEYS_WITHOUT_CODEC.DescribeAcls, (writer) =>
       writeAcl(writer, user, acl),
     );
     throwIfFailed(matches);
-    if (matches.count() > 0) return;
-    await sleep(20);
-  }
-  throw new Error(`The broker did not apply the ACL ${acl.join(' ')}`);
+    return matches.count() > 0;
+  };
+  await waitFor(`the ACL ${acl.join(' ')}`, isApplied, { timeoutMs: PROPAGATION_TIMEOUT_MS });
 }
 
 /** A creation and a filter have the same layout. */

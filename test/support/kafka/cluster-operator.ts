@@ -121,7 +121,7 @@ export class ClusterOperator {
       await sleep(POLL_MS);
       return (await this.#partitions()).every(holds) || undefined;
     };
-    await waitFor(description, poll, TIMEOUT_MS);
+    await waitFor(description, poll, { timeoutMs: TIMEOUT_MS });
   }
 
   async #partitions(): Promise<readonly Partition[]> {

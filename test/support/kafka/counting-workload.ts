@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { oracleEnvironment, oracleScript } from '../oracle.ts';
+import { waitFor } from '../wait-for.ts';
 
 const KEYS = Array.from({ length: 12 }, (_, index) => `k${index}`);
 const ROUND_INTERVAL_MS = 200;
@@ -137,15 +138,18 @@ export class CountingWorkload {
   }
 
   async #waitForRound(round: number): Promise<void> {
-    const deadlineMs = performance.now() + CATCH_UP_TIMEOUT_MS;
     const completed = () => Math.min(...[...this.#counts.values()].map(({ length }) => length));
-    while (completed() < round) {
-      if (this.#hasProcessExited || performance.now() > deadlineMs) {
-        const log = this.#log.slice(-LOG_LINES_SHOWN).join('\n');
-        throw new Error(`The output stopped at round ${completed()} of ${round}:\n${log}`);
-      }
-      await sleep(ROUND_INTERVAL_MS);
-    }
+    const details = () =>
+      [`The output stopped at round ${completed()}.`, ...this.#log.slice(-LOG_LINES_SHOWN)].join(
+        '\n',
+      );
+    await waitFor(`round ${round}`, () => completed() >= round || this.#hasProcessExited, {
+      timeoutMs: CATCH_UP_TIMEOUT_MS,
+      pause: () => sleep(ROUND_INTERVAL_MS),
+      details,
+    });
+    if (completed() < round)
+      throw new Error(`A process exited before round ${round}. ${details()}`);
   }
 
   /** The application renames key `kN` to `cN`, which forces a repartition. */

@@ -3,6 +3,7 @@ import { delimiter, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { oracleHome, SHORT_LIVED_JVM } from '../oracle.ts';
+import { waitFor } from '../wait-for.ts';
 
 /** The programs need this release in the oracle's cache. Starting its broker puts it there. */
 export const KAFKA_VERSION = '4.4.0';
@@ -47,15 +48,16 @@ export class JavaProgram<Line> {
 
   /** Polls for a truthy value. Rejects with the program's log if it exits or time runs out. */
   async waitFor<T>(description: string, poll: () => T | false | undefined): Promise<T> {
-    const deadlineMs = performance.now() + TIMEOUT_MS;
-    for (;;) {
-      const value = poll();
-      if (value) return value;
-      if (this.#hasExited || performance.now() > deadlineMs) {
-        throw new Error(`Gave up waiting for ${description}:\n${this.#log}`);
-      }
+    const pause = async () => {
+      if (this.#hasExited)
+        throw new Error(`The program exited during the wait for ${description}:\n${this.#log}`);
       await sleep(POLL_INTERVAL_MS);
-    }
+    };
+    return waitFor(description, () => poll() || undefined, {
+      timeoutMs: TIMEOUT_MS,
+      pause,
+      details: () => this.#log,
+    });
   }
 
   async kill(): Promise<void> {

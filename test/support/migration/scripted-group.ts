@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { MigrationStatus } from '../../../src/gateway/migration/status.ts';
 import { WireClient } from '../server/wire-client.ts';
+import { waitFor } from '../wait-for.ts';
 import { GroupAudit } from './group-audit.ts';
 import {
   ClassicMember,
@@ -36,14 +37,12 @@ export class MigrationOperator {
   }
 
   async until(description: string, isTrue: () => unknown): Promise<void> {
-    const deadlineMs = performance.now() + TIMEOUT_MS;
-    while (!(await isTrue())) {
-      if (performance.now() > deadlineMs) {
-        throw new Error(
-          `Group ${this.groupId} timed out waiting for ${description}: ${JSON.stringify(await this.status())}`,
-        );
-      }
-      await sleep(this.intervalMs);
+    const options = { timeoutMs: TIMEOUT_MS, pause: () => sleep(this.intervalMs) };
+    try {
+      await waitFor(description, async () => Boolean(await isTrue()), options);
+    } catch (cause) {
+      const status = JSON.stringify(await this.status().catch(String));
+      throw new Error(`Group ${this.groupId}: ${cause}. Its status is ${status}`, { cause });
     }
   }
 

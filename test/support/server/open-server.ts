@@ -51,8 +51,3 @@ export function serving(
   );
   return (log) => createDispatch({ handlers, versions: () => versions, log });
 }
-
-/** Runs the event loop, including socket I/O, until `condition` is true. */
-export async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setImmediate(resolve));
-}

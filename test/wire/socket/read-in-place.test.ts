@@ -5,7 +5,7 @@ import { connect as connectTls, createServer as createTlsServer } from 'node:tls
 import { expect } from 'chai';
 import { readInPlace } from '../../../src/wire/socket/read-in-place.ts';
 import { createAuthority } from '../../support/security/certificates.ts';
-import { until } from '../../support/server/open-server.ts';
+import { waitFor } from '../../support/wait-for.ts';
 
 for (const usesTls of [false, true]) {
   describe(`readInPlace on an accepted ${usesTls ? 'TLS' : 'TCP'} socket`, () => {
@@ -57,7 +57,7 @@ for (const usesTls of [false, true]) {
     });
 
     it('falls back if the stream has already buffered data', async () => {
-      await until(() => accepted.readableLength > 0);
+      await waitFor('buffered bytes', () => accepted.readableLength > 0);
       expect(await readAll()).to.deep.equal({ isInPlace: false, isIntact: true });
     });
   });

@@ -14,8 +14,8 @@ import {
   openSecureListener,
   type SecureListener,
 } from '../../../support/security/secure-listener.ts';
-import { until } from '../../../support/server/open-server.ts';
 import { WireClient } from '../../../support/server/wire-client.ts';
+import { waitFor } from '../../../support/wait-for.ts';
 
 const LIFETIME_MS = 60_000;
 const CORRELATION_ID_BYTES = 4;
@@ -61,7 +61,7 @@ describe('AuthenticationGate', () => {
 
   /** Waits for the server to close the connection, and returns the errors of the unread responses. */
   async function expectRejected(reason: string) {
-    await until(() => server.failures.length > 0);
+    await waitFor('the failure', () => server.failures.length > 0);
     await server.clock.advance(100);
     await client.closed;
     expect(server.failures.map((failure) => failure.reason)).to.deep.equal([reason]);
@@ -189,7 +189,7 @@ describe('AuthenticationGate', () => {
       ...login(),
       list(),
     );
-    await until(() => server.served.length > 0);
+    await waitFor('the request', () => server.served.length > 0);
     await server.clock.advance(rebalanceTimeoutMs);
     await responses;
     expect(waitedMs).to.equal(rebalanceTimeoutMs);

@@ -23,8 +23,8 @@ import {
   openSecureListener,
   type SecureListener,
 } from '../../../support/security/secure-listener.ts';
-import { until } from '../../../support/server/open-server.ts';
 import { WireClient } from '../../../support/server/wire-client.ts';
+import { advancing, waitFor } from '../../../support/wait-for.ts';
 
 describe('TLS listeners', () => {
   const authority = createAuthority();
@@ -85,13 +85,12 @@ describe('TLS listeners', () => {
     return (client.socket as TLSSocket).getPeerCertificate().subject.CN;
   }
 
-  async function pollUntil(condition: () => boolean): Promise<void> {
-    while (!condition()) await fileClock.advance(200);
-  }
-
   async function expectRejected(client: WireClient, detail: RegExp): Promise<void> {
     await rejectionOf(client.call('ListGroups', 0, {}));
-    await until(() => server.failures.length > 0 && server.capacity.openConnections === 0);
+    await waitFor(
+      'the rejected connection to close',
+      () => server.failures.length > 0 && server.capacity.openConnections === 0,
+    );
     expect(server.failures).to.have.length(1);
     expect(server.failures[0]).to.include({ reason: 'tls', client: '/127.0.0.1' });
     expect(server.failures[0]?.detail).to.match(detail);
@@ -104,20 +103,20 @@ describe('TLS listeners', () => {
     expect(await serverName(open)).to.equal('first');
     const second = authority.issue('second');
     publish({ cert: second.cert, key: first.key });
-    await pollUntil(() => context.isStale);
+    await waitFor('the reload to fail', () => context.isStale, advancing(fileClock, 200));
     expect(await serverName()).to.equal('first');
     expect(log.texts('warn')).to.deep.equal([
       'Cannot reload the TLS certificate; the previous version stays in use',
     ]);
     publish(second);
-    await pollUntil(() => !context.isStale);
+    await waitFor('the files to load again', () => !context.isStale, advancing(fileClock, 200));
     expect([await serverName(), await serverName(open)]).to.deep.equal(['second', 'first']);
   });
 
   it('stops trusting an authority that is removed from the CA file', async () => {
     await start('required');
     writeFileSync(join(folder, 'ca.crt'), createAuthority('Other').cert);
-    await pollUntil(() => log.texts('info').length > 0);
+    await waitFor('the reload', () => log.texts('info').length > 0, advancing(fileClock, 200));
     await expectRejected(connectClient(first), /not trusted/);
   });
 
@@ -214,14 +213,14 @@ describe('TLS listeners', () => {
     const check = await WireClient.connect(server.port);
     check.socket.end();
     await check.closed;
-    await until(() => server.capacity.openConnections === 0);
+    await waitFor('the connection to close', () => server.capacity.openConnections === 0);
     expect(server.failures).to.deep.equal([]);
   });
 
   it('stops without waiting for a handshake', async () => {
     await start();
     const silent = await WireClient.connect(server.port);
-    await until(() => server.capacity.openConnections === 1);
+    await waitFor('one open connection', () => server.capacity.openConnections === 1);
     await Promise.all([server.stop(), silent.closed]);
   });
 });
