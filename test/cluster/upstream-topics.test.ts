@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { TopicMetadata } from '../../machines/model/topics.ts';
 import type { TopicSnapshot } from '../../src/cluster/topic-metadata-cache.ts';
 import { UpstreamTopics } from '../../src/cluster/upstream-topics.ts';
+import { fc } from '../support/fast-check.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';

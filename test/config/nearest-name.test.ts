@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { editDistance, nearestName } from '../../src/config/nearest-name.ts';
+import { fc } from '../support/fast-check.ts';
 
 describe('nearestName()', () => {
   it('finds a name with a letter missing, added, changed or swapped', () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { PropertiesError, parseProperties } from '../../src/config/properties.ts';
+import { fc } from '../support/fast-check.ts';
 
 const entriesOf = (text: string) =>
   [...parseProperties(text)].map(([key, { value }]) => [key, value]);

@@ -1,6 +1,5 @@
 import { resolve } from 'node:path';
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { settingNames, settingsByName } from '../../src/config/definitions.ts';
 import {
   ConfigError,
@@ -8,6 +7,7 @@ import {
   formatIssue,
   resolveConfig,
 } from '../../src/config/resolve.ts';
+import { fc } from '../support/fast-check.ts';
 
 const valuesOf = (input: ConfigInput) => resolveConfig(input).config.values;
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import { fc } from '../support/fast-check.ts';
 import type { Step } from './history.ts';
 import { HistoryGenerator } from './history-generator.ts';
 

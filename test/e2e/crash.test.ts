@@ -1,13 +1,13 @@
 import { expect } from 'chai';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { SeededRandom } from '../support/seeded-random.ts';
+import { SEED } from '../support/seeds.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 import { times } from '../support/times.ts';
 import { CrashWorkload } from './crash-workload.ts';
 
 /** Set `TEST_KILLS` for more kills and `TEST_SEED` to vary their timing. */
 const KILLS = Number(process.env['TEST_KILLS'] ?? times(2));
-const SEED = Number(process.env['TEST_SEED'] ?? 1);
 /** About one second's worth of responses for 200 members. */
 const RESPONSES_MAX = 900;
 

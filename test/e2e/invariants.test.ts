@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import { fc } from '../support/fast-check.ts';
 import type { TaskReport } from '../support/machines/simulated-member.ts';
 import { times } from '../support/times.ts';
 import { RandomHistory } from './random-history.ts';

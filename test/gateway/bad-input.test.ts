@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { apis, isFlexibleApi } from '../../src/wire/apis.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
+import { fc } from '../support/fast-check.ts';
 import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 

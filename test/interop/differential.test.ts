@@ -14,10 +14,10 @@ import { type Outcome, playHistory, scriptOf } from '../differential/play-histor
 import { shrinkHistory } from '../differential/shrink-history.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { oracleSkipReason, type RealBroker, startKafka } from '../support/oracle.ts';
+import { SEED } from '../support/seeds.ts';
 
 /** The default suits CI. Set `TEST_DIFFERENTIAL` for a longer run. */
 const HISTORIES = Number(process.env['TEST_DIFFERENTIAL'] ?? 12);
-const FIRST_SEED = Number(process.env['TEST_SEED'] ?? 1);
 const STEPS = 30;
 /** Added to the seed to generate a follow-up history when one stops early. */
 const SEED_STRIDE = 1_000_000;
@@ -33,7 +33,7 @@ const SETTINGS = {
   'group.streams.max.size': 4,
 };
 
-describe(`${HISTORIES} random histories from seed ${FIRST_SEED}: Headgate (profile kafka) and Apache Kafka 4.4.0`, function () {
+describe(`${HISTORIES} random histories from seed ${SEED}: Headgate (profile kafka) and Apache Kafka 4.4.0`, function () {
   this.timeout(60_000 + HISTORIES * 30_000);
   const folder = mkdtempSync(join(tmpdir(), 'headgate-differential-'));
   let kafka: RealBroker | undefined;
@@ -68,7 +68,7 @@ describe(`${HISTORIES} random histories from seed ${FIRST_SEED}: Headgate (profi
     const explained = new Map<string, number>();
     const responseCounts = new Map<string, number>();
     const divergences: string[] = [];
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + HISTORIES; seed++) {
+    for (let seed = SEED; seed < SEED + HISTORIES; seed++) {
       // If a history stops early, spend the seed's remaining steps on another.
       for (let left = STEPS, part = 0; left > 0 && divergences.length < DIVERGENCES_MAX; part++) {
         const from = seed + part * SEED_STRIDE;

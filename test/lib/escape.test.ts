@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { formatJournal } from '../../src/cli/groups/why.ts';
 import { formatTable } from '../../src/cli/output/table.ts';
 import { escapeText } from '../../src/lib/escape.ts';
+import { fc } from '../support/fast-check.ts';
 
 describe('terminal escaping', () => {
   it('escapes control and bidirectional characters in tables, and keeps other text', () => {

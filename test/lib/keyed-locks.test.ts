@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { KeyedLocks } from '../../src/lib/keyed-locks.ts';
+import { fc } from '../support/fast-check.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 describe('KeyedLocks', () => {

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { AssignmentProblem, AssignmentResult } from '../../machines/model/assignment.ts';
 import { emptyGroupEntry } from '../../machines/model/empty.ts';
 import { type Profile, resolveBehaviour } from '../../machines/model/profile.ts';
@@ -8,6 +7,7 @@ import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import { apply } from '../../machines/state/apply.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
 import { keepingAssignor, listOf } from '../support/assignors/keeping-assignor.ts';
+import { fc } from '../support/fast-check.ts';
 import {
   GROUP_ID,
   InMemoryCoordinator,

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { ProblemFile } from '../../src/problem/problem-file.ts';
 import {
   PROBLEM_BYTES_MAX,
@@ -10,6 +9,7 @@ import {
   readProblemFile,
 } from '../../src/problem/read-problem-file.ts';
 import { ProblemFileError } from '../../src/problem/validators.ts';
+import { fc } from '../support/fast-check.ts';
 
 /** A problem that uses every field. */
 const FULL_PROBLEM: ProblemFile = {

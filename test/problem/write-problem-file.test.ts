@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import { problemFromFile } from '../../src/problem/problem-file.ts';
 import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
@@ -11,6 +10,7 @@ import {
   tasks,
 } from '../support/assignors/assignment.ts';
 import { AssignmentScenario } from '../support/assignors/assignment-scenario.ts';
+import { fc } from '../support/fast-check.ts';
 import { seeds } from '../support/seeds.ts';
 
 const problem = assignmentProblem({

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { Slot } from '../../src/server/response-queue.ts';
 import { ResponseQueue } from '../../src/server/response-queue.ts';
+import { fc } from '../support/fast-check.ts';
 
 /** Either appends a pending or completed request, or completes a pending one. */
 const step = fc.oneof(

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { bindToCluster, loadIdentity } from '../../src/store/identity.ts';
 import { keyOf, prefixes } from '../../src/store/layout.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
 import { generateUuid } from '../../src/store/uuid.ts';
+import { fc } from '../support/fast-check.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 const zeros = (count: number) => new Uint8Array(count);

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { LogError, type RecordBatch, type RecordLog } from '../../actors/ports.ts';
 import { LevelKeyValues } from '../../src/store/level/level-key-values.ts';
 import { LevelLog } from '../../src/store/level/level-log.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
 import { FakeKafka } from '../support/fake-kafka/fake-kafka.ts';
+import { fc } from '../support/fast-check.ts';
 import { immediateClock } from '../support/immediate-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { FaultyLog } from '../support/store/faulty-log.ts';

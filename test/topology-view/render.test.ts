@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { TopologyDescription } from '../../src/description/plugin-api.d.ts';
 import { diffVersions } from '../../src/topology-view/diff.ts';
 import { allNodes } from '../../src/topology-view/graph.ts';
@@ -7,6 +6,7 @@ import { topologyMermaid } from '../../src/topology-view/render/mermaid.ts';
 import { SvgRenderer } from '../../src/topology-view/render/svg.ts';
 import { topologyText } from '../../src/topology-view/render/text.ts';
 import { pastTopology } from '../../src/topology-view/view.ts';
+import { fc } from '../support/fast-check.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { counting, descriptionOf, processor, sink, source, versionOf } from './samples.ts';
 
@@ -77,7 +77,7 @@ describe('topology rendering', function () {
       );
       expect(changes).to.deep.equal([]);
     });
-    fc.assert(property, { seed: 1 });
+    fc.assert(property);
   });
 
   it('bounds the layout queue, and continues after a layout misses its deadline', async () => {

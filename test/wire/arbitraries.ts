@@ -1,7 +1,7 @@
-import fc from 'fast-check';
 import { ZERO_UUID } from '../../src/wire/reader.ts';
 import type { AnyField, AnyMessage, Fields, FieldType } from '../../src/wire/schema.ts';
 import { hasField, isNullable } from '../../src/wire/schema.ts';
+import { fc } from '../support/fast-check.ts';
 
 type Value = Readonly<Record<string, unknown>>;
 

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type {
   ClassicAssignment,
   ClassicSubscription,
@@ -15,6 +14,7 @@ import {
   encodeSubscription,
 } from '../../src/wire/classic-streams/subscription.ts';
 import { WireError } from '../../src/wire/wire-error.ts';
+import { fc } from '../support/fast-check.ts';
 import { subscriptionOf } from '../support/machines/classic-requests.ts';
 import { times } from '../support/times.ts';
 import { readVectors } from './vectors.ts';
@@ -117,7 +117,7 @@ describe('classic Kafka Streams metadata', () => {
         ...(value.version < 11 && { clientTags: [] }),
       });
     });
-    fc.assert(property, { seed: 1, numRuns: times(100) });
+    fc.assert(property, { numRuns: times(100) });
   });
 
   it('preserves every assignment field', () => {
@@ -136,7 +136,7 @@ describe('classic Kafka Streams metadata', () => {
     const property = fc.property(assignments, (value) => {
       expect(decodeAssignment(encodeAssignment(value))).to.deep.equal(value);
     });
-    fc.assert(property, { seed: 1, numRuns: times(100) });
+    fc.assert(property, { numRuns: times(100) });
   });
 
   it('either rejects corrupted bytes with a WireError or decodes a value that can be encoded', () => {
@@ -163,7 +163,7 @@ describe('classic Kafka Streams metadata', () => {
         outcomes.add('decoded');
       },
     );
-    fc.assert(property, { seed: 1, numRuns: times(1_500) });
+    fc.assert(property, { numRuns: times(1_500) });
     expect(outcomes.size).to.equal(2);
   });
 

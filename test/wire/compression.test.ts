@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { compressFrameSync } from 'lz4-napi';
 import { compressSync } from 'snappy';
 import { type Compression, decompress } from '../../src/wire/compression.ts';
 import { decodeRecordBatches } from '../../src/wire/record-batch.ts';
 import { WireError } from '../../src/wire/wire-error.ts';
+import { fc } from '../support/fast-check.ts';
 import { times } from '../support/times.ts';
 
 const BATCH_HEADER_BYTES = 61;
@@ -105,6 +105,6 @@ describe('compressed record batches', () => {
         }
       },
     );
-    fc.assert(property, { numRuns: times(300), seed: 1 });
+    fc.assert(property, { numRuns: times(300) });
   });
 });

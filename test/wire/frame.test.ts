@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { FrameSplitter, REQUEST_BYTES_MAX } from '../../src/wire/frame.ts';
 import { WireError } from '../../src/wire/wire-error.ts';
+import { fc } from '../support/fast-check.ts';
 
 function framed(payload: Uint8Array): Buffer {
   const length = Buffer.alloc(4);

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { apis, decodeRequest, decodeResponse } from '../../src/wire/apis.ts';
 import { FrameSplitter } from '../../src/wire/frame.ts';
 import { decodeRequestHeader } from '../../src/wire/headers.ts';
@@ -8,6 +7,7 @@ import { Reader } from '../../src/wire/reader.ts';
 import { decodeRecordBatches } from '../../src/wire/record-batch.ts';
 import { decodeRecord } from '../../src/wire/records/group-record.ts';
 import { WireError } from '../../src/wire/wire-error.ts';
+import { fc } from '../support/fast-check.ts';
 import { readVectors } from './vectors.ts';
 
 /** An optional truncation and some overwritten bytes, biased towards boundary values. */

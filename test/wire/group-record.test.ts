@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { CurrentAssignment } from '../../machines/model/member.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
 import { STRING_BYTES_MAX, ZERO_UUID } from '../../src/wire/reader.ts';
@@ -10,6 +9,7 @@ import {
   recordTypeOf,
 } from '../../src/wire/records/record-types.ts';
 import { WireError } from '../../src/wire/wire-error.ts';
+import { fc } from '../support/fast-check.ts';
 import { golden, hex } from './golden-records.ts';
 
 const taskIds = fc.uniqueArray(fc.nat(9), { minLength: 1, maxLength: 3 }).map((partitions) => {

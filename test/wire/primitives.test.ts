@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { ARRAY_ITEMS_MAX, Reader, TAGS_MAX, ZERO_UUID } from '../../src/wire/reader.ts';
 import { WireError } from '../../src/wire/wire-error.ts';
 import { Writer } from '../../src/wire/writer.ts';
+import { fc } from '../support/fast-check.ts';
 
 function encode(write: (writer: Writer) => void): Buffer {
   // Start with one byte, so that the tests also exercise buffer growth.

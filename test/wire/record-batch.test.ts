@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { crc32c } from '../../src/wire/crc32c.ts';
 import type { RecordBatch } from '../../src/wire/record-batch.ts';
 import { decodeRecordBatches, encodeRecordBatches } from '../../src/wire/record-batch.ts';
 import { WireError } from '../../src/wire/wire-error.ts';
+import { fc } from '../support/fast-check.ts';
 
 const bytes = fc.option(fc.uint8Array({ maxLength: 30 }).map((array) => Buffer.from(array)));
 const int32 = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 });

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { Api } from '../../src/wire/apis.ts';
 import { apis } from '../../src/wire/apis.ts';
 import { compileDecoder, compileEncoder } from '../../src/wire/compile.ts';
@@ -9,6 +8,7 @@ import type { AnyMessage } from '../../src/wire/schema.ts';
 import { array, i32, i64, message, records, str, struct } from '../../src/wire/schema.ts';
 import { WireError } from '../../src/wire/wire-error.ts';
 import { Writer } from '../../src/wire/writer.ts';
+import { fc } from '../support/fast-check.ts';
 import { valueOfMessage } from './arbitraries.ts';
 
 const RUNS = { numRuns: 25 };

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { EncodedTargets, measureTasks } from '../../machines/model/encoded-tasks.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { TargetMemberRecord } from '../../machines/state/records.ts';
 import { encodeRecord } from '../../src/wire/records/group-record.ts';
 import { targetBytesMax } from '../../src/wire/records/target-bytes.ts';
+import { fc } from '../support/fast-check.ts';
 
 const text = fc.constantFrom('', 'a', 'member-1', 'ü', '日本語', '💡'.repeat(50), 'x'.repeat(300));
 const list = fc.array(

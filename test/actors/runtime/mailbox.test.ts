@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { Mailbox, type MessageCost } from '../../../actors/runtime/mailbox.ts';
+import { fc } from '../../support/fast-check.ts';
 
 type Item = { readonly group: string; readonly cost: MessageCost; readonly nth: number };
 

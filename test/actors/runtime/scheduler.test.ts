@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { Mailbox, type MessageCost } from '../../../actors/runtime/mailbox.ts';
 import { type Schedulable, Scheduler, TICK_BUDGET_MS } from '../../../actors/runtime/scheduler.ts';
+import { fc } from '../../support/fast-check.ts';
 
 /** A simulated message with its processing time, arrival time and observed timings. */
 type Work = {

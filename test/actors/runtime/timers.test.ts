@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { type FiredTimer, Timers } from '../../../actors/runtime/timers.ts';
+import { fc } from '../../support/fast-check.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 function createTimers(clock: ManualClock) {

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
 import { serialize } from '../../../src/admin/api/serialize.ts';
 import { GroupViews } from '../../../src/admin/api/views/groups.ts';
@@ -11,6 +10,7 @@ import { rebalanceTimeline } from '../../../src/history/rebalances.ts';
 import { mapInSteps, TimeSlicer } from '../../../src/lib/time-slicer.ts';
 import { RecordedGroup, twoMembers } from '../../history/recorded-group.ts';
 import { joinHeartbeat } from '../../support/actors/harness.ts';
+import { fc } from '../../support/fast-check.ts';
 import { subtopology, topology } from '../../support/machines/topology-samples.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
@@ -119,7 +119,7 @@ describe('console views', () => {
           `${JSON.stringify(response)}\n`,
         );
       }),
-      { seed: 1, numRuns: 40 },
+      { numRuns: 40 },
     );
   });
 });

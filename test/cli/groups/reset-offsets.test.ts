@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { CommandError } from '../../../src/cli/command-io.ts';
 import { parseResetRequest, type ResetFlags } from '../../../src/cli/groups/reset-request.ts';
 import { AdminClient } from '../../../src/client/admin.ts';
@@ -10,6 +9,7 @@ import { ScriptedMember } from '../../../src/client/member.ts';
 import { listOffsets } from '../../../src/client/offsets.ts';
 import { formatHostPort } from '../../../src/lib/host-port.ts';
 import { FakeIo } from '../../support/fake-io.ts';
+import { fc } from '../../support/fast-check.ts';
 import { type OpenCoordinator, openCoordinator } from '../../support/server/open-coordinator.ts';
 
 describe('groups reset-offsets', () => {
@@ -164,6 +164,6 @@ describe('parseResetRequest', () => {
         }
       },
     );
-    fc.assert(property, { seed: 1, numRuns: 1_000 });
+    fc.assert(property, { numRuns: 1_000 });
   });
 });

@@ -3,9 +3,9 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { readKeyStore, readTrustStore } from '../../../src/security/keystore/read-store.ts';
 import { KeyStoreError } from '../../../src/security/keystore/store-contents.ts';
+import { fc } from '../../support/fast-check.ts';
 import { createAuthority, writeIdentity } from '../../support/security/certificates.ts';
 import {
   KEY_PASSWORD,
@@ -50,7 +50,7 @@ describe('stores written by openssl and keytool', () => {
         }
       },
     );
-    fc.assert(damage, { seed: 1, numRuns: isExtended ? 1_000 : 100 });
+    fc.assert(damage, { numRuns: isExtended ? 1_000 : 100 });
   }
 
   before(() => {

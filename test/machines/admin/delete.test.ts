@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { decideDelete } from '../../../machines/admin/delete.ts';
 import { emptyGroupEntry } from '../../../machines/model/empty.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
 import type { GroupEntry } from '../../../machines/model/group.ts';
 import { apply } from '../../../machines/state/apply.ts';
+import { fc } from '../../support/fast-check.ts';
 import { entryOf, GROUP, groupRecords, offsetRecord, offsetTombstone } from '../group-samples.ts';
 
 function apiErrorOf(entry: GroupEntry | undefined) {

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { decideDelete } from '../../../machines/admin/delete.ts';
 import {
   decideCommit,
@@ -14,6 +13,7 @@ import { UNKNOWN_TOPIC_ID } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import type { GroupDecision } from '../../../machines/state/decision.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
+import { fc } from '../../support/fast-check.ts';
 import { topicIdOf, topicsOf } from '../../support/machines/topology-samples.ts';
 import { compacted } from '../../support/store/group-records.ts';
 import { COORDINATOR, entryOf, GROUP, groupRecords } from '../group-samples.ts';

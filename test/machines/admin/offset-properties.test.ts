@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { decideCommit, decideExpiry, validateCommit } from '../../../machines/admin/offsets.ts';
 import { apply } from '../../../machines/state/apply.ts';
+import { fc } from '../../support/fast-check.ts';
 import { COORDINATOR, entryOf, offsetRecord } from '../group-samples.ts';
 import { CONTEXT, commitOf, EMPTY, LIVE, SIMPLE, TOPICS, withOffsets } from './offset-samples.ts';
 

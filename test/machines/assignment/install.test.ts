@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { installResult } from '../../../machines/assignment/install.ts';
 import { prepareTarget } from '../../../machines/assignment/prepare-target.ts';
 import type { RunProblem } from '../../../machines/model/assignment.ts';
@@ -12,6 +11,7 @@ import type { DecisionContext } from '../../../machines/state/decision.ts';
 import { DecisionBuilder } from '../../../machines/state/decision-builder.ts';
 import { assignmentOf } from '../../../machines/state/member-fields.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
+import { fc } from '../../support/fast-check.ts';
 import { runCountingYields } from '../../support/machines/run-counting-yields.ts';
 import { readRoles, writeRoles } from '../../support/warmup/refiner.ts';
 

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { AnyStateMachine } from 'xstate';
 import { createMachine, transition } from 'xstate';
 import {
@@ -22,6 +21,7 @@ import type { ShardEvent, ShardState } from '../../../machines/charts/shard-mach
 import { stepShard } from '../../../machines/charts/shard-machine.ts';
 import { step, stepWithActions } from '../../../machines/charts/step.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
+import { fc } from '../../support/fast-check.ts';
 import { times } from '../../support/times.ts';
 
 const small = fc.nat({ max: 3 });

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { groupConfigs, validateGroupConfigs } from '../../../machines/config/group-configs.ts';
 import { resolveGroupSettings } from '../../../machines/config/resolve-group-settings.ts';
+import { fc } from '../../support/fast-check.ts';
 import { BROKER } from './group-config-samples.ts';
 
 const EXPECTED_OFFSET_RESET =

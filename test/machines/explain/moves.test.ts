@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { findMoves, type MoveGroup } from '../../../machines/explain/moves.ts';
 import type { TargetChange } from '../../../machines/model/assignment-analysis.ts';
 import { taskKey, toTaskList } from '../../../machines/model/task-list.ts';
 import type { TaskList, TasksByRole } from '../../../machines/model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../../../machines/model/tasks.ts';
+import { fc } from '../../support/fast-check.ts';
 import { runCountingYields } from '../../support/machines/run-counting-yields.ts';
 
 const MEMBERS = ['A', 'B', 'C', 'D'];

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { PersistentMap } from '../../../machines/lib/persistent-map.ts';
+import { fc } from '../../support/fast-check.ts';
 
 /** A small key space makes repeats likely. `Aa` and `BB` have the same hash, forcing collisions. */
 const key = fc.oneof(

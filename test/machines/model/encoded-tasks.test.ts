@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import {
   EncodedTargets,
   EncodedTasks,
@@ -9,6 +8,7 @@ import { countTasksIn, sameTasksByRole } from '../../../machines/model/task-list
 import type { TasksByRole } from '../../../machines/model/tasks.ts';
 import { TaskNumbers } from '../../../workers/encoding/task-numbers.ts';
 import { listOf } from '../../support/assignors/keeping-assignor.ts';
+import { fc } from '../../support/fast-check.ts';
 
 const IDS = ['0', '1', '10'];
 

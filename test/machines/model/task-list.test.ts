@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import {
   areDisjoint,
   countTasks,
@@ -19,6 +18,7 @@ import {
   withoutEpochs,
 } from '../../../machines/model/task-list.ts';
 import type { ActiveTaskList, TaskIds, TaskList } from '../../../machines/model/tasks.ts';
+import { fc } from '../../support/fast-check.ts';
 
 const rawTasks = fc.array(
   fc.record({

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { emptyGroupEntry, newMember } from '../../../machines/model/empty.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import { countTasks, withEpoch } from '../../../machines/model/task-list.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { assignmentOf } from '../../../machines/state/member-fields.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
+import { fc } from '../../support/fast-check.ts';
 import { readRoles, writeRoles } from '../../support/warmup/refiner.ts';
 
 const roles = fc.constantFrom(

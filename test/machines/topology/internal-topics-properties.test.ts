@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type {
   ConfiguredTopology,
@@ -10,6 +9,7 @@ import type {
 } from '../../../machines/model/topology.ts';
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
 import { validateTopology } from '../../../machines/topology/topology.ts';
+import { fc } from '../../support/fast-check.ts';
 import { apiErrorOf } from '../../support/machines/api-error-of.ts';
 import {
   copartition,

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { PatternSearch } from '../../../machines/model/patterns.ts';
 import type { Subtopology } from '../../../machines/model/topology.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
@@ -8,6 +7,7 @@ import { decideSearch, decideSearchFinished } from '../../../machines/topology/p
 import { resolveTopology } from '../../../machines/topology/resolve-topology.ts';
 import { copartitionedTopics } from '../../../machines/topology/topology.ts';
 import { keepingAssignor } from '../../support/assignors/keeping-assignor.ts';
+import { fc } from '../../support/fast-check.ts';
 import { GROUP_ID, InMemoryCoordinator } from '../../support/machines/in-memory-coordinator.ts';
 import {
   copartition,

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { Subtopology, Topology } from '../../../machines/model/topology.ts';
 import { sameTopology } from '../../../machines/topology/topology.ts';
+import { fc } from '../../support/fast-check.ts';
 import {
   copartition,
   sourceSubtopology,

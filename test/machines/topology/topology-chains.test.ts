@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { Subtopology, Topology } from '../../../machines/model/topology.ts';
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
 import { validateTopology } from '../../../machines/topology/topology.ts';
 import { SUBTOPOLOGIES_MAX } from '../../../machines/topology/topology-size.ts';
+import { fc } from '../../support/fast-check.ts';
 import {
   subtopology,
   topicInfo,

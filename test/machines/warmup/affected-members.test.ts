@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import {
   emptyGroupEntry,
   INITIAL_MEMBER_TRANSIENT,
@@ -17,6 +16,7 @@ import {
 } from '../../../machines/warmup/affected-members.ts';
 import type { RefinerInput } from '../../../machines/warmup/refine.ts';
 import { sumRestoringLags } from '../../../machines/warmup/reports.ts';
+import { fc } from '../../support/fast-check.ts';
 import { writeTasks } from '../../support/machines/task-notation.ts';
 import { times } from '../../support/times.ts';
 import {
@@ -174,7 +174,7 @@ describe('findAffectedMembers()', () => {
           expect(materialize(subset)).to.deep.equal(materialize(refineOrThrow(whole)));
         },
       ),
-      { numRuns: times(700), seed: 1 },
+      { numRuns: times(700) },
     );
     expect(seen.whole).to.be.greaterThan(200);
     expect(seen.subset).to.be.greaterThan(200);
@@ -197,7 +197,7 @@ describe('findAffectedMembers()', () => {
         expect([...slices]).to.deep.equal([]);
         expect(moves.filter(({ kind }) => kind === 'staged')).to.deep.equal([]);
       }),
-      { numRuns: times(100), seed: 1 },
+      { numRuns: times(100) },
     );
   });
 });

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { hasTask } from '../../../machines/model/task-list.ts';
 import { ROLES } from '../../../machines/model/tasks.ts';
+import { fc } from '../../support/fast-check.ts';
 import { times } from '../../support/times.ts';
 import { PlacementFixture } from '../../support/warmup/placement-fixture.ts';
 import { NOT_STARTED, readReports, readRoles } from '../../support/warmup/refiner.ts';
@@ -66,7 +66,7 @@ describe('placement with wrong offsets', () => {
             expect(fixture.member(name).assigned).to.deep.equal(readRoles(fixture.targets[name]));
         },
       ),
-      { numRuns: times(15), seed: 1 },
+      { numRuns: times(15) },
     );
   });
 });

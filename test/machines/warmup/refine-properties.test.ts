@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
 import type { Refinement } from '../../../machines/model/refinement.ts';
 import { forEachTask, sameTasksByRole, taskKey } from '../../../machines/model/task-list.ts';
 import type { TaskOffset } from '../../../machines/model/tasks.ts';
 import { type RefinerInput, refine } from '../../../machines/warmup/refine.ts';
+import { fc } from '../../support/fast-check.ts';
 import { times } from '../../support/times.ts';
 import {
   materialize,
@@ -100,7 +100,7 @@ describe('refine(): properties', () => {
         const input = inputOf(spec);
         checkRefinement(input, refineOrThrow(input));
       }),
-      { numRuns: times(800), seed: 1 },
+      { numRuns: times(800) },
     );
   });
 
@@ -135,7 +135,7 @@ describe('refine(): properties', () => {
           materialize(refinement),
         );
       }),
-      { numRuns: 300, seed: 1 },
+      { numRuns: 300 },
     );
   });
 
@@ -167,7 +167,7 @@ describe('refine(): properties', () => {
           );
         },
       ),
-      { numRuns: times(500), seed: 1 },
+      { numRuns: times(500) },
     );
   });
 
@@ -181,7 +181,7 @@ describe('refine(): properties', () => {
           expect(hasSlice).to.equal(slice !== undefined);
         });
       }),
-      { numRuns: times(300), seed: 1 },
+      { numRuns: times(300) },
     );
   });
 
@@ -195,7 +195,7 @@ describe('refine(): properties', () => {
         const rounds = Math.ceil(spec.tasks.length / spec.warmupsMax);
         expect(steps).to.be.at.most(2 * rounds + 3);
       }),
-      { numRuns: 300, seed: 1 },
+      { numRuns: 300 },
     );
   });
 
@@ -210,7 +210,7 @@ describe('refine(): properties', () => {
           samples[(round * 7 + key.charCodeAt(key.length - 1)) % samples.length];
         run(withoutDrains(spec), lagOf, 200_000);
       }),
-      { numRuns: 300, seed: 1 },
+      { numRuns: 300 },
     );
   });
 
@@ -219,7 +219,7 @@ describe('refine(): properties', () => {
       fc.property(groupSpec, (spec) => {
         run(withoutDrains(spec), () => undefined, 200_000);
       }),
-      { numRuns: 150, seed: 1 },
+      { numRuns: 150 },
     );
   });
 });

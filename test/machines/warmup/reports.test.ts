@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
 import { hasTask } from '../../../machines/model/task-list.ts';
 import type { TaskOffset } from '../../../machines/model/tasks.ts';
 import { sumRestoringLags } from '../../../machines/warmup/reports.ts';
+import { fc } from '../../support/fast-check.ts';
 import { refinerInput } from '../../support/warmup/refiner.ts';
 
 const NOT_STARTED = 2n ** 63n - 1n;

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { PropertyError } from '../../../src/security/client/errors.ts';
 import { parseJaas } from '../../../src/security/client/jaas.ts';
+import { fc } from '../../support/fast-check.ts';
 
 describe('parseJaas()', () => {
   it('reads quotes, bare words, escapes and comments', () => {
@@ -31,9 +31,7 @@ describe('parseJaas()', () => {
   it('returns any quoted password unchanged', () => {
     const roundTrip = (password: string) =>
       parseJaas(`M required p=${JSON.stringify(password)};`).get('p') === password;
-    fc.assert(fc.property(fc.oneof(fc.string(), fc.string({ unit: 'grapheme' })), roundTrip), {
-      seed: 1,
-    });
+    fc.assert(fc.property(fc.oneof(fc.string(), fc.string({ unit: 'grapheme' })), roundTrip));
   });
 
   it('throws only its own error for arbitrary options', () => {
@@ -45,6 +43,6 @@ describe('parseJaas()', () => {
         expect(error).to.be.instanceOf(PropertyError);
       }
     };
-    fc.assert(fc.property(texts, parse), { seed: 1, numRuns: 500 });
+    fc.assert(fc.property(texts, parse), { numRuns: 500 });
   });
 });

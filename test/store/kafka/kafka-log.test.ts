@@ -1,11 +1,11 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { CLAIM_KEY } from '../../../src/store/kafka/format.ts';
 import { toJson } from '../../../src/store/layout.ts';
 import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
 import { FakeKafka } from '../../support/fake-kafka/fake-kafka.ts';
 import { FakePartition } from '../../support/fake-kafka/fake-partition.ts';
+import { fc } from '../../support/fast-check.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { anyRecord, batchOf, compacted, epochRecord } from '../../support/store/group-records.ts';
 import {

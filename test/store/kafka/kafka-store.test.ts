@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { BuiltInStore } from '../../../src/description/built-in-store.ts';
 import { CLAIM_KEY, decodeClaim, decodeJournalRecord } from '../../../src/store/kafka/format.ts';
 import { toJson } from '../../../src/store/layout.ts';
 import { StoreError } from '../../../src/store/store-error.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { FakeKafka } from '../../support/fake-kafka/fake-kafka.ts';
+import { fc } from '../../support/fast-check.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import {
   JOURNAL_TOPIC,

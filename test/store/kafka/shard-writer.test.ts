@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { readAsLevelEntries } from '../../../src/store/kafka/export-store.ts';
 import { CLAIM_KEY, encodeClaim } from '../../../src/store/kafka/format.ts';
@@ -9,6 +8,7 @@ import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
 import type { ResponseInput } from '../../../src/wire/apis.ts';
 import { encodeRecord } from '../../../src/wire/records/group-record.ts';
 import { FakeKafka } from '../../support/fake-kafka/fake-kafka.ts';
+import { fc } from '../../support/fast-check.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { anyRecord, batchOf, compacted, epochRecord } from '../../support/store/group-records.ts';
 import {

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
 import type { RecordBatch } from '../../../actors/ports.ts';
 import type {
   DrainMarkRecord,
   GroupRecord,
   TargetMetadataRecord,
 } from '../../../machines/state/records.ts';
+import { fc } from '../fast-check.ts';
 
 /** Builds a small record that tests can identify by its epoch. */
 export function epochRecord(groupId: string, assignmentEpoch: number): TargetMetadataRecord {

@@ -1,11 +1,11 @@
 /** Generates random valid refiner inputs for property tests. */
 
-import fc from 'fast-check';
 import type { TaskEndLookup } from '../../../machines/model/changelog-sizes.ts';
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
 import type { Role, TaskOffset, TasksByRole } from '../../../machines/model/tasks.ts';
 import type { RefinerInput } from '../../../machines/warmup/refine.ts';
 import { listOf } from '../assignors/keeping-assignor.ts';
+import { fc } from '../fast-check.ts';
 
 /** The process of each member. */
 export const PROCESSES = ['pA', 'pA', 'pB', 'pB', 'pC', 'pD'];

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
 import { ASSIGNORS } from '../../../machines/model/assignors.ts';
 import { hasTask } from '../../../machines/model/task-list.ts';
@@ -10,6 +9,7 @@ import {
   tasks,
 } from '../../support/assignors/assignment.ts';
 import { spread } from '../../support/assignors/assignment-measures.ts';
+import { fc } from '../../support/fast-check.ts';
 
 /** Quality metrics of an assignment. Lower is better. */
 type Metrics = {
@@ -68,6 +68,7 @@ const BEST: Readonly<Record<string, readonly number[]>> = {
 describe('assignors compared with exhaustive search (P10)', () => {
   it('find the optimum for the recorded number of problems', () => {
     const actual = new Map<string, number[]>(ASSIGNORS.map((assignor) => [assignor, [0, 0, 0]]));
+    // The recorded numbers belong to this seed.
     for (const problem of fc.sample(tiny, { seed: 7, numRuns: RUNS })) {
       const all = everyAssignment(problem).map((owners) => measure(problem, owners));
       const best = Object.values(ORDERS).map((order) => all.reduce((a, b) => better(order, a, b)));

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { type MemberTasks, NO_MEMBER_TASKS } from '../../../workers/encoding/member-tasks.ts';
 import { previousNumbers, TasksByMember } from '../../../workers/encoding/tasks-by-member.ts';
+import { fc } from '../../support/fast-check.ts';
 
 describe('TasksByMember', () => {
   it('lists the tasks of each member after any sequence of patches', () => {

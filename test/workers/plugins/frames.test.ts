@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { encodeFrame, FrameReader } from '../../../workers/plugins/frames.ts';
+import { fc } from '../../support/fast-check.ts';
 
 describe('FrameReader', () => {
   it('reassembles frames from arbitrary chunks', () => {

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import {
   PATTERN_LENGTH_MAX,
   PATTERNS_MAX,
   PatternPool,
 } from '../../../workers/regex/pattern-pool.ts';
+import { fc } from '../../support/fast-check.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 
 describe('PatternPool', () => {

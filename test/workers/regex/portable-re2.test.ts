@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { matchWith } from '../../../workers/regex/pattern-thread.ts';
 import { PortableRe2 } from '../../../workers/regex/portable-re2.ts';
 import { loadRe2, type Re2 } from '../../../workers/regex/re2.ts';
+import { fc } from '../../support/fast-check.ts';
 import { times } from '../../support/times.ts';
 
 const NAMES = ['a', 'A', 'aa', 'ab', 'b', 'a.b', 'a-1', 'b_12', 'cab'];
@@ -35,7 +35,7 @@ describe('PortableRe2', () => {
       }));
       expect(actual).to.deep.equal(expected);
     });
-    fc.assert(property, { numRuns: times(200), seed: 1 });
+    fc.assert(property, { numRuns: times(200) });
   });
 
   it('rejects a pattern that expands too far, but not patterns that do so only together', () => {

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { MODULE_FAULTS } from '../../../machines/model/assignors.ts';
 import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import { encodeProblem } from '../../../workers/encoding/encode.ts';
@@ -11,6 +10,7 @@ import {
 import { applyPlacement } from '../../../workers/validation/placement.ts';
 import { findViolation } from '../../../workers/validation/validate.ts';
 import { assignmentMember, assignmentProblem } from '../../support/assignors/assignment.ts';
+import { fc } from '../../support/fast-check.ts';
 
 const buffers = new BufferPool();
 

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { AclPolicy } from '../../../../src/config/listener-security.ts';
 import { clientHost } from '../../../../src/lib/client-host.ts';
 import { OPERATIONS_BY_RESOURCE_TYPE } from '../../../../src/security/authorize.ts';
 import { parseAcls } from '../../../../src/server/security/standalone/acl-file.ts';
 import { AclTable } from '../../../../src/server/security/standalone/acl-table.ts';
+import { fc } from '../../../support/fast-check.ts';
 
 const ALL = OPERATIONS_BY_RESOURCE_TYPE.TOPIC;
 
@@ -126,6 +126,6 @@ describe('parseAcls()', () => {
         }
       },
     );
-    fc.assert(property, { seed: 1, numRuns: 500 });
+    fc.assert(property, { numRuns: 500 });
   });
 });

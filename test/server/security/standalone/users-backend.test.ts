@@ -1,11 +1,11 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { clientProof, deriveScramKeys } from '../../../../src/security/scram.ts';
 import { UsersBackend } from '../../../../src/server/security/standalone/users-backend.ts';
 import {
   createUserLine,
   parseUsers,
 } from '../../../../src/server/security/standalone/users-file.ts';
+import { fc } from '../../../support/fast-check.ts';
 import { incoming } from '../../../support/server/incoming.ts';
 
 const MECHANISM = 'SCRAM-SHA-256';
@@ -101,7 +101,7 @@ describe('UsersBackend', () => {
       await step(`n,,n=${ESCAPED},r=x`);
       expect(await step(`c=biws,r=${text}`)).to.include({ kind: 'failed' });
     });
-    await fc.assert(property, { seed: 1, numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 
   it('rejects a damaged users file without quoting it', () => {
@@ -113,7 +113,7 @@ describe('UsersBackend', () => {
         expect(() => parseUsers(`${line.slice(0, position)}!${text}`)).to.throw(message);
       },
     );
-    fc.assert(property, { seed: 1 });
+    fc.assert(property);
     expect(() => parseUsers(line.slice(0, -8))).to.throw(message);
     expect(() => parseUsers(line.replace('8192', '99999999'))).to.throw(message);
     expect(() => parseUsers(`${line}\n${line}`)).to.throw(

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { LeastLoaded } from '../../../../workers/assignors/common/least-loaded.ts';
 import { dirtyScratch } from '../../../support/assignors/dirty-scratch.ts';
+import { fc } from '../../../support/fast-check.ts';
 
 const item = fc.record({
   group: fc.integer({ min: -1, max: 2 }),

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { ProcessMembers } from '../../../../workers/assignors/common/process-members.ts';
 import { BufferPool } from '../../../../workers/buffer/buffer-pool.ts';
 import { encodeProblem } from '../../../../workers/encoding/encode.ts';
 import { assignmentMember, assignmentProblem } from '../../../support/assignors/assignment.ts';
+import { fc } from '../../../support/fast-check.ts';
 
 describe('ProcessMembers', () => {
   it('matches a linear scan while task counts increase', () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { Quota } from '../../../../workers/assignors/common/quota.ts';
+import { fc } from '../../../support/fast-check.ts';
 
 describe('Quota', () => {
   it('divides tasks evenly regardless of the order in which members receive them', () => {

@@ -1,0 +1,7 @@
+import fc from 'fast-check';
+import { SEED } from './seeds.ts';
+
+// Tests import fast-check from here, so that the seed also applies without a Mocha configuration.
+fc.configureGlobal({ seed: SEED });
+
+export { fc };
