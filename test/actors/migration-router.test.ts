@@ -54,7 +54,7 @@ describe('MigrationRouter', () => {
     fixture = await new ClassicMembersFixture().load();
   });
 
-  it('imports a stable, frozen group, and leaves nothing behind when aborted (M-7)', async () => {
+  it('imports a stable, frozen group, and leaves nothing behind when aborted', async () => {
     expect([
       await run(fixture.migration.validateTakeover(takeoverOf(MEMBER_A))),
       fixture.group,
@@ -67,7 +67,7 @@ describe('MigrationRouter', () => {
     expect(fixture.storedRecords).to.deep.equal([]);
   });
 
-  it('stores the placeholder during a hand-back, and restarts sessions when aborted (OM-28)', async () => {
+  it('stores the placeholder during a hand-back, and restarts sessions when aborted', async () => {
     await fixture.host(MEMBER_A);
     await run(fixture.migration.beginHandBack('g', null));
     await run(fixture.migration.beginHandBack('g', PLACEHOLDER));

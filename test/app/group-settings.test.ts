@@ -50,7 +50,7 @@ describe('EffectiveGroupSettings', () => {
     expect(effective.broker()).to.include({ assignorOffload: false, assignmentIntervalMs: 1_000 });
   });
 
-  it('clamps a stored interval to the configured range and warns (BC-4)', async () => {
+  it('clamps a stored interval to the configured range and warns', async () => {
     const { effective, set, warnings } = await open();
     await set('broker', '1', INTERVAL, '99999');
     expect(effective.broker().assignmentIntervalMs).to.equal(15_000);
@@ -70,7 +70,7 @@ describe('EffectiveGroupSettings', () => {
     ]);
   });
 
-  it('clamps a stored group override to the current broker limits (GC-5)', async () => {
+  it('clamps a stored group override to the current broker limits', async () => {
     const first = await open();
     await first.set('group', 'g', 'streams.num.standby.replicas', '2');
     const second = await open({ 'group.streams.max.standby.replicas': '1' }, first.keyValues);

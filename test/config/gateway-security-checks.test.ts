@@ -18,7 +18,7 @@ describe("the combination of a gateway's client and upstream protocols", () => {
     );
   });
 
-  it("shares Headgate's certificate identity only on request (SEC-17, SEC-18)", () => {
+  it("shares Headgate's certificate identity only on request", () => {
     const { cert, key } = createAuthority().issue('headgate');
     const mutualTls = {
       'upstream.security.protocol': 'SSL',

@@ -45,7 +45,7 @@ describe('resolveConfig()', () => {
     expect(config.settings.every(({ source }) => source === 'default')).to.equal(true);
   });
 
-  it('gives precedence to flags, then the environment, the file and the default (BC-8)', () => {
+  it('gives precedence to flags, then the environment, the file and the default', () => {
     const input = {
       properties: file('port=1\nhost=file\ndata.dir=file\nnode.id=4'),
       environment: { HEADGATE_PORT: '2', HEADGATE_HOST: 'environment', PATH: '/bin' },
@@ -116,7 +116,7 @@ describe('resolveConfig()', () => {
     ]);
   });
 
-  it('ignores unused Kafka settings with one warning (BC-8)', () => {
+  it('ignores unused Kafka settings with one warning', () => {
     const { warnings } = resolveConfig({
       properties: file('log.dirs=/tmp\nzookeeper.connect=\nlistener.name.ssl.ssl.key.password=x'),
       environment: { HEADGATE_PROCESS_ROLES: 'broker' },
@@ -144,7 +144,7 @@ describe('resolveConfig()', () => {
     expect(switched.behaviour.fenceRemovesMember).to.equal(true);
   });
 
-  describe('constraints between settings (BC-1)', () => {
+  describe('constraints between settings', () => {
     const prefix = 'group.streams.';
     const cases: readonly (readonly [string, Record<string, string>, readonly string[]])[] = [
       [
@@ -238,7 +238,7 @@ describe('resolveConfig()', () => {
     });
   });
 
-  it('trims list entries and rejects duplicate or empty ones (BC-2)', () => {
+  it('trims list entries and rejects duplicate or empty ones', () => {
     const tags = 'group.streams.rack.aware.assignment.tags';
     expect(valuesOf({ flags: { [tags]: ' zone , cluster' } })[tags]).to.deep.equal([
       'zone',
@@ -284,7 +284,7 @@ describe('resolveConfig()', () => {
     }
   });
 
-  it('records whether the assignors were set explicitly (BC-3)', () => {
+  it('records whether the assignors were set explicitly', () => {
     const group = (flags: Record<string, string>) => resolveConfig({ flags }).config.group;
     expect(group({})).to.include({ assignorsExplicit: false, sessionTimeoutMs: 45_000 });
     expect(group({ 'group.streams.assignors': 'sticky' })).to.include({ assignorsExplicit: true });

@@ -11,7 +11,7 @@ import { FakeDeployment, groupOn, type TestInstance } from '../support/gateway/f
 import { ScriptedGroup } from '../support/migration/scripted-group.ts';
 import { PARTITIONS, TOPIC } from '../support/migration/scripted-members.ts';
 
-describe('the history of a classic group on two instances (OM-29)', () => {
+describe('the history of a classic group on two instances', () => {
   let deployment: FakeDeployment;
   let viewed: TestInstance;
   let owner: TestInstance;

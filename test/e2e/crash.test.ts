@@ -14,7 +14,7 @@ const RESPONSES_MAX = 900;
 describe('headgate serve and SIGKILL', () => {
   afterEach(() => HeadgateProcess.killAll());
 
-  it(`keeps all acknowledged state through ${KILLS} kills under load, seed ${SEED} (BA-1, LOAD-1)`, () =>
+  it(`keeps all acknowledged state through ${KILLS} kills under load, seed ${SEED} (LOAD-1)`, () =>
     inTemporaryFolder(async (folder) => {
       const random = new SeededRandom(SEED);
       const workload = new CrashWorkload({ members: 200, groups: 8, random });

@@ -98,7 +98,7 @@ describe('the readiness check of a migration', function () {
     return topics[0]?.partitions[0]?.errorCode;
   }
 
-  it('blocks a takeover while a member commits directly, also during a pause (RE-11)', async () => {
+  it('blocks a takeover while a member commits directly, also during a pause', async () => {
     await open();
     const instance = await deployment.start();
     await deployment.balanced();
@@ -125,7 +125,7 @@ describe('the readiness check of a migration', function () {
     await group.reach('Hosted');
   });
 
-  it('passes an idle member, even if an earlier transaction ends meanwhile (RE-11)', async () => {
+  it('passes an idle member, even if an earlier transaction ends meanwhile', async () => {
     await open();
     await startMember(
       await deployment.start().then((instance) => deployment.balanced().then(() => instance)),
@@ -143,7 +143,7 @@ describe('the readiness check of a migration', function () {
     expect(await kinds()).to.deep.equal(['directCommits']);
   });
 
-  it('does not take a member whose offsets are rarely stable for idle (RE-11)', async () => {
+  it('does not take a member whose offsets are rarely stable for idle', async () => {
     await open();
     const instance = await deployment.start();
     await deployment.balanced();
@@ -157,7 +157,7 @@ describe('the readiness check of a migration', function () {
     expect(await text()).to.include('commits its offsets without the gateway');
   });
 
-  it('counts a commit through another instance, and starts afresh on the next owner (RE-11)', async () => {
+  it('counts a commit through another instance, and starts afresh on the next owner', async () => {
     await open();
     const [owner, other] = await Promise.all([deployment.start(), deployment.start()]);
     await deployment.balanced();

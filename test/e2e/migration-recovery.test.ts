@@ -17,7 +17,7 @@ const STEP_COUNTS = { takeover: 8, 'hand-back': 9, 'native hand-back': 4 };
 type Procedure = keyof typeof STEP_COUNTS;
 
 // Each test runs one group per step, so that a single failure interrupts every step at once.
-describe('a migration that is interrupted at any step (OM-12, OM-28)', function () {
+describe('a migration that is interrupted at any step', function () {
   this.timeout(180_000);
   const ports: GatewayPorts = { port: 0, adminPort: 0 };
   let folder: string;

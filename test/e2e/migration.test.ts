@@ -120,7 +120,7 @@ describe('online migration', function () {
     expect(group.audit.counts.retriedCommits).to.equal(0);
   });
 
-  it('leaves a group with a direct member alone and names that member everywhere (OM-8, OM-9)', async () => {
+  it('leaves a group with a direct member alone and names that member everywhere', async () => {
     await serve();
     const direct = group.classic('direct', {
       connect: () => WireClient.connect(cluster.broker(1).port),
@@ -187,7 +187,7 @@ describe('online migration', function () {
     expect(group.audit.violations[0]).to.match(/^a got INCONSISTENT_GROUP_PROTOCOL/);
   });
 
-  it('waits for forwarded requests before it removes the members (OM-10)', async () => {
+  it('waits for forwarded requests before it removes the members', async () => {
     await serve();
     const [a] = await group.startClassic();
     const broker = cluster.broker(1);
@@ -201,7 +201,7 @@ describe('online migration', function () {
     await group.expectUnharmed(a);
   });
 
-  it('aborts if a direct member joins before the members are removed (OM-10)', async () => {
+  it('aborts if a direct member joins before the members are removed', async () => {
     await serve();
     const [a] = await group.startClassic();
     cluster.broker(1).on('JoinGroup', (request, header) => {
@@ -228,7 +228,7 @@ describe('online migration', function () {
     await group.expectUnharmed(a);
   });
 
-  it('removes a direct member that joins while the members are removed (OM-11)', async () => {
+  it('removes a direct member that joins while the members are removed', async () => {
     await serve();
     const members = await group.startClassic();
     cluster.broker(1).on('LeaveGroup', (request) => {
@@ -243,7 +243,7 @@ describe('online migration', function () {
     expect(upstreamClients()).to.not.include('late');
   });
 
-  it("removes a restarted process's classic members only if they have disconnected (OM-21)", async () => {
+  it("removes a restarted process's classic members only if they have disconnected", async () => {
     await serve();
     const processId = randomUUID();
     const [closed, connected] = await group.startClassic({ processId, sessionTimeoutMs: 600_000 });
@@ -311,7 +311,7 @@ describe('online migration', function () {
     expect(io.output).to.include('There is nothing to hand back').and.not.include('Blocked');
   });
 
-  it('subscribes the placeholder to a topic that a pattern matches later (OM-4)', async () => {
+  it('subscribes the placeholder to a topic that a pattern matches later', async () => {
     await serve({ ...NO_DELAYS, 'upstream.topic.list.poll.ms': '1000' });
     const members = await group.startClassic();
     await group.sharing(
@@ -326,7 +326,7 @@ describe('online migration', function () {
     });
   });
 
-  it('hands back by itself, but not while a member is silent (OM-25)', async () => {
+  it('hands back by itself, but not while a member is silent', async () => {
     await serve({
       ...NO_DELAYS,
       ...{
@@ -358,7 +358,7 @@ describe('online migration', function () {
     ]);
   });
 
-  it('keeps the rebalance open for a slow member, even if a newcomer has its client id (OM-27)', async () => {
+  it('keeps the rebalance open for a slow member, even if a newcomer has its client id', async () => {
     await serve();
     const [a, b] = await group.startHosted('takeover');
     await a.pause();
@@ -417,7 +417,7 @@ describe('online migration', function () {
     await group.expectUnharmed(a, b);
   });
 
-  it('fences a member that does not rejoin within its session timeout (OM-28)', async () => {
+  it('fences a member that does not rejoin within its session timeout', async () => {
     await serve();
     const [a, b] = await group.startHosted('takeover', { sessionTimeoutMs: 3_000 });
     await a.pause();

@@ -160,7 +160,7 @@ describe('GatewayApiVersions', () => {
     expect((await fetchVersions(1)).ranges.get(apis.ListOffsets.key)).to.equal('1-11');
   });
 
-  it('copies upstream features and adds streams.version (FF-4)', async () => {
+  it('copies upstream features and adds streams.version', async () => {
     await start(versionsWithoutStreams(), [KRAFT, TRANSACTIONS]);
     const { response } = await fetchVersions();
     expect(response.supportedFeatures).to.deep.equal([

@@ -165,7 +165,7 @@ describe('a gateway in front of a broker with narrow session timeout bounds and 
     expect(sessionTimeouts()).to.deep.equal(GROUPS.map(() => 77_000));
   });
 
-  it('deletes only an empty group, with its offsets (EX-8)', async () => {
+  it('deletes only an empty group, with its offsets', async () => {
     await leave('a');
     const { results } = await gateway.connection.request('DeleteGroups', {
       groupsNames: ['a', 'b'],
@@ -180,7 +180,7 @@ describe('a gateway in front of a broker with narrow session timeout bounds and 
     ]);
   });
 
-  it('expires an empty group once it has no offsets and no open transaction (EX-4, EX-5, EX-7, EX-9)', async () => {
+  it('expires an empty group once it has no offsets and no open transaction', async () => {
     const groups = ['committed', 'pending', 'unused'];
     await Promise.all(groups.map(joinGroup));
     await commit('committed', 'temporary');
@@ -201,7 +201,7 @@ describe('a gateway in front of a broker with narrow session timeout bounds and 
   });
 
   if (process.env['TEST_EXTENDED'] === '1') {
-    it('expires the offsets of an empty group, but none of a running group (EX-2, EX-3)', async () => {
+    it('expires the offsets of an empty group, but none of a running group', async () => {
       await commit('c', 'other');
       await leave('b');
       let memberEpoch = 1;

@@ -18,7 +18,7 @@ const TIMEOUT_MS = 60_000;
 
 /** Registers the tests of a classic group's history. `cluster` returns the address of a broker. */
 export function classicHistoryCases(cluster: () => string): void {
-  it('explains a scale-out, a leave and a crash of a classic application (OM-29)', () =>
+  it('explains a scale-out, a leave and a crash of a classic application', () =>
     inTemporaryFolder(async (folder) => {
       await createTopics(cluster());
       const adminPort = await freePorts(1);

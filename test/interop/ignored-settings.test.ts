@@ -7,7 +7,7 @@ import { kafkaTool, oracleSkipReason, projectRoot } from '../support/oracle.ts';
 describe("Kafka's own broker settings", function () {
   this.timeout(600_000);
 
-  it('are exactly the ignored settings, apart from those that Headgate implements (BC-8)', async function () {
+  it('are exactly the ignored settings, apart from those that Headgate implements', async function () {
     const skipReason = oracleSkipReason();
     if (skipReason !== undefined) {
       console.log(`      skipped: ${skipReason}`);

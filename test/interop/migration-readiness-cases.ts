@@ -105,7 +105,7 @@ export function migrationReadinessCases(
       expect(gateway().report).not.to.include('A migration is blocked');
     }));
 
-  it('finds no blocker for an idle exactly-once application (RE-11)', () =>
+  it('finds no blocker for an idle exactly-once application', () =>
     inFolder(async (stateDir) => {
       await loadClient()('createTopics', { topics: { quiet: 2 } });
       const options = {
@@ -125,7 +125,7 @@ export function migrationReadinessCases(
       });
     }));
 
-  it('leaves an application whose producer bypasses the gateway running until it is fixed (RE-11)', async () => {
+  it('leaves an application whose producer bypasses the gateway running until it is fixed', async () => {
     const app = await gateway().deploy({
       groupId: 'split',
       cluster: cluster(),

@@ -111,7 +111,7 @@ suite('on Apache Kafka 4.4.0 with default settings', ({ gateway, own }) => {
 
   classicHistoryCases(() => cluster);
 
-  it('keeps the offsets of source topics and keeps other members out (OM-2 to OM-5)', async () => {
+  it('keeps the offsets of source topics and keeps other members out', async () => {
     const groupId = 'protected';
     group = new ScriptedGroup(gateway(), groupId);
     const classic = group.classic('a');
@@ -176,7 +176,7 @@ suite('on Apache Kafka 4.4.0 with default settings', ({ gateway, own }) => {
     await group.expectUnharmed(classic);
   });
 
-  it('hands back a group that started with the streams protocol (OM-1, OM-26)', async () => {
+  it('hands back a group that started with the streams protocol', async () => {
     group = new ScriptedGroup(gateway(), 'native');
     const members = await group.startHosted('native');
     await group.handBack();
@@ -215,7 +215,7 @@ if (process.env['TEST_EXTENDED'] === '1') {
   });
 
   suite('on Apache Kafka 3.9.2 with 3.9.2 clients and standbys', ({ gateway, own }) => {
-    it('waits for a direct member and fences a paused one, under exactly-once (OM-8, OM-20)', async () => {
+    it('waits for a direct member and fences a paused one, under exactly-once', async () => {
       const cluster = own(await startKafka('3.9.2')).address;
       await gateway().start('--upstream', cluster, '--set', 'group.streams.num.standby.replicas=1');
       const app = await gateway().deploy({

@@ -150,7 +150,7 @@ describe('a secured standalone coordinator with real clients', function () {
     ).to.have.length.within(1, 2);
   });
 
-  it('serves kcat with every mechanism (SEC-10)', async function () {
+  it('serves kcat with every mechanism', async function () {
     if (spawnSync('kcat', ['-V']).status !== 0) this.skip();
     for (const mechanism of MECHANISMS) {
       const settings = [

@@ -97,21 +97,21 @@ function withoutRunningReplicas(
 }
 
 const MUTANTS: Readonly<Record<string, readonly [MixedPlan, RegExp]>> = {
-  'ownership that ignores the owned partitions (OM-15)': [
+  'ownership that ignores the owned partitions': [
     mutate(ROUND_TRIP, {
       join: (entry, request, ...rest) =>
         join(entry, { ...request, subscription: subscriptionOf({ processId: 'pA' }) }, ...rest),
     }),
     /runs another member's active task/,
   ],
-  'a standby that is released before SyncGroup has omitted it (OM-17)': [
+  'a standby that is released before SyncGroup has omitted it': [
     mutate(SIBLINGS, {
       join: (entry, request, ...rest) =>
         join(withoutRunningReplicas(entry, request.memberId), request, ...rest),
     }),
     /A process runs a task twice/,
   ],
-  'heartbeats that never ask for a rejoin (OM-18)': [
+  'heartbeats that never ask for a rejoin': [
     mutate(ROUND_TRIP, {
       heartbeat: (...args) => ({
         ...heartbeat(...args),
@@ -120,11 +120,11 @@ const MUTANTS: Readonly<Record<string, readonly [MixedPlan, RegExp]>> = {
     }),
     /cannot settle/,
   ],
-  'warm-ups without end offsets (OM-19)': [
+  'warm-ups without end offsets': [
     mutate(ROLL_BACK, { join: (entry, request, _, context) => join(entry, request, [], context) }),
     /cannot settle/,
   ],
-  'commits that are judged by an earlier generation (OM-20)': [
+  'commits that are judged by an earlier generation': [
     mutate(ROUND_TRIP, {
       commit: (entry, request, ...rest) =>
         commit(entry, { ...request, memberEpoch: request.memberEpoch - 1 }, ...rest),

@@ -65,7 +65,7 @@ describe('createMetrics()', () => {
     expect(lines).to.deep.equal([`build_info{version="${VERSION}"} 1`]);
   });
 
-  it('reports every group state, including those with no groups (MT-3)', async () => {
+  it('reports every group state, including those with no groups', async () => {
     const metrics = createMetrics();
     metrics.watchShards(() => [
       shard({ groups: 3, members: 7, groupsByState: { ...noGroups, Stable: 2, Empty: 1 } }),

@@ -10,7 +10,7 @@ describe('idsIn()', () => {
     ['S08 to S10', ['S08', 'S09', 'S10']],
     ['parts of rules: WU-9.2, RSP-6c, 13.2.6', ['WU-9', 'RSP-6', '13.2']],
     ['6.3 to 6.5, BLK-A', ['6.3', '6.4', '6.5', 'BLK-A']],
-    ['of other files: wire 1.6, 2.4, records-and-configs 17.7; ours: 6.4', ['6.4']],
+    ['unlike Kafka 4.4.0 (6.4)', ['6.4']],
   ];
   for (const [text, ids] of cases) {
     it(`reads "${text}"`, () => {

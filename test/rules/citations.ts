@@ -50,27 +50,49 @@ export function readCitations(): ReadonlyMap<string, readonly string[]> {
   return filesById;
 }
 
+/** Returns `FILE: ID` for each cited id that has no definition. */
+export function readUndefinedCitations(): readonly string[] {
+  const manual = readFileSync(join(projectRoot, 'docs', 'assignors.md'), 'utf8');
+  const defined = new Set([
+    ...LISTS.flatMap(readRules).map(({ id }) => id),
+    // The manual defines the invariants and quality metrics that `headgate assign` reports.
+    ...(manual.match(/\b[HQ]\d+/g) ?? []),
+  ]);
+  // An id with a hyphen is unmistakable, so it also counts outside a title.
+  const inCode = filesBelow('test', '.ts').map(({ file, text }) => ({
+    file,
+    text: text.match(/(?<![\w.-])[A-Z]+-C?\d+/g)?.join(' ') ?? '',
+  }));
+  const inRecordings = recordedTraces().map(({ file, rules = [] }) => ({
+    file,
+    text: rules.join(', '),
+  }));
+  return [...titles(), ...inCode, ...traceComments(), ...inRecordings].flatMap(({ file, text }) =>
+    [...idsIn(text, hasNumericIds(file))]
+      .filter((id) => !defined.has(id) && !OTHER_NAME.test(id))
+      .map((id) => `${file}: ${id}`),
+  );
+}
+
 /**
  * Extracts the rule ids from a text. Ranges such as `REQ-6 to REQ-8`, `REQ-6..8` and `6.3 to 6.5`
  * are expanded. `WU-9.2` and `RSP-6c` count as their parent rule. E1 (an example) and E-1 (a rule)
  * are different ids.
  *
- * @param includeNumeric Whether a bare number such as `6.4` is an id in `topology-and-admin.txt`. A
- *   number that follows `wire`, `records` or `assignors` never is.
+ * @param includeNumeric Whether a bare number such as `6.4` is an id in `topology-and-admin.txt`.
  */
 export function idsIn(text: string, includeNumeric = true): ReadonlySet<string> {
-  const stripped = text.replaceAll(
-    /\b(?:wire|records|assignors)(?:-and-configs)?(?:\.md)? \d[\d.]*(?:(?:, | to | and )\d[\d.]*)*/g,
-    ' ',
-  );
   const ids = new Set<string>();
-  for (const [id] of expandRanges(stripped).matchAll(ID)) {
+  const withoutVersions = text.replaceAll(/Kafka [\d.]+/g, '');
+  for (const [id] of expandRanges(withoutVersions).matchAll(ID)) {
     if (includeNumeric || !/^\d/.test(id)) ids.add(id);
   }
   return ids;
 }
 
 const ID = /(?<![\w.-])(?:[A-Z]+-(?:C?\d+|[A-Z]\b)|[A-Z]\d+|\d+\.\d+)/g;
+/** Standards, and the names of members in examples. */
+const OTHER_NAME = /^(?:(?:KIP|KAFKA|UTF|SHA|ISO|CRC|RFC)-\d+|[AB]\d)$/;
 const RANGE = /(?<![\w.-])([A-Z]+-C?|[A-Z]|\d+\.)(\d+)(?: to |\.\.)(?:\1)?(\d+)/g;
 
 /** Expands `REQ-6 to REQ-8` to `REQ-6 REQ-7 REQ-8`, preserving leading zeros. */

@@ -4,6 +4,7 @@ import {
   readCitations,
   readExplanations,
   readRules,
+  readUndefinedCitations,
   readUntestedDefects,
 } from './citations.ts';
 
@@ -26,6 +27,10 @@ describe('protocol rule coverage', () => {
     const ids = new Set(LISTS.flatMap(readRules).map(({ id }) => id));
     const stale = [...explanations.keys()].filter((id) => citations.has(id) || !ids.has(id));
     expect(stale, 'remove it from test/rules/uncited.json').to.deep.equal([]);
+  });
+
+  it('defines every id that a test cites', () => {
+    expect(readUndefinedCitations(), 'remove it, or define it in test/rules/').to.deep.equal([]);
   });
 
   it('lists each id once', () => {

@@ -141,7 +141,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(log.appendCount).to.equal(appendCount);
     });
 
-    it('S55 does not count a group whose first join could not be written (MT-1)', async () => {
+    it('S55 does not count a group whose first join could not be written', async () => {
       const { troupe: clients, log } = await stableGroup();
       const { router } = clients.harness;
       const counts = () => {
@@ -185,7 +185,7 @@ for (const profile of ['kip', 'kafka'] as const) {
 }
 
 describe('COORDINATOR_LOAD_IN_PROGRESS', () => {
-  it('is also returned by shards that are queued for loading (BA-11)', async () => {
+  it('is also returned by shards that are queued for loading', async () => {
     const log = new GatedLog();
     const harness = new Harness({ recordLog: log, compute: assignDirectly, shardCount: 12 });
     const loading = harness.start();

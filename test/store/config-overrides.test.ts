@@ -37,7 +37,7 @@ describe('ConfigOverrides', () => {
     expect(keyValues.writes.map(({ sync }) => sync)).to.deep.equal([true, true, true]);
   });
 
-  it('removes a resource when its last override is removed (GC-9)', async () => {
+  it('removes a resource when its last override is removed', async () => {
     const keyValues = new ScriptedKeyValues();
     const overrides = await ConfigOverrides.open(keyValues);
     await overrides.alter('group', 'g', set(['a', '1'], ['b', '2']), acceptAll);
@@ -49,7 +49,7 @@ describe('ConfigOverrides', () => {
     expect(await readAll(keyValues)).to.deep.equal([]);
   });
 
-  it('alter() validates the complete set and stores nothing if it is rejected (GC-2)', async () => {
+  it('alter() validates the complete set and stores nothing if it is rejected', async () => {
     const keyValues = new ScriptedKeyValues();
     const overrides = await ConfigOverrides.open(keyValues);
     await overrides.alter('group', 'g', set(['a', '1']), acceptAll);
@@ -71,7 +71,7 @@ describe('ConfigOverrides', () => {
     expect(await readAll(keyValues)).to.deep.equal([['group', 'g', [['a', '1']]]]);
   });
 
-  it('alter() stores nothing with validateOnly (GC-4)', async () => {
+  it('alter() stores nothing with validateOnly', async () => {
     const keyValues = new ScriptedKeyValues();
     const overrides = await ConfigOverrides.open(keyValues);
     const options = { validate: () => undefined, validateOnly: true };

@@ -40,7 +40,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'StreamsGroupMetadata with only tags 2 and 3 (LG-8)',
+    'StreamsGroupMetadata with only tags 2 and 3',
     '0011 0001 67',
     '0000000000030000000000000005020204fffffffe030400000000',
     {
@@ -176,7 +176,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'StreamsGroupCurrentMemberAssignment after a static leave (SC-12)',
+    'StreamsGroupCurrentMemberAssignment after a static leave',
     '0016 0001 67 0001 6d',
     '0000fffffffe000000020102023002000000000100050200000000010101010100',
     {

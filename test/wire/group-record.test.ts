@@ -56,7 +56,7 @@ describe('group records', () => {
       expect(decodeRecord(hex(key), hex(value))).to.deep.equal(record);
     });
 
-    it(`${title}: a tombstone has the same key and no value (LG-5)`, () => {
+    it(`${title}: a tombstone has the same key and no value`, () => {
       const tombstone = { ...record, value: null } as GroupRecord;
       expect(encodeRecord(tombstone)).to.deep.equal({ key: hex(key), value: null });
       expect(decodeRecord(hex(key), null)).to.deep.equal(tombstone);
@@ -148,7 +148,7 @@ describe('group records', () => {
     value: Parameters<typeof encodeRecordValue<'StreamsGroupCurrentMemberAssignment'>>[2],
   ) => encodeRecordValue('StreamsGroupCurrentMemberAssignment', 0, value);
 
-  it('decodeRecord() uses the member epoch when assignment epochs are missing (SC-11, LOG-6)', () => {
+  it('decodeRecord() uses the member epoch when assignment epochs are missing (LOG-6)', () => {
     for (const assignmentEpochs of [null, [], [5], [5, 6, 7], undefined]) {
       const activeTasks = [{ subtopologyId: '0', partitions: [1, 2], assignmentEpochs }];
       const decoded = decodeCurrent({ memberEpoch: 9, state: 1, activeTasks });
@@ -158,7 +158,7 @@ describe('group records', () => {
     }
   });
 
-  it('decodeRecord() sorts tasks together with their epochs and drops empty entries (SC-9)', () => {
+  it('decodeRecord() sorts tasks together with their epochs and drops empty entries', () => {
     const decoded = decodeCurrent({
       memberEpoch: 9,
       state: 3,
@@ -175,7 +175,7 @@ describe('group records', () => {
     ]);
   });
 
-  it('decodes an unrecognized member state as unknown and refuses to encode it (SC-10)', () => {
+  it('decodes an unrecognized member state as unknown and refuses to encode it', () => {
     for (const state of [0, 4, 127, -1]) {
       expect(decodeCurrent({ state }), String(state)).to.have.property('state', 'unknown');
     }
@@ -184,7 +184,7 @@ describe('group records', () => {
     expect(() => encodeRecord(record)).to.throw(WireError, 'Cannot encode the member state');
   });
 
-  it('decodeRecord() skips unknown tagged fields (LG-7)', () => {
+  it('decodeRecord() skips unknown tagged fields', () => {
     const record = decodeRecord(
       hex('0011000167'),
       hex('0000000000050000000000000000 01 09 02 0707'),
@@ -193,7 +193,7 @@ describe('group records', () => {
     expect(record).to.have.nested.property('value.validatedTopologyEpoch', -1);
   });
 
-  it('decodeRecord() reports an unknown record type without parsing the record (LG-6)', () => {
+  it('decodeRecord() reports an unknown record type without parsing the record', () => {
     for (const recordType of [9, 18, 24, 999, -1]) {
       const key = Buffer.alloc(2);
       key.writeInt16BE(recordType);
@@ -201,7 +201,7 @@ describe('group records', () => {
     }
   });
 
-  it('decodeRecord() rejects unsupported versions and malformed bytes (LG-6)', () => {
+  it('decodeRecord() rejects unsupported versions and malformed bytes', () => {
     const bad: readonly [key: string, value: string][] = [
       ['0011000167', '0001000000020000000000000000'],
       ['0011000167', 'ffff000000020000000000000000'],
@@ -262,7 +262,7 @@ describe('group records', () => {
     });
   });
 
-  it('decodes an absent classicMemberMetadata as empty and encodes null explicitly (LG-8)', () => {
+  it('decodes an absent classicMemberMetadata as empty and encodes null explicitly', () => {
     const key = encodeRecordKey('ConsumerGroupMemberMetadata', { groupId: 'g', memberId: 'm' });
     const classicOf = (bytes: Buffer) => {
       const record = decodeRecord(key, bytes);

@@ -102,7 +102,7 @@ describe('compileEncoder()', () => {
     expect(hex(1, { tag3: 7, tag1: [], tag2: { a: -1, b: '' } })).to.equal('01ffffffff0000');
   });
 
-  it('writes an explicit null for a tagged field whose default is empty (LG-8)', () => {
+  it('writes an explicit null for a tagged field whose default is empty', () => {
     expect(hex(1, { tag1: null })).to.equal('01ffffffff0001010100');
     expect(decoded(schema, 1, encoded(schema, 1, { tag1: null }))).to.deep.include({ tag1: null });
     expect(decoded(schema, 1, encoded(schema, 1, {}))).to.deep.include({ tag1: [] });

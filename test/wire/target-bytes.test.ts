@@ -64,7 +64,7 @@ describe('targetBytesMax()', () => {
     );
   });
 
-  it('is within 10% of the actual size for many tasks in few subtopologies (BA-1)', () => {
+  it('is within 10% of the actual size for many tasks in few subtopologies', () => {
     const partitions = Array.from({ length: 1000 }, (_, partition) => partition);
     const lists = [{ subtopologyId: 'x'.repeat(40), partitions }];
     const record = recordOf('g', 'm', { active: lists, standby: lists, warmup: [] });

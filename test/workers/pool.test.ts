@@ -38,7 +38,7 @@ describe('AssignorPool', () => {
     warnings.length = 0;
   });
 
-  it('matches a direct run when runs are concurrent and reuse buffers (P8)', async () => {
+  it('matches a direct run when runs are concurrent and reuse buffers', async () => {
     const pool = start({ threads: 2, queueMax: 100 });
     const problems = Array.from({ length: 50 }, (_, seed) => {
       const scenario = new AssignmentScenario(seed, 'small');

@@ -29,7 +29,7 @@ async function startHandover(options: { readonly shortIntervalMembersMax: number
 }
 
 describe('ShardActor with failed appends', () => {
-  it('rolls back durable and transient state and returns a retriable error (BA-3, ORD-2)', async () => {
+  it('rolls back durable and transient state and returns a retriable error (ORD-2)', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     const first = await harness.heartbeat(joinHeartbeat('g', 'A'));
     await harness.heartbeat(acknowledge('g', 'A', first));
@@ -65,7 +65,7 @@ describe('ShardActor with failed appends', () => {
     expect(heartbeatIntervalMs).to.equal(harness.settings.heartbeatIntervalMs);
   });
 
-  it('does not wait for a run whose result was rolled back (BA-3, OFF-1)', async () => {
+  it('does not wait for a run whose result was rolled back (OFF-1)', async () => {
     const { harness, log } = await harnessOnFaultyLog({
       settings: { initialRebalanceDelayMs: 3000 },
     });
@@ -76,7 +76,7 @@ describe('ShardActor with failed appends', () => {
     expect([next.error, next.activeTasks]).to.deep.equal(['NONE', ALL_INPUT_TASKS]);
   });
 
-  it('does not mistake a run started by a rolled-back join for a later run (BA-3, OFF-5)', async () => {
+  it('does not mistake a run started by a rolled-back join for a later run (OFF-5)', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     const { memberEpoch } = await harness.heartbeat(joinHeartbeat('g', 'A'));
     harness.assignor.hold();
@@ -157,7 +157,7 @@ describe('ShardActor with failed appends', () => {
     expect(response.activeTasks).to.deep.equal(ALL_INPUT_TASKS);
   });
 
-  it('restores the initial delay when a group deletion is rolled back (BA-3, TMR-2)', async () => {
+  it('restores the initial delay when a group deletion is rolled back (TMR-2)', async () => {
     const { harness, log } = await harnessOnFaultyLog({
       settings: { initialRebalanceDelayMs: 3000 },
     });
@@ -192,7 +192,7 @@ describe('ShardActor with failed appends', () => {
     expect(await harness.settle(createdByThen)).to.deep.equal(['NONE', ['app-c']]);
   });
 
-  it('returns COORDINATOR_NOT_AVAILABLE for a slow write, which may still commit (BA-9)', async () => {
+  it('returns COORDINATOR_NOT_AVAILABLE for a slow write, which may still commit', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     log.hold();
     const pending = harness.router.heartbeat(joinHeartbeat('g', 'A'), {
@@ -207,7 +207,7 @@ describe('ShardActor with failed appends', () => {
     expect(harness.router.view('g')?.group.members.has('A')).to.equal(true);
   });
 
-  it('rejects an oversized batch without failing the rest of the tick (BA-5)', async () => {
+  it('rejects an oversized batch without failing the rest of the tick', async () => {
     const clock = new ManualClock();
     const small = new LevelLog(new MemoryKeyValues(), clock, {
       batchBytesMax: 2000,

@@ -58,7 +58,7 @@ async function restartWithFailingLoads(options: Partial<HarnessOptions> = {}) {
 }
 
 describe('ShardActor with failed loads', () => {
-  it('retries a failed load and then serves its groups (BA-11)', async () => {
+  it('retries a failed load and then serves its groups', async () => {
     const { clock, disk, attemptsMs, probe } = await restartWithFailingLoads();
     expect(await probe()).to.deep.equal(['failed', 'NOT_COORDINATOR']);
     disk.isBroken = false;

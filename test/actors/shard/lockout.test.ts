@@ -7,7 +7,7 @@ import { ManualClock } from '../../support/manual-clock.ts';
 const OUTAGE_MS = 200_000;
 
 describe('a shard whose clients cannot authenticate', () => {
-  it('removes no member until one session timeout after the outage (SEC-6)', async () => {
+  it('removes no member until one session timeout after the outage', async () => {
     const clock = new ManualClock();
     const endMs = clock.monotonicMs() + OUTAGE_MS;
     const msSinceLockout = () => Math.max(0, clock.monotonicMs() - endMs);

@@ -24,7 +24,7 @@ describe('ShardActor', () => {
     expect(harness.states.at(-1)).to.deep.equal(['g', 'Stable']);
   });
 
-  it('does not respond before the records are durable (BA-1)', async () => {
+  it('does not respond before the records are durable', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     log.hold();
     let responded = false;
@@ -43,7 +43,7 @@ describe('ShardActor', () => {
     expect(responded).to.equal(true);
   });
 
-  it('describes only committed state (BA-4)', async () => {
+  it('describes only committed state', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     await harness.heartbeat(joinHeartbeat('g', 'A'));
     log.hold();
@@ -264,7 +264,7 @@ describe('ShardActor', () => {
     await harness.settle(Promise.all(responses));
   });
 
-  it('returns COORDINATOR_LOAD_IN_PROGRESS before loading and NOT_COORDINATOR once closed (BA-11)', async () => {
+  it('returns COORDINATOR_LOAD_IN_PROGRESS before loading and NOT_COORDINATOR once closed', async () => {
     const harness = new Harness({ recordLog: new MemoryLog(), compute: assignDirectly });
     expect((await harness.heartbeat(joinHeartbeat('g', 'A'))).error).to.equal(
       'COORDINATOR_LOAD_IN_PROGRESS',
@@ -276,7 +276,7 @@ describe('ShardActor', () => {
     expect((await harness.heartbeat(joinHeartbeat('g', 'A'))).error).to.equal('NOT_COORDINATOR');
   });
 
-  it('fails queued and deferred requests with NOT_COORDINATOR on close (BA-15)', async () => {
+  it('fails queued and deferred requests with NOT_COORDINATOR on close', async () => {
     const { harness } = await harnessOnFaultyLog();
     harness.assignor.hold();
     const deferred = harness.router.heartbeat(joinHeartbeat('g', 'A'), someClient);

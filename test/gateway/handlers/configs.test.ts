@@ -166,7 +166,7 @@ describe('ConfigHandlers', () => {
     expect(await describeOne(GROUP, 'g', [HEARTBEAT])).to.deep.equal({ [HEARTBEAT]: '6000' });
   });
 
-  it('splits a resource by config name (GC-6)', async () => {
+  it('splits a resource by config name', async () => {
     const both = { [HEARTBEAT]: '6000', [CONSUMER_SESSION]: '50000' };
     expect(await alter([[GROUP, 'g', both]])).to.deep.equal([['g', ERROR_CODES.NONE]]);
     expect(storedUpstream('32 g')).to.deep.equal([[CONSUMER_SESSION, '50000']]);
@@ -190,7 +190,7 @@ describe('ConfigHandlers', () => {
     expect(await describeOne(GROUP, 'g', [HEARTBEAT])).to.deep.equal({ [HEARTBEAT]: '5000' });
   });
 
-  it('rejects duplicate resources, even across sides, and applies the others (GC-2)', async () => {
+  it('rejects duplicate resources, even across sides, and applies the others', async () => {
     const withDuplicates: readonly Resource[] = [
       [GROUP, 'g', { [HEARTBEAT]: '6000' }],
       [TOPIC, 'in', { 'retention.ms': '1' }],
@@ -232,7 +232,7 @@ describe('ConfigHandlers', () => {
     ]);
   });
 
-  it('changes neither side with validateOnly (GC-4)', async () => {
+  it('changes neither side with validateOnly', async () => {
     const both = { [HEARTBEAT]: '6000', [CONSUMER_SESSION]: '50000' };
     expect(await alter([[GROUP, 'g', both]], { dry: true })).to.deep.equal([
       ['g', ERROR_CODES.NONE],
@@ -294,7 +294,7 @@ describe('ConfigHandlers', () => {
     expect(await describeOne(TOPIC, 'in', ['retention.ms'])).to.deep.equal(topic[2]);
   });
 
-  it('ListConfigResources merges local and upstream groups (GC-9)', async () => {
+  it('ListConfigResources merges local and upstream groups', async () => {
     await alter([
       [GROUP, 'local', { [HEARTBEAT]: '6000' }],
       [GROUP, 'both', { [HEARTBEAT]: '6000' }],

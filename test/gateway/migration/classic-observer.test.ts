@@ -11,7 +11,7 @@ import { ManualClock } from '../../support/manual-clock.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 import { incoming } from '../../support/server/incoming.ts';
 
-describe('ClassicObserver (OM-6)', () => {
+describe('ClassicObserver', () => {
   /** Enough memory for two members. */
   const MEMORY_BYTES = 1_000;
   let clock: ManualClock;

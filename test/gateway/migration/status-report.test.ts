@@ -66,7 +66,7 @@ function withVersion(version: number): Changes {
   };
 }
 
-describe('the readiness of a classic group (OM-7)', () => {
+describe('the readiness of a classic group', () => {
   const cases: Record<string, [Changes, RegExp]> = {
     'a rebalance': [{ group: REBALANCING }, /^The group is rebalancing/],
     'plain consumers': [{ group: { protocolName: 'range' } }, /not a Kafka Streams application/],

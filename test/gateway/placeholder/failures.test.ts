@@ -181,7 +181,7 @@ describe('Placeholder failures', () => {
   describe('a second gateway', () => {
     const successor = () => ({ memberId: 'successor', instanceId: fixture.instanceId });
 
-    it('keeps its placeholder when the first one leaves unaware of it (HA-14)', async () => {
+    it('keeps its placeholder when the first one leaves unaware of it', async () => {
       await startGroup();
       cluster.group('g').members = [successor()];
       fixture.setGroupState('Empty');
@@ -205,7 +205,7 @@ describe('Placeholder failures', () => {
       ['a consumer without a member id', null, true, 'COORDINATOR_LOAD_IN_PROGRESS'],
       ['a monitoring tool', null, false, 'NONE'],
     ] as const) {
-      it(`returns ${error} for a fetch by ${sender} before it has joined (HA-11)`, async () => {
+      it(`returns ${error} for a fetch by ${sender} before it has joined`, async () => {
         running.groups.states.set('g', 'Stable');
         const client = await running.client();
         const fetchError = async () => {

@@ -25,7 +25,7 @@ describe('GroupExpiry', () => {
   const runUntil = (description: string, condition: () => boolean) =>
     waitFor(description, condition, advancing(fixture.clock, 2_000));
 
-  it('keeps an empty group for as long as the cluster does (EX-1, EX-4)', async () => {
+  it('keeps an empty group for as long as the cluster does', async () => {
     const startMs = fixture.clock.monotonicMs();
     const checksBefore = checks();
     await runUntil('two checks', () => checks() >= checksBefore + 2 || !exists());
@@ -58,7 +58,7 @@ describe('GroupExpiry', () => {
     });
   }
 
-  it('does not check a group that has members (EX-3)', async () => {
+  it('does not check a group that has members', async () => {
     const { states } = fixture.running.groups;
     await fixture.heartbeat();
     fixture.setGroupState('Stable');

@@ -59,7 +59,7 @@ function setUp(isApacheKafka = false) {
 }
 
 describe('ClusterAuthorizer', () => {
-  it('refreshes an expired verdict in the background, and only on a heartbeat (SEC-5, SEC-14)', async () => {
+  it('refreshes an expired verdict in the background, and only on a heartbeat', async () => {
     const { clock, broker, check, admits } = setUp();
     expect(admits()).to.equal(false);
     await check('READ');
@@ -77,7 +77,7 @@ describe('ClusterAuthorizer', () => {
     expect(admits()).to.equal(false);
   });
 
-  it('keeps a member but admits no new one while the broker is silent (SEC-6)', async () => {
+  it('keeps a member but admits no new one while the broker is silent', async () => {
     const { clock, broker, log, check, admits } = setUp();
     await check('READ');
     broker.respond = () => new Promise(() => {});
@@ -129,7 +129,7 @@ describe('ClusterAuthorizer', () => {
     }
   });
 
-  it('probes every deletion (SEC-5)', async () => {
+  it('probes every deletion', async () => {
     const { broker, check } = setUp();
     expect(await check('DELETE')).to.equal(true);
     broker.respond = () => DENIED;
@@ -149,7 +149,7 @@ describe('ClusterAuthorizer', () => {
     }
   });
 
-  it('takes nothing from a Metadata response that omits the topic or its operations (SEC-4)', async () => {
+  it('takes nothing from a Metadata response that omits the topic or its operations', async () => {
     const { broker, check } = setUp();
     broker.respond = () => ({ topics: [] });
     expect(await check('DESCRIBE', 'TOPIC')).to.equal('unknown');
@@ -159,7 +159,7 @@ describe('ClusterAuthorizer', () => {
     expect(await check('READ', 'TOPIC')).to.equal('unknown');
   });
 
-  it('substitutes other rights if the broker has no group configs (SEC-8)', async () => {
+  it('substitutes other rights if the broker has no group configs', async () => {
     const { broker, check } = setUp();
     const mayAlter = (...succeeding: ApiName[]) => {
       broker.respond = (api, { resources }) => {

@@ -92,7 +92,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       'a rejected token': ['OAUTHBEARER', 'n,,\x01auth=Bearer token-secret\x01\x01'],
     } as const;
     for (const [attempt, [mechanism, message]] of Object.entries(attempts)) {
-      it(`drops a request that is pipelined behind ${attempt} (SEC-9)`, async () => {
+      it(`drops a request that is pipelined behind ${attempt}`, async () => {
         const client = await connect();
         client.write(
           Buffer.concat([
@@ -106,7 +106,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       });
     }
 
-    it('advertises SaslHandshake 0 to 1 and offers only usable mechanisms (SEC-10)', async () => {
+    it('advertises SaslHandshake 0 to 1 and offers only usable mechanisms', async () => {
       const client = await connect();
       const { apiKeys } = await client.call('ApiVersions', 0, {});
       expect(apiKeys).to.deep.include({
@@ -120,7 +120,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       });
     });
 
-    it('expires the session of a client whose version has no lifetime field (SEC-13)', async () => {
+    it('expires the session of a client whose version has no lifetime field', async () => {
       security.sessionLifetimeMs = 1;
       const client = await connect();
       await client.call('SaslHandshake', 1, { mechanism: 'PLAIN' });
@@ -131,7 +131,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       expect(requestsOf('alice')).to.deep.equal([]);
     });
 
-    it('reuses a verdict until the client re-authenticates (SEC-5, SEC-12)', async () => {
+    it('reuses a verdict until the client re-authenticates', async () => {
       const client = await connect('alice');
       const { memberEpoch } = await call(client, HEARTBEAT, joinRequest('cached', 'm', READS_IN));
       const heartbeat = async () =>
@@ -143,7 +143,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       expect(await heartbeat()).to.equal(GROUP_AUTHORIZATION_FAILED);
     });
 
-    it('holds topic creation while a pipelined re-authentication is in progress (SEC-14)', async () => {
+    it('holds topic creation while a pipelined re-authentication is in progress', async () => {
       const client = await connect('alice');
       const subtopology = { ...READS_IN, stateChangelogTopics: [{ name: 'held-log' }] };
       client.write(client.request(HEARTBEAT, 0, joinRequest('held', 'm', subtopology)));
@@ -157,7 +157,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
   describe('authorization', () => {
     const requests = sampleRequests('g', 'in');
     for (const api of Object.keys(NEEDED_RIGHTS) as GuardedApi[]) {
-      it(`${api} gets a retriable error without a verdict, and is denied without rights (SEC-4)`, async () => {
+      it(`${api} gets a retriable error without a verdict, and is denied without rights`, async () => {
         const client = await connect('alice');
         security.forcedError = ERROR_CODES.ILLEGAL_SASL_STATE;
         expect(errorsOf(api, await call(client, api, requests[api]))).to.deep.equal([
@@ -177,7 +177,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       });
     }
 
-    it('rejects a join before the placeholder joins, and admits it as soon as it is allowed (SEC-2)', async () => {
+    it('rejects a join before the placeholder joins, and admits it as soon as it is allowed', async () => {
       const client = await connect('alice');
       const join = async (denied: RegExp | undefined) => {
         security.denied = denied;
@@ -307,7 +307,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       ]);
     });
 
-    it('answers a request that overflows the cache, and then clears the cache (SEC-5)', async () => {
+    it('answers a request that overflows the cache, and then clears the cache', async () => {
       const client = await connect('alice');
       const groupIds = Array.from({ length: 40 }, (_, index) => String(index).padEnd(30_000, 'x'));
       for (const probes of [1, 2]) {
@@ -317,7 +317,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       }
     });
 
-    it('creates all internal topics or none, as a member, and names a missing right (SEC-7)', async () => {
+    it('creates all internal topics or none, as a member, and names a missing right', async () => {
       security.denied = /alice CREATE TOPIC b-log/;
       const subtopology = {
         ...READS_IN,

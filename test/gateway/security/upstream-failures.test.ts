@@ -27,7 +27,7 @@ describe('a secured gateway whose broker fails', () => {
       { operation: 'READ', type: 'GROUP', name: 'g' },
     ]);
 
-  it('disconnects an idle client and reports the outage (SEC-6, SEC-15)', async () => {
+  it('disconnects an idle client and reports the outage', async () => {
     const connection = new FakeConnection();
     connection.session = { principal: 'User:alice', generation: 1 };
     expect(await prepare(connection)).to.equal(true);
@@ -41,7 +41,7 @@ describe('a secured gateway whose broker fails', () => {
     });
   });
 
-  it('sends no probe in a session that the broker has ended (SEC-14)', async () => {
+  it('sends no probe in a session that the broker has ended', async () => {
     const connection = new FakeConnection();
     connection.session = { principal: 'User:alice', generation: 1, expiresAtMs: clock.nowMs() };
     expect(await prepare(connection)).to.equal(false);

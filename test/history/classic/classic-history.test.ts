@@ -16,7 +16,7 @@ async function started({ a, b }: { a?: Part; b?: Part } = {}): Promise<PlayedGro
   return group;
 }
 
-describe('the history of a classic group (OM-29)', () => {
+describe('the history of a classic group', () => {
   describe('moves', () => {
     it('follows a task through both rounds of a cooperative rebalance', async () => {
       const group = await started();

@@ -145,7 +145,7 @@ export function ownCredentialsCases(cluster: () => SecureCluster): void {
       });
     });
 
-    it('SEC-16: keeps connections beyond a SCRAM-SHA-256 session and a token from an endpoint', async () => {
+    it('keeps connections beyond a SCRAM-SHA-256 session and a token from an endpoint', async () => {
       const endpoint = await startTokenServer(() => [
         200,
         { access_token: unsignedToken('admin', SESSION_MS / 1_000) },

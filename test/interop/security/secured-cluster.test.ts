@@ -170,7 +170,7 @@ for (const version of VERSIONS) {
       for (const cleanup of cleanups.reverse()) await cleanup();
     });
 
-    it(`gives the verdict of Kafka ${KAFKA_VERSION} for every API and ACL set (SEC-1, SEC-3)`, async () => {
+    it(`gives the verdict of Kafka ${KAFKA_VERSION} for every API and ACL set`, async () => {
       const isReference = version === KAFKA_VERSION;
       const broker = { host: '127.0.0.1', port: Number(cluster.secureBootstrap.split(':')[1]) };
       const [actual, direct] = await Promise.all([
@@ -248,7 +248,7 @@ for (const version of VERSIONS) {
         .and.not.to.include('User:monitor is Denied');
     });
 
-    it("applies each user's rights to Kafka's tools (SEC-8)", async () => {
+    it("applies each user's rights to Kafka's tools", async () => {
       const describeGroup = [
         'kafka-streams-groups',
         '--describe',
@@ -312,7 +312,7 @@ for (const version of VERSIONS) {
       );
     });
 
-    it('serves kcat (SEC-10)', async function () {
+    it('serves kcat', async function () {
       if (spawnSync('kcat', ['-V']).status !== 0) {
         console.log('      skipped: kcat was not found');
         this.skip();
@@ -357,7 +357,7 @@ for (const version of VERSIONS) {
       expect((await kcat('PLAIN', '-C', '-e')).output).to.equal(`${mechanisms.join('\n')}\n`);
     });
 
-    it('lets no incomplete login reach a handler (SEC-9)', async () => {
+    it('lets no incomplete login reach a handler', async () => {
       const token = [{ alg: 'none' }, { sub: 'admin', iat: 1, exp: 2 }].map((part) =>
         Buffer.from(JSON.stringify(part)).toString('base64url'),
       );
@@ -383,7 +383,7 @@ for (const version of VERSIONS) {
         .and.not.to.include('intruder');
     });
 
-    it("names a missing CREATE right, and deletes a group with the client's rights (SEC-7)", async () => {
+    it("names a missing CREATE right, and deletes a group with the client's rights", async () => {
       await cluster.addAcls('carol', [
         ['ALL', 'GROUP', 'c'],
         ['DESCRIBE', 'TOPIC', '*'],
@@ -414,7 +414,7 @@ for (const version of VERSIONS) {
 
     ownCredentialsCases(() => cluster);
 
-    it('runs an exactly-once application through re-authentications, without a rebalance (SEC-12, SEC-16)', async () => {
+    it('runs an exactly-once application through re-authentications, without a rebalance', async () => {
       while (performance.now() - stable.sinceMs < 4 * SESSION_MS) {
         await produceRound();
         await sleep(500);
@@ -434,7 +434,7 @@ for (const version of VERSIONS) {
     });
 
     if (IS_EXTENDED && version === KAFKA_VERSION) {
-      it('keeps the members through an outage in which they cannot authenticate (SEC-6, SEC-15)', async () => {
+      it('keeps the members through an outage in which they cannot authenticate', async () => {
         await application.finalCounts('out', rounds);
         await cluster.kill(1);
         await sleep(OUTAGE_MS);

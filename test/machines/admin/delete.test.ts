@@ -25,7 +25,7 @@ describe('decideDelete()', () => {
     expect(apiErrorOf(notReady)).to.deep.equal({ error: 'NON_EMPTY_GROUP', text: null });
   });
 
-  it('S41 deletes an empty group together with its offsets (EX-8, RP-1)', () => {
+  it('S41 deletes an empty group together with its offsets', () => {
     const entry = entryOf([
       ...groupRecords(),
       offsetRecord('in', 1),
@@ -57,7 +57,7 @@ describe('decideDelete()', () => {
     });
   });
 
-  it('deletes the offsets of a simple group (EX-8)', () => {
+  it('deletes the offsets of a simple group', () => {
     const decision = decideDelete(entryOf([offsetRecord('in', 0)]));
     expect(decision.records).to.deep.equal([offsetTombstone('in', 0)]);
     expect(decision.effects).to.deep.equal([]);
@@ -69,7 +69,7 @@ describe('decideDelete()', () => {
     }
   });
 
-  it('leaves a log that replays to an empty entry, for any offsets (RP-1, RP-4)', () => {
+  it('leaves a log that replays to an empty entry, for any offsets', () => {
     const offsets = fc.uniqueArray(
       fc.record({ topic: fc.constantFrom('a', 'b', 'in'), partition: fc.nat({ max: 4 }) }),
       { selector: ({ topic, partition }) => `${topic} ${partition}` },

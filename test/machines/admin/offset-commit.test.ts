@@ -169,7 +169,7 @@ describe('validateCommit() and decideCommit()', () => {
     expect(error(undefined, {})).to.equal('NONE');
   });
 
-  it('stores only the accepted offsets, unchanged (LG-10)', () => {
+  it('stores only the accepted offsets, unchanged', () => {
     const topicId = topicIdOf('in');
     const request: CommitRequest = {
       ...commitOf({}, byA(5)),
@@ -204,7 +204,7 @@ describe('validateCommit() and decideCommit()', () => {
 describe('decideCommit() with an explicit retention time', () => {
   const request: CommitRequest = commitOf({ in: [0] }, byA(5, { retentionMs: 400 }));
 
-  it('stores the expiry timestamp in a record that survives encoding (EX-2)', () => {
+  it('stores the expiry timestamp in a record that survives encoding', () => {
     const [record] = decideCommit(LIVE, request, CONTEXT).records;
     expect(record).to.deep.include({ type: 'offsetCommit', groupId: GROUP, topic: 'in' });
     expect(record).to.have.nested.property('value.expireTimestampMs', CONTEXT.nowMs + 400);

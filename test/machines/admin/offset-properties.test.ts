@@ -62,7 +62,7 @@ describe('offset properties', () => {
     { maxLength: 8 },
   );
 
-  it('expiry is idempotent and keeps recent offsets and those of subscribed topics (EX-2 to EX-4)', () => {
+  it('expiry is idempotent and keeps recent offsets and those of subscribed topics', () => {
     fc.assert(
       fc.property(
         fc.constantFrom(EMPTY, LIVE, entryOf([])),

@@ -89,7 +89,7 @@ describe('validateOffsetDelete() and decideOffsetDelete()', () => {
 describe('decideExpiry()', () => {
   const contextAt = (nowMs: number) => ({ nowMs, coordinator: COORDINATOR });
 
-  it('S45 expires the offsets of an empty group, then deletes the group (EX-2, EX-4)', () => {
+  it('S45 expires the offsets of an empty group, then deletes the group', () => {
     const empty = [
       offsetRecord('in', 0),
       offsetRecord('other', 0, { commitTimestampMs: 500 }),
@@ -116,7 +116,7 @@ describe('decideExpiry()', () => {
     });
   });
 
-  it('S46 keeps the offsets of subscribed topics even if the group is not stable (EX-3)', () => {
+  it('S46 keeps the offsets of subscribed topics even if the group is not stable', () => {
     const members = { A: { memberEpoch: 2 } };
     const states = {
       Reconciling: withOffsets(entryOf(groupRecords(members, { topology: REPARTITIONED }))),
@@ -143,7 +143,7 @@ describe('decideExpiry()', () => {
     }
   });
 
-  it("uses an offset's own expiry timestamp if it has one (EX-2)", () => {
+  it("uses an offset's own expiry timestamp if it has one", () => {
     const entry = entryOf([
       offsetRecord('in', 0, { expireTimestampMs: 400 }),
       offsetRecord('in', 1, { expireTimestampMs: 4_000 }),
@@ -158,7 +158,7 @@ describe('decideExpiry()', () => {
     });
   });
 
-  it('deletes an empty group without offsets immediately and cancels its initial delay (EX-5)', () => {
+  it('deletes an empty group without offsets immediately and cancels its initial delay', () => {
     const delaying = { ...EMPTY, transient: { ...EMPTY.transient, inInitialDelay: true } };
     const decision = decideExpiry(delaying, contextAt(0));
     expect(decision?.effects).to.deep.equal([{ type: 'cancelInitialDelay' }]);
@@ -170,7 +170,7 @@ describe('decideExpiry()', () => {
 });
 
 describe('decideTopicsDeleted()', () => {
-  it('deletes the offsets of a deleted topic unless their topic id differs (EX-7)', () => {
+  it('deletes the offsets of a deleted topic unless their topic id differs', () => {
     const entry = entryOf([
       offsetRecord('in', 1, { topicId: topicIdOf('in') }),
       offsetRecord('in', 0, { topicId: UNKNOWN_TOPIC_ID }),

@@ -224,13 +224,13 @@ describe('the shard machine', () => {
   const reach = (...events: readonly ShardEvent['type'][]): string =>
     events.reduce<ShardState>((state, type) => stepShard(state, { type })?.to ?? state, 'initial');
 
-  it('is active from a completed load until it is closed (BA-11)', () => {
+  it('is active from a completed load until it is closed', () => {
     expect(reach('LOAD')).to.equal('loading');
     expect(reach('LOAD', 'LOADED')).to.equal('active');
     expect(reach('LOAD', 'LOADED', 'CLOSE')).to.equal('closed');
   });
 
-  it('can retry a failed load but cannot reopen (BA-11, BA-15)', () => {
+  it('can retry a failed load but cannot reopen', () => {
     expect(reach('LOAD', 'LOAD_FAILED')).to.equal('failed');
     expect(reach('LOAD', 'LOAD_FAILED', 'LOAD', 'LOADED')).to.equal('active');
     expect(reach('LOAD', 'CLOSE', 'LOADED', 'LOAD')).to.equal('closed');
@@ -241,7 +241,7 @@ describe('the description machine', () => {
   const reach = (...events: readonly DescriptionEvent['type'][]): string =>
     events.reduce<string>((state, type) => step(descriptionMachine, state, { type }), 'none');
 
-  it('is uncertain from the beginning of an operation to its recorded end (SC-3)', () => {
+  it('is uncertain from the beginning of an operation to its recorded end', () => {
     expect(reach('OPERATION_BEGUN')).to.equal('uncertain');
     expect(reach('OPERATION_BEGUN', 'STORED')).to.equal('stored');
     expect(reach('OPERATION_BEGUN', 'REFUSED')).to.equal('refused');

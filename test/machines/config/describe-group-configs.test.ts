@@ -33,7 +33,7 @@ describe('describeGroupConfigs()', () => {
     });
   }
 
-  it('lists all configs by name, but omits five unset ones in the kafka profile (GC-7)', () => {
+  it('lists all configs by name, but omits five unset ones in the kafka profile', () => {
     const all = [...groupConfigs.keys()].sort();
     expect(all.filter((name) => name.startsWith('streams.'))).to.have.length(12);
     const namesOf = (...[overrides, names, behaviour]: Parameters<typeof describeConfigs>) =>
@@ -50,7 +50,7 @@ describe('describeGroupConfigs()', () => {
     expect(namesOf({}, ['no.such.key'])).to.deep.equal([]);
   });
 
-  it('lists a normally omitted config in the kafka profile if the broker sets it (GC-7)', () => {
+  it('lists a normally omitted config in the kafka profile if the broker sets it', () => {
     const name = 'group.streams.num.warmup.replicas';
     const synonyms: ConfigSynonym[] = [
       { name, value: '3', source: 'STATIC_BROKER_CONFIG' },
@@ -61,7 +61,7 @@ describe('describeGroupConfigs()', () => {
     ).to.deep.equal(['streams.num.warmup.replicas']);
   });
 
-  it("shows the broker's value with the source of its first synonym (GC-7)", () => {
+  it("shows the broker's value with the source of its first synonym", () => {
     const name = 'group.streams.assignment.interval.ms';
     const synonyms: ConfigSynonym[] = [
       { name, value: '1000', source: 'STATIC_BROKER_CONFIG' },
@@ -79,7 +79,7 @@ describe('describeGroupConfigs()', () => {
     ]);
   });
 
-  it('lists the override before the broker synonyms (GC-7)', () => {
+  it('lists the override before the broker synonyms', () => {
     const overrides = { 'streams.acceptable.recovery.lag': '5000000000' };
     expect(describeConfigs(overrides, Object.keys(overrides))).to.deep.equal([
       {
@@ -103,7 +103,7 @@ describe('describeGroupConfigs()', () => {
     ]);
   });
 
-  it('shows the name of the first assignor, with a list as its synonym (GC-7)', () => {
+  it('shows the name of the first assignor, with a list as its synonym', () => {
     const synonyms: ConfigSynonym[] = [
       { name: 'group.streams.assignors', value: 'sticky,balanced', source: 'DEFAULT_CONFIG' },
     ];
@@ -118,7 +118,7 @@ describe('describeGroupConfigs()', () => {
     ]);
   });
 
-  it('shows configs of other group types with their defaults or overrides (GC-6)', () => {
+  it('shows configs of other group types with their defaults or overrides', () => {
     const names = ['consumer.session.timeout.ms', 'errors.deadletterqueue.topic.name'];
     const described = describeConfigs({ 'consumer.session.timeout.ms': '50000' }, names);
     expect(

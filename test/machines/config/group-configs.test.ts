@@ -53,17 +53,17 @@ describe('validateGroupConfigs()', () => {
     ['share.auto.offset.reset', 'by_duration:PT', EXPECTED_OFFSET_RESET],
   ];
   for (const [key, actual, expected] of invalidCases) {
-    it(`rejects ${key} = "${actual}" (GC-2)`, () => {
+    it(`rejects ${key} = "${actual}"`, () => {
       expect(violationsOf({ [key]: actual })).to.deep.equal([{ key, actual, expected }]);
     });
   }
 
-  it('reports all violations together (GC-2)', () => {
+  it('reports all violations together', () => {
     const keys = { 'streams.no.such.key': '1', 'streams.num.warmup.replicas': '99' };
     expect(violationsOf(keys).map((violation) => violation.key)).to.deep.equal(Object.keys(keys));
   });
 
-  it('accepts boundary values and exact 64-bit integers (GC-2)', () => {
+  it('accepts boundary values and exact 64-bit integers', () => {
     expect(
       violationsOf({
         'streams.session.timeout.ms': '60000',
@@ -82,7 +82,7 @@ describe('validateGroupConfigs()', () => {
     expect(violationsOf({ 'streams.rack.aware.assignment.tags': '' })).to.deep.equal([]);
   });
 
-  it('accepts configs of other group types (GC-6)', () => {
+  it('accepts configs of other group types', () => {
     expect(
       violationsOf({
         'consumer.session.timeout.ms': '50000',
@@ -102,7 +102,7 @@ describe('validateGroupConfigs()', () => {
     ['streams.no.such.key', '1'],
   ];
   for (const [key, value] of staleOverrides) {
-    it(`ignores the invalid stored override ${key} = "${value}" when other configs change (GC-2, GC-5)`, () => {
+    it(`ignores the invalid stored override ${key} = "${value}" when other configs change`, () => {
       const change = new Map([
         ['streams.num.warmup.replicas', '3'],
         ['streams.acceptable.recovery.lag', '-1'],
@@ -119,7 +119,7 @@ describe('validateGroupConfigs()', () => {
     });
   }
 
-  it('compares the effective session timeout and heartbeat interval when either changes (GC-2, GC-5)', () => {
+  it('compares the effective session timeout and heartbeat interval when either changes', () => {
     const heartbeat = 'streams.heartbeat.interval.ms';
     const session = 'streams.session.timeout.ms';
     const contradictory = { ...BROKER, sessionTimeoutMsMin: 1_000 };
@@ -143,7 +143,7 @@ describe('validateGroupConfigs()', () => {
     expect(validateChange(heartbeat, BROKER)).to.deep.equal([]);
   });
 
-  it('uses the broker default for an unset session timeout or heartbeat interval (GC-2)', () => {
+  it('uses the broker default for an unset session timeout or heartbeat interval', () => {
     const wide = { ...BROKER, sessionTimeoutMsMin: 1_000, heartbeatIntervalMsMax: 50_000 };
     const session = 'streams.session.timeout.ms';
     const heartbeat = 'streams.heartbeat.interval.ms';
@@ -182,11 +182,11 @@ describe('resolveGroupSettings()', () => {
     assignorSelected: false,
   };
 
-  it('uses the broker defaults if the group has no overrides (GC-1)', () => {
+  it('uses the broker defaults if the group has no overrides', () => {
     expect(resolve({})).to.deep.equal({ settings: defaults, warnings: [] });
   });
 
-  it('applies every override (GC-1)', () => {
+  it('applies every override', () => {
     const overrides = {
       'streams.session.timeout.ms': '50000',
       'streams.disconnect.timeout.ms': '-1',
@@ -221,7 +221,7 @@ describe('resolveGroupSettings()', () => {
     });
   });
 
-  it("clamps stored values to the broker's bounds and warns (GC-5, BC-4)", () => {
+  it("clamps stored values to the broker's bounds and warns", () => {
     expect(
       resolve({
         'streams.session.timeout.ms': '99999',
@@ -245,7 +245,7 @@ describe('resolveGroupSettings()', () => {
     expect(dynamic.settings.assignmentIntervalMs).to.equal(15_000);
   });
 
-  it('warns about but keeps a session timeout that does not exceed the heartbeat interval (GC-5)', () => {
+  it('warns about but keeps a session timeout that does not exceed the heartbeat interval', () => {
     const broker = { ...BROKER, heartbeatIntervalMsMax: 50_000 };
     expect(resolve({ 'streams.heartbeat.interval.ms': '45000' }, broker)).to.deep.equal({
       settings: { ...defaults, heartbeatIntervalMs: 45_000 },
@@ -256,7 +256,7 @@ describe('resolveGroupSettings()', () => {
     });
   });
 
-  it('uses the default assignor for one that is no longer registered (RT-6)', () => {
+  it('uses the default assignor for one that is no longer registered', () => {
     expect(resolve({ 'streams.assignor.name': 'gone' })).to.deep.equal({
       settings: { ...defaults, assignorMissing: 'gone' },
       warnings: [
@@ -265,7 +265,7 @@ describe('resolveGroupSettings()', () => {
     });
   });
 
-  it("treats the broker's first assignor as selected if the list was set explicitly (SC-2)", () => {
+  it("treats the broker's first assignor as selected if the list was set explicitly", () => {
     const broker = { ...BROKER, assignors: ['balanced'], assignorsExplicit: true };
     expect(resolve({}, broker).settings).to.deep.include({
       assignorName: 'balanced',

@@ -71,7 +71,7 @@ describe('changing a setting of a running group', () => {
   for (const profile of ['kip', 'kafka'] as const) {
     for (const [name, row] of Object.entries(rows)) {
       const bumps = row.bumps[profile];
-      it(`${name}: ${bumps === 0 ? 'does not bump the epoch' : 'bumps the epoch once'} on the next heartbeat (GE-7, RT-1, RT-2, ${profile})`, () => {
+      it(`${name}: ${bumps === 0 ? 'does not bump the epoch' : 'bumps the epoch once'} on the next heartbeat (GE-7, ${profile})`, () => {
         const fixture = stableGroup(profile);
         const before = groupEpoch(fixture);
         const { settings } = fixture.coordinator;
@@ -110,7 +110,7 @@ describe('changing a setting of a running group', () => {
     });
   }
 
-  it('bumps the epoch only once if a member joins in the same heartbeat (RT-3)', () => {
+  it('bumps the epoch only once if a member joins in the same heartbeat', () => {
     const fixture = stableGroup();
     const before = groupEpoch(fixture);
     change(fixture, { numStandbyReplicas: 1 });
@@ -121,7 +121,7 @@ describe('changing a setting of a running group', () => {
     expect(groupEpoch(fixture)).to.equal(before + 1);
   });
 
-  it('bumps the epoch immediately but waits for the assignment interval to assign (RT-4)', () => {
+  it('bumps the epoch immediately but waits for the assignment interval to assign', () => {
     const fixture = stableGroup('kip', { assignmentIntervalMs: 10_000 });
     fixture.advance(20_000, 'told', 'A', 'B');
     change(fixture, { rackAwareAssignmentTags: ['zone'] });
@@ -134,7 +134,7 @@ describe('changing a setting of a running group', () => {
     expect(fixture.describe()).to.deep.equal(['Stable 5/5', 'A 5 0:[0]|0:[1]', 'B 5 0:[1]|0:[0]']);
   });
 
-  it('bumps the epoch immediately but waits for the initial delay to assign (RT-4)', () => {
+  it('bumps the epoch immediately but waits for the initial delay to assign', () => {
     const fixture = new GroupFixture({ topology: 'T' });
     change(fixture, { initialRebalanceDelayMs: 3_000 });
     fixture.join('A');
@@ -148,7 +148,7 @@ describe('changing a setting of a running group', () => {
   });
 
   for (const removal of ['a leave', 'a session expiry'] as const) {
-    it(`is still detected after ${removal}, which stores the old configs (RT-5)`, () => {
+    it(`is still detected after ${removal}, which stores the old configs`, () => {
       const fixture = stableGroup();
       change(fixture, { numStandbyReplicas: 1 });
       if (removal === 'a leave') fixture.leave('B');
@@ -161,7 +161,7 @@ describe('changing a setting of a running group', () => {
     });
   }
 
-  it('revokes standbys when the number of standby replicas drops to 0 (RT-8)', () => {
+  it('revokes standbys when the number of standby replicas drops to 0', () => {
     const fixture = stableGroup('kip', { numStandbyReplicas: 1 });
     expect(fixture.describe().slice(1)).to.deep.equal(['A 3 0:[0]|0:[1]', 'B 3 0:[1]|0:[0]']);
     change(fixture, { numStandbyReplicas: 0 });

@@ -46,7 +46,7 @@ describe('decideHeartbeat()', () => {
     expect(measureHeartbeatDecision(300, 100).check).to.equal(200);
   });
 
-  it('rejects a join that would overflow the group epoch (WR-12)', () => {
+  it('rejects a join that would overflow the group epoch', () => {
     const fixture = stableGroup();
     const { group } = fixture.coordinator.entry;
     if (group === undefined) throw new Error('no group');
@@ -318,7 +318,7 @@ describe('the initial delay', () => {
     expect(fixture.describe()).to.deep.equal(['Stable 4/4', 'B 4 0:[0-1]|[]']);
   });
 
-  describe('when settings change during the delay (ASG-5, WR-8, SC-2)', () => {
+  describe('when settings change during the delay (ASG-5)', () => {
     const selected = {
       numStandbyReplicas: 1,
       rackAwareAssignmentTags: ['zone'],
@@ -353,7 +353,7 @@ describe('the initial delay', () => {
       expect(configsAtTheEnd(unset, selected, 'kip')).to.deep.equal(['sticky', 0, []]);
     });
 
-    it('uses the current assignor in the kafka profile (RT-7)', () => {
+    it('uses the current assignor in the kafka profile', () => {
       expect(configsAtTheEnd(selected, unset, 'kafka')).to.deep.equal(['sticky', 1, ['zone']]);
       expect(configsAtTheEnd(unset, selected, 'kafka')).to.deep.equal(['balanced', 0, []]);
     });

@@ -17,7 +17,7 @@ function errorOf(entry: GroupEntry | undefined): string | undefined {
 }
 
 describe('decideConvertToClassic()', () => {
-  it('deletes an empty streams group and keeps its offsets (O-3, EX-10)', () => {
+  it('deletes an empty streams group and keeps its offsets (O-3)', () => {
     const offset = offsetRecord('in', 0);
     const entry = entryOf([...groupRecords(), offset]);
     const left = {

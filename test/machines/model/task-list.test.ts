@@ -47,7 +47,7 @@ function checkOrder(tasks: TaskList): void {
 }
 
 describe('task lists', () => {
-  it('are sorted and deduplicated for any input (SC-9)', () => {
+  it('are sorted and deduplicated for any input', () => {
     fc.assert(
       fc.property(rawTasks, (tasks) => {
         const list = toTaskList(tasks);

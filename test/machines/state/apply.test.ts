@@ -100,7 +100,7 @@ const stableGroupRecords: readonly GroupRecord[] = [
 ];
 
 describe('S34 Loading makes no assumption about the order of records', () => {
-  it('ignores tombstones for unknown keys (LOG-1, RP-4)', () => {
+  it('ignores tombstones for unknown keys (LOG-1)', () => {
     const entry = fold(
       group(null),
       topology.type === 'topology' ? { ...topology, value: null } : topology,
@@ -113,21 +113,21 @@ describe('S34 Loading makes no assumption about the order of records', () => {
     expect(entry).to.deep.equal(emptyGroupEntry(groupId));
   });
 
-  it('creates the group and the member from whichever record comes first (LOG-2, RP-2, RP-5)', () => {
+  it('creates the group and the member from whichever record comes first (LOG-2)', () => {
     const forwards = fold(...stableGroupRecords);
     const backwards = fold(...stableGroupRecords.toReversed());
     expect(forwards.group?.state).to.equal('Stable');
     expect(plainGroup(backwards.group)).to.deep.equal(plainGroup(forwards.group));
   });
 
-  it('keeps the offsets of an id that becomes a streams group (RP-3)', () => {
+  it('keeps the offsets of an id that becomes a streams group', () => {
     const entry = fold(offset(true), ...stableGroupRecords);
     expect(plainMap(entry.offsets)).to.deep.equal(plainMap(fold(offset(true)).offsets));
     expect(entry.group?.members.size).to.equal(2);
     expect(fold(offset(true), offset(false)).offsets.size).to.equal(0);
   });
 
-  it('deletes a group and can create a new one with the same id (RP-1)', () => {
+  it('deletes a group and can create a new one with the same id', () => {
     const entry = fold(...stableGroupRecords);
     const gone = groupTombstones(entry).reduce(apply, entry);
     expect(gone.group).to.equal(undefined);
@@ -198,7 +198,7 @@ describe('apply()', () => {
       expect(() => fold(...stableGroupRecords, ...records)).to.throw('Invariant');
   });
 
-  it('lets the later of two claims win and never fails (LOG-7, RP-7)', () => {
+  it('lets the later of two claims win and never fails (LOG-7)', () => {
     const second = current('B', { assigned: active('0:[0-1]', 3) });
     const both = fold(...stableGroupRecords, second);
     expect(both.group?.holders.active.get('0_0')).to.equal('p2');
@@ -207,7 +207,7 @@ describe('apply()', () => {
     expect(released.group?.holders.active.get('0_0')).to.equal('p2');
   });
 
-  it('updates the task holders when a member changes process (RP-7)', () => {
+  it('updates the task holders when a member changes process', () => {
     const entry = fold(...stableGroupRecords, member('A', { processId: 'p9' }));
     expect(entry.group?.holders.active.get('0_0')).to.equal('p9');
   });
@@ -241,14 +241,14 @@ describe('apply()', () => {
     expect(gone.group?.staticMembers.get('i')).to.equal('B');
   });
 
-  it('starts a group at group epoch 1 and assignment epoch 1 (WR-11)', () => {
+  it('starts a group at group epoch 1 and assignment epoch 1', () => {
     const { groupEpoch, assignmentEpoch, validatedTopologyEpoch } = newGroup(groupId);
     expect([groupEpoch, assignmentEpoch, validatedTopologyEpoch]).to.deep.equal([1, 1, -1]);
   });
 });
 
 describe('groupTombstones()', () => {
-  it('returns tombstones in the order that replay requires (RP-1)', () => {
+  it('returns tombstones in the order that replay requires', () => {
     const tombstones = groupTombstones(fold(...stableGroupRecords)).map((record) =>
       'memberId' in record ? `${record.type} ${record.memberId}` : record.type,
     );

@@ -14,7 +14,7 @@ const tagged = (memberId: string, ...keys: readonly string[]) => ({
 });
 
 describe('storedTags()', () => {
-  it('reads the stored tags, or none if the key is absent (SC-1, SC-2)', () => {
+  it('reads the stored tags, or none if the key is absent', () => {
     const standbys = { key: 'num.standby.replicas', value: '1' };
     const tags = { key: 'rack.aware.assignment.tags', value: 'zone,rack' };
     expect(storedTags([standbys, tags])).to.deep.equal(['zone', 'rack']);

@@ -94,7 +94,7 @@ function withoutDrains(spec: GroupSpec): RefinerInput {
 }
 
 describe('refine(): properties', () => {
-  it('satisfies invariants H9 to H19 for any valid input', () => {
+  it('satisfies every invariant for any valid input', () => {
     fc.assert(
       fc.property(groupSpec, (spec) => {
         const input = inputOf(spec);

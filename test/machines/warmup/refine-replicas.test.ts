@@ -71,7 +71,7 @@ describe('refine(): warm-up slots (WU-11, WU-12)', () => {
     });
   });
 
-  it('moves a warm-up to the target owner from another member of its process (H11)', () => {
+  it('moves a warm-up to the target owner from another member of its process', () => {
     const { slices } = refineToText({
       A: { has: '0:[1]' },
       B1: { process: 'pB', target: '0:[1]' },

@@ -3,7 +3,7 @@ import { findMovements, loadOf } from '../../../machines/warmup/find-movements.t
 import { handOver, NOT_STARTED, refinerInput, refineToText } from '../../support/warmup/refiner.ts';
 
 describe('refine(): which tasks move (WU-8, WU-9)', () => {
-  it('returns the target unchanged if no stateful active task moves (WU-8, H17)', () => {
+  it('returns the target unchanged if no stateful active task moves (WU-8)', () => {
     const { slices, moves } = refineToText({
       A: { has: '0:[0];1:[0-1]', target: '0:[0];1:[0]' },
       B: { has: '0:[1]|[]|0:[5]', target: '0:[1];1:[1]|0:[0]', reports: '0_5:0/900' },

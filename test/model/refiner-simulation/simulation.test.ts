@@ -54,7 +54,7 @@ describe('refiner simulation', function () {
     );
   });
 
-  it('keeps its invariants, converges without moving tasks back and reduces cold handovers (P11, P12)', () => {
+  it('keeps its invariants, converges without moving tasks back and reduces cold handovers', () => {
     expectNoRegression(
       totalsWith(() => NO_PLACEMENT_RULES),
       REFINED,

@@ -96,7 +96,7 @@ describe('secured connections to a broker', () => {
     expect(takeRequests()).to.deep.equal(['ApiVersions', 'Metadata']);
   });
 
-  it('SEC-16: re-authenticates before each session ends, and holds requests in order', async () => {
+  it('re-authenticates before each session ends, and holds requests in order', async () => {
     const connection = await endpointAt(broker.port, LOGIN).shared();
     takeRequests();
     for (const isLast of [false, true]) {

@@ -45,7 +45,7 @@ describe('classic members of a streams group', () => {
     fixture = await new ClassicMembersFixture().load();
   });
 
-  it('hands a task over only after JoinGroup stops listing its partitions (OM-15, OM-20)', async () => {
+  it('hands a task over only after JoinGroup stops listing its partitions', async () => {
     await fixture.host(MEMBER_A);
     await fixture.streams();
     expect(await fixture.heartbeat()).to.equal(REJOIN);
@@ -79,7 +79,7 @@ describe('classic members of a streams group', () => {
     expect(await sync('A')).to.equal('INCONSISTENT_GROUP_PROTOCOL');
   });
 
-  it('fixes the assignment at JoinGroup, and asks for a rejoin after a reload (OM-16)', async () => {
+  it('fixes the assignment at JoinGroup, and asks for a rejoin after a reload', async () => {
     await fixture.host(MEMBER_A);
     expect(await fixture.join(ALL_TASKS)).to.deep.include({
       generationId: GENERATION,
@@ -95,7 +95,7 @@ describe('classic members of a streams group', () => {
     expect(errorName((await fixture.sync()).errorCode)).to.equal(REJOIN);
   });
 
-  it('does not disturb a member whose tasks stay the same (OM-18)', async () => {
+  it('does not disturb a member whose tasks stay the same', async () => {
     await fixture.host(MEMBER_A);
     await fixture.rejoin(ALL_TASKS);
     fixture.harness.settings = { ...fixture.harness.settings, numStandbyReplicas: 1 };
@@ -110,7 +110,7 @@ describe('classic members of a streams group', () => {
     );
   });
 
-  it('releases a standby at the JoinGroup after the SyncGroup that removed it (OM-17)', async () => {
+  it('releases a standby at the JoinGroup after the SyncGroup that removed it', async () => {
     await fixture.host(
       importedMember(joiningMember('A'), [], readTasks('1:[0-1]')),
       importedMember(joiningMember('B', { processId: 'pB' }), readTasks(ALL_TASKS)),
@@ -121,7 +121,7 @@ describe('classic members of a streams group', () => {
     expect((await fixture.rejoin('')).nextRebalanceMs).to.equal(REBALANCE_NEVER);
   });
 
-  it('probes a warm-up until it reaches the summed end offsets of its changelogs (OM-19)', async () => {
+  it('probes a warm-up until it reaches the summed end offsets of its changelogs', async () => {
     fixture.harness.settings = { ...fixture.harness.settings, numWarmupReplicas: 2 };
     await fixture.streams();
     await fixture.rejoin('');
@@ -145,7 +145,7 @@ describe('classic members of a streams group', () => {
     ).to.deep.equal([]);
   });
 
-  it('pairs each sorted partition with its task, in the versions of the subscription (OM-24)', async () => {
+  it('pairs each sorted partition with its task, in the versions of the subscription', async () => {
     fixture.topics.set('z', 1);
     await fixture.streams({
       topology: topology(
@@ -167,7 +167,7 @@ describe('classic members of a streams group', () => {
     );
   });
 
-  it('shares interactive query hosts in both directions (OM-14)', async () => {
+  it('shares interactive query hosts in both directions', async () => {
     const own = { userEndpoint: { host: 'a', port: 1 } };
     await fixture.host(importedMember(joiningMember('A', own), readTasks(ALL_TASKS)));
     const { partitionsByUserEndpoint } = await fixture.streams({
@@ -320,7 +320,7 @@ describe('classic members of a streams group', () => {
     });
   });
 
-  it('rejects unsuitable members, logs why and changes nothing (OM-22)', async () => {
+  it('rejects unsuitable members, logs why and changes nothing', async () => {
     await fixture.streams();
     const before = fixture.group;
     const responses = [

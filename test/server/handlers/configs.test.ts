@@ -71,7 +71,7 @@ async function describeOne(
 }
 
 describe('handleDescribeConfigs()', () => {
-  it("returns the broker's values for a group without overrides (13.5, GC-7)", async () => {
+  it("returns the broker's values for a group without overrides (13.5)", async () => {
     const dependencies = await standaloneDependencies({}, { settings: { [INTERVAL]: '0' } });
     const interval = 'streams.assignment.interval.ms';
     expect(
@@ -132,7 +132,7 @@ describe('handleDescribeConfigs()', () => {
     });
   });
 
-  it('accepts unrelated changes after a restart invalidates a stored override (GC-2, GC-5, BC-1)', async () => {
+  it('accepts unrelated changes after a restart invalidates a stored override', async () => {
     const keyValues = new MemoryKeyValues();
     const before = await standaloneDependencies(
       {},
@@ -198,7 +198,7 @@ describe('handleDescribeConfigs()', () => {
     ]);
   });
 
-  it('validates per-node and cluster-wide overrides and explains the error (BC-1)', async () => {
+  it('validates per-node and cluster-wide overrides and explains the error', async () => {
     const dependencies = await standaloneDependencies(
       {},
       { settings: { 'group.streams.max.assignment.interval.ms': '5000' } },
@@ -273,7 +273,7 @@ describe('handleDescribeConfigs()', () => {
     expect(await describeOne(dependencies, [16, 'x', null])).to.equal(42);
   });
 
-  it('returns the authorization error that matches the resource type (GC-8)', async () => {
+  it('returns the authorization error that matches the resource type', async () => {
     const dependencies = await standaloneDependencies({}, { topics: { in: 1 } });
     const denied = denying(
       'DESCRIBE_CONFIGS GROUP g',
@@ -287,7 +287,7 @@ describe('handleDescribeConfigs()', () => {
 });
 
 describe('handleIncrementalAlterConfigs()', () => {
-  it('returns the error codes recorded from Kafka for each operation (GC-2, GC-3)', async () => {
+  it('returns the error codes recorded from Kafka for each operation', async () => {
     const dependencies = await standaloneDependencies();
     const alterOne = async (...changes: ConfigChange[]) =>
       (await alter(dependencies, [[GROUP, 'g', changes]]))[0];
@@ -304,7 +304,7 @@ describe('handleIncrementalAlterConfigs()', () => {
     expect(dependencies.configs.group.overridden()).to.deep.equal([]);
   });
 
-  it('rejects both entries of a duplicate resource and alters the others (GC-2)', async () => {
+  it('rejects both entries of a duplicate resource and alters the others', async () => {
     const dependencies = await standaloneDependencies();
     const twice: Resource = [GROUP, 'g', [[STANDBYS, SET, '1']]];
     const other: Resource = [GROUP, 'h', [[STANDBYS, SET, '1']]];
@@ -324,7 +324,7 @@ describe('handleIncrementalAlterConfigs()', () => {
     });
   });
 
-  it('changes nothing with validateOnly (GC-4)', async () => {
+  it('changes nothing with validateOnly', async () => {
     const dependencies = await standaloneDependencies();
     const validate = (value: string) =>
       alter(dependencies, [[GROUP, 'g', [[STANDBYS, SET, value]]]], { validateOnly: true });
@@ -373,7 +373,7 @@ describe('handleIncrementalAlterConfigs()', () => {
     expect(await alter(dependencies, [[TOPIC, 'none', []]])).to.deep.equal([3]);
   });
 
-  it('returns GROUP_AUTHORIZATION_FAILED and changes nothing without ALTER_CONFIGS (GC-8)', async () => {
+  it('returns GROUP_AUTHORIZATION_FAILED and changes nothing without ALTER_CONFIGS', async () => {
     const dependencies = await standaloneDependencies();
     const authorizer = denying('ALTER_CONFIGS GROUP g');
     const resources: Resource[] = [[GROUP, 'g', [[STANDBYS, SET, '1']]]];

@@ -159,7 +159,7 @@ describe('group configs', () => {
       documentation: null,
     });
 
-    it(`${name}: accepts boundary values and reverts to the broker's value when deleted (GC-1, GC-2, GC-7, GC-9)`, async () => {
+    it(`${name}: accepts boundary values and reverts to the broker's value when deleted`, async () => {
       const dependencies = await standaloneDependencies();
       expect(await describeOne(dependencies, name)).to.deep.equal([expectedEntry(undefined)]);
       for (const value of row.good) {
@@ -173,7 +173,7 @@ describe('group configs', () => {
       expect(dependencies.configs.group.overridden()).to.deep.equal([]);
     });
 
-    it(`${name}: rejects invalid values with INVALID_CONFIG and stores nothing (GC-2)`, async () => {
+    it(`${name}: rejects invalid values with INVALID_CONFIG and stores nothing`, async () => {
       const dependencies = await standaloneDependencies();
       for (const value of row.bad) {
         const text = `Cannot alter configs: ${name} is "${value}", expected ${row.allowed}`;

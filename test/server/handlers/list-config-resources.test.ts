@@ -31,7 +31,7 @@ describe('handleListConfigResources()', () => {
     ];
   }
 
-  it('lists the groups that have overrides (GC-9)', async () => {
+  it('lists the groups that have overrides', async () => {
     expect(await list([GROUP])).to.deep.equal([0, [[GROUP, 'g']]]);
   });
 

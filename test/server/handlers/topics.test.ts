@@ -188,7 +188,7 @@ describe('handleDeleteTopics()', () => {
   }
   const named = (name: string): TopicRef => ({ name, topicId: ZERO_UUID });
 
-  it('deletes by name and by id and notifies the coordinator (EX-7)', async () => {
+  it('deletes by name and by id and notifies the coordinator', async () => {
     const notified: string[] = [];
     const dependencies = await standaloneDependencies(
       { topicsDeleted: (topics) => void notified.push(...topics.map(({ name }) => name)) },

@@ -53,7 +53,7 @@ function epochsOf(records: readonly GroupRecord[]): number[] {
 }
 
 describe('LevelLog after a process crash', () => {
-  it('keeps every acknowledged append and no partial batch across ten kills (BA-1)', () =>
+  it('keeps every acknowledged append and no partial batch across ten kills', () =>
     inTemporaryFolder(async (folder) => {
       for (const lineCount of [1, 2, 3, 10, 47, 100, 333, 400, 901, 1000]) {
         const acknowledged = await killWriter(folder, lineCount);
@@ -68,7 +68,7 @@ describe('LevelLog after a process crash', () => {
 });
 
 describe('LevelKeyValues at the file size limit', () => {
-  it('keeps the acknowledged writes and discards the failed one (BA-3)', function () {
+  it('keeps the acknowledged writes and discards the failed one', function () {
     if (process.platform === 'win32') this.skip();
     return inTemporaryFolder(async (folder) => {
       const command = `ulimit -f 100; exec "${process.execPath}" "${storeProcess}" fill "${folder}"`;

@@ -37,7 +37,7 @@ describe('LevelKeyValues.open()', () => {
       await second.close();
     }));
 
-  it('rejects a store with a different shard count (LG-2)', () =>
+  it('rejects a store with a different shard count', () =>
     inTemporaryFolder(async (folder) => {
       await (await LevelKeyValues.open({ folder, shardCount: 50 })).close();
       expect(await openError(folder, 12)).to.deep.equal([

@@ -105,7 +105,7 @@ describe('LevelLog.append()', () => {
     expect(await epochOf(1)).to.deep.equal([5]);
   });
 
-  it('fails the appends of a failed write and the queued appends of those shards only (BA-3)', async () => {
+  it('fails the appends of a failed write and the queued appends of those shards only', async () => {
     const { keyValues, append, epochOf } = setUp();
     keyValues.hold();
     keyValues.failNext();
@@ -135,7 +135,7 @@ describe('LevelLog.append()', () => {
     expect(await epochOf(1)).to.deep.equal([2]);
   });
 
-  it('rejects an oversized batch and the queued appends of its shard (BA-5)', async () => {
+  it('rejects an oversized batch and the queued appends of its shard', async () => {
     const { log, append, epochOf } = setUp({ batchBytesMax: 100 });
     const large = rejectionOf(log.append([batchOf(1, epochRecord('g'.repeat(100), 1))]));
     const outcomes = await Promise.all([append(1, 2), append(2, 1)]);
@@ -184,7 +184,7 @@ describe('LevelLog.append()', () => {
     });
   }
 
-  it('fails an unencodable target and the later appends of its shard only (BA-3)', async () => {
+  it('fails an unencodable target and the later appends of its shard only', async () => {
     const { log, append, epochOf } = setUp();
     const bad = targetRecords(200).map((record, nth) =>
       nth < 199 ? record : { ...record, value: targetOf([2 ** 40]) },
@@ -200,7 +200,7 @@ describe('LevelLog.append()', () => {
     expect([await epochOf(1), await epochOf(2)]).to.deep.equal([[1], [1]]);
   });
 
-  it('admit() rejects targets whose estimated size exceeds the limit (BA-5)', () => {
+  it('admit() rejects targets whose estimated size exceeds the limit', () => {
     const { log } = setUp({ batchBytesMax: 10_000 });
     expect(() => log.admit(batchOf(1, ...targetRecords(1_000))))
       .to.throw(LogError)
@@ -220,7 +220,7 @@ describe('LevelLog.append()', () => {
     expect(await epochOf(19)).to.deep.equal([2]);
   });
 
-  it('rejects a record that cannot be encoded (SC-10)', async () => {
+  it('rejects a record that cannot be encoded', async () => {
     const { log, append } = setUp();
     const tasks = { active: [], standby: [], warmup: [] };
     const record: GroupRecord = {
@@ -257,7 +257,7 @@ describe('LevelLog.load()', () => {
   const keyOfType = (recordType: number) =>
     keyOf(prefixes.records, uint16Key(1), uint16Key(recordType), Buffer.from([0, 1, 0x67]));
 
-  it('reports and skips records of unknown types (LG-6)', async () => {
+  it('reports and skips records of unknown types', async () => {
     const { keyValues, log, append } = setUp();
     await append(1, 7);
     const value = Buffer.from([0, 0]);
@@ -278,7 +278,7 @@ describe('LevelLog.load()', () => {
     ['a known record that does not parse', 17, [0, 0, 1]],
     ['a known record of an unsupported version', 17, [0, 9, 0, 0, 0, 1]],
   ] as const) {
-    it(`rejects ${label} (LG-6)`, async () => {
+    it(`rejects ${label}`, async () => {
       const { keyValues, log } = setUp();
       await keyValues.write(
         [{ type: 'put', key: keyOfType(recordType), value: Buffer.from(value) }],

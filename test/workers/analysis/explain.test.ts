@@ -42,7 +42,7 @@ describe('explainMoves()', () => {
 });
 
 describe('analyzeAssignment()', () => {
-  it('is independent of input order (P2)', () => {
+  it('is independent of input order', () => {
     for (const seed of SEEDS) {
       forEachState(seed, 'small', (scenario) => {
         const { result, ...reported } = assignAndAnalyze(scenario.problem);

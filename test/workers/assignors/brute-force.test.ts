@@ -65,7 +65,7 @@ const BEST: Readonly<Record<string, readonly number[]>> = {
   highly_available: [RUNS, 992, 979],
 };
 
-describe('assignors compared with exhaustive search (P10)', () => {
+describe('assignors compared with exhaustive search', () => {
   it('find the optimum for the recorded number of problems', () => {
     const actual = new Map<string, number[]>(ASSIGNORS.map((assignor) => [assignor, [0, 0, 0]]));
     // The recorded numbers belong to this seed.

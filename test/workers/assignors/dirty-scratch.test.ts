@@ -23,7 +23,7 @@ function assignIn(problem: AssignmentProblem, byte: number) {
 describe('leftover data in a reused buffer', () => {
   for (const assignor of ASSIGNORS) {
     for (const placeAsKafka of assignor === 'sticky' ? [false, true] : [false]) {
-      it(`does not affect ${placeAsKafka ? 'kafka_sticky' : assignor} (P8)`, () => {
+      it(`does not affect ${placeAsKafka ? 'kafka_sticky' : assignor}`, () => {
         for (const seed of seeds(15)) {
           forEachState(seed, 'small', (scenario) => {
             const { members, topologyEpoch } = scenario.problem;

@@ -30,7 +30,7 @@ for (const assignor of ['balanced', 'highly_available'] as const) {
       assignor,
     });
 
-    it('satisfies H1 to H6, converges and ignores input order (P1, P2, P4)', () => {
+    it('satisfies H1 to H6, converges and ignores input order', () => {
       for (const seed of SMALL) {
         forEachState(seed, 'small', (scenario) => {
           const problem = withAssignor(scenario.problem);
@@ -45,7 +45,7 @@ for (const assignor of ['balanced', 'highly_available'] as const) {
       }
     });
 
-    it('is unaffected by order-preserving renames and unused tag keys (P3, P6)', () => {
+    it('is unaffected by order-preserving renames and unused tag keys', () => {
       for (const seed of SMALL) {
         forEachState(seed, 'small', (scenario) => {
           const problem = withAssignor(scenario.problem);
@@ -87,7 +87,7 @@ for (const assignor of ['balanced', 'highly_available'] as const) {
       }
     });
 
-    it('satisfies H1 to H6 and converges in large groups (P1, P4)', () => {
+    it('satisfies H1 to H6 and converges in large groups', () => {
       for (const seed of LARGE) {
         forEachState(seed, 'large', (scenario) => {
           const problem = withAssignor(scenario.problem);
@@ -105,7 +105,7 @@ for (const [assignor, reference] of [
   ['highly_available', referenceHighlyAvailable],
 ] as const) {
   describe(`${assignor} and its reference`, () => {
-    it('agree on every group (P9)', () => {
+    it('agree on every group', () => {
       for (const seed of seeds(50)) {
         forEachState(seed, 'small', (scenario) => {
           const problem = { ...scenario.problem, assignor };
@@ -147,7 +147,7 @@ describe('highly_available compared with balanced', () => {
 });
 
 describe('highly_available with a stale member that has no tasks', () => {
-  it('moves nothing on a second run (P4)', () => {
+  it('moves nothing on a second run', () => {
     const problem = assignmentProblem({
       assignor: 'highly_available',
       subtopologies: [{ subtopologyId: '0', taskCount: 9, stateful: true }],

@@ -185,7 +185,7 @@ describe('a process that restarts with state on disk (Q9)', () => {
     expect(assignDirectly(before)).to.deep.equal(referenceSticky(before));
   });
 
-  it('matches the reference for random ownership and stale members (P1, P9)', () => {
+  it('matches the reference for random ownership and stale members', () => {
     for (const seed of seeds(400)) {
       const before = diskScenario(seed);
       for (const [assignor, reference] of REFERENCES) {

@@ -151,7 +151,7 @@ describe('AuthenticationGate', () => {
     await expectRejected('credentials');
   });
 
-  it('rejects a large frame from its length alone before authentication (SEC-9)', async () => {
+  it('rejects a large frame from its length alone before authentication', async () => {
     client.write(largeList().subarray(0, 10));
     await client.closed;
     expect(server.failures.map(({ reason }) => reason)).to.deep.equal(['protocol']);
@@ -196,14 +196,14 @@ describe('AuthenticationGate', () => {
     expect(server.served.map(({ generation }) => generation)).to.deep.equal([1, 2]);
   });
 
-  it('closes an expired session at its next request (SEC-13)', async () => {
+  it('closes an expired session at its next request', async () => {
     await pipeline(...login());
     await server.clock.advance(LIFETIME_MS);
     client.write(list());
     await expectRejected('expired');
   });
 
-  it('accepts a late re-authentication, which starts a new session (SEC-13)', async () => {
+  it('accepts a late re-authentication, which starts a new session', async () => {
     await pipeline(...login(), list());
     await server.clock.advance(2 * LIFETIME_MS);
     await pipeline(...login());

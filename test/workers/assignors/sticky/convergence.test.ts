@@ -17,7 +17,7 @@ import { isReplay, seeds } from '../../../support/seeds.ts';
 const SEEDS = isReplay ? seeds(1) : [...seeds(600), 3627];
 
 describe('assignSticky() with uneven processes, half of which have rack tags', () => {
-  it('converges within 3 runs and matches the reference (P4, P9)', () => {
+  it('converges within 3 runs and matches the reference', () => {
     for (const seed of SEEDS) {
       let problem = withoutDuplicateClaims(halfTagged(new SeededRandom(seed)));
       const seen: string[] = [];

@@ -18,7 +18,7 @@ const SMALL = isReplay ? seeds(1) : [...seeds(100), 1045, 1291];
 const LARGE = seeds(2);
 
 describe('assignSticky() over random groups that change', () => {
-  it('matches the reference, satisfies H1 to H7, converges and ignores input order (P1, P2, P4, P9)', () => {
+  it('matches the reference, satisfies H1 to H7, converges and ignores input order', () => {
     let rounds = 0;
     let secondMoves = 0;
     for (const seed of SMALL) {
@@ -49,7 +49,7 @@ describe('assignSticky() over random groups that change', () => {
     if (!isReplay) expect(secondMoves / rounds, 'P4').to.be.at.most(0.001);
   });
 
-  it('places active tasks independently of standbys and ignores unused tag keys (P5, P6)', () => {
+  it('places active tasks independently of standbys and ignores unused tag keys', () => {
     for (const seed of SMALL) {
       forEachState(seed, 'small', ({ problem }) => {
         const actives = [0, 1, 2, 3].map((numStandbyReplicas) =>
@@ -67,7 +67,7 @@ describe('assignSticky() over random groups that change', () => {
     }
   });
 
-  it('balances optimally with the fewest stateful moves (P7, Q1, Q2)', () => {
+  it('balances optimally with the fewest stateful moves (Q1, Q2)', () => {
     for (const seed of SMALL) {
       forEachState(seed, 'small', ({ problem }) => {
         const owned = withActivesOnly(problem);
@@ -85,7 +85,7 @@ describe('assignSticky() over random groups that change', () => {
     }
   });
 
-  it('is unaffected by order-preserving renames (P3)', () => {
+  it('is unaffected by order-preserving renames', () => {
     for (const seed of SMALL) {
       forEachState(seed, 'small', ({ problem }) => {
         const members = problem.members.map((m) => ({
@@ -99,7 +99,7 @@ describe('assignSticky() over random groups that change', () => {
     }
   });
 
-  it('satisfies H1 to H7 and converges in large groups, stateful actives in one run (P1, P4)', () => {
+  it('satisfies H1 to H7 and converges in large groups, stateful actives in one run', () => {
     for (const seed of LARGE) {
       forEachState(seed, 'large', ({ problem }) => {
         let current = problem;
