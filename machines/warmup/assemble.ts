@@ -13,7 +13,13 @@ import {
 } from '../model/movement-index.ts';
 import type { PlacementRules } from '../model/profile.ts';
 import type { KeptStandby, MovementPlan, RefinerState } from '../model/refinement.ts';
-import { appendTask, countTasks, type MutableTaskList, unionTasks } from '../model/task-list.ts';
+import {
+  appendTask,
+  countTasks,
+  hasTask,
+  type MutableTaskList,
+  unionTasks,
+} from '../model/task-list.ts';
 import { NO_TASKS, type TaskIds, type TaskList, type TasksByRole } from '../model/tasks.ts';
 import { membersOf, movementOf, processOf, replicasOn, taskOf } from './find-movements.ts';
 
@@ -44,7 +50,13 @@ export function buildState(
   const warmingStandbys: TasksByMember = new Map();
   const postponesStandby = new Uint8Array(plans.length);
   plans.forEach(({ interim, standbyHost }, movement) => {
-    if (interim !== undefined) append(interimTasks, interim.member, taskOf(index, movement));
+    if (interim !== undefined) {
+      // In a log written by another coordinator, the interim runner can be a second holder.
+      const task = taskOf(index, movement);
+      const held = index.members[interim.member]?.assigned.active ?? NO_TASKS;
+      if (!hasTask(held, task.subtopologyId, task.partition))
+        append(interimTasks, interim.member, task);
+    }
     if (standbyHost === NONE || allocated.has(movement)) return;
     append(warmingStandbys, standbyHost, taskOf(index, movement));
     if (!keepsStandbys) postponesStandby[movement] = 1;

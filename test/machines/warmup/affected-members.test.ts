@@ -181,6 +181,22 @@ describe('findAffectedMembers()', () => {
     expect(seen.none).to.be.greaterThan(20);
   });
 
+  it('runs a task on one member if the better copy is on a second holder', () => {
+    const input = refinerInput(
+      {
+        A: { process: 'pA', has: '0:[0]||', target: '0:[0]|', reports: '0_0:1000/10000' },
+        B: { process: 'pB', has: '0:[0]||', target: '|', reports: '0_0:9900/10000' },
+      },
+      {
+        subtopologies: [{ subtopologyId: '0', taskCount: 1, stateful: true }],
+        rules: { tracksLag: false, prefersBestCopy: true, keepsStandbys: false },
+      },
+    );
+    const { slices } = refineOrThrow(input);
+    const active = ['A', 'B'].map((memberId) => writeTasks(slices.get(memberId)?.active ?? []));
+    expect(active).to.deep.equal(['[]', '0:[0]']);
+  });
+
   it('selects no members if none holds a task, regardless of state on disk', () => {
     const unheld = task.map((spec) => ({
       ...spec,
