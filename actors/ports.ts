@@ -10,6 +10,7 @@ import type {
 import type { AssignorFallback } from '../machines/model/assignors.ts';
 import type { ChangelogQuery, ChangelogSizes } from '../machines/model/changelog-sizes.ts';
 import type { Group, GroupState } from '../machines/model/group.ts';
+import type { LineFacts } from '../machines/model/line-facts.ts';
 import type { PatternSearch } from '../machines/model/patterns.ts';
 import type { GroupSettings } from '../machines/model/settings.ts';
 import type { TopicsView } from '../machines/model/topics.ts';
@@ -222,6 +223,8 @@ export type JournalEntry = {
   readonly cause: DecisionCause;
   readonly memberId: string | null;
   readonly because: readonly string[];
+  /** What each line of `because` is about. Entries from earlier versions lack it. */
+  readonly lines?: readonly LineFacts[];
   /** The task movements and quality metrics of a new target assignment. */
   readonly report?: TargetReport;
   /** The decision as structured events. Entries from earlier versions lack `events` and `names`. */

@@ -4,6 +4,7 @@ import type { PendingExplanation } from '../../machines/model/assignment-analysi
 import { copyEntry } from '../../machines/model/copy.ts';
 import { emptyGroupEntry } from '../../machines/model/empty.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
+import { NOTE } from '../../machines/model/line-facts.ts';
 import { apply } from '../../machines/state/apply.ts';
 import type { Effect, GroupDecision } from '../../machines/state/decision.ts';
 import type { ShardEnvironment } from '../environment.ts';
@@ -70,9 +71,18 @@ export class DecisionExecutor {
     const entry = this.#log.get(groupId);
     if (because.length > 0 || pendingExplanation !== undefined) {
       const nowMs = this.#env.clock.nowMs();
-      const { epochReasons } = decision;
+      const { lines = because.map(() => NOTE), epochReasons } = decision.facts ?? {};
       const change = { before: before?.group, after: entry?.group, epochReasons };
-      const summary = { groupId, change, cause, memberId, because, report: undefined, nowMs };
+      const summary = {
+        groupId,
+        change,
+        cause,
+        memberId,
+        because,
+        lines,
+        report: undefined,
+        nowMs,
+      };
       this.#log.addJournalEntry(
         pendingExplanation === undefined
           ? createJournalEntry(summary)
@@ -119,12 +129,17 @@ export class DecisionExecutor {
       this.#env.metrics.targetInstalled(quality);
       this.#recordQuality(summary.groupId, { incarnation, group, quality });
     }
-    const { because, report } = await runCooperatively(
+    const { because, lines, report } = await runCooperatively(
       explainTarget(pendingExplanation, analysisResult),
       this.#env.clock,
     );
-    const lines = summary.because.toSpliced(pendingExplanation.lineIndex, 0, ...because);
-    return createJournalEntry({ ...summary, because: lines, report });
+    const { lineIndex } = pendingExplanation;
+    return createJournalEntry({
+      ...summary,
+      because: summary.because.toSpliced(lineIndex, 0, ...because),
+      lines: summary.lines.toSpliced(lineIndex, 0, ...lines),
+      report,
+    });
   }
 
   #executeEffect(groupId: string, effect: Effect): void {

@@ -1,4 +1,5 @@
 import type { TargetReport } from '../../machines/model/assignment-analysis.ts';
+import type { LineFacts } from '../../machines/model/line-facts.ts';
 import type { DecisionCause, GroupChange, JournalDraft } from '../ports.ts';
 
 /** Builds the journal entry of a decision from its explanation and the resulting group. */
@@ -8,10 +9,11 @@ export function createJournalEntry(summary: {
   readonly cause: DecisionCause;
   readonly memberId: string | null;
   readonly because: readonly string[];
+  readonly lines: readonly LineFacts[];
   readonly report: TargetReport | undefined;
   readonly nowMs: number;
 }): JournalDraft {
-  const { groupId, change, cause, memberId, because, report, nowMs } = summary;
+  const { groupId, change, cause, memberId, because, lines, report, nowMs } = summary;
   return {
     groupId,
     atMs: nowMs,
@@ -21,6 +23,7 @@ export function createJournalEntry(summary: {
     cause,
     memberId,
     because,
+    lines,
     change,
     ...(report !== undefined && { report }),
   };

@@ -47,6 +47,7 @@ export function explainKeptStandbys(
   const lines = Array.from(
     tasksByText,
     ([text, tasks]): JournalLine => ({
+      kind: 'warmup',
       tasks,
       phrase: (isSingular) =>
         isSingular ? ['standby ', `is ${text}`] : ['standbys ', `are ${text}`],

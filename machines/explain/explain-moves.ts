@@ -1,9 +1,8 @@
 /**
  * Explains a new target assignment in the journal, the history that `headgate groups why` shows.
  *
- * Take care when changing the wording. `src/history/task-history.ts` parses the prefixes "Target of
- * epoch N: " and "standby(s) of ", including in stored entries. Journal searches need task ids and
- * member ids to appear as whole words.
+ * Task ids and member ids must appear as whole words, so that they can be searched for and replaced
+ * with names.
  */
 
 import { runToCompletion } from '../lib/run-to-completion.ts';
@@ -16,9 +15,11 @@ import {
   type TargetReport,
 } from '../model/assignment-analysis.ts';
 import type { Group } from '../model/group.ts';
-import { countTasks, formatTasks, hasTask, taskKeys } from '../model/task-list.ts';
+import { type LineFacts, NOTE, plannedKind } from '../model/line-facts.ts';
+import { countTasks, hasTask, taskKeys } from '../model/task-list.ts';
 import { NO_TASKS, type TaskList } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { explainTasks } from './explain-tasks.ts';
 import { findMoves, type MoveGroup, type ReasonLookup } from './moves.ts';
 import { reasonText } from './reason-text.ts';
 import { type OwnedMoveGroup, splitByOwner } from './split-by-owner.ts';
@@ -37,6 +38,7 @@ export type AnalyzedRun = {
 /** The journal lines (`because`) and the structured report for a target. */
 export type TargetExplanation = {
   readonly because: readonly string[];
+  readonly lines: readonly LineFacts[];
   readonly report: TargetReport | undefined;
 };
 
@@ -46,13 +48,17 @@ export function* explainTarget(
   analysis: AssignmentAnalysis | undefined,
 ): Generator<void, TargetExplanation> {
   const because: string[] = [];
-  const collector = { group, explain: (line: string) => void because.push(line) };
+  const lines: LineFacts[] = [];
+  const explain = (line: string, facts = NOTE): void => {
+    because.push(line);
+    lines.push(facts);
+  };
   const report = yield* explainMoves(
-    collector,
+    { group, explain },
     changes,
     analysis && { assignor, analysis, draining },
   );
-  return { because, report };
+  return { because, lines, report };
 }
 
 /** Lists the moves synchronously and without reasons, for a target that will not be analyzed. */
@@ -81,6 +87,7 @@ export function* explainMoves(
   const groups = owned.map((moveGroup) => withDrainReason(moveGroup, builder.group, run));
   const lines = groups.map(
     (moveGroup): JournalLine => ({
+      kind: plannedKind(moveGroup.role),
       tasks: moveGroup.tasks,
       phrase: (isSingular) => movePhrase(moveGroup, isSingular, run),
     }),
@@ -101,9 +108,15 @@ export function writeLines(
   lines: readonly JournalLine[],
   unlistedTasks = 0,
 ): void {
-  for (const { tasks, phrase } of lines.slice(0, LINES_MAX)) {
+  for (const { kind, tasks, phrase } of lines.slice(0, LINES_MAX)) {
     const [before, after] = phrase(countTasks(tasks) === 1);
-    builder.explain(`${prefix}: ${before}${formatTasks(tasks, TASKS_PER_LINE)} ${after}`);
+    explainTasks(
+      builder,
+      kind,
+      tasks,
+      (list) => `${prefix}: ${before}${list} ${after}`,
+      TASKS_PER_LINE,
+    );
   }
   const omitted = countLineTasks(lines.slice(LINES_MAX)) + unlistedTasks;
   if (omitted > 0)
@@ -112,6 +125,7 @@ export function writeLines(
 
 /** The tasks of one line. `phrase` returns the text before and after their ids. */
 export type JournalLine = {
+  readonly kind: LineFacts['kind'];
   readonly tasks: TaskList;
   readonly phrase: (isSingular: boolean) => readonly [string, string];
 };

@@ -1,16 +1,11 @@
 import type { Holders } from '../model/group.ts';
 import { byCodeUnits, JOIN_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
-import {
-  forEachTask,
-  formatTasks,
-  subtractTasks,
-  taskKey,
-  unionTasks,
-} from '../model/task-list.ts';
+import { forEachTask, subtractTasks, taskKey, unionTasks } from '../model/task-list.ts';
 import type { TaskList, TasksByRole } from '../model/tasks.ts';
 import { ROLES } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { explainTasks } from './explain-tasks.ts';
 
 /**
  * Journals a reconciliation step: the tasks that a member gained, must revoke or is waiting for.
@@ -29,20 +24,27 @@ export function explainReconciliation(
   for (const role of ROLES) {
     const gained = subtractTasks<TaskList[number]>(after.assigned[role], before.assigned[role]);
     if (gained.length > 0) {
-      builder.explain(`Member ${memberId} was assigned ${ROLE_PREFIX[role]}${formatTasks(gained)}`);
+      explainTasks(
+        builder,
+        'assigned',
+        gained,
+        (list) => `Member ${memberId} was assigned ${ROLE_PREFIX[role]}${list}`,
+      );
     }
   }
   if (after.state === 'unrevokedTasks') {
     const pending = allTasks(after.pendingRevocation);
-    builder.explain(
-      `Member ${memberId} must revoke ${formatTasks(pending)} within ${after.rebalanceTimeoutMs} ms`,
+    explainTasks(
+      builder,
+      'note',
+      pending,
+      (list) => `Member ${memberId} must revoke ${list} within ${after.rebalanceTimeoutMs} ms`,
     );
     return;
   }
   if (before.state === 'unrevokedTasks') {
-    builder.explain(
-      `Member ${memberId} revoked ${formatTasks(allTasks(before.pendingRevocation))}`,
-    );
+    const revoked = allTasks(before.pendingRevocation);
+    explainTasks(builder, 'revoked', revoked, (list) => `Member ${memberId} revoked ${list}`);
   }
   const hasChanged = before.state !== after.state || before.memberEpoch !== after.memberEpoch;
   if (!hasChanged) return;
@@ -51,8 +53,11 @@ export function explainReconciliation(
     return;
   }
   const blockers = blockingProcessesText(builder.group.holders, after, waitingFor);
-  builder.explain(
-    `Member ${memberId} is waiting for ${blockers} to release ${formatTasks(allTasks(waitingFor))}`,
+  explainTasks(
+    builder,
+    'note',
+    allTasks(waitingFor),
+    (list) => `Member ${memberId} is waiting for ${blockers} to release ${list}`,
   );
 }
 

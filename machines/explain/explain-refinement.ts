@@ -37,7 +37,7 @@ export function explainRefinement(
   }
   const journalLines = lines.map(({ move, tasks }): JournalLine => {
     const [singular, plural] = phrasesFor(move, builder.context);
-    return { tasks, phrase: (isSingular) => ['', isSingular ? singular : plural] };
+    return { kind: 'warmup', tasks, phrase: (isSingular) => ['', isSingular ? singular : plural] };
   });
   writeLines(builder, `Warm-ups of epoch ${builder.group.assignmentEpoch}`, journalLines, omitted);
 }

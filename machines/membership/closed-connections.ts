@@ -10,6 +10,7 @@
 
 import { startRun } from '../assignment/assignment-run.ts';
 import type { Group, GroupEntry } from '../model/group.ts';
+import { NOTE } from '../model/line-facts.ts';
 import type { Member } from '../model/member.ts';
 import type { GroupSettings } from '../model/settings.ts';
 import { forEachTask, taskKey, taskKeys, unionTasks } from '../model/task-list.ts';
@@ -124,14 +125,18 @@ export function decideSuspectCheck(
     watch(builder, { ...loss, suspect: { ...suspect, deadlineMs } });
     return builder.build(NO_RESPONSE);
   }
-  const obstacle =
-    findDoubt(builder, loss.processId, { ...suspect, memberIds }, reachability) ?? cost;
+  const doubt = findDoubt(builder, loss.processId, { ...suspect, memberIds }, reachability);
+  const obstacle = doubt ?? cost?.text;
   if (obstacle === undefined) {
     watch(builder, { ...loss, suspect: undefined });
     removeProcess(builder, memberIds);
   } else {
-    if (suspect.obstacle === undefined)
-      builder.explain(`Process ${loss.processId} has disconnected but stays, because ${obstacle}`);
+    if (suspect.obstacle === undefined) {
+      builder.explain(
+        `Process ${loss.processId} has disconnected but stays, because ${obstacle}`,
+        doubt === undefined && cost?.task ? { kind: 'note', tasks: [cost.task] } : NOTE,
+      );
+    }
     watch(builder, { ...loss, suspect: { ...suspect, deadlineMs, obstacle } });
   }
   return builder.build(NO_RESPONSE);
@@ -253,18 +258,18 @@ function findCost(
   builder: DecisionBuilder,
   processId: string,
   members: readonly Member[],
-): string | undefined {
+): { readonly text: string; readonly task?: string } | undefined {
   const { configured } = builder.transient;
   if (configured === undefined || configured.problem !== undefined)
-    return 'the topology is not ready';
+    return { text: 'the topology is not ready' };
   const stateful = activeTasksOf(members).filter(({ subtopologyId }) =>
     configured.subtopologies.some(
       (entry) => entry.subtopologyId === subtopologyId && entry.stateful,
     ),
   );
-  if (stateful.length === 0) return 'it has no stateful active task';
+  if (stateful.length === 0) return { text: 'it has no stateful active task' };
   const [task] = taskKeys(tasksWithoutStandby(builder, configured, stateful, processId), 1);
-  return task && `task ${task} has no caught-up standby`;
+  return task === undefined ? undefined : { text: `task ${task} has no caught-up standby`, task };
 }
 
 function activeTasksOf(members: readonly Member[]): TaskList {

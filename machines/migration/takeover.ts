@@ -1,3 +1,4 @@
+import { explainTasks } from '../explain/explain-tasks.ts';
 import { validateHeartbeat } from '../heartbeat/validate.ts';
 import { rejectIfFrozen, sendMigrationEvent } from '../membership/migration-phase.ts';
 import type { ClassicAssignment, ClassicTask } from '../model/classic-metadata.ts';
@@ -172,9 +173,10 @@ function importMember(builder: DecisionBuilder, imported: ImportedMember): void 
       pendingRevocation: NO_HELD_TASKS,
     },
   });
-  const kept =
-    tasks.active.length === 0 ? 'has no active tasks' : `keeps ${formatTasks(tasks.active)}`;
-  builder.explain(`${memberId} was imported as a classic member and ${kept}`);
+  explainTasks(builder, 'note', tasks.active, (list) => {
+    const kept = list === '' ? 'has no active tasks' : `keeps ${list}`;
+    return `${memberId} was imported as a classic member and ${kept}`;
+  });
 }
 
 /** Says why a member does not fit the topology or the members imported before it, with a remedy. */

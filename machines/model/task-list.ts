@@ -337,9 +337,16 @@ export function taskKeys(tasks: TaskList, limit: number): string[] {
   return names;
 }
 
+/** How many tasks a message names by default. */
+export const TASKS_NAMED = 10;
+
 /** Formats up to `limit` tasks and counts the rest: `0_2, 0_3 and 7 more`. */
-export function formatTasks(tasks: TaskList, limit = 10): string {
-  const names = taskKeys(tasks, limit);
-  const omitted = countTasks(tasks) - names.length;
-  return omitted === 0 ? names.join(', ') : `${names.join(', ')} and ${omitted} more`;
+export function formatTasks(tasks: TaskList, limit = TASKS_NAMED): string {
+  return formatTaskKeys(taskKeys(tasks, limit), countTasks(tasks));
+}
+
+/** Formats the ids of the first tasks, out of `count`. */
+export function formatTaskKeys(keys: readonly string[], count: number): string {
+  const omitted = count - keys.length;
+  return omitted === 0 ? keys.join(', ') : `${keys.join(', ')} and ${omitted} more`;
 }

@@ -4,6 +4,7 @@ import { emptyGroupEntry, INITIAL_MEMBER_TRANSIENT } from '../model/empty.ts';
 import { invariant } from '../model/errors.ts';
 import type { Group, GroupEntry } from '../model/group.ts';
 import type { Requester } from '../model/group-limits.ts';
+import { type LineFacts, NOTE } from '../model/line-facts.ts';
 import type { Member } from '../model/member.ts';
 import type { GroupTransientState, MemberTransientState } from '../model/transient-state.ts';
 import { apply, applyTargets } from './apply.ts';
@@ -15,6 +16,12 @@ import { validateGrowth } from './validate-growth.ts';
 const NO_RECORDS: readonly GroupRecord[] = [];
 const NO_EFFECTS: readonly Effect[] = [];
 const NO_JOURNAL_LINES: readonly string[] = [];
+
+type Explanation = {
+  readonly because: string[];
+  readonly lines: LineFacts[];
+  epochReasons: readonly string[] | undefined;
+};
 
 /**
  * Accumulates one {@link GroupDecision}. Each record is applied to the builder's own view of the
@@ -29,8 +36,7 @@ export class DecisionBuilder {
   #transient: GroupTransientState;
   #records: GroupRecord[] | undefined;
   #effects: Effect[] | undefined;
-  #journalLines: string[] | undefined;
-  #epochReasons: readonly string[] | undefined;
+  #explanation: Explanation | undefined;
   #pendingExplanation: PendingExplanation | undefined;
 
   constructor(entry: GroupEntry, context: DecisionContext) {
@@ -114,16 +120,17 @@ export class DecisionBuilder {
     else this.#effects.push(effect);
   }
 
-  /** Adds a line to the decision's journal entry. */
-  explain(line: string): void {
-    this.#journalLines ??= [];
-    this.#journalLines.push(line);
+  /** Adds a line to the decision's journal entry. For a line that names tasks, see `explainTasks`. */
+  explain(line: string, facts: LineFacts = NOTE): void {
+    const { because, lines } = this.#openExplanation();
+    because.push(line);
+    lines.push(facts);
   }
 
   /** Journals the group epoch bump that has just been written. */
   explainEpoch(reasons: readonly string[]): void {
     const { groupEpoch } = this.group;
-    this.#epochReasons = reasons;
+    this.#openExplanation().epochReasons = reasons;
     this.explain(`${reasons.join('; ')}; group epoch ${groupEpoch - 1} -> ${groupEpoch}`);
   }
 
@@ -131,7 +138,7 @@ export class DecisionBuilder {
   explainLater(pendingExplanation: Omit<PendingExplanation, 'lineIndex'>): void {
     this.#pendingExplanation = {
       ...pendingExplanation,
-      lineIndex: this.#journalLines?.length ?? 0,
+      lineIndex: this.#explanation?.because.length ?? 0,
     };
   }
 
@@ -151,9 +158,14 @@ export class DecisionBuilder {
       transient: this.#transient,
       reply,
       effects: this.#effects ?? NO_EFFECTS,
-      because: this.#journalLines ?? NO_JOURNAL_LINES,
-      epochReasons: this.#epochReasons,
+      because: this.#explanation?.because ?? NO_JOURNAL_LINES,
+      facts: this.#explanation,
       pendingExplanation: this.#pendingExplanation,
     };
+  }
+
+  #openExplanation(): Explanation {
+    this.#explanation ??= { because: [], lines: [], epochReasons: undefined };
+    return this.#explanation;
   }
 }

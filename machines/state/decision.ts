@@ -8,6 +8,7 @@ import type { PendingExplanation } from '../model/assignment-analysis.ts';
 import type { ChangelogQuery, ChangelogSizes } from '../model/changelog-sizes.ts';
 import type { GroupEntry } from '../model/group.ts';
 import type { LimitsView } from '../model/group-limits.ts';
+import type { LineFacts } from '../model/line-facts.ts';
 import type { PatternQuery } from '../model/patterns.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { CoordinatorSettings, GroupSettings } from '../model/settings.ts';
@@ -33,10 +34,18 @@ export type Decision<TRecord, TTransient, TReply, TEffect> = {
   readonly effects: readonly TEffect[];
   /** The explanation for the journal, one line per element. Empty for routine commands. */
   readonly because: readonly string[];
-  /** Why the group epoch was bumped, if it was. */
-  readonly epochReasons?: readonly string[] | undefined;
+  /** If absent, every line is a note and the group epoch was not bumped. */
+  readonly facts?: ExplanationFacts | undefined;
   /** Set if the journal entry must wait for the analysis of a newly installed target. */
   readonly pendingExplanation?: PendingExplanation | undefined;
+};
+
+/** What the journal needs to know about an explanation, apart from its text. */
+export type ExplanationFacts = {
+  /** One element for each line of `because`. */
+  readonly lines: readonly LineFacts[];
+  /** Why the group epoch was bumped, if it was. */
+  readonly epochReasons: readonly string[] | undefined;
 };
 
 /** Either a response, or a heartbeat that is deferred until its assignor run finishes. */

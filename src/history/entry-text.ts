@@ -2,6 +2,7 @@
 
 import type { JournalEntry } from '../../actors/ports.ts';
 import type { EventOf, Handover, JournalEvent, Rebalance } from '../../machines/explain/events.ts';
+import { formatTaskKeys } from '../../machines/model/task-list.ts';
 import { withNames } from './member-names.ts';
 
 const TASKS_PER_LINE = 20;
@@ -58,9 +59,13 @@ export function returnText({ tasks, member, handover }: EventOf<'tasksReturned'>
   return `${taskSubject(tasks)} returned to ${member.name}; ${unownedText(handover)}`;
 }
 
+/** Returns the tasks that {@link listTasks} names. It only counts the others. */
+export function listedTasks(tasks: readonly string[]): readonly string[] {
+  return tasks.slice(0, TASKS_PER_LINE);
+}
+
 export function listTasks(tasks: readonly string[]): string {
-  const more = tasks.length > TASKS_PER_LINE ? ` and ${tasks.length - TASKS_PER_LINE} more` : '';
-  return `${tasks.slice(0, TASKS_PER_LINE).join(', ')}${more}`;
+  return formatTaskKeys(listedTasks(tasks), tasks.length);
 }
 
 function taskSubject(tasks: readonly string[]): string {

@@ -1,10 +1,10 @@
 import type { JournalEntry } from '../../actors/ports.ts';
 import type { JournalEvent, TaskIdsByRole } from '../../machines/explain/events.ts';
-import type { MovedTasks } from '../../machines/model/assignment-analysis.ts';
+import { type LineFacts, plannedKind } from '../../machines/model/line-facts.ts';
 import { ROLES } from '../../machines/model/tasks.ts';
-import { containsWord } from './contains-word.ts';
 import { moveText, returnText, targetText } from './entry-text.ts';
 import { withNames } from './member-names.ts';
+import { releasedLineKind } from './released-lines.ts';
 
 export type TaskStep = {
   readonly atMs: number;
@@ -17,23 +17,25 @@ export type TaskStep = {
 };
 
 type Line = Pick<TaskStep, 'kind' | 'text'>;
+type ExplanationLine = { readonly kind: LineFacts['kind']; readonly text: string };
 
 const ROLE_TEXT = { active: 'task', standby: 'a standby of', warmup: 'a warm-up of' } as const;
-/**
- * Matches the explanation lines that duplicate a `tasksChanged` event. The event is preferred,
- * because its list of tasks is never truncated.
- */
-const TASKS_CHANGED_LINE = /^Member \S+ (was assigned|revoked) /;
 
 /** Lists what happened to a task, oldest first. */
 export function taskHistory(entries: readonly JournalEntry[], task: string): TaskStep[] {
   return entries.flatMap((fullEntry) => {
     const entry = narrowToTask(fullEntry, task);
     if (entry === undefined) return [];
-    const { atMs, assignmentEpoch: epoch, because, events, names, processNames } = entry;
-    const lines = because
-      .filter((line) => events === undefined || !TASKS_CHANGED_LINE.test(line))
-      .map((line): Line => ({ kind: kindOf(line), text: withNames(line, names, processNames) }));
+    const { atMs, assignmentEpoch: epoch, events, names, processNames } = entry;
+    // The `tasksChanged` event is preferred to its lines, because its list is never truncated.
+    const lines = linesNaming(entry, task)
+      .filter(({ kind }) => events === undefined || (kind !== 'assigned' && kind !== 'revoked'))
+      .map(
+        ({ kind, text }): Line => ({
+          kind: stepKind(kind),
+          text: withNames(text, names, processNames),
+        }),
+      );
     const cause = events?.find((event) => event.type === 'targetPlanned')?.cause;
     if (cause) lines.unshift({ kind: 'note', text: targetText(cause) });
     return [...lines, ...eventLines(events ?? [], task)].map((line) => ({
@@ -45,9 +47,24 @@ export function taskHistory(entries: readonly JournalEntry[], task: string): Tas
   });
 }
 
-function kindOf(line: string): TaskStep['kind'] {
-  if (plannedRole(line) !== undefined) return 'planned';
-  return line.startsWith('Warm-ups of epoch ') ? 'warmup' : 'note';
+function stepKind(kind: LineFacts['kind']): TaskStep['kind'] {
+  if (kind === 'planned' || kind === 'plannedStandby') return 'planned';
+  return kind === 'warmup' ? kind : 'note';
+}
+
+/**
+ * Returns the lines of an entry's explanation that name a task. An instance of ee3d0091 filters
+ * `because` but passes `lines` on unchanged, so lists of different lengths do not belong together.
+ */
+function linesNaming({ because, lines }: JournalEntry, task: string): ExplanationLine[] {
+  const matching: ExplanationLine[] = [];
+  for (const [index, text] of because.entries()) {
+    const facts = lines?.length === because.length ? lines[index] : undefined;
+    if (facts && !facts.tasks?.includes(task)) continue;
+    const kind = facts?.kind ?? releasedLineKind(text, task);
+    if (kind !== undefined) matching.push({ kind, text });
+  }
+  return matching;
 }
 
 function eventLines(events: readonly JournalEvent[], task: string): Line[] {
@@ -83,24 +100,25 @@ function eventLines(events: readonly JournalEvent[], task: string): Line[] {
  */
 export function narrowToTask(entry: JournalEntry, task: string): JournalEntry | undefined {
   const { report, assignmentEpoch } = entry;
-  const lines = entry.because.filter((line) => containsWord(line, task));
+  const named = linesNaming(entry, task);
   const moves = report?.moves.filter(({ tasks }) => tasks.includes(task)) ?? [];
   const omitted = moves
-    .filter(({ role }) => !lines.some((line) => plannedRole(line) === role))
-    .map(({ role, said }) => `${role === 'standby' ? 'standby of ' : ''}${task} ${said}`);
-  const because = [
-    ...lines,
-    ...omitted.map((line) => `Target of epoch ${assignmentEpoch}: ${line}`),
-  ];
+    .map(({ role, said }) => ({
+      kind: plannedKind(role),
+      text: `Target of epoch ${assignmentEpoch}: ${role === 'standby' ? 'standby of ' : ''}${task} ${said}`,
+    }))
+    .filter(({ kind }) => !named.some((line) => line.kind === kind));
+  const lines = [...named, ...omitted];
   const events = entry.events?.flatMap((event) => narrowEvent(event, task));
   if (
-    because.length === 0 &&
+    lines.length === 0 &&
     !events?.some(({ type }) => type === 'tasksChanged' || type === 'tasksReturned')
   )
     return undefined;
   return {
     ...entry,
-    because,
+    because: lines.map(({ text }) => text),
+    lines: lines.map(({ kind }) => ({ kind, tasks: [task] })),
     ...(report && { report: { ...report, moves } }),
     ...(events && { events }),
   };
@@ -115,11 +133,4 @@ function narrowEvent(event: JournalEvent, task: string): JournalEvent[] {
   const [added, removed] = [narrow(event.added), narrow(event.removed)];
   if (added.length + removed.length === 0) return [];
   return [{ ...event, added: Object.fromEntries(added), removed: Object.fromEntries(removed) }];
-}
-
-/** Returns the role that a target assignment line describes, or undefined for any other line. */
-function plannedRole(line: string): MovedTasks['role'] | undefined {
-  const match = /^Target of epoch \d+: (standbys? of )?/.exec(line);
-  if (match === null) return undefined;
-  return match[1] === undefined ? 'active' : 'standby';
 }

@@ -3,6 +3,7 @@
 import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { expect } from 'chai';
+import type { TaskHistoryResponse } from '../../src/admin/api/types.ts';
 import { toWire } from '../../src/description/wire-format.ts';
 import { decodeRecordBatches, encodeRecordBatches } from '../../src/wire/record-batch.ts';
 import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
@@ -16,7 +17,15 @@ import { counting } from '../topology-view/samples.ts';
 import type { Build, Server, Settings } from './build.ts';
 import { type Mode, runScenario, withDeployment } from './scenario.ts';
 import { readMetrics, readRoutes, readStoredData } from './server-probes.ts';
-import { collect, fixture, type Probe, readSnapshot, SECOND_RELEASE, shapeOf } from './snapshot.ts';
+import {
+  collect,
+  FIRST_RELEASE,
+  fixture,
+  type Probe,
+  readSnapshot,
+  SECOND_RELEASE,
+  shapeOf,
+} from './snapshot.ts';
 
 /** LevelDB's diagnostic log is excluded because it can contain local paths. */
 const EXCLUDED_FILES = ['LOG', 'LOG.old', 'LOCK'];
@@ -60,6 +69,18 @@ export const STORED_DATA_PROBES: Record<string, Probe> = {
         metrics: await readMetrics(server),
       }));
     }),
+
+  /** The journals of both releases lack `lines`, so the kinds come from their sentences. */
+  'task-histories': async (build) => ({
+    [FIRST_RELEASE]: await withDeployment('standalone', async (settings, dataDir) => {
+      await cp(fixture('standalone'), dataDir, { recursive: true });
+      return build.serve(settings, (server) => readTaskHistories(server, ['orders']));
+    }),
+    [SECOND_RELEASE]: await withGateway(async (settings, dataDir) => {
+      await cp(recorded('gateway'), dataDir, { recursive: true });
+      return build.serve(settings, (server) => readTaskHistories(server, ['orders', MIGRATING]));
+    }),
+  }),
 
   'security-files': (build) =>
     withDeployment('standalone', (settings) => {
@@ -176,6 +197,17 @@ async function readAllData(server: Server, mode: Mode) {
     server.get<{ phase: string; members: unknown }>(`/groups/${MIGRATING}/migration`),
   ]);
   return { ...data, migration: { state, journal, phase, members } };
+}
+
+/** Returns the epoch and kind of each step of each task. */
+function readTaskHistories(server: Server, groupIds: readonly string[]) {
+  return collect(groupIds, (groupId) =>
+    collect(['0_0', '0_1', '0_2', '0_3'], async (task) => {
+      const path = `/api/task-history?group=${groupId}&task=${task}`;
+      const { events } = await server.get<TaskHistoryResponse>(path);
+      return events.map(({ epoch, kind }) => `${epoch} ${kind}`);
+    }),
+  );
 }
 
 /** Writes each partition of the store's topics in the format of a log segment. */

@@ -93,7 +93,7 @@ describe('the history of a member that joins and leaves', () => {
   });
 
   it('displays and searches entries that have no events', () => {
-    const old = group.entries.map(({ events, names, ...entry }) => entry);
+    const old = group.entries.map(({ events, names, lines, ...entry }) => entry);
     expect(old.map(entryLines)).to.deep.equal(old.map(({ because }) => because));
     expect(taskHistory(old, '0_3').at(-1)?.text).to.contain('was assigned 0_3');
     expect(searchJournal(old, { member: 'orders-1' }, group.live)).to.include(old[0]);

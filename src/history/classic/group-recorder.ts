@@ -1,6 +1,7 @@
 import type { DecisionCause, JournalEntry } from '../../../actors/ports.ts';
 import type { MemberIdentity, Trigger } from '../../../machines/explain/events.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
+import { NOTE } from '../../../machines/model/line-facts.ts';
 import { mapInSteps, type Work } from '../../lib/time-slicer.ts';
 import { summarizeTriggers } from '../move-tracker.ts';
 import { advanceRebalance, type OpenRebalance } from '../rebalances.ts';
@@ -124,7 +125,7 @@ export class GroupRecorder {
     );
     const grants = yield* mapInSteps(generation.members, (member): Section => {
       const before = this.#members.get(memberKey(member));
-      const { because, events } = changeSection('added', member, before);
+      const { because, facts, events } = changeSection('added', member, before);
       const joins =
         before?.memberId === member.memberId
           ? []
@@ -132,6 +133,7 @@ export class GroupRecorder {
       return {
         member,
         because,
+        facts,
         events: [...joins, ...events, ...this.handovers.assign(member, copies, atMs)],
       };
     });
@@ -336,6 +338,7 @@ export class GroupRecorder {
       cause,
       memberId: null,
       because: sections.flatMap(({ because = [] }) => because),
+      lines: sections.flatMap(({ because = [], facts = NOTE }) => because.map(() => facts)),
       events: sections.flatMap(({ events = [] }) => events),
       // Store full identities, so that a search finds a member whose join is not in the journal.
       names: Array.from(mentioned.values(), (member) => this.identityOf(member)),

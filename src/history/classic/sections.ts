@@ -2,7 +2,8 @@
 
 import type { JournalEvent, TaskIdsByRole, Trigger } from '../../../machines/explain/events.ts';
 import { ASSIGNOR_ERRORS } from '../../../machines/model/classic-metadata.ts';
-import { listTasks } from '../entry-text.ts';
+import type { LineFacts } from '../../../machines/model/line-facts.ts';
+import { listedTasks, listTasks } from '../entry-text.ts';
 import type { Generation, GenerationMember } from './generation.ts';
 import { refOf } from './handovers.ts';
 
@@ -10,6 +11,8 @@ import { refOf } from './handovers.ts';
 export type Section = {
   readonly member?: GenerationMember | undefined;
   readonly because?: readonly string[];
+  /** What the lines are about. They are notes by default. */
+  readonly facts?: LineFacts;
   readonly events?: readonly JournalEvent[];
 };
 
@@ -27,9 +30,11 @@ export function triggerSection(trigger: Trigger, member: GenerationMember | unde
 }
 
 export function holdingSection(member: GenerationMember): Section {
+  const tasks = heldOnlyBy(member);
   return {
     member,
-    because: [`Member ${member.name} holds ${tasksText(heldOnlyBy(member)) || 'no tasks'}`],
+    because: [`Member ${member.name} holds ${tasksText(tasks) || 'no tasks'}`],
+    facts: factsOf('note', tasks),
   };
 }
 
@@ -41,10 +46,12 @@ export function changeSection(
 ): Required<Section> {
   const tasks = heldOnlyBy(member, other);
   const text = tasksText(tasks);
-  if (text === '') return { member, because: [], events: [] };
+  const facts = factsOf(change === 'added' ? 'assigned' : 'revoked', tasks);
+  if (text === '') return { member, because: [], facts, events: [] };
   return {
     member,
     because: [`Member ${member.name} ${change === 'added' ? 'was assigned' : 'revoked'} ${text}`],
+    facts,
     events: [
       { type: 'tasksChanged', member: refOf(member), added: {}, removed: {}, [change]: tasks },
     ],
@@ -72,6 +79,10 @@ export function heldOnlyBy(member: GenerationMember, other?: GenerationMember): 
       return tasks.length === 0 ? [] : [[role, tasks]];
     }),
   );
+}
+
+function factsOf(kind: LineFacts['kind'], tasks: TaskIdsByRole): LineFacts {
+  return { kind, tasks: Object.values(tasks).flatMap(listedTasks) };
 }
 
 function tasksText(tasks: TaskIdsByRole): string {

@@ -199,6 +199,7 @@ describe('commands that use the admin API', () => {
       {
         ...truncatedJournal()[0],
         because: ['Target of epoch 3: 0_2, 0_3 move from A to B: their owner …'],
+        lines: [{ kind: 'planned', tasks: ['0_3'] }],
         report: { ...report, moves: report.moves.slice(0, 1) },
       },
     ]);
