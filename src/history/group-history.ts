@@ -9,7 +9,6 @@ import { subtractTasks, taskKeys, unionTasks } from '../../machines/model/task-l
 import { NO_TASKS, ROLES, type Role, type TaskList } from '../../machines/model/tasks.ts';
 import { generatedIdsIn, MemberNames } from './member-names.ts';
 import { MoveTracker } from './move-tracker.ts';
-import { ProcessNames } from './process-names.ts';
 import { advanceRebalance, type OpenRebalance } from './rebalances.ts';
 import { describeRemoval, findTrigger, isWarmupStep, removalCause } from './triggers.ts';
 
@@ -22,7 +21,6 @@ const NO_MEMBERS = PersistentMap.empty<Member>();
 export class GroupHistory {
   readonly #settings: SettingsPort;
   readonly #names = new MemberNames();
-  readonly #processNames = new ProcessNames();
   readonly #moves = new MoveTracker();
   #openRebalance: OpenRebalance | undefined;
   #isFirstChange = true;
@@ -35,8 +33,7 @@ export class GroupHistory {
     const events = this.#memberEvents(entry, change);
     const mentionedIds = flatMap(entry.because, generatedIdsIn);
     const names = this.#mentionedNames(entry, mentionedIds, events);
-    this.#processNames.update(change.after?.members ?? NO_MEMBERS);
-    const processNames = this.#processNames.namesOf(mentionedIds);
+    const processNames = this.#mentionedProcessNames(mentionedIds);
     // Unlike a spread, `Object.assign` does not give each entry a hidden class of its own in V8.
     const named: JournalEntry = Object.assign(
       {},
@@ -108,6 +105,13 @@ export class GroupHistory {
         name: removedNames.get(memberId) ?? this.#names.refOf(memberId).name,
       }))
       .filter(({ memberId, name }) => name !== memberId);
+  }
+
+  #mentionedProcessNames(mentionedIds: readonly string[]): JournalEntry['processNames'] {
+    const { processes } = this.#names;
+    const ids = mentionedIds.filter((id) => processes.has(id));
+    if (ids.length === 0) return undefined;
+    return Object.fromEntries(ids.map((id) => [id, processes.nameOf(id)]));
   }
 
   #groupEvents(entry: JournalEntry, change: GroupChange): JournalEvent[] {

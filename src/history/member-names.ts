@@ -2,9 +2,9 @@ import type { MemberIdentity, MemberRef } from '../../machines/explain/events.ts
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
+import { ProcessNames, STREAM_THREAD } from './process-names.ts';
 
 const UUID = /([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
-const STREAM_THREAD = /-StreamThread-(\d+)-consumer$/;
 /** A UUID in Kafka's base64 form or standard form. */
 const STREAMS_ID = String.raw`[\w-]{22}|[0-9a-f-]{36}`;
 /** A client id followed by a UUID. The lookahead spares shorter words the backtracking. */
@@ -18,23 +18,34 @@ const UUID_LENGTH = 36;
 const NAME_LENGTH_MAX = 48;
 const ID_PREFIX_LENGTH = 6;
 
-export type Nameable = Pick<Member, 'memberId' | 'instanceId' | 'clientId'>;
+type Nameable = Pick<Member, 'memberId' | 'instanceId' | 'clientId'> &
+  Partial<Pick<Member, 'processId'>>;
 
-/** Derives short, unique display names for a group's members from their instance or client ids. */
+/** Derives short, unique display names for a group's members and processes from the members' ids. */
 export class MemberNames {
   #members = PersistentMap.empty<Nameable>();
   /** The number of members with each base name. */
   readonly #counts = new Map<string, number>();
+  readonly #processes = new ProcessNames();
 
   /** Updates the names for a new set of members, in time proportional to the difference. */
   update(members: PersistentMap<Nameable>): this {
     this.#members.forEachChange(members, (_, before, after) => {
-      if (before?.clientId === after?.clientId && before?.instanceId === after?.instanceId) return;
+      if (
+        before?.clientId === after?.clientId &&
+        before?.instanceId === after?.instanceId &&
+        before?.processId === after?.processId
+      )
+        return;
       if (before !== undefined) this.#count(before, -1);
       if (after !== undefined) this.#count(after, 1);
     });
     this.#members = members;
     return this;
+  }
+
+  get processes(): Pick<ProcessNames, 'has' | 'nameOf'> {
+    return this.#processes;
   }
 
   /** Returns a member's display name, or its id if the member is unknown. */
@@ -53,8 +64,10 @@ export class MemberNames {
     return { memberId, name: this.nameOf(memberId), instanceId, clientId, clientHost, processId };
   }
 
-  #count(member: Nameable, delta: number): void {
+  #count(member: Nameable, delta: 1 | -1): void {
     const name = baseName(member);
+    if (member.processId !== undefined)
+      this.#processes.count(member.processId, member, name, delta);
     const count = (this.#counts.get(name) ?? 0) + delta;
     if (count === 0) this.#counts.delete(name);
     else this.#counts.set(name, count);
@@ -78,12 +91,6 @@ export function qualify({ memberId, name }: MemberRef): MemberRef {
     ? memberId.slice(-UUID_LENGTH).slice(0, ID_PREFIX_LENGTH)
     : memberId;
   return { memberId, name: `${name}#${suffix}` };
-}
-
-/** Names a member's process. The start of the process id tells processes of the same name apart. */
-export function processName(member: Nameable & Pick<Member, 'processId'>): string {
-  const threadSuffix = member.instanceId === null ? /-t\d+$/ : /-\d+$/;
-  return `${baseName(member).replace(threadSuffix, '')}#${member.processId.slice(0, ID_PREFIX_LENGTH)}`;
 }
 
 /** Returns the words of a text that may be generated member ids. */

@@ -1,46 +1,67 @@
-import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type { Member } from '../../machines/model/member.ts';
-import { type Nameable, processName } from './member-names.ts';
 
-/** A process is named after its first member. Few names are ever shown, so none is stored. */
-type Process = Nameable & { readonly processId: string; memberCount: number };
+/** Kafka Streams appends this suffix to the configured client id for each thread. */
+export const STREAM_THREAD = /-StreamThread-(\d+)-consumer$/;
+const UUID = /^[0-9a-f-]{36}$/;
+const ID_PREFIX_LENGTH = 8;
 
-/** Tracks the display names of a group's processes. */
+/** `parts` has one element for each member: its name without the thread number. */
+type Process = { readonly parts: readonly string[]; readonly name: string | undefined };
+
+/**
+ * Names each process after what its members' names have in common. Processes with the same name are
+ * told apart by the start of their ids.
+ */
 export class ProcessNames {
-  #members = PersistentMap.empty<Member>();
   readonly #processes = new Map<string, Process>();
+  /** The number of processes with each name. */
+  readonly #counts = new Map<string, number>();
 
-  /** Updates the names for a new set of members, in time proportional to the difference. */
-  update(members: PersistentMap<Member>): void {
-    this.#members.forEachChange(members, (_, before, after) => {
-      if (before?.processId === after?.processId) return;
-      if (before !== undefined) this.#count(before, -1);
-      if (after !== undefined) this.#count(after, 1);
-    });
-    this.#members = members;
+  has(processId: string): boolean {
+    return this.#processes.has(processId);
   }
 
-  /** Returns the names of the processes that have these ids, or undefined if there are none. */
-  namesOf(ids: readonly string[]): Record<string, string> | undefined {
-    const names: [id: string, name: string][] = [];
-    for (const id of ids) {
-      const entry = this.#processes.get(id);
-      if (entry !== undefined) names.push([id, processName(entry)]);
-    }
-    return names.length === 0 ? undefined : Object.fromEntries(names);
+  /** Returns a process's display name. A process without one is shown by the start of its id. */
+  nameOf(processId: string): string {
+    const name = this.#processes.get(processId)?.name;
+    const shortId = UUID.test(processId) ? processId.slice(0, ID_PREFIX_LENGTH) : processId;
+    if (name === undefined) return shortId;
+    return this.#counts.get(name) === 1 ? name : `${name}#${shortId}`;
   }
 
-  #count(member: Member, delta: number): void {
-    const { processId, memberId, instanceId, clientId } = member;
-    const entry = this.#processes.get(processId) ?? {
-      processId,
-      memberId,
-      instanceId,
-      clientId,
-      memberCount: 0,
-    };
-    entry.memberCount += delta;
-    if (entry.memberCount === 0) this.#processes.delete(processId);
-    else this.#processes.set(processId, entry);
+  /** Adds a member to its process or, if `delta` is -1, removes it. */
+  count(
+    processId: string,
+    { instanceId, clientId }: Pick<Member, 'instanceId' | 'clientId'>,
+    memberName: string,
+    delta: 1 | -1,
+  ): void {
+    // Only Kafka Streams appends a thread number to the configured instance id.
+    const isStaticThread = instanceId !== null && STREAM_THREAD.test(clientId);
+    const part = memberName.replace(isStaticThread ? /-\d+$/ : /-t\d+$/, '');
+    const entry = this.#processes.get(processId) ?? { parts: [], name: undefined };
+    const parts =
+      delta === 1 ? [...entry.parts, part] : entry.parts.toSpliced(entry.parts.indexOf(part), 1);
+    const name = commonName(parts);
+    this.#countName(entry.name, -1);
+    this.#countName(name, 1);
+    if (parts.length === 0) this.#processes.delete(processId);
+    else this.#processes.set(processId, { parts, name });
   }
+
+  #countName(name: string | undefined, delta: 1 | -1): void {
+    if (name === undefined) return;
+    const count = (this.#counts.get(name) ?? 0) + delta;
+    if (count === 0) this.#counts.delete(name);
+    else this.#counts.set(name, count);
+  }
+}
+
+/** Other clients number their members themselves, as in `worker-1` and `worker-2`. */
+function commonName(parts: readonly string[]): string | undefined {
+  const [first = ''] = parts;
+  if (parts.every((part) => part === first)) return first || undefined;
+  const stemOf = (part: string) => part.replace(/-\d+$/, '');
+  const stem = stemOf(first);
+  return stem !== '' && parts.every((part) => stemOf(part) === stem) ? stem : undefined;
 }

@@ -32,8 +32,7 @@ describe('HistoryRecorder', () => {
     const group = await RecordedGroup.start();
     await group.join(1, { processId: '3f2a9c1b-7d4e-4b1a-9c55-0e8f6a2d1b77' });
     await group.join(2);
-    const line =
-      'Member orders-2-t1 is waiting for process orders-1#3f2a9c to release 0_3, 0_4, 0_5';
+    const line = 'Member orders-2-t1 is waiting for process orders-1 to release 0_3, 0_4, 0_5';
     expect(group.entries.flatMap(entryLines)).to.include(line);
     expect(taskHistory(group.entries, '0_3').map(({ text }) => text)).to.include(line);
   });

@@ -9,7 +9,7 @@ import { ROLES } from '../../../../machines/model/tasks.ts';
 import { generatedIdsIn, withNames } from '../../../history/member-names.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
-import { countAllRoles, countHeld, nameProcess } from '../views/members.ts';
+import { countAllRoles, countHeld } from '../views/members.ts';
 import { type Context, counted, type Draft, duration, LISTED_MAX, who } from './finding.ts';
 
 const REVOCATION_OVERDUE_MS = 30_000;
@@ -108,10 +108,7 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
   const suspect = transient.connectionLoss?.suspect;
   if (members[0] === undefined || suspect === undefined) return undefined;
   const { processId, memberId } = members[0];
-  const name = nameProcess(
-    processId,
-    members.map((member) => names.nameOf(member.memberId)),
-  );
+  const name = names.processes.nameOf(processId);
   const { obstacle, deadlineMs } = suspect;
   const mentioned = generatedIdsIn(obstacle ?? '').map((id) => names.refOf(id));
   const expiresInMs = timers.remainingMs(sessionKey(group.groupId, memberId)) ?? 0;

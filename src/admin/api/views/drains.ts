@@ -4,19 +4,15 @@ import type { DrainState, DrainTask, ProcessProgress } from '../../../../machine
 import type { MemberNames } from '../../../history/member-names.ts';
 import { counted, LISTED_MAX } from '../diagnosis/finding.ts';
 import type { ProcessDrain } from '../types.ts';
-import { nameProcess } from './members.ts';
 
 export function drainView(progress: ProcessProgress, names: MemberNames): ProcessDrain {
-  const { processId, memberIds, state, expiresAtMs = null } = progress;
+  const { processId, state, expiresAtMs = null } = progress;
   const tasks = progress.tasks.toSorted(byUrgency);
   const remaining = { active: 0, standby: 0, warmup: 0 };
   for (const { role } of tasks) remaining[role]++;
   return {
     processId,
-    name: nameProcess(
-      processId,
-      memberIds.map((memberId) => names.nameOf(memberId)),
-    ),
+    name: names.processes.nameOf(processId),
     state,
     summary: summaryOf(state, remaining),
     remaining,

@@ -10,7 +10,6 @@ import { MemberNames } from '../../../history/member-names.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import type { MemberRow, MembersResponse, ProcessRow } from '../types.ts';
 
-const PROCESS_ID_PREFIX_LENGTH = 8;
 const namesCache = new WeakMap<Group['members'], MemberNames>();
 
 /** Computes the members' display names. The result is cached, so callers must not modify it. */
@@ -46,7 +45,7 @@ export function* membersView(group: Group): Work<MembersResponse> {
     }),
   );
   const members = yield* sortNaturally(rows, ({ name }) => name);
-  return { processes: yield* processRows(group, members), members };
+  return { processes: yield* processRows(group, members, names), members };
 }
 
 /** Counts a member's tasks by role, including those that the member is still revoking. */
@@ -73,7 +72,11 @@ export function* sortNaturally<T>(items: Iterable<T>, nameOf: (item: T) => strin
 
 type Threads = [MemberRow, ...MemberRow[]];
 
-function* processRows(group: Group, members: readonly MemberRow[]): Work<ProcessRow[]> {
+function* processRows(
+  group: Group,
+  members: readonly MemberRow[],
+  names: MemberNames,
+): Work<ProcessRow[]> {
   const byProcess = new Map<string, Threads>();
   for (const member of members) {
     const threads = byProcess.get(member.processId);
@@ -84,40 +87,12 @@ function* processRows(group: Group, members: readonly MemberRow[]): Work<Process
     const tags = group.members.get(threads[0].memberId)?.clientTags ?? [];
     return {
       processId,
-      name: sharedName(threads.map(({ name }) => name)) ?? shortId(processId),
+      name: names.processes.nameOf(processId),
       host: threads[0].clientHost,
       tags: Object.fromEntries(tags.map(({ key, value }) => [key, value])),
       members: threads.length,
       draining: threads[0].draining,
     };
   });
-  const uses = new Map<string, number>();
-  for (const { name } of rows) uses.set(name, (uses.get(name) ?? 0) + 1);
-  const distinct = rows.map((row) =>
-    uses.get(row.name) === 1 ? row : { ...row, name: `${row.name}#${shortId(row.processId)}` },
-  );
-  return yield* sortNaturally(distinct, ({ name }) => name);
-}
-
-/** Names one process from its members' names, which have a suffix if they would not be unique. */
-export function nameProcess(processId: string, threads: readonly string[]): string {
-  const name = sharedName(threads);
-  if (name === undefined) return shortId(processId);
-  return threads.some((thread) => thread.includes('#')) ? `${name}#${shortId(processId)}` : name;
-}
-
-/**
- * Derives a process name by removing the thread number that Kafka Streams appends to client ids and
- * instance ids. Returns undefined if the threads have no name in common.
- */
-function sharedName(threads: readonly string[]): string | undefined {
-  const suffix = threads.length === 1 ? /-t\d+(#[\w-]+)?$/ : /-t?\d+(#[\w-]+)?$/;
-  const [name, ...others] = new Set(threads.map((thread) => thread.replace(suffix, '')));
-  return others.length === 0 && name !== '' ? name : undefined;
-}
-
-function shortId(processId: string): string {
-  return /^[0-9a-f-]{36}$/.test(processId)
-    ? processId.slice(0, PROCESS_ID_PREFIX_LENGTH)
-    : processId;
+  return yield* sortNaturally(rows, ({ name }) => name);
 }
