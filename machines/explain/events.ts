@@ -3,6 +3,7 @@
  * and values are public. Readers must skip types that they do not know.
  */
 
+import type { GroupEvent } from '../charts/group-machine.ts';
 import type { GroupState } from '../model/group.ts';
 import type { MigrationPhase } from '../model/migration.ts';
 import type { Role } from '../model/tasks.ts';
@@ -41,6 +42,27 @@ export type Trigger = {
   readonly text: string;
   /** Present if the trigger was deduced rather than observed. */
   readonly isInferred?: true;
+};
+
+/** What changed a group's state. A transition that bumps the group epoch has the bump's kind. */
+export type TransitionTrigger = Pick<Trigger, 'memberId' | 'text'> & {
+  readonly kind:
+    | Trigger['kind']
+    | 'targetComputed'
+    | 'reconciled'
+    | 'leftTemporarily'
+    | 'returned'
+    | 'deleted'
+    | 'expired';
+};
+
+/** The details of a group's transition, which entries from earlier versions lack. */
+export type TransitionDetails = {
+  /** The event of the group machine that led to the new state. */
+  readonly event: GroupEvent['type'];
+  /** The group epoch after the transition or, if the group is Dead, before it. */
+  readonly groupEpoch: number;
+  readonly trigger: TransitionTrigger;
 };
 
 /** How the tasks of a classic group reached their new owner. */
@@ -115,8 +137,15 @@ export type JournalEvent =
       readonly member: MemberRef;
       readonly handover: Omit<Handover, 'state'>;
     }
-  /** The group's state changed. `from` is null for a new group. */
-  | { readonly type: 'stateChanged'; readonly from: GroupState | null; readonly to: GroupState }
+  /**
+   * The group's state changed. `from` is null for a new group. States that the group passed through
+   * between the records of one decision are omitted, because no client can observe them.
+   */
+  | ({
+      readonly type: 'stateChanged';
+      readonly from: GroupState | null;
+      readonly to: GroupState;
+    } & Partial<TransitionDetails>)
   | {
       readonly type: 'memberStateChanged';
       readonly member: MemberRef;

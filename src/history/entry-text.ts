@@ -35,6 +35,11 @@ function eventLines(event: JournalEvent): string[] {
       const id = name === memberId ? '' : `member id ${memberId}, `;
       return [`${name}: ${id}host ${clientHost.replace(/^\//, '')}, process ${processId}`];
     }
+    case 'stateChanged': {
+      const { from, to, trigger } = event;
+      const change = from === null ? `was created as ${to}` : `changed from ${from} to ${to}`;
+      return trigger === undefined ? [] : [`The group ${change} because ${trigger.text}`];
+    }
     case 'tasksMoved':
       return [moveText(event)];
     case 'tasksReturned':

@@ -7,6 +7,7 @@ import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
 import { subtractTasks, taskKeys, unionTasks } from '../../machines/model/task-list.ts';
 import { NO_TASKS, ROLES, type Role, type TaskList } from '../../machines/model/tasks.ts';
+import { describeTransition } from './describe-transition.ts';
 import { generatedIdsIn, MemberNames } from './member-names.ts';
 import { MoveTracker } from './move-tracker.ts';
 import { advanceRebalance, type OpenRebalance } from './rebalances.ts';
@@ -135,7 +136,7 @@ export class GroupHistory {
       events.push({ type: 'migrationPhaseChanged', from: phaseOf(before), to: phaseOf(after) });
     }
     if (before?.state !== entry.state) {
-      events.push({ type: 'stateChanged', from: before?.state ?? null, to: entry.state });
+      events.push(describeTransition(entry, change, trigger, this.#names));
     }
     return events;
   }

@@ -1,7 +1,8 @@
 import type { DecisionCause, JournalEntry } from '../../actors/ports.ts';
-import type { MemberRef } from '../../machines/explain/events.ts';
+import type { MemberRef, TransitionDetails } from '../../machines/explain/events.ts';
 
-export type Transition = {
+/** Only the transitions of the group machine have details. */
+export type Transition = Partial<TransitionDetails> & {
   readonly atMs: number;
   readonly machine: 'group' | 'member' | 'migration';
   readonly member: MemberRef | null;
@@ -28,10 +29,10 @@ export function recentTransitions(entries: readonly JournalEntry[], limit: numbe
         event.type !== 'migrationPhaseChanged'
       )
         continue;
-      const member = event.type === 'memberStateChanged' ? event.member : null;
-      const machine = MACHINE_BY_EVENT[event.type];
+      const { type, ...fields } = event;
+      const machine = MACHINE_BY_EVENT[type];
       if (++counts[machine] > limit) continue;
-      transitions.push({ atMs, machine, member, from: event.from, to: event.to, cause });
+      transitions.push({ atMs, machine, member: null, ...fields, cause });
     }
   }
   return transitions.reverse();

@@ -103,6 +103,11 @@ describe('MigrationRouter', () => {
       'HandingBack',
       'Upstream',
     ]);
+    const states = recentTransitions(entries, 10).filter(({ machine }) => machine === 'group');
+    expect([states[0]?.trigger, states.at(-1)?.trigger]).to.deep.equal([
+      { kind: 'migration', memberId: null, text: 'it was taken over from the cluster' },
+      { kind: 'migration', memberId: null, text: 'it was handed back to the cluster' },
+    ]);
     expect(withNames(entries[0]?.because[1] ?? '', entries[0]?.names)).to.equal(
       'my.app-t1 was imported as a classic member and keeps 0_0, 0_1, 1_0, 1_1',
     );

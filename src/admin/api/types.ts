@@ -6,7 +6,12 @@
  * Unix milliseconds on the server's clock. Lags are approximate above 2^53.
  */
 
-import type { MemberIdentity, MemberRef, Rebalance } from '../../../machines/explain/events.ts';
+import type {
+  MemberIdentity,
+  MemberRef,
+  Rebalance,
+  TransitionDetails,
+} from '../../../machines/explain/events.ts';
 import type { DrainState } from '../../../machines/model/drain.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import type { MemberProtocol, MemberState } from '../../../machines/model/member.ts';
@@ -201,7 +206,8 @@ export type AssignmentResponse = {
   readonly members: readonly (MemberIdentity & Readonly<Record<Role, readonly string[]>>)[];
 };
 
-export type MachineTransition = {
+/** Only the transitions of the group machine have details. */
+export type MachineTransition = Partial<TransitionDetails> & {
   readonly atMs: number;
   readonly member: MemberRef | null;
   readonly from: string | null;

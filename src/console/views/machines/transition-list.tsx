@@ -13,9 +13,15 @@ export function TransitionList({
     class: 'narrow',
     cell: ({ member }) => <Id>{member?.name ?? ''}</Id>,
   };
+  const epochColumn: Column<MachineTransition> = {
+    title: 'Group epoch',
+    class: 'narrow',
+    cell: ({ groupEpoch }) => groupEpoch ?? '',
+  };
   const columns: Column<MachineTransition>[] = [
     { title: 'Time', class: 'narrow', cell: ({ atMs }) => <Time atMs={atMs} /> },
     ...(transitions.some(({ member }) => member !== null) ? [memberColumn] : []),
+    ...(transitions.some(({ groupEpoch }) => groupEpoch !== undefined) ? [epochColumn] : []),
     {
       title: 'Transition',
       class: 'narrow',
@@ -25,7 +31,11 @@ export function TransitionList({
         </>
       ),
     },
-    { title: 'Cause', class: 'prose', cell: ({ cause }) => <Text>{cause}</Text> },
+    {
+      title: 'Cause',
+      class: 'prose',
+      cell: ({ cause, trigger }) => <Text>{trigger?.text ?? cause}</Text>,
+    },
   ];
   return (
     <Table
