@@ -24,6 +24,8 @@ type Nameable = Pick<Member, 'memberId' | 'instanceId' | 'clientId'> &
 /** Derives short, unique display names for a group's members and processes from the members' ids. */
 export class MemberNames {
   #members = PersistentMap.empty<Nameable>();
+  /** By member id. Almost every journal entry needs a name, so each is derived only once. */
+  readonly #baseNames = new Map<string, string>();
   /** The number of members with each base name. */
   readonly #counts = new Map<string, number>();
   readonly #processes = new ProcessNames();
@@ -50,9 +52,8 @@ export class MemberNames {
 
   /** Returns a member's display name, or its id if the member is unknown. */
   nameOf(memberId: string): string {
-    const member = this.#members.get(memberId);
-    if (member === undefined) return memberId;
-    const name = baseName(member);
+    const name = this.#baseNames.get(memberId);
+    if (name === undefined) return memberId;
     return this.#counts.get(name) === 1 ? name : qualify({ memberId, name }).name;
   }
 
@@ -66,6 +67,8 @@ export class MemberNames {
 
   #count(member: Nameable, delta: 1 | -1): void {
     const name = baseName(member);
+    if (delta === 1) this.#baseNames.set(member.memberId, name);
+    else this.#baseNames.delete(member.memberId);
     if (member.processId !== undefined)
       this.#processes.count(member.processId, member, name, delta);
     const count = (this.#counts.get(name) ?? 0) + delta;
