@@ -7,7 +7,8 @@ import type { DecisionCause, GroupChange, JournalEntry } from '../../actors/port
 import type { EventOf, TransitionTrigger, Trigger } from '../../machines/explain/events.ts';
 import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
 import type { Group } from '../../machines/model/group.ts';
-import { changedFields } from '../../machines/state/member-fields.ts';
+import type { Member } from '../../machines/model/member.ts';
+import { changedFields, STATIC_BUMP_FIELDS } from '../../machines/state/member-fields.ts';
 import type { MemberNames } from './member-names.ts';
 
 /**
@@ -50,16 +51,24 @@ function bumpTrigger(
   bump: Trigger,
 ): TransitionTrigger {
   const { kind } = bump;
-  // A membership change does not explain why the group cannot be assigned tasks.
-  const isUnready = after.state === 'NotReady' && kind === 'joined';
-  const text = isUnready ? `${bump.text}, but the topics are not ready` : bump.text;
+  // The bump mentions the topics only if their readiness has just changed.
+  const wasUnready = before === undefined || before.validatedTopologyEpoch < 0;
+  const isStillUnready = wasUnready && after.state === 'NotReady';
+  const text = isStillUnready ? `${bump.text}, but the topics are not ready` : bump.text;
   // A bump names no member if a whole process disconnected, or if a member changed its metadata.
   const removed = events.find((event) => event.type === 'memberRemoved');
   if (removed?.reason === kind) return { kind, memberId: removed.member.memberId, text };
-  const [old, current] = [before, after].map((group) => group?.members.get(memberId ?? ''));
-  const hasChanged =
-    kind === 'changed' && current !== undefined && (!old || changedFields(old, current).length > 0);
-  return { kind, memberId: hasChanged ? memberId : bump.memberId, text };
+  if (kind !== 'changed' || memberId === null) return { kind, memberId: bump.memberId, text };
+  const previous = before?.members.get(removed?.member.memberId ?? memberId);
+  const isCause = hasBumpingChange(previous, after.members.get(memberId));
+  return { kind, memberId: isCause ? memberId : null, text };
+}
+
+function hasBumpingChange(before: Member | undefined, after: Member | undefined): boolean {
+  if (before === undefined || after === undefined) return false;
+  return changedFields(before, after).some(
+    (field) => after.instanceId === null || STATIC_BUMP_FIELDS.has(field),
+  );
 }
 
 /** Explains a transition within one group epoch. */

@@ -113,6 +113,22 @@ describe('the cause of a group transition', () => {
     ]);
   });
 
+  it('does not blame a static member that returns while the topics change', async () => {
+    const instanceId = 'pod-1';
+    const group = await twoMembers({ instanceId });
+    await group.stop(2, { instanceId, memberEpoch: -2 });
+    group.harness.topics.set('app-store-changelog', 5);
+    const [first] = await transitionsOf(group, () => group.join(2, { instanceId }));
+    expect(first?.slice(0, 3)).to.deep.equal(['Reconciling -> NotReady in 4', 'changed', null]);
+  });
+
+  it('mentions topics that fail during a join only once', async () => {
+    const group = await twoMembers();
+    group.harness.topics.set('app-store-changelog', 5);
+    const [first] = await transitionsOf(group, () => group.join(3));
+    expect(first?.[3]).to.match(/^orders-3-t1 joined the group and topology is .* expected 6$/);
+  });
+
   const endings = {
     deleted: ({ harness }: RecordedGroup) => harness.router.delete(['g']),
     expired: ({ harness }: RecordedGroup) => harness.router.expire('g'),
