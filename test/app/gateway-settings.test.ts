@@ -87,7 +87,7 @@ describe('Settings in gateway mode', () => {
       const storeId = (settings: Record<string, string>) =>
         withGatewayApp(cluster, settings, async (client) => {
           expect((await client.call('StreamsGroupHeartbeat', 1, JOIN)).errorCode).to.equal(0);
-          return String(cluster.group('g').members[0]?.metadata);
+          return String(cluster.group('g').members[0]?.request.protocols[0]?.metadata);
         });
       const onDisk = { store: 'level', 'data.dir': folder };
       const first = await storeId(onDisk);

@@ -19,6 +19,7 @@ describe('console with a classic group', () => {
   it('shows members, tasks and rebalances, and follows a takeover', async () => {
     deployment = await FakeDeployment.open();
     deployment.cluster.setTopic(TOPIC, PARTITIONS.length);
+    deployment.cluster.kafka.coordinator.sessionTimeoutMs.min = 4_000;
     const { address, adminAddress, adminUrl } = await deployment.start();
     await deployment.balanced();
     group = new ScriptedGroup(

@@ -33,7 +33,7 @@ describe('UpstreamChangelogs', () => {
 
   beforeEach(async () => {
     fixture = await GatewayFixture.start();
-    fixture.cluster.topics.set('log', { topicId: 'AAAAAAAAAAAAAAAAAAAAAg', partitionCount: 4 });
+    fixture.cluster.setTopic('log', 4);
   });
   afterEach(() => fixture.stop());
 

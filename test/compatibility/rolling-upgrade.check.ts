@@ -3,9 +3,7 @@ import { connect } from 'node:net';
 import { expect } from 'chai';
 import { decodeSubscription } from '../../src/ha/ownership/group-protocol.ts';
 import { systemClock } from '../../src/lib/clock.ts';
-import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
-import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
 import { ScriptedGroup } from '../support/migration/scripted-group.ts';
 import { type ClassicMember, PARTITIONS, TOPIC } from '../support/migration/scripted-members.ts';
@@ -29,7 +27,6 @@ const CONFIG = 'streams.session.timeout.ms';
 
 describe('a rolling upgrade from the latest release, and a rollback', function () {
   this.timeout(120_000);
-  const upstream = new ClassicCoordinator(systemClock);
   /** Every group has a streams member and a classic member that prefer each instance. */
   const groups: { group: ScriptedGroup; classic: ClassicMember[] }[] = [];
   const connections: WireClient[] = [];
@@ -78,7 +75,7 @@ describe('a rolling upgrade from the latest release, and a rollback', function (
     await instances[start](host);
     await instances.settled();
     const [metadata] =
-      upstream.groups.get('headgate-instances')?.members[0]?.request.protocols ?? [];
+      cluster.groups.get('headgate-instances')?.members[0]?.request.protocols ?? [];
     const subscription = metadata && decodeSubscription(metadata.metadata, SHARD_COUNT);
     expect(subscription?.instance.peer.host, 'the leader').to.equal(leader);
 
@@ -97,8 +94,6 @@ describe('a rolling upgrade from the latest release, and a rollback', function (
     skipWithoutRelease(this);
     cluster = await FakeCluster.open(systemClock);
     cluster.setTopic(TOPIC, PARTITIONS.length);
-    mountFakeKafka(cluster);
-    upstream.mount(cluster);
     const flags = Object.entries(SETTINGS).map((entry) => `--set=${entry.join('=')}`);
     instances = await InstanceSet.create({
       flags: [`--upstream=127.0.0.1:${cluster.broker(1).port}`, ...flags],

@@ -6,9 +6,7 @@ import { expect } from 'chai';
 import type { TaskHistoryResponse } from '../../src/admin/api/types.ts';
 import { toWire } from '../../src/description/wire-format.ts';
 import { decodeRecordBatches, encodeRecordBatches } from '../../src/wire/record-batch.ts';
-import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
-import { FakeKafka, mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
-import { ManualClock } from '../support/manual-clock.ts';
+import type { FakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { ScriptedGroup } from '../support/migration/scripted-group.ts';
 import { PARTITIONS, TOPIC } from '../support/migration/scripted-members.ts';
 import { plainLogin } from '../support/security/plain-login.ts';
@@ -122,7 +120,7 @@ export async function recordStoredData(build: Build): Promise<void> {
   });
   await withGateway(async (settings, _, kafka) => {
     await build.serve({ ...settings, ...KAFKA_STORE }, (server) => storeAllData(server, 'gateway'));
-    await saveTopics(kafka.log);
+    await saveTopics(kafka);
   });
   for (const user of USERS) {
     const args = ['users', 'add', user, `--file=${recorded('users.txt')}`];
@@ -136,20 +134,17 @@ export async function copyStore(dataDir: string, destination: string): Promise<v
   await cp(dataDir, destination, { recursive: true, filter });
 }
 
-/** `publish` makes the topics that were added to `log` appear in the cluster's metadata. */
-type Kafka = { readonly log: FakeKafka; readonly publish: () => void };
-
-/** Provides a fake cluster that also has partitions, transactions and classic groups. */
-function withGateway<T>(work: (settings: Settings, dataDir: string, kafka: Kafka) => Promise<T>) {
+/** Provides a fake cluster that serves its topics' real offsets and configs. */
+function withGateway<T>(
+  work: (settings: Settings, dataDir: string, kafka: FakeKafka) => Promise<T>,
+) {
   return withDeployment('gateway', (settings, dataDir, cluster = expect.fail('no cluster')) => {
-    const log = new FakeKafka();
-    log.createTopic('changelog', 4, { 'cleanup.policy': 'compact' });
-    for (const index of PARTITIONS) log.partition('changelog', index).endOffset = 90_000n;
+    const { kafka } = cluster;
+    Object.assign(kafka.topics.get('changelog')?.configs ?? {}, { 'cleanup.policy': 'compact' });
+    for (const index of PARTITIONS) kafka.partition('changelog', index).endOffset = 90_000n;
     cluster.setTopic(TOPIC, PARTITIONS.length);
-    new ClassicCoordinator(new ManualClock()).mount(cluster);
-    const publish = () => void mountFakeKafka(cluster, log);
-    publish();
-    return work(settings, dataDir, { log, publish });
+    cluster.restoreHandlers();
+    return work(settings, dataDir, kafka);
   });
 }
 
@@ -223,18 +218,17 @@ async function saveTopics(kafka: FakeKafka): Promise<void> {
   await writeFile(recorded('kafka', 'topics.json'), JSON.stringify(topics));
 }
 
-async function loadTopics({ log, publish }: Kafka): Promise<void> {
+async function loadTopics(kafka: FakeKafka): Promise<void> {
   const topics: RecordedTopics = readSnapshot(`${SECOND_RELEASE}/kafka/topics`);
   for (const [name, { partitionCount, configs }] of Object.entries(topics)) {
-    log.createTopic(name, partitionCount, configs);
+    kafka.createTopic(name, partitionCount, configs);
     for (let index = 0; index < partitionCount; index++) {
       const segment = await readFile(join(recorded('kafka'), `${name}-${index}.log`));
-      const partition = log.partition(name, index);
+      const partition = kafka.partition(name, index);
       partition.batches = decodeRecordBatches(segment);
       partition.endOffset = (partition.batches.at(-1)?.records.at(-1)?.offset ?? -1n) + 1n;
     }
   }
-  publish();
 }
 
 /** Returns the error codes of requests that depend on each rule of `acls.txt`. */

@@ -3,13 +3,11 @@ import { createServer, type Server } from 'node:net';
 import { expect } from 'chai';
 import { systemClock } from '../../src/lib/clock.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { type FakeKafka, mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import {
   FakeDeployment,
   joinMember,
   type TestInstance,
 } from '../support/gateway/fake-deployment.ts';
-import { hangBroker } from '../support/gateway/hang-broker.ts';
 import { freePorts } from '../support/oracle.ts';
 import { waitFor } from '../support/wait-for.ts';
 
@@ -18,7 +16,6 @@ const PORTS_PER_INSTANCE = 10;
 
 describe('an instance in front of one bad broker', () => {
   let deployment: FakeDeployment;
-  let kafka: FakeKafka;
   let port: number;
   let squatter: Server | undefined;
 
@@ -30,7 +27,6 @@ describe('an instance in front of one bad broker', () => {
       'upstream.metadata.poll.ms': '50',
       'assignor.threads': '1',
     });
-    kafka = mountFakeKafka(deployment.cluster);
     port = await freePorts(2 * PORTS_PER_INSTANCE);
   });
   afterEach(async () => {
@@ -42,11 +38,7 @@ describe('an instance in front of one bad broker', () => {
   const portOf = (nodeId: number) => port + 1 + nodeId;
   const warnings = () => deployment.log.texts('warn').join('\n');
 
-  async function addBroker(nodeId: number) {
-    const broker = await deployment.cluster.add(systemClock, nodeId);
-    mountFakeKafka(deployment.cluster, kafka);
-    return broker;
-  }
+  const addBroker = (nodeId: number) => deployment.cluster.add(systemClock, nodeId);
 
   async function occupy(taken: number): Promise<void> {
     squatter = createServer().listen(taken, HOST);
@@ -154,7 +146,7 @@ describe('an instance in front of one bad broker', () => {
     const { brokers } = deployment.cluster;
     const [stopped, hung] = [await addBroker(3), await addBroker(4)];
     await stopped.stop();
-    hangBroker(hung);
+    hung.hang();
     await expectProblems(instance, '3 unreachable', '4 unreachable');
     await waitFor('a warning', async () => /broker 3 is slow/.test(warnings()) || undefined);
     await joinMember(await deployment.connect(instance.address), 'app');

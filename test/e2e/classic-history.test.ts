@@ -20,6 +20,7 @@ describe('the history of a classic group on two instances', () => {
   before(async () => {
     deployment = await FakeDeployment.open();
     deployment.cluster.setTopic(TOPIC, PARTITIONS.length);
+    deployment.cluster.kafka.coordinator.sessionTimeoutMs.min = 4_000;
     [viewed, owner] = await Promise.all([deployment.start(), deployment.start()]);
     await deployment.balanced();
   });

@@ -11,9 +11,7 @@ import { heartbeatErrorResponse } from '../../machines/state/commands.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import type { HostPort } from '../../src/lib/host-port.ts';
 import { RESOURCE_TYPES } from '../../src/server/handlers/config-resources.ts';
-import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
-import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
 import { SimulatedMember } from '../support/machines/simulated-member.ts';
 import { STATEFUL } from '../support/machines/topology-samples.ts';
@@ -176,8 +174,6 @@ describe('closed connections', function () {
     before(async () => {
       cluster = await FakeCluster.open(systemClock, 2);
       for (const [name, partitions] of Object.entries(TOPICS)) cluster.setTopic(name, partitions);
-      mountFakeKafka(cluster);
-      new ClassicCoordinator(systemClock).mount(cluster);
       const settings = {
         ...SETTINGS,
         'offsets.topic.num.partitions': 3,

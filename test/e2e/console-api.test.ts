@@ -4,7 +4,6 @@ import type * as api from '../../src/admin/api/types.ts';
 import { expectAccepted, ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
-import { topicIdOf } from '../support/machines/topology-samples.ts';
 import { withDefaultCoordinator } from '../support/server/default-coordinator.ts';
 import { waitFor } from '../support/wait-for.ts';
 
@@ -133,8 +132,7 @@ describe("the console's API", () => {
   it('adds up the lag of the topics that a group reads in gateway mode', async () => {
     const cluster = await FakeCluster.open(systemClock);
     const broker = cluster.broker(1);
-    for (const name of ['in', 'retired'])
-      cluster.topics.set(name, { topicId: topicIdOf(name), partitionCount: 4 });
+    for (const name of ['in', 'retired']) cluster.setTopic(name, 4);
     const committed = [40n, 90n, 120n, -1n].map((committedOffset, partitionIndex) => ({
       partitionIndex,
       committedOffset,

@@ -8,7 +8,6 @@ import { systemClock } from '../../src/lib/clock.ts';
 import { EARLIEST } from '../../src/upstream/list-offsets.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import type { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
-import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { FakeDeployment, groupOn, type TestInstance } from '../support/gateway/fake-deployment.ts';
 import { projectRoot } from '../support/oracle.ts';
 import { DrainApplication, END_OFFSET } from '../support/server/drain-application.ts';
@@ -27,7 +26,7 @@ const variables = Object.fromEntries(
 
 /** The tasks of an empty changelog would move without a warm-up. */
 function fillChangelogs(cluster: FakeCluster): void {
-  const kafka = mountFakeKafka(cluster);
+  const kafka = cluster.kafka;
   for (const broker of cluster.brokers) {
     broker.on('ListOffsets', (body) => {
       if (!body.topics[0]?.name.endsWith('-changelog')) return kafka.handle('ListOffsets', body);

@@ -5,10 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import type { ReadyResponse } from '../../src/admin/views.ts';
-import { systemClock } from '../../src/lib/clock.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
-import { type FakeKafka, mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
+import type { FakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { FakeDeployment, groupOn, joinMember } from '../support/gateway/fake-deployment.ts';
 import { HeadgateProcess, mainFile } from '../support/headgate-process.ts';
 import { freePorts } from '../support/oracle.ts';
@@ -29,7 +27,6 @@ describe('the admission of instances', function () {
   let deployment: FakeDeployment;
   let folder: string;
   let kafka: FakeKafka;
-  let coordinator: ClassicCoordinator;
 
   beforeEach(async () => {
     folder = mkdtempSync(join(tmpdir(), 'headgate-'));
@@ -38,10 +35,8 @@ describe('the admission of instances', function () {
       'ha.heartbeat.interval.ms': '20',
       'ha.peer.secret': SECRET,
     });
-    kafka = mountFakeKafka(deployment.cluster);
-    kafka.brokerCount = deployment.cluster.brokers.length;
-    coordinator = new ClassicCoordinator(systemClock);
-    coordinator.mount(deployment.cluster);
+    kafka = deployment.cluster.kafka;
+    kafka.coordinator.sessionTimeoutMs.min = 1_000;
   });
   afterEach(async () => {
     for (const cleanup of cleanups.splice(0)) await cleanup();
@@ -132,7 +127,7 @@ describe('the admission of instances', function () {
       exclusion(firewall, 'unproven'),
     ]);
     // The first member is the leader. A member that joins and leaves causes a rebalance.
-    const group = coordinator.groups.get('headgate-instances') ?? expect.fail();
+    const group = kafka.coordinator.groups.get('headgate-instances') ?? expect.fail();
     group.members.reverse();
     const request = group.members[0]?.request ?? expect.fail();
     const { memberId = '' } = await group.join({ ...request, memberId: '' });

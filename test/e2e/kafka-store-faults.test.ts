@@ -4,7 +4,7 @@ import { expect } from 'chai';
 import { shardOf } from '../../machines/model/ids.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { type FakeKafka, mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
+import type { FakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { FakeDeployment, joinMember } from '../support/gateway/fake-deployment.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { STATE_TOPIC } from '../support/store/kafka-instance.ts';
@@ -21,7 +21,7 @@ describe('faults of the Kafka store', function () {
   let io: FakeIo;
   beforeEach(async () => {
     deployment = await FakeDeployment.open();
-    kafka = mountFakeKafka(deployment.cluster);
+    kafka = deployment.cluster.kafka;
     io = new FakeIo();
   });
   afterEach(() => deployment.close());

@@ -6,15 +6,11 @@ import { GROUPS, withDeployment } from '../compatibility/scenario.ts';
 import { readStoredData } from '../compatibility/server-probes.ts';
 import { breakingChanges, fixture, PROJECT_ROOT, readSnapshot } from '../compatibility/snapshot.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
-import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
-import { ManualClock } from '../support/manual-clock.ts';
 
 describe('store=kafka', () => {
   it("imports the first release's store, serves it without a data directory, and backs it up", () =>
     withDeployment('gateway', async (settings, dataDir, cluster = expect.fail('no cluster')) => {
-      mountFakeKafka(cluster);
-      new ClassicCoordinator(new ManualClock()).mount(cluster);
+      cluster.restoreHandlers();
       await cp(fixture('gateway'), dataDir, { recursive: true });
       const path = (name: string) => join(dataDir, '..', name);
       const build = new Build(PROJECT_ROOT);

@@ -2,9 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
-import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { Interruptions } from '../support/migration/interruptions.ts';
@@ -22,7 +20,6 @@ describe('a migration that is interrupted at any step', function () {
   const ports: GatewayPorts = { port: 0, adminPort: 0 };
   let folder: string;
   let cluster: FakeCluster;
-  let upstream: ClassicCoordinator;
   let interruptions: Interruptions;
   let groups: ScriptedGroup[];
 
@@ -31,8 +28,6 @@ describe('a migration that is interrupted at any step', function () {
     const clock = new ManualClock();
     cluster = await FakeCluster.open(clock);
     cluster.setTopic(TOPIC, PARTITIONS.length);
-    mountFakeKafka(cluster);
-    upstream = new ClassicCoordinator(clock).mount(cluster);
     interruptions = new Interruptions(cluster.broker(1));
     groups = [];
   });
@@ -84,7 +79,7 @@ describe('a migration that is interrupted at any step', function () {
           groupId,
         ).to.deep.equal(tasksBefore);
       await group.expectUnharmed(...members);
-      const protocols = upstream.groups
+      const protocols = cluster.groups
         .get(groupId)
         ?.members.map(({ request }) => request.protocols.map(({ name }) => name));
       expect(protocols, groupId).to.deep.equal(
@@ -112,7 +107,7 @@ describe('a migration that is interrupted at any step', function () {
 
   it('ends well after shards move to a second instance and the first is killed', async () => {
     const first = await serve('--set', 'store=kafka');
-    const instances = upstream.groups.get('headgate-instances') ?? expect.fail('no instance group');
+    const instances = cluster.groups.get('headgate-instances') ?? expect.fail('no instance group');
     await expectRecovery(async () => {
       await serve('--set', 'store=kafka');
       await first.kill('SIGKILL');

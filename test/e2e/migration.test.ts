@@ -6,7 +6,7 @@ import { resolveConfig } from '../../src/config/resolve.ts';
 import { decodeConsumerSubscription } from '../../src/wire/classic-streams/consumer-protocol.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
+import type { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/fake-kafka/fake-security.ts';
 import { ManualClock } from '../support/manual-clock.ts';
@@ -41,7 +41,8 @@ describe('online migration', function () {
     const clock = new ManualClock();
     cluster = await FakeCluster.open(clock);
     cluster.setTopic(TOPIC, PARTITIONS.length);
-    upstream = new ClassicCoordinator(clock).mount(cluster);
+    upstream = cluster.kafka.coordinator;
+    upstream.sessionTimeoutMs.min = 3_000;
     group = new ScriptedGroup(ports, groupId, 10);
   });
 

@@ -114,7 +114,7 @@ describe('a gateway whose own credentials change', () => {
       'offsets.topic.num.partitions': '4',
       'assignor.threads': '1',
     });
-    deployment.cluster.sessionTimeoutMs.min = SESSION_MS;
+    deployment.cluster.kafka.coordinator.sessionTimeoutMs.min = SESSION_MS;
     new FakeSecurity(deployment.cluster);
     for (const broker of deployment.cluster.brokers) {
       const { intercept } = broker;

@@ -18,6 +18,7 @@ describe('a frozen instance', () => {
 
   it('cannot overwrite a later offset with a commit that it was relaying', async () => {
     deployment = await FakeDeployment.open({ 'ha.session.timeout.ms': '3000' });
+    deployment.cluster.kafka.coordinator.sessionTimeoutMs.min = 3_000;
     const { cluster, settings } = deployment;
     const flags = Object.entries(settings).map(([name, value]) => `--set=${name}=${value}`);
     const receiver = new HeadgateProcess(['serve', '--port=0', '--admin-port=off', ...flags]);

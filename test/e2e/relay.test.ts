@@ -105,6 +105,7 @@ describe('three instances with default settings', () => {
     expect(await client.request('Heartbeat', identity)).to.include({
       errorCode: ERROR_CODES.UNKNOWN_MEMBER_ID,
     });
+    deployment.cluster.groups.delete(classic);
   });
 
   it('describes and lists the groups of all instances', async () => {
@@ -117,6 +118,7 @@ describe('three instances with default settings', () => {
     const listed = await client.request('ListGroups', {});
     expect(listed.groups.map((group) => `${group.groupId} ${group.groupType}`)).to.deep.equal([
       ...groupIds.map((id) => `${id} streams`),
+      'headgate-instances classic',
       'other classic',
     ]);
   });

@@ -4,9 +4,7 @@ import { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { ClassicCoordinator } from '../support/fake-kafka/classic-coordinator.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
-import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { freePorts } from '../support/oracle.ts';
 import { parseSamples } from '../support/server/metric-samples.ts';
@@ -24,7 +22,6 @@ describe('two instances with default settings', function () {
   before(async () => {
     cluster = await FakeCluster.open(systemClock);
     cluster.setTopic('in', 1);
-    mountFakeKafka(cluster);
   });
 
   after(async () => {
@@ -33,7 +30,6 @@ describe('two instances with default settings', function () {
   });
 
   it('share the shards, and hand them over on SIGTERM without a rebalance', async () => {
-    const coordinator = new ClassicCoordinator(systemClock).mount(cluster);
     const adminPort = await freePorts(1);
     const get = (path: string) => fetch(`http://127.0.0.1:${adminPort}${path}`);
     const activeShards = async () =>
@@ -67,7 +63,7 @@ describe('two instances with default settings', function () {
     );
 
     expect(await leaving.kill('SIGTERM')).to.equal(0);
-    expect(coordinator.groups.get('headgate-instances')?.members).to.have.length(1);
+    expect(cluster.groups.get('headgate-instances')?.members).to.have.length(1);
     await waitFor('50 shards', async () => (await activeShards()) === 50, SLOW_WAIT);
     for (const { groupId, connection, member, memberEpoch } of members) {
       const commit = {

@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import type { ClientConnection } from '../../src/client/connection.ts';
 import { errorName } from '../../src/wire/errors.ts';
-import { mountFakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { FakeDeployment, joinMember } from '../support/gateway/fake-deployment.ts';
 import { STATE_TOPIC } from '../support/store/kafka-instance.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -39,8 +38,8 @@ describe('a shard that stays unavailable', () => {
       'group.streams.initial.rebalance.delay.ms': '0',
       'assignor.threads': '1',
     });
-    deployment.cluster.sessionTimeoutMs.min = SESSION_MS;
-    const kafka = mountFakeKafka(deployment.cluster);
+    deployment.cluster.kafka.coordinator.sessionTimeoutMs.min = SESSION_MS;
+    const kafka = deployment.cluster.kafka;
     const first = await deployment.start();
     const streams = await joinMember(await deployment.connect(first.address), 'app');
     await first.stop();

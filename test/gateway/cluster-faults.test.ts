@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import { apis } from '../../src/wire/apis.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
-import { hangBroker } from '../support/gateway/hang-broker.ts';
 import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
@@ -76,7 +75,7 @@ describe('the gateway in front of a faulty cluster', () => {
   it('serves a bootstrap connection after a second while the first broker hangs', async () => {
     await start();
     const broker = cluster.broker(1);
-    hangBroker(broker);
+    broker.hang();
     const received = broker.received.length;
     const response = (await running.client('bootstrap')).call('Metadata', 12, { topics: [] });
     await waitFor('the request', () => broker.received.length > received);

@@ -15,6 +15,7 @@ import { waitFor } from '../support/wait-for.ts';
 const ALL_STATES = ['Empty', 'NotReady', 'Assigning', 'Reconciling', 'Stable', 'Dead'];
 const TYPES = ['classic', 'consumer', 'share', 'streams'];
 const GROUP = 32;
+const INSTANCE_ID = 'i';
 
 let cluster: FakeCluster | undefined;
 
@@ -40,19 +41,22 @@ async function classicJoin(
   groupId: string,
   memberId = '',
 ): Promise<number> {
-  const { errorCode } = await connection.request('JoinGroup', {
+  const { errorCode, ...joined } = await connection.request('JoinGroup', {
     groupId,
     memberId,
+    groupInstanceId: INSTANCE_ID,
     sessionTimeoutMs: 30_000,
     rebalanceTimeoutMs: 60_000,
     protocolType: 'consumer',
     protocols: [{ name: 'range', metadata: Buffer.alloc(0) }],
   });
-  return errorCode;
+  if (errorCode !== 0) return errorCode;
+  const sync = { groupId, memberId: joined.memberId, generationId: joined.generationId };
+  return (await connection.request('SyncGroup', sync)).errorCode;
 }
 
 async function classicLeave(connection: ClientConnection, groupId: string): Promise<void> {
-  const members = [{ memberId: 'whoever', groupInstanceId: null }];
+  const members = [{ memberId: '', groupInstanceId: INSTANCE_ID }];
   const { members: left } = await connection.request('LeaveGroup', { groupId, members });
   expect(left.map(({ errorCode }) => errorCode)).to.deep.equal([0]);
 }
@@ -158,8 +162,7 @@ describe('groups of other types', () => {
         if (upstreamGroup === undefined) throw new Error('No cluster');
         upstreamGroup.protocolType = 'consumer';
         upstreamGroup.isConsumerGroup = kind !== 'classic';
-        if (kind !== 'empty consumer')
-          upstreamGroup.members.push({ memberId: 'm', instanceId: null });
+        if (kind !== 'empty consumer') upstreamGroup.setMember({ memberId: 'm' });
         upstreamGroup.offsets.set('in 0', 7n);
         const before = structuredClone(upstreamGroup);
 
@@ -180,7 +183,7 @@ describe('groups of other types', () => {
         const state = kind === 'empty consumer' ? 'Empty' : 'Stable';
         const type = kind === 'classic' ? 'classic' : 'consumer';
         expect(await listGroups(connection)).to.deep.equal([`c ${type} ${state}`]);
-        expect(upstreamGroup).to.deep.equal(before);
+        expect(structuredClone(upstreamGroup)).to.deep.equal(before);
       }));
   }
 

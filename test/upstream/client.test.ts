@@ -5,7 +5,6 @@ import { UpstreamPool } from '../../src/upstream/pool.ts';
 import type { ApiName } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
-import { hangBroker } from '../support/gateway/hang-broker.ts';
 import { StoredAddresses } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
@@ -63,7 +62,7 @@ describe('UpstreamClient', () => {
     });
 
     it('tries another broker after a second, then avoids the hung one for clients too', async () => {
-      hangBroker(cluster.broker(1));
+      cluster.broker(1).hang();
       const listing = upstream.requestAny('ListGroups', {});
       await waitFor('the ListGroups request', () => counts('ListGroups')[0] === 1);
       await clock.advance(1_000);
@@ -133,7 +132,7 @@ describe('UpstreamClient', () => {
     it('abandons a hung broker, also for clients, as soon as the cluster drops it', async () => {
       const client = await pool.openForClient(1, { name: 'c', version: '1' });
       await deleteGroup();
-      hangBroker(cluster.broker(1));
+      cluster.broker(1).hang();
       const deleting = deleteGroup();
       await Promise.all([pool.probeAll(), clock.advance(1_000)]);
       cluster.coordinatorId = 2;

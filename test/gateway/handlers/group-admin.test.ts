@@ -8,6 +8,14 @@ import { ManualClock } from '../../support/manual-clock.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
 import { advancing, waitFor } from '../../support/wait-for.ts';
 
+/** A static member is admitted with its first request. */
+const STATIC_JOIN = {
+  groupInstanceId: 'i',
+  protocolType: 'consumer',
+  protocols: [{ name: 'range' }],
+  sessionTimeoutMs: 45_000,
+};
+
 describe('Gateway group and topic administration', () => {
   let clock: ManualClock;
   let cluster: FakeCluster;
@@ -207,10 +215,7 @@ describe('Gateway group and topic administration', () => {
       const other = { groupId: 'other', memberId: 'c', memberEpoch: 0 };
       const heartbeat = await client.call('ConsumerGroupHeartbeat', 1, other);
       expect(heartbeat.heartbeatIntervalMs).to.equal(77);
-      const join = await client.call('JoinGroup', 9, {
-        groupId: 'other',
-        protocolType: 'consumer',
-      });
+      const join = await client.call('JoinGroup', 9, { groupId: 'other', ...STATIC_JOIN });
       expect(join.errorCode).to.equal(ERROR_CODES.NONE);
     });
 
@@ -220,7 +225,7 @@ describe('Gateway group and topic administration', () => {
       expect(returning.errorCode).to.equal(ERROR_CODES.UNKNOWN_MEMBER_ID);
       expect(cluster.broker(1).requests('JoinGroup')).to.deep.equal([]);
       expect(running.groups.converted).to.deep.equal([]);
-      const join = await client.call('JoinGroup', 9, { groupId: 'g', protocolType: 'consumer' });
+      const join = await client.call('JoinGroup', 9, { groupId: 'g', ...STATIC_JOIN });
       expect(join.errorCode).to.equal(ERROR_CODES.NONE);
       expect(running.groups.converted).to.deep.equal(['g']);
     });
@@ -228,7 +233,7 @@ describe('Gateway group and topic administration', () => {
     it('closes the connection if the conversion times out', async () => {
       running.groups.states.set('g', 'Empty');
       running.groups.stuck.add('g');
-      client.write(client.request('JoinGroup', 9, { groupId: 'g', protocolType: 'consumer' }));
+      client.write(client.request('JoinGroup', 9, { groupId: 'g', ...STATIC_JOIN }));
       let isClosed = false;
       void client.closed.then(() => {
         isClosed = true;
@@ -238,13 +243,13 @@ describe('Gateway group and topic administration', () => {
     });
 
     it('rejects a classic member if a streams member joins first (MEM-2)', async () => {
-      cluster.group('g').members.push({ memberId: 'leftover', instanceId: 'headgate-shard-3' });
+      cluster.group('g').setMember({ memberId: 'leftover', groupInstanceId: 'headgate-shard-3' });
       running.groups.states.set('g', 'Empty');
       cluster.broker(1).on('LeaveGroup', () => {
         running.groups.states.set('g', 'Stable');
         return { members: [] };
       });
-      const join = await client.call('JoinGroup', 9, { groupId: 'g', protocolType: 'consumer' });
+      const join = await client.call('JoinGroup', 9, { groupId: 'g', ...STATIC_JOIN });
       expect(join.errorCode).to.equal(ERROR_CODES.INCONSISTENT_GROUP_PROTOCOL);
       const types = cluster
         .broker(1)

@@ -164,7 +164,7 @@ describe('Gateway offset commits', () => {
     // The first commit opens the upstream connection and fetches the topic's metadata.
     await client.call('OffsetCommit', 9, commitRequest([0]));
     const leaves = delayResponses('LeaveGroup', () => {
-      cluster.group('g').members.splice(0);
+      cluster.group('g').expireSessions();
       return { members: [{ memberId: IDENTITY.memberId }] };
     });
     fixture.setGroupState('Empty');

@@ -52,7 +52,7 @@ describe('Placeholder failures', () => {
       [2_000_000, 3_600_000],
     ] as const) {
       it(`gives concurrent joins the longest timeout from ${min} to ${max} ms`, async () => {
-        cluster.sessionTimeoutMs = { min, max };
+        cluster.kafka.coordinator.sessionTimeoutMs = { min, max };
         const ids = ['a', 'b', 'c', 'd', 'e'];
         expect(await Promise.all(ids.map(join))).to.deep.equal(ids.map(() => 'NONE'));
         expect(logged('info', 'sessionTimeoutMs')).to.deep.equal(ids.map(() => max));
@@ -60,9 +60,9 @@ describe('Placeholder failures', () => {
     }
 
     it('keeps a timeout and heartbeat interval per placeholder when the bounds change', async () => {
-      cluster.sessionTimeoutMs.max = 10_000;
+      cluster.kafka.coordinator.sessionTimeoutMs.max = 10_000;
       await startGroup();
-      cluster.sessionTimeoutMs.max = 1_800_000;
+      cluster.kafka.coordinator.sessionTimeoutMs.max = 1_800_000;
       await join('later');
       expect(logged('info', 'sessionTimeoutMs')).to.deep.equal([10_000, 1_800_000]);
       await clock.advance(1_000);
@@ -73,7 +73,7 @@ describe('Placeholder failures', () => {
     });
 
     it('warns once, names the setting and backs off if no timeout fits', async () => {
-      cluster.sessionTimeoutMs = { min: 70_000, max: 80_000 };
+      cluster.kafka.coordinator.sessionTimeoutMs = { min: 70_000, max: 80_000 };
       expect(await join()).to.equal('COORDINATOR_NOT_AVAILABLE');
       const sent = cluster.broker(1).requests('JoinGroup').length;
       await join();
@@ -179,14 +179,16 @@ describe('Placeholder failures', () => {
   });
 
   describe('a second gateway', () => {
-    const successor = () => ({ memberId: 'successor', instanceId: fixture.instanceId });
+    const addSuccessor = () =>
+      cluster.group('g').setMember({ memberId: 'successor', groupInstanceId: fixture.instanceId });
+    const memberIds = () => cluster.group('g').members.map(({ memberId }) => memberId);
 
     it('keeps its placeholder when the first one leaves unaware of it', async () => {
       await startGroup();
-      cluster.group('g').members = [successor()];
+      addSuccessor();
       fixture.setGroupState('Empty');
       expect(await deleteGroup()).to.equal('COORDINATOR_NOT_AVAILABLE');
-      expect(cluster.group('g').members).to.deep.equal([successor()]);
+      expect(memberIds()).to.deep.equal(['successor']);
       expect(await join()).to.equal('NOT_COORDINATOR');
     });
 
@@ -194,9 +196,9 @@ describe('Placeholder failures', () => {
       await startGroup();
       fixture.setGroupState('Empty');
       await waitFor('the placeholder to leave', () => cluster.group('g').members.length === 0);
-      cluster.group('g').members = [successor()];
+      addSuccessor();
       expect(await deleteGroup()).to.equal('NON_EMPTY_GROUP');
-      expect(cluster.group('g').members).to.deep.equal([successor()]);
+      expect(memberIds()).to.deep.equal(['successor']);
       expect(running.groups.deleted).to.deep.equal([]);
     });
 

@@ -40,7 +40,7 @@ describe('Placeholder lifecycle', () => {
   it('rejoins after its session expires', async () => {
     await fixture.heartbeat();
     fixture.setGroupState('Stable');
-    cluster.group('g').members.length = 0;
+    cluster.group('g').expireSessions();
     await clock.advance(30_000);
     await waitFor('the placeholder to join', () => cluster.group('g').members.length === 1);
     expect(running.log.nonDebugLines.map(({ text }) => text)).to.include(
@@ -146,6 +146,11 @@ describe('Placeholder lifecycle', () => {
     expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.COORDINATOR_NOT_AVAILABLE);
     expect(cluster.group('g').members).to.have.length(1);
     await clock.advance(20_000);
+    // The cluster also removes a member that does not sync, so an empty group proves nothing.
+    await waitFor(
+      'a second LeaveGroup request',
+      () => cluster.broker(1).requests('LeaveGroup').length === 2,
+    );
     await waitFor('the placeholder to leave', () => cluster.group('g').members.length === 0);
   });
 

@@ -13,14 +13,11 @@ describe('An existing placeholder', () => {
   afterEach(() => fixture.stop());
 
   function addPlaceholder(storeId: string): void {
-    const member = {
+    fixture.cluster.group('g').setMember({
       memberId: 'existing',
-      instanceId: fixture.instanceId,
-      metadata: Buffer.from(storeId),
-    };
-    Object.assign(fixture.cluster.group('g'), {
+      groupInstanceId: fixture.instanceId,
       protocolType: 'streams-gateway',
-      members: [member],
+      protocols: [{ name: 'placeholder', metadata: Buffer.from(storeId) }],
     });
   }
 

@@ -58,20 +58,18 @@ describe('Placeholders', () => {
   });
 
   it('returns GROUP_ID_NOT_FOUND if a non-empty classic group uses the id (JOIN-3)', async () => {
-    cluster.group('g').members.push({ memberId: 'foreign', instanceId: null });
-    cluster.group('g').protocolType = 'consumer';
+    cluster.group('g').setMember({ memberId: 'foreign' });
     const response = await fixture.heartbeat();
     expect(response.errorCode).to.equal(ERROR_CODES.GROUP_ID_NOT_FOUND);
     expect(running.groups.heartbeats).to.deep.equal([]);
   });
 
   it('admits a member if the conflicting group empties before it is rejected', async () => {
-    const { members } = cluster.group('g');
-    members.push({ memberId: 'foreign', instanceId: null });
-    cluster.group('g').protocolType = 'consumer';
+    const group = cluster.group('g');
+    group.setMember({ memberId: 'foreign' });
     cluster.broker(1).intercept = (request, next) => {
       const hasConflict = running.gateway.placeholders().get('conflict') === 1;
-      if (hasConflict && members[0]?.memberId === 'foreign') members.shift();
+      if (hasConflict && group.members[0]?.memberId === 'foreign') group.expireSessions();
       return next(request);
     };
     expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NONE);

@@ -1,311 +1,156 @@
-import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../actors/ports.ts';
-import type { RequestOf, ResponseInput } from '../../../src/wire/apis.ts';
+import type { RequestOf } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import type { FakeCluster } from './fake-cluster.ts';
+import { ClassicGroup } from './classic-group.ts';
+import { CommittedOffsets, offsetKey } from './committed-offsets.ts';
 
-type Member = {
-  readonly memberId: string;
-  readonly clientId: string;
-  request: RequestOf<'JoinGroup'>;
-  assignment: Buffer;
-  answerJoin?: ((response: ResponseInput<'JoinGroup'>) => void) | undefined;
-  answerSync?: ((response: ResponseInput<'SyncGroup'>) => void) | undefined;
-  cancelSession?: () => void;
-};
-
-type Identity = { readonly memberId: string; readonly groupInstanceId: string | null };
 type Commit = RequestOf<'OffsetCommit'> | RequestOf<'TxnOffsetCommit'>;
 
-const { NONE, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, REBALANCE_IN_PROGRESS } = ERROR_CODES;
-const NO_BYTES = Buffer.alloc(0);
+const { NONE, UNKNOWN_MEMBER_ID, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP } = ERROR_CODES;
 
-/** A classic group with Kafka's join barrier, sessions, rebalance timeout and static members. */
-class RebalancingGroup {
-  state: 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable' = 'Empty';
-  generationId = 0;
-  protocolType = '';
-  protocolName = '';
-  /** The first member is the leader. */
-  members: Member[] = [];
-  readonly #clock: Pick<Clock, 'after'>;
-  readonly #pendingIds = new Set<string>();
-  #issuedIds = 0;
-  #cancelDeadline: (() => void) | undefined;
-
-  constructor(clock: Pick<Clock, 'after'>) {
-    this.#clock = clock;
-  }
-
-  async join(request: RequestOf<'JoinGroup'>, clientId = ''): Promise<ResponseInput<'JoinGroup'>> {
-    const isCompatible =
-      request.protocolType === this.protocolType && this.#commonProtocol(request) !== undefined;
-    if (this.members.length > 0 && !isCompatible)
-      return { errorCode: ERROR_CODES.INCONSISTENT_GROUP_PROTOCOL };
-    const memberId = request.memberId || `member-${++this.#issuedIds}`;
-    if (request.memberId === '' && request.groupInstanceId === null) {
-      this.#pendingIds.add(memberId);
-      return { errorCode: ERROR_CODES.MEMBER_ID_REQUIRED, memberId };
-    }
-    const isNew = request.memberId === '' || this.#pendingIds.delete(memberId);
-    if (!isNew && this.validate(request) !== NONE) return { errorCode: this.validate(request) };
-    this.protocolType = request.protocolType;
-    const previous = this.#find(request);
-    const leader = this.members[0];
-    const member: Member = {
-      memberId,
-      clientId,
-      request,
-      assignment: previous?.assignment ?? NO_BYTES,
-    };
-    if (previous === undefined) this.members.push(member);
-    else {
-      this.#dismiss(previous, isNew ? FENCED_INSTANCE_ID : REBALANCE_IN_PROGRESS);
-      this.members[this.members.indexOf(previous)] = member;
-      const isUnchanged =
-        !isNew && isDeepStrictEqual(previous.request.protocols, request.protocols);
-      const keepsGeneration =
-        this.state === 'Stable'
-          ? isNew || (isUnchanged && previous !== leader)
-          : this.state === 'CompletingRebalance' && isUnchanged;
-      if (keepsGeneration) {
-        this.#extendSession(member);
-        return this.#joinResponse(member, leader);
-      }
-    }
-    return new Promise((resolve) => {
-      member.answerJoin = resolve;
-      this.#rebalance();
-    });
-  }
-
-  async sync(request: RequestOf<'SyncGroup'>): Promise<ResponseInput<'SyncGroup'>> {
-    const errorCode = this.heartbeat(request);
-    const member = this.#find(request);
-    if (member === undefined || errorCode !== NONE) return { errorCode };
-    const { protocolType, protocolName } = this;
-    if (this.state === 'Stable')
-      return { protocolType, protocolName, assignment: member.assignment };
-    return new Promise((resolve) => {
-      member.answerSync = resolve;
-      if (member !== this.members[0]) return;
-      this.state = 'Stable';
-      this.#cancelDeadline?.();
-      for (const each of this.members) {
-        const entry = request.assignments.find(({ memberId }) => memberId === each.memberId);
-        each.assignment = Buffer.from(entry?.assignment ?? NO_BYTES);
-        this.#answerSync(each, { protocolType, protocolName, assignment: each.assignment });
-      }
-    });
-  }
-
-  heartbeat(request: Identity & { readonly generationId: number }): number {
-    const code = this.validate(request, request.generationId);
-    const member = this.#find(request);
-    if (member === undefined || code !== NONE) return code;
-    this.#extendSession(member);
-    return this.state === 'PreparingRebalance' ? REBALANCE_IN_PROGRESS : NONE;
-  }
-
-  leave(identity: Identity): number {
-    const member = this.#find(identity);
-    if (member === undefined) return UNKNOWN_MEMBER_ID;
-    const code = identity.memberId === '' ? NONE : this.validate(identity);
-    if (code === NONE) this.#remove([member]);
-    return code;
-  }
-
-  validate(identity: Identity, generationId = this.generationId): number {
-    const member = this.#find(identity);
-    if (member === undefined) return UNKNOWN_MEMBER_ID;
-    if (member.memberId !== identity.memberId) return FENCED_INSTANCE_ID;
-    return generationId === this.generationId ? NONE : ERROR_CODES.ILLEGAL_GENERATION;
-  }
-
-  describe() {
-    const isStable = this.state === 'Stable';
-    return {
-      groupState: this.state,
-      protocolType: this.protocolType,
-      protocolData: isStable ? this.protocolName : '',
-      members: this.members.map((member) => ({
-        memberId: member.memberId,
-        groupInstanceId: member.request.groupInstanceId,
-        clientId: member.clientId,
-        clientHost: '/127.0.0.1',
-        memberMetadata: isStable ? this.#metadataOf(member) : NO_BYTES,
-        memberAssignment: isStable ? member.assignment : NO_BYTES,
-      })),
-    };
-  }
-
-  #find({ memberId, groupInstanceId }: Identity): Member | undefined {
-    return this.members.find((member) =>
-      groupInstanceId === null
-        ? member.memberId === memberId
-        : member.request.groupInstanceId === groupInstanceId,
-    );
-  }
-
-  #commonProtocol({ protocols }: RequestOf<'JoinGroup'>): string | undefined {
-    return protocols.find(({ name }) =>
-      this.members.every(({ request }) => request.protocols.some((other) => other.name === name)),
-    )?.name;
-  }
-
-  #metadataOf({ request }: Member): Buffer {
-    return request.protocols.find(({ name }) => name === this.protocolName)?.metadata ?? NO_BYTES;
-  }
-
-  #rebalance(): void {
-    if (this.state !== 'PreparingRebalance') {
-      this.state = 'PreparingRebalance';
-      for (const member of this.members)
-        this.#answerSync(member, { errorCode: REBALANCE_IN_PROGRESS });
-      this.#removeAtDeadline('answerJoin');
-    }
-    if (this.members.some(({ answerJoin }) => answerJoin === undefined)) return;
-    this.#cancelDeadline?.();
-    this.generationId += 1;
-    const [leader] = this.members;
-    this.state = leader === undefined ? 'Empty' : 'CompletingRebalance';
-    if (leader === undefined) return;
-    this.protocolName = this.#commonProtocol(leader.request) ?? '';
-    this.#removeAtDeadline('answerSync');
-    for (const member of this.members) {
-      member.answerJoin?.(this.#joinResponse(member, leader));
-      member.answerJoin = undefined;
-      this.#extendSession(member);
-    }
-  }
-
-  /** Removes the members that are not waiting for this answer when the rebalance timeout ends. */
-  #removeAtDeadline(answer: 'answerJoin' | 'answerSync'): void {
-    this.#cancelDeadline?.();
-    const timeoutMs = Math.max(0, ...this.members.map(({ request }) => request.rebalanceTimeoutMs));
-    this.#cancelDeadline = this.#clock.after(timeoutMs, () =>
-      this.#remove(this.members.filter((member) => member[answer] === undefined)),
-    );
-  }
-
-  #joinResponse({ memberId }: Member, leader: Member | undefined): ResponseInput<'JoinGroup'> {
-    const { generationId, protocolType, protocolName } = this;
-    const members = (memberId === leader?.memberId ? this.members : []).map((member) => ({
-      memberId: member.memberId,
-      groupInstanceId: member.request.groupInstanceId,
-      metadata: this.#metadataOf(member),
-    }));
-    return {
-      generationId,
-      protocolType,
-      protocolName,
-      memberId,
-      leader: leader?.memberId ?? '',
-      members,
-    };
-  }
-
-  #answerSync(member: Member, response: ResponseInput<'SyncGroup'>): void {
-    if (member.answerSync === undefined) return;
-    member.answerSync(response);
-    member.answerSync = undefined;
-    this.#extendSession(member);
-  }
-
-  #extendSession(member: Member): void {
-    member.cancelSession?.();
-    member.cancelSession = this.#clock.after(member.request.sessionTimeoutMs, () => {
-      if (member.answerJoin === undefined && member.answerSync === undefined)
-        this.#remove([member]);
-    });
-  }
-
-  #remove(members: readonly Member[]): void {
-    for (const member of members) this.#dismiss(member, UNKNOWN_MEMBER_ID);
-    this.members = this.members.filter((member) => !members.includes(member));
-    this.#rebalance();
-  }
-
-  #dismiss(member: Member, errorCode: number): void {
-    member.cancelSession?.();
-    member.answerJoin?.({ errorCode });
-    member.answerSync?.({ errorCode });
-  }
-}
-
-/** Kafka's coordinator of classic groups, in memory and without sockets. */
+/** Kafka's coordinator of classic groups and their offsets, in memory and without sockets. */
 export class ClassicCoordinator {
-  readonly groups = new Map<string, RebalancingGroup>();
+  readonly groups = new Map<string, ClassicGroup>();
+  readonly offsets = new CommittedOffsets(this);
+  /** `group.min.session.timeout.ms` and `group.max.session.timeout.ms`. */
+  sessionTimeoutMs = { min: 6_000, max: 1_800_000 };
   readonly #clock: Pick<Clock, 'after'>;
 
   constructor(clock: Pick<Clock, 'after'>) {
     this.#clock = clock;
+  }
+
+  /** Creates the group if it does not exist. */
+  group(groupId: string): ClassicGroup {
+    const group = this.#peek(groupId);
+    this.groups.set(groupId, group);
+    return group;
   }
 
   readonly handlers = {
-    JoinGroup: (request: RequestOf<'JoinGroup'>, header?: { readonly clientId: string }) => {
-      const group = this.#group(request.groupId);
-      this.groups.set(request.groupId, group);
-      return group.join(request, header?.clientId);
+    JoinGroup: async (request: RequestOf<'JoinGroup'>, header?: { readonly clientId: string }) => {
+      const { min, max } = this.sessionTimeoutMs;
+      const response =
+        request.sessionTimeoutMs < min || request.sessionTimeoutMs > max
+          ? { errorCode: ERROR_CODES.INVALID_SESSION_TIMEOUT }
+          : await this.group(request.groupId).join(request, header?.clientId);
+      // The protocol name cannot be null before version 7.
+      return { protocolName: '', ...response };
     },
-    SyncGroup: (request: RequestOf<'SyncGroup'>) => this.#group(request.groupId).sync(request),
+    SyncGroup: (request: RequestOf<'SyncGroup'>) => this.#peek(request.groupId).sync(request),
     Heartbeat: (request: RequestOf<'Heartbeat'>) => ({
-      errorCode: this.#group(request.groupId).heartbeat(request),
+      errorCode: this.#peek(request.groupId).heartbeat(request),
     }),
     LeaveGroup: ({ groupId, members }: RequestOf<'LeaveGroup'>) => ({
       members: members.map(({ memberId, groupInstanceId }) => ({
         memberId,
         groupInstanceId,
-        errorCode: this.#group(groupId).leave({ memberId, groupInstanceId }),
+        errorCode: this.#peek(groupId).leave({ memberId, groupInstanceId }),
       })),
     }),
     DescribeGroups: ({ groups }: RequestOf<'DescribeGroups'>) => ({
-      groups: groups.map((groupId) => ({
+      groups: groups.map((groupId) => {
+        const group = this.groups.get(groupId);
+        // Kafka describes only classic groups through this API.
+        if (group === undefined || group.isConsumerGroup) return { groupId, groupState: 'Dead' };
+        return { groupId, ...group.describe() };
+      }),
+    }),
+    ConsumerGroupDescribe: ({ groupIds }: RequestOf<'ConsumerGroupDescribe'>) => ({
+      groups: groupIds.map((groupId) => ({
         groupId,
-        ...(this.groups.get(groupId)?.describe() ?? { groupState: 'Dead' }),
+        errorCode: this.#peek(groupId).isConsumerGroup ? NONE : GROUP_ID_NOT_FOUND,
       })),
     }),
+    ListGroups: ({ typesFilter }: RequestOf<'ListGroups'>) => ({
+      groups: [...this.groups]
+        .map(([groupId, { protocolType, state, isConsumerGroup }]) => ({
+          groupId,
+          protocolType,
+          groupState: state,
+          groupType: isConsumerGroup ? 'consumer' : 'classic',
+        }))
+        .filter(({ groupType }) => typesFilter.length === 0 || typesFilter.includes(groupType)),
+    }),
+    DeleteGroups: ({ groupsNames }: RequestOf<'DeleteGroups'>) => ({
+      results: groupsNames.map((groupId) => {
+        const errorCode = this.#validateDeletion(groupId);
+        if (errorCode === NONE) this.groups.delete(groupId);
+        return { groupId, errorCode };
+      }),
+    }),
+    OffsetCommit: (request: RequestOf<'OffsetCommit'>) => this.#commit(request),
+    TxnOffsetCommit: (request: RequestOf<'TxnOffsetCommit'>) =>
+      this.#commit(request, request.producerId),
+    OffsetFetch: ({ groups, groupId, topics, requireStable }: RequestOf<'OffsetFetch'>) => {
+      if (groups.length === 0) return { topics: this.#fetch(groupId, topics, requireStable) };
+      return {
+        groups: groups.map((group) => ({
+          groupId: group.groupId,
+          topics: this.#fetch(group.groupId, group.topics, requireStable),
+        })),
+      };
+    },
+    OffsetDelete: ({ groupId, topics }: RequestOf<'OffsetDelete'>) => {
+      const errorCode = this.#validateDeletion(groupId);
+      if (errorCode !== NONE) return { errorCode };
+      return {
+        topics: topics.map(({ name, partitions }) => ({
+          name,
+          partitions: partitions.map(({ partitionIndex }) => {
+            this.group(groupId).offsets.delete(offsetKey(name, partitionIndex));
+            return { partitionIndex };
+          }),
+        })),
+      };
+    },
   };
 
+  #commit(request: Commit, producerId?: bigint) {
+    const memberError = this.#validateCommit(request);
+    const topics = request.topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex, committedOffset: offset }) => {
+        const commit = { groupId: request.groupId, key: offsetKey(name, partitionIndex), offset };
+        return {
+          partitionIndex,
+          errorCode: memberError || this.offsets.commit(commit, producerId),
+        };
+      }),
+    }));
+    return { topics };
+  }
+
+  #fetch(groupId: string, topics: RequestOf<'OffsetFetch'>['topics'], requireStable: boolean) {
+    return (topics ?? []).map(({ name, partitionIndexes }) => ({
+      name,
+      partitions: partitionIndexes.map((partitionIndex) => ({
+        partitionIndex,
+        ...this.offsets.fetch(groupId, offsetKey(name, partitionIndex), requireStable),
+      })),
+    }));
+  }
+
   /** Returns the error code for the member identity in a commit. */
-  validateCommit(commit: Commit): number {
-    const group = this.#group(commit.groupId);
+  #validateCommit(commit: Commit): number {
+    const group = this.#peek(commit.groupId);
     const isTransactional = 'transactionalId' in commit;
     if (commit.generationIdOrMemberEpoch < 0 && commit.memberId === '') {
       return isTransactional || group.state === 'Empty' ? NONE : UNKNOWN_MEMBER_ID;
     }
     const code = group.validate(commit, commit.generationIdOrMemberEpoch);
     const mustWait = code === NONE && !isTransactional && group.state === 'CompletingRebalance';
-    return mustWait ? REBALANCE_IN_PROGRESS : code;
+    return mustWait ? ERROR_CODES.REBALANCE_IN_PROGRESS : code;
   }
 
-  /** Replaces the cluster's simpler group membership. Offsets are still stored in the cluster. */
-  mount(cluster: FakeCluster): this {
-    const commit = (request: Commit) => {
-      const errorCode = this.validateCommit(request);
-      const { offsets } = cluster.group(request.groupId);
-      const topics = request.topics.map(({ name, partitions }) => ({
-        name,
-        partitions: partitions.map(({ partitionIndex, committedOffset }) => {
-          if (errorCode === NONE) offsets.set(`${name} ${partitionIndex}`, committedOffset);
-          return { partitionIndex, errorCode };
-        }),
-      }));
-      return { topics };
-    };
-    for (const broker of cluster.brokers) {
-      broker.on('JoinGroup', this.handlers.JoinGroup);
-      broker.on('SyncGroup', this.handlers.SyncGroup);
-      broker.on('Heartbeat', this.handlers.Heartbeat);
-      broker.on('LeaveGroup', this.handlers.LeaveGroup);
-      broker.on('DescribeGroups', this.handlers.DescribeGroups);
-      broker.on('OffsetCommit', commit);
-      broker.on('TxnOffsetCommit', commit);
-    }
-    return this;
+  #validateDeletion(groupId: string): number {
+    const group = this.groups.get(groupId);
+    if (group === undefined) return GROUP_ID_NOT_FOUND;
+    return group.members.length > 0 ? NON_EMPTY_GROUP : NONE;
   }
 
-  #group(groupId: string): RebalancingGroup {
-    return this.groups.get(groupId) ?? new RebalancingGroup(this.#clock);
+  /** Treats a missing group as an empty one, without creating it. */
+  #peek(groupId: string): ClassicGroup {
+    return this.groups.get(groupId) ?? new ClassicGroup(this.#clock);
   }
 }

@@ -124,6 +124,11 @@ export class FakeBroker {
     this.scripts.set(key, handler);
   }
 
+  /** Accepts connections and requests without ever responding. */
+  hang(): void {
+    for (const { key } of Object.values(apis)) this.onFrame(key, () => new Promise(() => {}));
+  }
+
   /** Returns the decoded requests received for an API. */
   requests<N extends ApiName>(name: N): readonly RequestOf<N>[] {
     return this.received

@@ -1,3 +1,4 @@
+import type { Clock } from '../../../actors/ports.ts';
 import { type Brokers, type Destination, VERSION_CAPS } from '../../../src/store/kafka/brokers.ts';
 import {
   type ApiName,
@@ -15,7 +16,8 @@ import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { Reader } from '../../../src/wire/reader.ts';
 import { decodeRecordBatches } from '../../../src/wire/record-batch.ts';
 import { Writer } from '../../../src/wire/writer.ts';
-import type { FakeCluster } from './fake-cluster.ts';
+import { ManualClock } from '../manual-clock.ts';
+import { ClassicCoordinator } from './classic-coordinator.ts';
 import { FakePartition } from './fake-partition.ts';
 
 type Topic = {
@@ -29,7 +31,13 @@ type Transaction = {
   state: 'empty' | 'open' | 'committing' | 'committed';
   readonly partitions: Set<FakePartition>;
 };
-type Handlers = { readonly [N in ApiName]?: (body: RequestOf<N>) => ResponseInput<N> };
+type Header = { readonly clientId: string };
+type Handlers = {
+  [N in ApiName]?: (
+    body: RequestOf<N>,
+    header: Header,
+  ) => ResponseInput<N> | Promise<ResponseInput<N>>;
+};
 
 const DEFAULT_CONFIGS = {
   'cleanup.policy': 'delete',
@@ -39,51 +47,85 @@ const DEFAULT_CONFIGS = {
 const UNKNOWN_TOPIC = { errorCode: ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION };
 
 /**
- * An in-memory Kafka with topics and transactions. It has no sockets, timers or randomness. To
- * inject delays and failures, wrap {@link request}.
+ * An in-memory Kafka with topics, transactions, classic groups and offsets. It has no sockets, which
+ * `FakeCluster` adds, and no randomness. To inject delays and failures, wrap {@link request}.
  */
 export class FakeKafka implements Brokers {
   readonly topics = new Map<string, Topic>();
   readonly transactions = new Map<string, Transaction>();
+  readonly coordinator: ClassicCoordinator;
+  /** Tests may replace a handler. */
+  readonly handlers: Handlers;
   /** If set, a commit is acknowledged but stays invisible until {@link writeMarkers} is called. */
   defersMarkers = false;
   fetchBytesMax = Number.MAX_SAFE_INTEGER;
   brokerCount = 1;
   /** This number only appears in Metadata. */
   replicationFactor = 1;
+  readonly #topicIds = new Set<string>();
   #lastId = 0;
 
-  /** Executes the request at once. Both messages pass through the codec. */
-  async request<N extends ApiName>(
+  /** @param clock Ends the sessions and rebalances of classic groups. By default it stands still. */
+  constructor(clock: Pick<Clock, 'after'> = new ManualClock()) {
+    this.coordinator = new ClassicCoordinator(clock);
+    this.handlers = { ...this.#topicHandlers, ...this.coordinator.handlers };
+  }
+
+  request<N extends ApiName>(
     _destination: Destination,
     name: N,
     body: RequestInput<N>,
   ): Promise<ResponseOf<N>> {
-    const version = VERSION_CAPS[name] ?? apis[name].maxVersion;
+    return this.exchange(name, VERSION_CAPS[name] ?? apis[name].maxVersion, body);
+  }
+
+  /** Executes the request at once. Both messages pass through the codec, which adds defaults. */
+  async exchange<N extends ApiName>(
+    name: N,
+    version: number,
+    body: RequestInput<N>,
+    header?: Header,
+  ): Promise<ResponseOf<N>> {
     const request = new Writer();
     encodeRequest(name, version, body, request);
+    const decoded = decodeRequest(name, version, new Reader(request.finish()));
     const response = new Writer();
-    encodeResponse(
-      name,
-      version,
-      this.handle(name, decodeRequest(name, version, new Reader(request.finish()))),
-      response,
-    );
+    encodeResponse(name, version, await this.handle(name, decoded, header), response);
     return decodeResponse(name, version, new Reader(response.finish()));
   }
 
-  handle<N extends ApiName>(name: N, body: RequestOf<N>): ResponseInput<N> {
-    const handler: Handlers[N] = this.#handlers[name];
+  handle<N extends ApiName>(
+    name: N,
+    body: RequestOf<N>,
+    header: Header = { clientId: '' },
+  ): ResponseInput<N> | Promise<ResponseInput<N>> {
+    const handler: Handlers[N] = this.handlers[name];
     if (handler === undefined) throw new Error(`FakeKafka does not implement ${name}`);
-    return handler(body);
+    return handler(body, header);
   }
 
+  /** Creates a topic, or replaces it with an empty one that has a new id. */
   createTopic(name: string, partitionCount: number, configs: Topic['configs'] = {}): void {
-    this.topics.set(name, {
-      topicId: `${String(++this.#lastId).padStart(21, 't')}A`,
-      configs: { ...DEFAULT_CONFIGS, ...configs },
-      partitions: Array.from({ length: partitionCount }, () => new FakePartition()),
-    });
+    // The first id follows from the name, because stored fixtures contain hashes of topic ids.
+    const firstId = `${`${name}-`.padEnd(21, 'x').slice(0, 21)}A`;
+    const laterId = `${String(++this.#lastId).padStart(21, 't')}A`;
+    const topicId = this.#topicIds.has(firstId) ? laterId : firstId;
+    this.#topicIds.add(topicId);
+    this.topics.set(name, { topicId, configs: { ...DEFAULT_CONFIGS, ...configs }, partitions: [] });
+    this.setTopic(name, partitionCount);
+  }
+
+  /** Creates a topic, or changes its partition count and keeps its id and records. */
+  setTopic(name: string, partitionCount: number): void {
+    const topic = this.topics.get(name);
+    if (topic === undefined) this.createTopic(name, partitionCount);
+    else {
+      const partitions = Array.from(
+        { length: partitionCount },
+        (_, index) => topic.partitions[index] ?? new FakePartition(),
+      );
+      this.topics.set(name, { ...topic, partitions });
+    }
   }
 
   partition(topic: string, index: number): FakePartition {
@@ -105,22 +147,22 @@ export class FakeKafka implements Brokers {
     }
   }
 
-  readonly #handlers: Handlers = {
+  readonly #topicHandlers: Handlers = {
     Metadata: ({ topics }) => ({
       brokers: nodeIds(this.brokerCount).map((nodeId) => ({ nodeId, host: 'localhost', port: 0 })),
-      topics: (topics ?? []).map(({ name }) => {
+      topics: (topics?.map(({ name }) => name) ?? [...this.topics.keys()]).map((name) => {
         const topic = this.topics.get(name ?? '');
         if (topic === undefined) return { name, ...UNKNOWN_TOPIC };
         const partitions = topic.partitions.map((_, partitionIndex) => ({
           partitionIndex,
           leaderId: 1,
           replicaNodes: nodeIds(this.replicationFactor),
+          isrNodes: nodeIds(this.replicationFactor),
         }));
         return { name, topicId: topic.topicId, partitions };
       }),
     }),
     FindCoordinator: () => ({ nodeId: 1 }),
-    DescribeGroups: ({ groups }) => ({ groups: groups.map((groupId) => ({ groupId })) }),
     CreateTopics: ({ topics }) => ({
       topics: topics.map(({ name, numPartitions, replicationFactor, configs }) => {
         if (replicationFactor > this.brokerCount)
@@ -277,35 +319,4 @@ function complete(transaction: Transaction, committed: boolean): void {
     partition.writeMarker(transaction.producerId, transaction.epoch, committed);
   transaction.partitions.clear();
   transaction.state = committed ? 'committed' : 'empty';
-}
-
-const MOUNTED_APIS = [
-  'DescribeConfigs',
-  'InitProducerId',
-  'AddPartitionsToTxn',
-  'EndTxn',
-  'Produce',
-  'Fetch',
-  'ListOffsets',
-] as const;
-
-/** Gives the brokers of a fake cluster partitions and transactions, so that `store=kafka` works. */
-export function mountFakeKafka(cluster: FakeCluster, kafka = new FakeKafka()): FakeKafka {
-  const publishTopics = (): void => {
-    for (const [name, { partitions }] of kafka.topics) {
-      if (!cluster.topics.has(name)) cluster.setTopic(name, partitions.length);
-    }
-  };
-  publishTopics();
-  for (const broker of cluster.brokers) {
-    const mount = <N extends ApiName>(name: N) =>
-      broker.on(name, (body) => kafka.handle(name, body));
-    for (const name of MOUNTED_APIS) mount(name);
-    broker.on('CreateTopics', (body) => {
-      const response = kafka.handle('CreateTopics', body);
-      publishTopics();
-      return response;
-    });
-  }
-  return kafka;
 }

@@ -7,9 +7,7 @@ import { resolveConfig } from '../../../src/config/resolve.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import type { HostPort } from '../../../src/lib/host-port.ts';
 import type { ClientSecurity } from '../../../src/security/client/client-security.ts';
-import { ClassicCoordinator } from '../fake-kafka/classic-coordinator.ts';
 import { FakeCluster } from '../fake-kafka/fake-cluster.ts';
-import { mountFakeKafka } from '../fake-kafka/fake-kafka.ts';
 import { RecordingLogger } from '../recording-logger.ts';
 import { waitFor } from '../wait-for.ts';
 
@@ -41,8 +39,6 @@ export class FakeDeployment {
   static async open(settings: Settings = {}): Promise<FakeDeployment> {
     const cluster = await FakeCluster.open(systemClock, 2);
     cluster.setTopic('in', 2);
-    mountFakeKafka(cluster);
-    new ClassicCoordinator(systemClock).mount(cluster);
     return new FakeDeployment(cluster, settings);
   }
 

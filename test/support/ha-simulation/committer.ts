@@ -78,9 +78,8 @@ export class Committer {
   /** The gateway only forwards the other transaction APIs, so their effects are applied directly. */
   async #commitTransaction(partition: number, task: Task, offset: bigint): Promise<boolean> {
     const world = this.#world;
-    const { offsets } = world.kafka;
     const { process, clientId: transactionalId } = this.#thread;
-    const producerId = offsets.beginTransaction();
+    const { producerId, end } = world.kafka.beginTransaction();
     this.isInTransaction = true;
     let code: number | undefined;
     for (let attempt = 0; attempt < TRANSACTION_ATTEMPTS_MAX; attempt++) {
@@ -95,8 +94,7 @@ export class Committer {
       mayCommit && isFaulty() ? world.random.below(1.5 * TRANSACTION_TIMEOUT_MS) : 1,
     );
     this.isInTransaction = false;
-    const isCommitted =
-      offsets.endTransaction(producerId, mayCommit ? 'committed' : 'aborted') && mayCommit;
+    const isCommitted = end(mayCommit ? 'committed' : 'aborted') && mayCommit;
     if (isCommitted && !this.#runs(partition, task)) world.reached('transaction committed late');
     return isCommitted;
   }

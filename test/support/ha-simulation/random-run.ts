@@ -101,7 +101,7 @@ class RandomRun {
     for (let round = 0; round < ROUNDS && !this.#hasFailed; round++) {
       this.#replaceInstances();
       for (const application of this.#applications) this.#change(application);
-      if (random.below(4) === 0) world.kafka.log.compact();
+      if (random.below(4) === 0) world.kafka.compact();
       this.#targets = [...this.#targets.filter(({ persists }) => persists), this.#chooseTarget()];
       await time.advance(random.below(ROUND_MS_MAX));
     }
@@ -116,7 +116,9 @@ class RandomRun {
       violations: invariants.violations,
       faults: this.#faults,
       steps: world.steps,
-      offsets: world.kafka.offsets.byTask,
+      offsets: [...world.kafka.coordinator.groups.values()].flatMap(({ offsets }) => [
+        ...offsets.values(),
+      ]),
       endMs: time.nowMs,
     };
   }
