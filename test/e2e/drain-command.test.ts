@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { DrainResponse } from '../../src/admin/api/types.ts';
 import { groupToken } from '../../src/admin/group-token.ts';
@@ -16,7 +17,7 @@ import {
   type OpenCoordinator,
   openCoordinator,
 } from '../support/server/open-coordinator.ts';
-import { advancing, waitFor } from '../support/wait-for.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const ADMIN_TOKEN = 'admin-secret-0123456789';
 const tokenOf = (groupId: string, secret = ADMIN_TOKEN) => groupToken(new Secret(secret), groupId);
@@ -80,7 +81,9 @@ describe('the drain routes and commands', () => {
     void io.run('groups', ...line.split(' ')).then((result) => {
       code = result;
     });
-    const running = { ...advancing(io.clock, 100), details: () => io.errors };
+    // The command's clock must not get far ahead of its real requests.
+    const pause = () => sleep(20).then(() => io.clock.advance(100));
+    const running = { pause, details: () => io.errors };
     return {
       io,
       prints: (pattern: RegExp) =>
