@@ -3,13 +3,18 @@
  * sizes change. `refine.ts` defines the terms.
  */
 
+import type { Group } from '../model/group.ts';
 import { JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { RefinerMember } from '../model/movement-index.ts';
 import { NO_PLACEMENT_RULES } from '../model/profile.ts';
 import { type Refinement, type RefinerLimits, UNREFINED } from '../model/refinement.ts';
 import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
-import type { CachedRefinement, MemberTransientState } from '../model/transient-state.ts';
+import type {
+  CachedRefinement,
+  GroupTransientState,
+  MemberTransientState,
+} from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { drainingProcesses } from '../state/draining.ts';
 import { findAffectedMembers } from './affected-members.ts';
@@ -41,6 +46,18 @@ export function currentRefinement(builder: DecisionBuilder): Refinement {
   const { refinement, query } = updateCache(builder);
   if (query !== undefined) builder.addEffect({ type: 'measureChangelogs', query });
   return refinement;
+}
+
+/**
+ * Returns the last refinement that was computed, for readers outside a decision. The cached one is
+ * preferred, because its lags are newer than those saved with the intermediate assignment.
+ */
+export function latestRefinement(
+  { targets, assignmentEpoch }: Group,
+  { cachedRefinement, intermediate }: GroupTransientState,
+): Pick<Refinement, 'slices' | 'moves' | 'keptStandbys'> {
+  if (cachedRefinement?.targets === targets) return cachedRefinement.refinement;
+  return intermediate?.assignmentEpoch === assignmentEpoch ? intermediate.refinement : UNREFINED;
 }
 
 function updateCache(builder: DecisionBuilder): CachedRefinement {

@@ -1,11 +1,10 @@
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
-import {
-  type InterimReason,
-  type KeptStandby,
-  type Refinement,
-  type TaskMove,
-  UNREFINED,
+import type {
+  InterimReason,
+  KeptStandby,
+  Refinement,
+  TaskMove,
 } from '../../machines/model/refinement.ts';
 import { subtractTasks, taskKey } from '../../machines/model/task-list.ts';
 import {
@@ -16,6 +15,7 @@ import {
   type TasksByRole,
 } from '../../machines/model/tasks.ts';
 import type { GroupTransientState } from '../../machines/model/transient-state.ts';
+import { latestRefinement } from '../../machines/warmup/cached-refinement.ts';
 
 /**
  * A task that is in a member's target but not yet assigned to it. `until` gives the reason:
@@ -61,7 +61,7 @@ export class PendingTasks {
     owners: Iterable<Member> = group.members.values(),
   ) {
     this.#group = group;
-    this.#refinement = currentRefinement(group, transient);
+    this.#refinement = latestRefinement(group, transient);
     for (const member of owners) this.addOwner(member);
   }
 
@@ -139,18 +139,6 @@ export class PendingTasks {
       processId: member.processId,
     }));
   }
-}
-
-/**
- * Returns the refinement, which is the target assignment adjusted for warm-ups. The cached one is
- * preferred, because its lags are newer than those saved with the intermediate assignment.
- */
-export function currentRefinement(
-  { targets, assignmentEpoch }: Group,
-  { cachedRefinement, intermediate }: GroupTransientState,
-): Pick<Refinement, 'slices' | 'moves' | 'keptStandbys'> {
-  if (cachedRefinement?.targets === targets) return cachedRefinement.refinement;
-  return intermediate?.assignmentEpoch === assignmentEpoch ? intermediate.refinement : UNREFINED;
 }
 
 /** Flattens a task list into ids such as `0_2`, preserving the order. */

@@ -3,7 +3,7 @@ import type { GroupView } from '../../actors/group-coordinator.ts';
 import type { Clock, GroupWatcher } from '../../actors/ports.ts';
 import type { GroupState } from '../../machines/model/group.ts';
 import type { WarmupStatus } from '../../machines/model/refinement.ts';
-import { currentRefinement } from '../admin/pending-tasks.ts';
+import { latestRefinement } from '../../machines/warmup/cached-refinement.ts';
 import { addGauge, addLabelledGauge } from './gauges.ts';
 
 export type GroupLookup = (groupId: string) => GroupView | undefined;
@@ -122,7 +122,7 @@ export class GroupMetrics implements GroupWatcher {
     for (const [{ state }, { group, transient }] of this.#loadedGroups()) {
       // Only heartbeats update the warm-up plan, so an empty group may still have an outdated one.
       if (state === 'Empty') continue;
-      for (const move of currentRefinement(group, transient).moves) {
+      for (const move of latestRefinement(group, transient).moves) {
         if (move.kind === 'staged') counts[move.warming] = (counts[move.warming] ?? 0) + 1;
       }
     }

@@ -1,14 +1,18 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { ShardRegistry } from '../../actors/shard-registry.ts';
-import type { ShardOwnership } from '../ha/ownership/shard-ownership.ts';
 import { addGauge } from './gauges.ts';
+
+type Ownership = {
+  readonly lease: { isHeld(): boolean };
+  instances(): readonly unknown[];
+  assignedShards(): readonly number[];
+  exclusions(): readonly { readonly address: string; readonly reason: string }[];
+};
 
 export type OwnershipSource = {
   readonly shards: Pick<ShardRegistry, 'all' | 'watch'>;
   /** Undefined with a local store. The process is then the only instance and owns every shard. */
-  readonly ownership:
-    | Pick<ShardOwnership, 'instances' | 'assignedShards' | 'lease' | 'exclusions'>
-    | undefined;
+  readonly ownership: Ownership | undefined;
 };
 
 export function addOwnershipMetrics(

@@ -1,6 +1,5 @@
 import type { Clock } from '../../../actors/ports.ts';
 import { CLASSIC_PROTOCOL_NAME } from '../../../machines/model/classic-metadata.ts';
-import type { ReadyResponse } from '../../admin/views.ts';
 import { GATED_APIS } from '../../gateway/migration/gated-requests.ts';
 import { INSTANCE_ID_PREFIX, PROTOCOL_TYPE } from '../../gateway/placeholder/protocols.ts';
 import type { Forwarder } from '../../gateway/proxy/forward.ts';
@@ -180,8 +179,8 @@ export class Lockout {
     const channel = await this.#deps.connect(peer, AbortSignal.timeout(SURVEY_TIMEOUT_MS));
     try {
       const { response } = await channel.call('admin', READY_CALL, SURVEY_TIMEOUT_MS);
-      const { shards }: ReadyResponse = JSON.parse(String(response?.body));
-      return (shards['active'] ?? 0) > 0;
+      const { shards }: { shards: { active?: number } } = JSON.parse(String(response?.body));
+      return (shards.active ?? 0) > 0;
     } finally {
       channel.close('The survey is complete');
     }
