@@ -12,7 +12,7 @@ import type { Behaviour } from '../../../machines/model/profile.ts';
 import type { MigrationAdmin } from '../../gateway/migration/status.ts';
 import type { ClassicHistory } from '../../history/classic/classic-history.ts';
 import type { HistoryRecorder } from '../../history/recorder.ts';
-import type { JournalReader } from '../../store/level/level-journal.ts';
+import type { JournalReader } from '../../store/journal/journal-reader.ts';
 import type { LagReader } from '../../upstream/group-lag.ts';
 
 export type InspectedShard = Pick<ShardActor, 'shard' | 'state' | 'timers' | 'transitions'>;

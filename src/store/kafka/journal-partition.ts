@@ -1,6 +1,6 @@
 import type { LogRecord } from '../../wire/record-batch.ts';
+import type { SequencedEntry } from '../journal/journal-reader.ts';
 import { addPruned, type Pruned } from '../journal/pruned-entries.ts';
-import type { SequencedEntry } from '../level/level-journal.ts';
 import { StoreError } from '../store-error.ts';
 import type { FetchedBatch } from './fetched-batch.ts';
 import { decodeJournalRecord, type JournalValue } from './format.ts';

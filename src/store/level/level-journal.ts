@@ -8,6 +8,7 @@ import {
   sequenceOf,
   toIndexValue,
 } from '../journal/journal-index.ts';
+import type { JournalReader, SequencedEntry } from '../journal/journal-reader.ts';
 import { type Pruned, PrunedEntries, readPruned } from '../journal/pruned-entries.ts';
 import { SizePruner } from '../journal/size-pruner.ts';
 import { WriteBuffer } from '../journal/write-buffer.ts';
@@ -22,22 +23,6 @@ export type JournalBounds = {
   /** `journal.max.bytes`, measured as the uncompressed size of keys and values. */
   readonly bytesMax: number;
 };
-
-/** A stored entry. All groups share one sequence, so a single group's numbers have gaps. */
-export type SequencedEntry = JournalEntry & { readonly sequence: number };
-
-export interface JournalReader {
-  /**
-   * Returns up to `limit` entries of a group, oldest first: those following sequence `after`, or
-   * else the latest. Buffered entries are flushed first. Rejects with `StoreError`.
-   */
-  read(
-    groupId: string,
-    options: { readonly limit: number; readonly after?: number },
-  ): Promise<readonly SequencedEntry[]>;
-  /** Describes the entries that a group has lost, if any. */
-  pruned(groupId: string): Promise<Pruned | undefined>;
-}
 
 /** The maximum number of entries per write, which keeps encoding under a millisecond. */
 const WRITE_MAX = 250;

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { JournalReader } from '../../../src/store/level/level-journal.ts';
+import type { JournalReader } from '../../../src/store/journal/journal-reader.ts';
 import { FakeKafka } from '../../support/fake-kafka/fake-kafka.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import {

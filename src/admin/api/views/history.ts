@@ -4,7 +4,7 @@ import { classicTimeline } from '../../../history/classic/timeline.ts';
 import { rebalanceTimeline } from '../../../history/rebalances.ts';
 import { taskHistory } from '../../../history/task-history.ts';
 import { mapInSteps, type TimeSlicer } from '../../../lib/time-slicer.ts';
-import type { SequencedEntry } from '../../../store/level/level-journal.ts';
+import type { SequencedEntry } from '../../../store/journal/journal-reader.ts';
 import { HttpError } from '../../http-error.ts';
 import type { ApiDependencies } from '../dependencies.ts';
 import { RecentCache } from '../recent-cache.ts';
