@@ -1,7 +1,7 @@
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
-import type { ApiDependencies } from '../../../src/admin/api/dependencies.ts';
 import type { OverviewResponse } from '../../../src/admin/api/types.ts';
 import { GroupViews } from '../../../src/admin/api/views/groups.ts';
+import type { ApiDependencies } from '../../../src/admin/dependencies.ts';
 import { requireGroup } from '../../../src/admin/route.ts';
 import type { RecordedGroup } from '../../history/recorded-group.ts';
 

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
-import type { ApiDependencies } from '../../../src/admin/api/dependencies.ts';
 import { buildScenario } from '../../../src/admin/api/what-if/scenario.ts';
 import { Simulator } from '../../../src/admin/api/what-if/simulator.ts';
+import type { ApiDependencies } from '../../../src/admin/dependencies.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { TimeSlicer } from '../../../src/lib/time-slicer.ts';
 import { AssignorPool } from '../../../workers/pool.ts';

@@ -8,7 +8,7 @@ import type { Member } from '../../../../machines/model/member.ts';
 import type { GroupSettings } from '../../../../machines/model/settings.ts';
 import type { Blocker } from '../../../gateway/migration/status.ts';
 import type { MemberNames } from '../../../history/member-names.ts';
-import type { InspectedShard } from '../dependencies.ts';
+import type { InspectedShard } from '../../dependencies.ts';
 import type { Finding } from '../types.ts';
 
 export type DiagnosisInput = GroupView & {

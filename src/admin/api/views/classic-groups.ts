@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { byCodeUnits } from '../../../../machines/model/ids.ts';
 import type { ObservedGroup } from '../../../history/classic/observed-group.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
+import type { ApiDependencies } from '../../dependencies.ts';
 import { HttpError } from '../../http-error.ts';
-import type { ApiDependencies } from '../dependencies.ts';
 import type { Subject } from '../live-updates.ts';
 import type { ClassicGroupListResponse, ClassicGroupResponse, ClassicGroupRow } from '../types.ts';
 

@@ -8,7 +8,7 @@ import type { Group, GroupState } from '../../../../machines/model/group.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import { VERSION } from '../../../lib/version.ts';
-import { type ApiDependencies, shardFor } from '../dependencies.ts';
+import { type ApiDependencies, shardFor } from '../../dependencies.ts';
 import { bySeverity, diagnose } from '../diagnosis/diagnose.ts';
 import type { Fingerprint } from '../live-updates.ts';
 import type { Diagnosis, GroupListResponse, GroupRow, OverviewResponse } from '../types.ts';

@@ -5,8 +5,8 @@ import { rebalanceTimeline } from '../../../history/rebalances.ts';
 import { taskHistory } from '../../../history/task-history.ts';
 import { mapInSteps, type TimeSlicer } from '../../../lib/time-slicer.ts';
 import type { SequencedEntry } from '../../../store/journal/journal-reader.ts';
+import type { ApiDependencies } from '../../dependencies.ts';
 import { HttpError } from '../../http-error.ts';
-import type { ApiDependencies } from '../dependencies.ts';
 import { RecentCache } from '../recent-cache.ts';
 import type {
   AssignmentResponse,

@@ -5,7 +5,7 @@ import type { Group } from '../../../../machines/model/group.ts';
 import { readChartModel } from '../../../charts/chart-model.ts';
 import { renderChart } from '../../../charts/render-chart.ts';
 import { recentTransitions } from '../../../history/transitions.ts';
-import type { InspectedShard } from '../dependencies.ts';
+import type { InspectedShard } from '../../dependencies.ts';
 import { counted } from '../diagnosis/finding.ts';
 import { RecentCache } from '../recent-cache.ts';
 import type { LiveMachine, MachinesResponse } from '../types.ts';

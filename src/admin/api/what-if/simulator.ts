@@ -1,9 +1,9 @@
 import { errorMessage } from '../../../../machines/lib/error-message.ts';
 import { ThreadSlots } from '../../../../workers/threads/thread-slots.ts';
 import type { TimeSlicer } from '../../../lib/time-slicer.ts';
+import type { ApiDependencies } from '../../dependencies.ts';
 import { HttpError } from '../../http-error.ts';
 import { requireGroup } from '../../route.ts';
-import type { ApiDependencies } from '../dependencies.ts';
 import type { WhatIfRequest, WhatIfResponse } from '../types.ts';
 import { describeOutcome } from './outcome.ts';
 import { buildScenario, SCENARIO_GROUP_ID } from './scenario.ts';

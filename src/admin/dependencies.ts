@@ -1,19 +1,19 @@
-import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
+import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type {
   AssignorPort,
   Clock,
   Log,
   SettingsPort,
   TopicCreatorPort,
-} from '../../../actors/ports.ts';
-import type { ShardActor } from '../../../actors/shard/shard-actor.ts';
-import { shardOf } from '../../../machines/model/ids.ts';
-import type { Behaviour } from '../../../machines/model/profile.ts';
-import type { MigrationAdmin } from '../../gateway/migration/status.ts';
-import type { ClassicHistory } from '../../history/classic/classic-history.ts';
-import type { HistoryRecorder } from '../../history/recorder.ts';
-import type { JournalReader } from '../../store/journal/journal-reader.ts';
-import type { LagReader } from '../../upstream/group-lag.ts';
+} from '../../actors/ports.ts';
+import type { ShardActor } from '../../actors/shard/shard-actor.ts';
+import { shardOf } from '../../machines/model/ids.ts';
+import type { Behaviour } from '../../machines/model/profile.ts';
+import type { MigrationAdmin } from '../gateway/migration/status.ts';
+import type { ClassicHistory } from '../history/classic/classic-history.ts';
+import type { HistoryRecorder } from '../history/recorder.ts';
+import type { JournalReader } from '../store/journal/journal-reader.ts';
+import type { LagReader } from '../upstream/group-lag.ts';
 
 export type InspectedShard = Pick<ShardActor, 'shard' | 'state' | 'timers' | 'transitions'>;
 
