@@ -1,7 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { HttpError } from './http-error.ts';
-import type { Route, RouteRequest } from './route.ts';
-import type { HttpResponse } from './routes.ts';
+import type { HttpResponse, Route, RouteRequest } from './route.ts';
 
 const ASSET_FOLDER = new URL('../../console/', import.meta.url);
 

@@ -1,4 +1,4 @@
-import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
+import type { DrainCoordinator, GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type {
   AssignorPort,
   Clock,
@@ -9,29 +9,46 @@ import type {
 import type { ShardActor } from '../../actors/shard/shard-actor.ts';
 import { shardOf } from '../../machines/model/ids.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
+import type { DescriptionReader } from '../description/history.ts';
 import type { MigrationAdmin } from '../gateway/migration/status.ts';
 import type { ClassicHistory } from '../history/classic/classic-history.ts';
 import type { HistoryRecorder } from '../history/recorder.ts';
+import type { HostPort } from '../lib/host-port.ts';
 import type { JournalReader } from '../store/journal/journal-reader.ts';
+import type { TopicLookup } from '../topology-view/view.ts';
 import type { LagReader } from '../upstream/group-lag.ts';
+import type { BackupSource } from './backup-stream.ts';
 
 export type InspectedShard = Pick<ShardActor, 'shard' | 'state' | 'timers' | 'transitions'>;
 
-/** The components that the routes under `/api/` read. */
-export type ApiDependencies = {
+/** The components of this instance that the admin routes use. */
+export type AdminDependencies = {
   readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'problem' | 'shards'>;
   readonly shards: readonly InspectedShard[];
+  readonly drains: DrainCoordinator;
   readonly settings: SettingsPort;
   readonly behaviour: Behaviour;
   readonly drainExpiryMs: number;
   readonly history: Pick<HistoryRecorder, 'subscribe'>;
-  readonly journal: Pick<JournalReader, 'read'>;
+  readonly journal: JournalReader;
+  readonly topics: TopicLookup;
   readonly topicCreator: Pick<TopicCreatorPort, 'failures'>;
   readonly pool: Pick<AssignorPort, 'assign' | 'forget'>;
-  /** Undefined in standalone mode, where topics hold no records. */
-  readonly readLag: LagReader | undefined;
+  /** Undefined in standalone mode, as are `migrations` and `classic`. */
+  readonly readLag?: LagReader | undefined;
   readonly migrations?: MigrationAdmin | undefined;
   readonly classic?: Pick<ClassicHistory, 'groupIds' | 'group'> | undefined;
+  /** Undefined if topology descriptions are disabled. */
+  readonly descriptions?: DescriptionReader | undefined;
+  /** Undefined if the store is in memory. */
+  readonly backup?: BackupSource | undefined;
+  readonly metrics: { readonly contentType: string; text(): Promise<string> };
+  /** Whether the gateway can reach its cluster. Always true in standalone mode. */
+  readonly upstreamReached: () => boolean;
+  /** Whether this instance has joined the others and is not stopping. Undefined with a local store. */
+  readonly hasJoined?: () => boolean | undefined;
+  /** The advertised addresses, starting with the bootstrap address. */
+  readonly addresses: () => readonly HostPort[];
   readonly clock: Clock;
   readonly log: Log;
 };

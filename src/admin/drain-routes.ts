@@ -6,9 +6,10 @@ import { TimeSlicer } from '../lib/time-slicer.ts';
 import type { DrainBody, DrainResponse, ProcessDrain } from './api/types.ts';
 import { drainView } from './api/views/drains.ts';
 import { namesOf } from './api/views/members.ts';
+import type { AdminDependencies } from './dependencies.ts';
 import { HttpError } from './http-error.ts';
+import type { HttpResponse } from './route.ts';
 import { json, type Route, type RouteRequest, requireGroup } from './route.ts';
-import type { AdminSources, HttpResponse } from './routes.ts';
 
 const BODY_BYTES_MAX = 64 * 1_024;
 const SELECTOR_KINDS = ['clientId', 'instanceId', 'host', 'processId'] as const;
@@ -62,9 +63,12 @@ function bodyWith(properties: object): NonNullable<Route['body']> {
   return { maxBytes: BODY_BYTES_MAX, schema };
 }
 
-async function handleDrain(request: RouteRequest, sources: AdminSources): Promise<HttpResponse> {
+async function handleDrain(
+  request: RouteRequest,
+  dependencies: AdminDependencies,
+): Promise<HttpResponse> {
   const [, groupId = ''] = request.path;
-  const { drains } = sources;
+  const { drains } = dependencies;
   const { activeOnly, checkOnly, processIds = [] } = request.body as DrainBody;
   const selectors = selectorsOf(request);
   if (checkOnly && processIds.length < selectors.length)
@@ -72,7 +76,7 @@ async function handleDrain(request: RouteRequest, sources: AdminSources): Promis
   const outcome = await (checkOnly
     ? drains.progress(groupId, { processIds: [...new Set(processIds)], activeOnly })
     : drains.start({ groupId, selectors, activeOnly }));
-  const response = await toResponse(groupId, outcome, sources);
+  const response = await toResponse(groupId, outcome, dependencies);
   if (response.safe) return json(response);
   const error = response.processes.map(failureOf).find((text) => text !== undefined);
   if (error !== undefined) return { ...json({ ...response, error }), status: 409 };
@@ -80,11 +84,14 @@ async function handleDrain(request: RouteRequest, sources: AdminSources): Promis
   return { ...json(response), status: 503, headers: { 'retry-after': '1' } };
 }
 
-async function handleUndrain(request: RouteRequest, sources: AdminSources): Promise<HttpResponse> {
+async function handleUndrain(
+  request: RouteRequest,
+  dependencies: AdminDependencies,
+): Promise<HttpResponse> {
   const [, groupId = ''] = request.path;
   const selectors = selectorsOf(request);
-  const outcome = await sources.drains.undo({ groupId, selectors });
-  return json(await toResponse(groupId, outcome, sources));
+  const outcome = await dependencies.drains.undo({ groupId, selectors });
+  return json(await toResponse(groupId, outcome, dependencies));
 }
 
 function selectorsOf({ body }: RouteRequest): readonly ProcessSelector[] {
@@ -101,14 +108,14 @@ function selectorsOf({ body }: RouteRequest): readonly ProcessSelector[] {
 async function toResponse(
   groupId: string,
   outcome: DrainOutcome,
-  sources: AdminSources,
+  dependencies: AdminDependencies,
 ): Promise<DrainResponse> {
   if (outcome.kind === 'refused') {
     // For a classic group, this gives a more helpful message.
-    if (outcome.reason === 'unknownGroup') requireGroup(groupId, sources);
+    if (outcome.reason === 'unknownGroup') requireGroup(groupId, dependencies);
     throw new HttpError(STATUSES[outcome.reason], outcome.message);
   }
-  const view = sources.coordinator.view(groupId);
+  const view = dependencies.coordinator.view(groupId);
   if (view === undefined) throw new HttpError(503, `Group "${groupId}" is unavailable. Try again.`);
   const names = await new TimeSlicer(systemClock).run(namesOf(view.group));
   const processes = outcome.processes.map((progress) => drainView(progress, names));

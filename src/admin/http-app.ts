@@ -10,8 +10,9 @@ import { withTimeout } from '../lib/with-timeout.ts';
 import { checkHost } from './host-check.ts';
 import { HttpError } from './http-error.ts';
 import { HEADER_BYTES_MAX } from './request-limits.ts';
+import type { HttpResponse } from './route.ts';
 import { json, type Route, type RouteRequest } from './route.ts';
-import { type HttpResponse, monitoringRoutes, routesFor } from './routes.ts';
+import { monitoringRoutes, routesFor } from './routes.ts';
 import type { AdminOptions } from './server.ts';
 import { tokenRejection } from './token-check.ts';
 import type { ErrorResponse } from './views.ts';
@@ -55,7 +56,7 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
   server.once('listening', () => {
     checksHost ||= isLoopback((server.address() as AddressInfo).address);
   });
-  for (const route of routesFor(scope, options.apiRoutes)) {
+  for (const route of routesFor(scope, options.apiRoutes, options.tokens !== undefined)) {
     // Probes and scrapers use arbitrary host names, and their routes reveal no group data.
     const isPrivate = !monitoringRoutes.includes(route);
     for (const url of urlPatterns(route)) {

@@ -1,19 +1,19 @@
 import { formatHostPort } from '../lib/host-port.ts';
 import { VERSION } from '../lib/version.ts';
 import type { InstancesResponse } from './api/types.ts';
+import type { AdminDependencies } from './dependencies.ts';
 import { json, type Route } from './route.ts';
-import type { AdminSources } from './routes.ts';
 
 /** These routes describe one process. With a Kafka store, the relay combines all instances. */
 export const instanceRoutes: readonly Route[] = [['instances'], ['api', 'instances']].map(
   (path) => ({
     path,
     description: 'instances and the owners of the shards',
-    handle: (_, sources) => json(describeInstance(sources)),
+    handle: (_, dependencies) => json(describeInstance(dependencies)),
   }),
 );
 
-function describeInstance({ coordinator, addresses }: AdminSources): InstancesResponse {
+function describeInstance({ coordinator, addresses }: AdminDependencies): InstancesResponse {
   const id = 'local';
   const [address = ''] = addresses().map(formatHostPort);
   const shards = coordinator.shards();

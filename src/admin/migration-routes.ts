@@ -5,16 +5,17 @@ import { blockersText } from '../gateway/migration/blockers.ts';
 import type { MigrationAdmin, MigrationStatus } from '../gateway/migration/status.ts';
 import { UpstreamError } from '../upstream/upstream-error.ts';
 import { STRING_BYTES_MAX } from '../wire/reader.ts';
+import type { AdminDependencies } from './dependencies.ts';
 import { HttpError } from './http-error.ts';
+import type { HttpResponse } from './route.ts';
 import { GROUP_ERRORS, json, type Route, type RouteRequest } from './route.ts';
-import type { AdminSources, HttpResponse } from './routes.ts';
 
 export const migrationRoutes: readonly Route[] = [
   {
     path: ['groups', ':groupId', 'migration'],
     description: 'phase, members and blockers of a migration, also before it starts',
     errors: { ...GROUP_ERRORS, 409: 'Headgate is not a gateway' },
-    handle: async (request, sources) => json(await requireStatus(request, sources)),
+    handle: async (request, dependencies) => json(await requireStatus(request, dependencies)),
   },
   {
     path: ['groups', ':groupId', 'migration', 'hand-back'],
@@ -28,10 +29,10 @@ export const migrationRoutes: readonly Route[] = [
 
 async function requireStatus(
   { path: [, groupId = ''] }: RouteRequest,
-  sources: AdminSources,
+  dependencies: AdminDependencies,
 ): Promise<MigrationStatus> {
   try {
-    const status = await requireMigrations(groupId, sources).status(groupId);
+    const status = await requireMigrations(groupId, dependencies).status(groupId);
     if (status !== undefined) return status;
   } catch (cause) {
     if (!(cause instanceof UpstreamError)) throw cause;
@@ -44,12 +45,15 @@ async function requireStatus(
   throw new HttpError(404, `Cannot find a streams group or a classic group "${groupId}"`);
 }
 
-async function handleHandBack(request: RouteRequest, sources: AdminSources): Promise<HttpResponse> {
+async function handleHandBack(
+  request: RouteRequest,
+  dependencies: AdminDependencies,
+): Promise<HttpResponse> {
   const [, groupId = ''] = request.path;
-  const blockers = await requireMigrations(groupId, sources).handBack(groupId);
+  const blockers = await requireMigrations(groupId, dependencies).handBack(groupId);
   if (blockers.length > 0)
     throw new HttpError(409, `Cannot hand back group "${groupId}". ${blockersText(blockers)}`);
-  const status = await requireStatus(request, sources);
+  const status = await requireStatus(request, dependencies);
   if (status.phase !== 'Upstream') return json(status);
   // In this phase, the blockers and warnings concern a takeover.
   const nextStep = 'There is nothing to hand back: this gateway does not coordinate the group.';
@@ -58,7 +62,7 @@ async function handleHandBack(request: RouteRequest, sources: AdminSources): Pro
 
 function requireMigrations(
   groupId: string,
-  { migrations, coordinator }: AdminSources,
+  { migrations, coordinator }: AdminDependencies,
 ): MigrationAdmin {
   if (migrations === undefined)
     throw new HttpError(409, 'Only a gateway migrates groups. Start Headgate with --upstream.');

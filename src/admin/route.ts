@@ -1,9 +1,10 @@
 /** The type of an admin API route, and helpers that the handlers share. */
 
 import type { IncomingHttpHeaders } from 'node:http';
+import type { Readable } from 'node:stream';
 import type { GroupView } from '../../actors/group-coordinator.ts';
+import type { AdminDependencies } from './dependencies.ts';
 import { HttpError } from './http-error.ts';
-import type { AdminSources, HttpResponse } from './routes.ts';
 
 export type RouteRequest = {
   /** The decoded path segments. */
@@ -16,6 +17,14 @@ export type RouteRequest = {
   readonly body: unknown;
   /** Aborts when the response ends or the client disconnects. */
   readonly signal: AbortSignal;
+};
+
+export type HttpResponse = {
+  readonly status: number;
+  readonly contentType: string;
+  readonly body: string | Buffer | Readable;
+  /** Headers that extend or replace the defaults, by lower-case name. */
+  readonly headers?: Readonly<Record<string, string>>;
 };
 
 export type Route = {
@@ -36,7 +45,7 @@ export type Route = {
   readonly body?: { readonly maxBytes: number; readonly schema: object };
   readonly handle: (
     request: RouteRequest,
-    sources: AdminSources,
+    dependencies: AdminDependencies,
   ) => HttpResponse | Promise<HttpResponse>;
 };
 
@@ -45,7 +54,7 @@ export const GROUP_ERRORS = { 404: 'The group does not exist' };
 
 export function requireGroup(
   groupId: string,
-  { coordinator, migrations }: Pick<AdminSources, 'coordinator' | 'migrations'>,
+  { coordinator, migrations }: Pick<AdminDependencies, 'coordinator' | 'migrations'>,
 ): GroupView {
   const view = coordinator.view(groupId);
   if (view !== undefined) return view;

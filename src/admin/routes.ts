@@ -1,22 +1,18 @@
 /** The route table of the admin API and most of its handlers. */
 
-import type { Readable } from 'node:stream';
-import type { DrainCoordinator, GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
 import { type Chart, charts } from '../../machines/charts/index.ts';
 import { shardOf } from '../../machines/model/ids.ts';
 import { readChartModel } from '../charts/chart-model.ts';
 import { renderChart } from '../charts/render-chart.ts';
-import type { DescriptionReader } from '../description/history.ts';
-import type { MigrationAdmin } from '../gateway/migration/status.ts';
 import { containsWord } from '../history/contains-word.ts';
 import { searchJournal } from '../history/search.ts';
-import { formatHostPort, type HostPort } from '../lib/host-port.ts';
+import { formatHostPort } from '../lib/host-port.ts';
 import { VERSION } from '../lib/version.ts';
 import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
-import type { TopicLookup } from '../topology-view/view.ts';
-import { type BackupSource, openBackupStream } from './backup-stream.ts';
+import { openBackupStream } from './backup-stream.ts';
 import { consoleAssetRoutes } from './console-assets.ts';
+import type { AdminDependencies } from './dependencies.ts';
 import { drainRoutes } from './drain-routes.ts';
 import { HttpError } from './http-error.ts';
 import { instanceRoutes } from './instance-routes.ts';
@@ -25,13 +21,13 @@ import { describeApi } from './openapi.ts';
 import { compilePattern } from './pattern.ts';
 import {
   GROUP_ERRORS,
+  type HttpResponse,
   json,
   parseLimit,
   type Route,
   type RouteRequest,
   requireGroup,
 } from './route.ts';
-import type { AdminTokens } from './token-check.ts';
 import { topologyRoutes } from './topology-routes.ts';
 import {
   chartMarks,
@@ -42,43 +38,6 @@ import {
   stateView,
   summaryView,
 } from './views.ts';
-
-/** Reads a group's most recent `limit` journal entries, oldest first. */
-export interface JournalReader {
-  read(groupId: string, options: { readonly limit: number }): Promise<readonly JournalEntry[]>;
-  pruned?(groupId: string): Promise<JournalResponse['pruned']>;
-}
-
-/** The components from which the admin API reads its data. */
-export type AdminSources = {
-  readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'problem' | 'shards'>;
-  readonly drains: DrainCoordinator;
-  readonly journal: JournalReader;
-  readonly topics: TopicLookup;
-  /** Undefined in standalone mode. */
-  readonly migrations?: MigrationAdmin | undefined;
-  /** Undefined if topology descriptions are disabled. */
-  readonly descriptions?: DescriptionReader | undefined;
-  /** Undefined if the store is in memory. */
-  readonly backup?: BackupSource | undefined;
-  readonly metrics: { readonly contentType: string; text(): Promise<string> };
-  /** If set, every route that is not public requires one of these bearer tokens. */
-  readonly tokens?: AdminTokens | undefined;
-  /** Whether the gateway can reach its cluster. Always true in standalone mode. */
-  readonly upstreamReached: () => boolean;
-  /** Whether this instance has joined the others and is not stopping. Undefined with a local store. */
-  readonly hasJoined?: () => boolean | undefined;
-  /** The advertised addresses, starting with the bootstrap address. */
-  readonly addresses: () => readonly HostPort[];
-};
-
-export type HttpResponse = {
-  readonly status: number;
-  readonly contentType: string;
-  readonly body: string | Buffer | Readable;
-  /** Headers that extend or replace the defaults, by lower-case name. */
-  readonly headers?: Readonly<Record<string, string>>;
-};
 
 export const GROUPS_LIMIT = { defaultLimit: 1_000, max: 10_000 };
 const JOURNAL_LIMIT = 100;
@@ -177,14 +136,18 @@ const routes: readonly Route[] = [
 export type RouteScope = 'admin' | 'metrics';
 
 /** Returns the routes that a port serves, plus the index at `/` and `/openapi.json`. */
-export function routesFor(scope: RouteScope, apiRoutes: readonly Route[] = []): readonly Route[] {
+export function routesFor(
+  scope: RouteScope,
+  apiRoutes: readonly Route[] = [],
+  hasToken = false,
+): readonly Route[] {
   const served: readonly Route[] = [
     ...(scope === 'admin' ? [...routes, ...apiRoutes] : monitoringRoutes),
     {
       path: ['openapi.json'],
       description: 'OpenAPI description',
       isPublic: true,
-      handle: (_, { tokens }) => json(describeApi(served, tokens !== undefined)),
+      handle: () => json(describeApi(served, hasToken)),
     },
     {
       path: [],
@@ -205,13 +168,16 @@ function indexEntry({ path, description, query = {} }: Route): [string, string] 
   ];
 }
 
-async function handleMetrics(_: RouteRequest, { metrics }: AdminSources): Promise<HttpResponse> {
+async function handleMetrics(
+  _: RouteRequest,
+  { metrics }: AdminDependencies,
+): Promise<HttpResponse> {
   return { status: 200, contentType: metrics.contentType, body: await metrics.text() };
 }
 
 async function handleBackup(
   { query }: RouteRequest,
-  { backup }: AdminSources,
+  { backup }: AdminDependencies,
 ): Promise<HttpResponse> {
   return {
     status: 200,
@@ -222,7 +188,7 @@ async function handleBackup(
 
 function handleReady(
   _: RouteRequest,
-  { coordinator, upstreamReached, hasJoined }: AdminSources,
+  { coordinator, upstreamReached, hasJoined }: AdminDependencies,
 ): HttpResponse {
   const view = readyView(coordinator.shards(), {
     upstreamReached: upstreamReached(),
@@ -231,14 +197,14 @@ function handleReady(
   return { ...json(view), status: view.ready ? 200 : 503 };
 }
 
-function handleStatus(_: RouteRequest, { addresses }: AdminSources): HttpResponse {
+function handleStatus(_: RouteRequest, { addresses }: AdminDependencies): HttpResponse {
   const response: StatusResponse = { version: VERSION, addresses: addresses().map(formatHostPort) };
   return json(response);
 }
 
 async function handleGroups(
   { query }: RouteRequest,
-  { coordinator, hasJoined }: AdminSources,
+  { coordinator, hasJoined }: AdminDependencies,
 ): Promise<HttpResponse> {
   // With several instances, the relay checks that every shard is included.
   const hasLocalStore = hasJoined?.() === undefined;
@@ -264,14 +230,14 @@ async function handleGroups(
   return json(response);
 }
 
-function handleState({ path }: RouteRequest, sources: AdminSources): HttpResponse {
-  return json(stateView(requireGroup(path[1] ?? '', sources)));
+function handleState({ path }: RouteRequest, dependencies: AdminDependencies): HttpResponse {
+  return json(stateView(requireGroup(path[1] ?? '', dependencies)));
 }
 
 /** Serializes the problem in chunks, so that a large group does not block the event loop. */
 async function handleProblem(
   { path }: RouteRequest,
-  { coordinator }: AdminSources,
+  { coordinator }: AdminDependencies,
 ): Promise<HttpResponse> {
   const groupId = path[1] ?? '';
   requireGroup(groupId, { coordinator });
@@ -288,7 +254,7 @@ async function handleProblem(
 /** Also serves deleted groups, because journal entries outlive their group. */
 async function handleJournal(
   { path, query }: RouteRequest,
-  sources: AdminSources,
+  dependencies: AdminDependencies,
 ): Promise<HttpResponse> {
   const groupId = path[1] ?? '';
   const limit = parseLimit(query, { defaultLimit: JOURNAL_LIMIT, max: JOURNAL_LIMIT_MAX });
@@ -298,12 +264,12 @@ async function handleJournal(
   const filter = { task: query.get('task') ?? undefined, member: query.get('member') ?? undefined };
   const hasFilter = filter.task !== undefined || filter.member !== undefined;
   const readLimit = pattern === null && word === '' && !hasFilter ? limit : JOURNAL_SEARCHED_MAX;
-  const entries = await sources.journal.read(groupId, { limit: readLimit });
-  const group = sources.coordinator.view(groupId)?.group;
+  const entries = await dependencies.journal.read(groupId, { limit: readLimit });
+  const group = dependencies.coordinator.view(groupId)?.group;
   const matching = searchJournal(entries, filter, group).filter((entry) =>
     searchableTexts(entry).some((text) => containsWord(text, word) && matches(text)),
   );
-  const pruned = await sources.journal.pruned?.(groupId);
+  const pruned = await dependencies.journal.pruned(groupId);
   if (entries.length === 0 && pruned === undefined && group === undefined) {
     throw new HttpError(404, `Cannot find group "${groupId}" or any journal entries for it`);
   }
@@ -327,7 +293,7 @@ function searchableTexts({ cause, memberId, because, report }: JournalEntry): re
 
 async function handleChart(
   { path, query }: RouteRequest,
-  sources: AdminSources,
+  dependencies: AdminDependencies,
 ): Promise<HttpResponse> {
   const [, name, format] = /^(\w+)\.(svg|json)$/.exec(path[1] ?? '') ?? [];
   const chart = charts.find((candidate) => candidate.name === name);
@@ -339,15 +305,18 @@ async function handleChart(
     );
   }
   const groupId = query.get('group');
-  const model = readChartModel(chart, groupId === null ? {} : liveMarks(chart, groupId, sources));
+  const model = readChartModel(
+    chart,
+    groupId === null ? {} : liveMarks(chart, groupId, dependencies),
+  );
   return format === 'json'
     ? json(model)
     : { status: 200, contentType: 'image/svg+xml', body: await renderChart(model, 'svg') };
 }
 
-function liveMarks(chart: Chart, groupId: string, sources: AdminSources) {
-  const shards = sources.coordinator.shards();
+function liveMarks(chart: Chart, groupId: string, dependencies: AdminDependencies) {
+  const shards = dependencies.coordinator.shards();
   const shardId = shardOf(groupId, Math.max(1, shards.length));
   const shard = shards.find((status) => status.shard === shardId);
-  return chartMarks(chart.name, requireGroup(groupId, sources), shard);
+  return chartMarks(chart.name, requireGroup(groupId, dependencies), shard);
 }

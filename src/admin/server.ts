@@ -1,20 +1,22 @@
 import { createServer, type Server, type ServerOptions } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import type { Log } from '../../actors/ports.ts';
 import { clientHost } from '../lib/client-host.ts';
 import type { HostPort } from '../lib/host-port.ts';
 import type { SecurityRecorder } from '../security/security-recorder.ts';
 import type { TlsContext } from '../server/security/listener/tls-context.ts';
 import { describeTlsFailure } from '../server/security/listener/tls-failure.ts';
+import type { AdminDependencies } from './dependencies.ts';
 import { HEADER_BYTES_MAX } from './request-limits.ts';
 import type { Route, RouteRequest } from './route.ts';
-import type { AdminSources, RouteScope } from './routes.ts';
+import type { RouteScope } from './routes.ts';
+import type { AdminTokens } from './token-check.ts';
 
-export type AdminOptions = AdminSources & {
+export type AdminOptions = AdminDependencies & {
   /** Port 0 selects a free port. */
   readonly listen: HostPort;
-  readonly log: Log;
+  /** If set, every route that is not public requires one of these bearer tokens. */
+  readonly tokens?: AdminTokens | undefined;
   /** If set, the port serves HTTPS. */
   readonly tls?: TlsContext | undefined;
   readonly recorder?: SecurityRecorder;

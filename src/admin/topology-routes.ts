@@ -6,9 +6,10 @@ import { renderTopology, TOPOLOGY_FORMATS } from '../topology-view/render/render
 import { LayoutError } from '../topology-view/render/svg.ts';
 import { diffText } from '../topology-view/render/text.ts';
 import { currentTopology, pastTopology } from '../topology-view/view.ts';
+import type { AdminDependencies } from './dependencies.ts';
 import { HttpError } from './http-error.ts';
+import type { HttpResponse } from './route.ts';
 import { GROUP_ERRORS, json, type Route, type RouteRequest, requireGroup } from './route.ts';
-import type { AdminSources, HttpResponse } from './routes.ts';
 
 /** The response of `/groups/{id}/topology/versions`, oldest version first. */
 export type TopologyVersionsResponse = {
@@ -61,17 +62,17 @@ export const topologyRoutes: readonly Route[] = [
 
 async function handleTopology(
   { path, query }: RouteRequest,
-  sources: AdminSources,
+  dependencies: AdminDependencies,
 ): Promise<HttpResponse> {
   const groupId = path[1] ?? '';
   const format = parseFormat(query, TOPOLOGY_FORMATS);
-  const { versions, current } = await readHistory(groupId, sources);
+  const { versions, current } = await readHistory(groupId, dependencies);
   const stored =
     selectVersion(query, 'version', versions) ??
     versions.find(({ version }) => version === current);
   const view =
     stored === undefined || stored.version === current
-      ? await currentTopology(requireGroup(groupId, sources), stored, sources.topics)
+      ? await currentTopology(requireGroup(groupId, dependencies), stored, dependencies.topics)
       : pastTopology(groupId, stored);
   if (format === 'json') return json(view);
   try {
@@ -85,10 +86,10 @@ async function handleTopology(
 
 async function handleVersions(
   { path }: RouteRequest,
-  sources: AdminSources,
+  dependencies: AdminDependencies,
 ): Promise<HttpResponse> {
   const groupId = path[1] ?? '';
-  const { versions, current } = await readHistory(groupId, sources);
+  const { versions, current } = await readHistory(groupId, dependencies);
   const response: TopologyVersionsResponse = {
     groupId,
     current,
@@ -105,10 +106,10 @@ async function handleVersions(
 
 async function handleDiff(
   { path, query }: RouteRequest,
-  sources: AdminSources,
+  dependencies: AdminDependencies,
 ): Promise<HttpResponse> {
   const format = parseFormat(query, ['text', 'json']);
-  const { versions } = await readHistory(path[1] ?? '', sources);
+  const { versions } = await readHistory(path[1] ?? '', dependencies);
   const to = selectVersion(query, 'to', versions) ?? versions.at(-1);
   const from = selectVersion(query, 'from', versions) ?? (to && versions[versions.indexOf(to) - 1]);
   if (from === undefined || to === undefined) {
@@ -123,10 +124,13 @@ async function handleDiff(
     : { status: 200, contentType: PLAIN_TEXT, body: diffText(diff) };
 }
 
-async function readHistory(groupId: string, sources: AdminSources): Promise<DescriptionHistory> {
-  requireGroup(groupId, sources);
+async function readHistory(
+  groupId: string,
+  dependencies: AdminDependencies,
+): Promise<DescriptionHistory> {
+  requireGroup(groupId, dependencies);
   try {
-    return (await sources.descriptions?.history(groupId)) ?? { versions: [], current: null };
+    return (await dependencies.descriptions?.history(groupId)) ?? { versions: [], current: null };
   } catch (cause) {
     throw new HttpError(
       503,

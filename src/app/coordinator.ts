@@ -5,7 +5,6 @@ import type { Log } from '../../actors/ports.ts';
 import type { Router } from '../../actors/router.ts';
 import type { ShardRegistry } from '../../actors/shard-registry.ts';
 import { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
-import { ConsoleApi } from '../admin/api/console-api.ts';
 import { Catalogue } from '../cluster/catalogue.ts';
 import { InternalTopicMonitor } from '../cluster/internal-topic-monitor.ts';
 import type { Config } from '../config/config.ts';
@@ -214,27 +213,16 @@ async function start(
     log,
   });
   const listener = await listeners.open(config.listen, mode.nodeId);
-  const api = new ConsoleApi({
-    coordinator: router,
-    shards: shards.all,
-    settings,
-    behaviour: config.behaviour,
-    drainExpiryMs: config.values['drain.expiry.ms'],
-    history,
-    journal: storage.journal,
-    topicCreator: mode.topicCreator,
-    pool,
-    readLag: mode.readLag,
-    migrations: mode.gateway?.migrations,
-    classic:
-      gateway && startClassicHistory({ gateway, router, shards, history, storage, log }, closers),
-    clock: systemClock,
-    log,
-  });
-  const dependencies = {
-    api,
+  const classic =
+    gateway && startClassicHistory({ gateway, router, shards, history, storage, log }, closers);
+  const components = {
+    shards,
     router,
     descriptions,
+    history,
+    pool,
+    settings,
+    classic,
     storage,
     metrics,
     mode,
@@ -244,9 +232,7 @@ async function start(
     security,
     log,
   };
-  const admin = await startAdmin(config, dependencies, closers);
-  shards.watch(api);
-  closers.push(async () => api.close());
+  const admin = await startAdmin(config, components, closers);
   // The handover comes first in a shutdown, so that it does not wait for slow clients.
   closers.push(async () => relay?.leave());
   const address = { host: listener.info.host, port: listener.info.port };

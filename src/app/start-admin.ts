@@ -1,10 +1,12 @@
 import type { Log } from '../../actors/ports.ts';
 import type { Router } from '../../actors/router.ts';
-import type { ConsoleApi } from '../admin/api/console-api.ts';
+import type { ShardRegistry } from '../../actors/shard-registry.ts';
+import { ConsoleApi } from '../admin/api/console-api.ts';
+import type { AdminDependencies } from '../admin/dependencies.ts';
 import { routesFor } from '../admin/routes.ts';
 import { type AdminServer, openAdminServer } from '../admin/server.ts';
 import type { Config } from '../config/config.ts';
-import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
+import { systemClock } from '../lib/clock.ts';
 import { formatHostPort } from '../lib/host-port.ts';
 import type { Metrics } from '../observe/metrics.ts';
 import type { DeploymentMode } from './deployment-mode.ts';
@@ -14,71 +16,95 @@ import type { Listeners } from './listeners.ts';
 import type { Relay } from './relay.ts';
 import type { Storage } from './storage.ts';
 
+type Components = Pick<
+  AdminDependencies,
+  'settings' | 'history' | 'pool' | 'classic' | 'descriptions'
+> & {
+  readonly shards: ShardRegistry;
+  readonly router: Router;
+  readonly storage: Storage;
+  readonly metrics: Metrics;
+  readonly mode: DeploymentMode;
+  readonly ha: HighAvailability | undefined;
+  readonly relay: Relay | undefined;
+  readonly listeners: Listeners;
+  readonly security: ListenerSecurity;
+  readonly log: Log;
+};
+
 /** Opens the HTTP ports that are enabled, and returns the admin port's server. */
 export async function startAdmin(
   config: Config,
-  dependencies: {
-    router: Router;
-    api: ConsoleApi;
-    descriptions: TopologyDescriptions | undefined;
-    storage: Storage;
-    metrics: Metrics;
-    mode: DeploymentMode;
-    ha: HighAvailability | undefined;
-    relay: Relay | undefined;
-    listeners: Listeners;
-    security: ListenerSecurity;
-    log: Log;
-  },
+  components: Components,
   closers: (() => Promise<void>)[],
 ): Promise<AdminServer | undefined> {
-  const options = {
-    coordinator: dependencies.router,
-    drains: dependencies.router.drains,
-    descriptions: dependencies.descriptions,
-    journal: dependencies.storage.journal,
-    topics: dependencies.mode.topics,
-    migrations: dependencies.mode.gateway?.migrations,
-    backup: dependencies.storage.backup,
-    metrics: dependencies.metrics,
-    hasJoined: () => dependencies.ha?.ownership.isRunning,
-    upstreamReached: () => reachesUpstream(dependencies.mode, dependencies.relay),
-    addresses: () => dependencies.listeners.addresses(),
-    log: dependencies.log,
-  };
+  const { shards, security, log } = components;
+  const dependencies = toDependencies(config, components);
+  const api = new ConsoleApi(dependencies);
+  shards.watch(api);
   if (config.metrics.listen !== undefined) {
     const server = await openAdminServer({
-      ...options,
+      ...dependencies,
       listen: config.metrics.listen,
       scope: 'metrics',
     });
     closers.push(() => server.close());
-    options.log.info(
-      { address: formatHostPort(server.address) },
-      'Serving metrics and health checks',
-    );
+    log.info({ address: formatHostPort(server.address) }, 'Serving metrics and health checks');
   }
-  const { api } = dependencies;
+  const apiRoutes = api.routes();
   // Other instances read this one's groups even if its own admin port is off.
-  const relay = dependencies.relay?.serveAdmin({
-    routes: routesFor('admin', api.routes()),
-    sources: options,
+  const relay = components.relay?.serveAdmin({
+    routes: routesFor('admin', apiRoutes),
+    dependencies,
     fingerprint: (subject) => api.fingerprint(subject),
   });
-  if (config.admin === undefined) return undefined;
-  const admin = await openAdminServer({
-    ...options,
-    listen: config.admin,
-    apiRoutes: api.routes(),
-    relay: relay && ((route, request) => relay.handle(route, request)),
-    tokens: dependencies.security.adminTokens,
-    tls: dependencies.security.adminTlsContext,
-    recorder: dependencies.security.recorder,
-    allowedHosts: config.adminAllowedHosts,
+  const admin =
+    config.admin &&
+    (await openAdminServer({
+      ...dependencies,
+      listen: config.admin,
+      apiRoutes,
+      relay: relay && ((route, request) => relay.handle(route, request)),
+      tokens: security.adminTokens,
+      tls: security.adminTlsContext,
+      recorder: security.recorder,
+      allowedHosts: config.adminAllowedHosts,
+    }));
+  closers.push(async () => {
+    api.close();
+    relay?.close();
+    await admin?.close();
   });
-  closers.push(() => admin.close());
-  closers.push(async () => relay?.close());
   return admin;
+}
+
+function toDependencies(config: Config, components: Components): AdminDependencies {
+  const { router, storage, mode, ha, relay, listeners } = components;
+  const { settings, history, pool, classic, descriptions, metrics, log } = components;
+  return {
+    coordinator: router,
+    shards: components.shards.all,
+    drains: router.drains,
+    settings,
+    behaviour: config.behaviour,
+    drainExpiryMs: config.values['drain.expiry.ms'],
+    history,
+    journal: storage.journal,
+    topics: mode.topics,
+    topicCreator: mode.topicCreator,
+    pool,
+    readLag: mode.readLag,
+    migrations: mode.gateway?.migrations,
+    classic,
+    descriptions,
+    backup: storage.backup,
+    metrics,
+    upstreamReached: () => reachesUpstream(mode, relay),
+    hasJoined: () => ha?.ownership.isRunning,
+    addresses: () => listeners.addresses(),
+    clock: systemClock,
+    log,
+  };
 }
 
 /**

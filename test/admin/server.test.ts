@@ -103,8 +103,9 @@ describe('the admin server', () => {
   });
 
   it('returns 503 if a request times out', async () => {
-    const never = { read: () => new Promise<never>(() => {}) };
-    const slow = await new AdminFixture().open({ journal: never, responseTimeoutMs: 1 });
+    const never = () => new Promise<never>(() => {});
+    const journal = { read: never, pruned: never };
+    const slow = await new AdminFixture().open({ journal, responseTimeoutMs: 1 });
     const { status } = await slow.request('/groups/orders/journal');
     await slow.close();
     expect(status).to.equal(503);

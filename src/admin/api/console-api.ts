@@ -2,10 +2,11 @@ import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { formatHostPort } from '../../lib/host-port.ts';
 import { TimeSlicer } from '../../lib/time-slicer.ts';
-import { type ApiDependencies, shardFor } from '../dependencies.ts';
+import { type AdminDependencies, shardFor } from '../dependencies.ts';
 import { HttpError } from '../http-error.ts';
+import type { HttpResponse } from '../route.ts';
 import { GROUP_ERRORS, json, parseLimit, type Route, requireGroup } from '../route.ts';
-import { type AdminSources, GROUPS_LIMIT, type HttpResponse } from '../routes.ts';
+import { GROUPS_LIMIT } from '../routes.ts';
 import { type Fingerprint, LiveUpdates, type Subject } from './live-updates.ts';
 import { serialize } from './serialize.ts';
 import type { GroupListResponse, WhatIfRequest } from './types.ts';
@@ -28,16 +29,12 @@ const GROUP_QUERY = { group: 'The group id (required)' };
 
 type GroupRoute = Pick<Route, 'description' | 'query' | 'errors'> & {
   readonly name: string;
-  readonly build: (
-    groupId: string,
-    sources: AdminSources,
-    query: URLSearchParams,
-  ) => Promise<object>;
+  readonly build: (groupId: string, query: URLSearchParams) => Promise<object>;
 };
 
 /** Serves the web console's routes under `/api/`. No route modifies a group. */
 export class ConsoleApi {
-  readonly #dependencies: ApiDependencies;
+  readonly #dependencies: AdminDependencies;
   readonly #slicer: TimeSlicer;
   readonly #groups: GroupViews;
   readonly #history: HistoryViews;
@@ -46,7 +43,7 @@ export class ConsoleApi {
   #builds = 0;
   #isClosed = false;
 
-  constructor(dependencies: ApiDependencies) {
+  constructor(dependencies: AdminDependencies) {
     const { clock, log } = dependencies;
     this.#dependencies = dependencies;
     this.#slicer = new TimeSlicer(clock);
@@ -73,8 +70,7 @@ export class ConsoleApi {
         path: ['api', 'groups'],
         description: 'groups with their diagnoses, those in trouble first',
         query: LIST_QUERY,
-        handle: ({ url, query }, sources) =>
-          this.#respond(null, url, () => this.#list(query, sources)),
+        handle: ({ url, query }) => this.#respond(null, url, () => this.#list(query)),
       },
       {
         path: ['api', 'classic-groups'],
@@ -158,7 +154,7 @@ export class ConsoleApi {
         name: 'task-history',
         description: 'moves of a task and their reasons',
         query: { task: 'A task id, such as 0_3 (required)' },
-        build: (id, _, query) => this.#history.task(id, required(query, 'task')),
+        build: (id, query) => this.#history.task(id, required(query, 'task')),
       },
       {
         name: 'rebalances',
@@ -170,7 +166,7 @@ export class ConsoleApi {
         description: 'assignment at a retained epoch',
         query: { epoch: 'An assignment epoch (required)' },
         errors: { 404: 'The group does not exist or the epoch is not retained' },
-        build: (id, _, query) => this.#history.assignment(id, parseEpoch(query)),
+        build: (id, query) => this.#history.assignment(id, parseEpoch(query)),
       },
       {
         name: 'machines',
@@ -181,7 +177,7 @@ export class ConsoleApi {
       {
         name: 'topology',
         description: 'topology graph with task owners and missing topics',
-        build: (id, sources) => topologyView(view(id), sources, slicer),
+        build: (id) => topologyView(view(id), this.#dependencies, slicer),
       },
       {
         name: 'classic-group',
@@ -202,16 +198,16 @@ export class ConsoleApi {
       description: route.description,
       query: { ...GROUP_QUERY, ...route.query },
       errors: { ...GROUP_ERRORS, ...route.errors },
-      handle: ({ url, query }, sources) => {
+      handle: ({ url, query }) => {
         const groupId = this.#groupId(query);
-        return this.#respond(groupId, url, () => build(groupId, sources, query));
+        return this.#respond(groupId, url, () => build(groupId, query));
       },
     };
   }
 
-  async #list(query: URLSearchParams, { addresses }: AdminSources): Promise<GroupListResponse> {
+  async #list(query: URLSearchParams): Promise<GroupListResponse> {
     const list = this.#groups.list(query.get('search') ?? '', parseLimit(query, GROUPS_LIMIT));
-    const [bootstrapAddress = ''] = addresses().map(formatHostPort);
+    const [bootstrapAddress = ''] = this.#dependencies.addresses().map(formatHostPort);
     return { bootstrapAddress, ...(await this.#slicer.run(list)) };
   }
 

@@ -6,14 +6,15 @@ import type { PeerHandlers } from '../../ha/peer/peer-channel.ts';
 import type { Params, ResultInput } from '../../ha/peer/protocol.ts';
 import type { Owner, ShardOwners } from '../../ha/relay/shard-owners.ts';
 import type { Fingerprint, Subject } from '../api/live-updates.ts';
+import type { AdminDependencies } from '../dependencies.ts';
 import { HttpError } from '../http-error.ts';
+import type { HttpResponse } from '../route.ts';
 import { json, type Route, type RouteRequest } from '../route.ts';
-import type { AdminSources, HttpResponse } from '../routes.ts';
 
 /** The admin API of this instance alone. */
 export type LocalAdmin = {
   readonly routes: readonly Route[];
-  readonly sources: AdminSources;
+  readonly dependencies: AdminDependencies;
   readonly fingerprint: (subject: Subject) => Promise<Fingerprint>;
 };
 
@@ -112,7 +113,7 @@ export class AdminCalls {
     if (!this.#owners.servesAll(shards)) return undefined;
     let response: HttpResponse;
     try {
-      response = await route.handle(request, this.#local.sources);
+      response = await route.handle(request, this.#local.dependencies);
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;
       response = { ...json({ error: error.message }), status: error.status };

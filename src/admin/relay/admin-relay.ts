@@ -10,8 +10,9 @@ import { bySeverity } from '../api/diagnosis/diagnose.ts';
 import { type Fingerprint, LiveUpdates, type Subject } from '../api/live-updates.ts';
 import type { GroupListResponse, InstancesResponse } from '../api/types.ts';
 import { HttpError } from '../http-error.ts';
+import type { HttpResponse } from '../route.ts';
 import { json, parseLimit, type Route, type RouteRequest } from '../route.ts';
-import { GROUPS_LIMIT, type HttpResponse } from '../routes.ts';
+import { GROUPS_LIMIT } from '../routes.ts';
 import type { GroupsResponse, StatusResponse } from '../views.ts';
 import {
   type AdminCalls,

@@ -1,11 +1,15 @@
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
 import type { OverviewResponse } from '../../../src/admin/api/types.ts';
-import { GroupViews } from '../../../src/admin/api/views/groups.ts';
-import type { ApiDependencies } from '../../../src/admin/dependencies.ts';
+import { type GroupViewDependencies, GroupViews } from '../../../src/admin/api/views/groups.ts';
+import type { AdminDependencies } from '../../../src/admin/dependencies.ts';
 import { requireGroup } from '../../../src/admin/route.ts';
 import type { RecordedGroup } from '../../history/recorded-group.ts';
 
-export function dependenciesOf({ harness, recorder, entries }: RecordedGroup): ApiDependencies {
+export function dependenciesOf({
+  harness,
+  recorder,
+  entries,
+}: RecordedGroup): GroupViewDependencies & Pick<AdminDependencies, 'journal' | 'pool'> {
   return {
     coordinator: harness.router,
     shards: harness.shards.all,
@@ -16,10 +20,10 @@ export function dependenciesOf({ harness, recorder, entries }: RecordedGroup): A
     journal: {
       read: async (_, { after = -1 }) =>
         entries.map((entry, sequence) => ({ ...entry, sequence })).slice(after + 1),
+      pruned: async () => undefined,
     },
     topicCreator: { failures: () => undefined },
     pool: harness.assignor,
-    readLag: undefined,
     clock: harness.clock,
     log: harness.log,
   };

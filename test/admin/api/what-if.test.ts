@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
 import { buildScenario } from '../../../src/admin/api/what-if/scenario.ts';
 import { Simulator } from '../../../src/admin/api/what-if/simulator.ts';
-import type { ApiDependencies } from '../../../src/admin/dependencies.ts';
+import type { AdminDependencies } from '../../../src/admin/dependencies.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { TimeSlicer } from '../../../src/lib/time-slicer.ts';
 import { AssignorPool } from '../../../workers/pool.ts';
@@ -18,7 +18,7 @@ describe('what-if', () => {
   after(() => pool.close());
 
   /** Allows for a slow start of the pool's thread. The last test checks the real deadline. */
-  const patientPool: ApiDependencies['pool'] = {
+  const patientPool: AdminDependencies['pool'] = {
     assign: (problem) => pool.assign(problem, { deadlineMs: 30_000 }),
     forget: (id) => pool.forget(id),
   };

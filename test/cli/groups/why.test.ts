@@ -7,11 +7,9 @@ import type {
   TargetReport,
 } from '../../../machines/model/assignment-analysis.ts';
 import { newGroup, newMember, newTransientState } from '../../../machines/model/empty.ts';
-import { type AdminServer, openAdminServer } from '../../../src/admin/server.ts';
+import type { SequencedEntry } from '../../../src/store/journal/journal-reader.ts';
 import { FakeIo } from '../../support/fake-io.ts';
-import { topicsOf } from '../../support/machines/topology-samples.ts';
-import { RecordingLogger } from '../../support/recording-logger.ts';
-import { NO_DRAINS } from '../../support/server/admin-fixture.ts';
+import { AdminFixture } from '../../support/server/admin-fixture.ts';
 
 function entry(atMs: number, memberId: string | null, because: readonly string[]): JournalEntry {
   return {
@@ -32,7 +30,7 @@ function moveTo(memberId: string): Omit<MovedTasks, 'said' | 'tasks'> {
 }
 
 describe('commands that use the admin API', () => {
-  let admin: AdminServer;
+  let admin: AdminFixture;
   let io: FakeIo;
   let journal: readonly JournalEntry[];
 
@@ -48,31 +46,24 @@ describe('commands that use the admin API', () => {
       group: { ...base, members: base.members.set('A', newMember('A')), state: 'Stable' },
       transient: newTransientState(1),
     };
-    admin = await openAdminServer({
+    admin = await new AdminFixture().open({
       coordinator: {
         groupIds: () => ['orders'],
         view: (id) => (id === 'orders' ? view : undefined),
         problem: () => undefined,
         shards: () => [],
       },
-      drains: NO_DRAINS,
       journal: {
-        read: async () => journal,
+        read: async () => journal as readonly SequencedEntry[],
         pruned: async (id) => (id === 'noisy' ? { count: 7, latestAtMs: 5 } : undefined),
       },
-      topics: { view: () => topicsOf({}), ensureKnown: async () => true },
-      metrics: { contentType: 'text/plain', text: async () => '' },
-      upstreamReached: () => true,
-      addresses: () => [],
-      listen: { host: '127.0.0.1', port: 0 },
-      log: new RecordingLogger(),
     });
   });
 
   afterEach(() => admin.close());
 
   const run = (...args: readonly string[]) =>
-    io.run(...args, '--admin', `127.0.0.1:${admin.address.port}`);
+    io.run(...args, '--admin', `127.0.0.1:${admin.server.address.port}`);
 
   it('why says that entries were pruned, even if none remain', async () => {
     journal = [];
@@ -277,7 +268,7 @@ describe('commands that use the admin API', () => {
   });
 
   it('reports an unreachable admin server in one line', async () => {
-    const { port } = admin.address;
+    const { port } = admin.server.address;
     await admin.close();
     expect(await run('groups', 'why', 'orders')).to.equal(1);
     expect(io.errors).to.equal(

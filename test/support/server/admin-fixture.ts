@@ -7,8 +7,9 @@ import { newGroup, newMember, newTransientState } from '../../../machines/model/
 import type { Member } from '../../../machines/model/member.ts';
 import { UNREFINED } from '../../../machines/model/refinement.ts';
 import type { TaskList } from '../../../machines/model/tasks.ts';
-import type { AdminSources } from '../../../src/admin/routes.ts';
-import { type AdminServer, openAdminServer } from '../../../src/admin/server.ts';
+import type { AdminDependencies } from '../../../src/admin/dependencies.ts';
+import { type AdminOptions, type AdminServer, openAdminServer } from '../../../src/admin/server.ts';
+import { systemClock } from '../../../src/lib/clock.ts';
 import { assignmentMember, assignmentProblem } from '../assignors/assignment.ts';
 import { topicsOf } from '../machines/topology-samples.ts';
 
@@ -141,7 +142,7 @@ export function entry(changes: Partial<JournalEntry>): JournalEntry {
 }
 
 const unused = () => Promise.reject(new Error('The fixture has no drains'));
-export const NO_DRAINS = { start: unused, undo: unused, progress: unused };
+const NO_DRAINS = { start: unused, undo: unused, progress: unused };
 
 type RawResponse = { readonly status: number; readonly type: string; readonly body: string };
 
@@ -161,7 +162,16 @@ export class AdminFixture {
   /** The messages logged at error level. */
   readonly logged: string[] = [];
 
-  readonly sources: AdminSources = {
+  readonly log = {
+    debug: () => {},
+    info: () => {},
+    warn: () => {},
+    error: (_: object, text: string) => {
+      this.logged.push(text);
+    },
+  };
+  /** Omits the dependencies that only the routes under `/api/` use. */
+  readonly #dependencies = {
     coordinator: {
       groupIds: () => [...this.groups.keys()].sort(),
       view: (id) => this.groups.get(id),
@@ -172,22 +182,18 @@ export class AdminFixture {
     journal: {
       read: async (groupId, { limit }) => {
         if (this.failure !== undefined) throw this.failure;
-        return this.journal.filter((item) => item.groupId === groupId).slice(-limit);
+        const entries = this.journal.map((item, sequence) => ({ ...item, sequence }));
+        return entries.filter((item) => item.groupId === groupId).slice(-limit);
       },
+      pruned: async () => undefined,
     },
     topics: { view: () => topicsOf({ in: 3 }), ensureKnown: async () => true },
     metrics: { contentType: 'text/plain', text: async () => 'a 1\n' },
     upstreamReached: () => this.upstreamReached,
     addresses: () => this.addresses,
-  };
-  readonly log = {
-    debug: () => {},
-    info: () => {},
-    warn: () => {},
-    error: (_: object, text: string) => {
-      this.logged.push(text);
-    },
-  };
+    clock: systemClock,
+    log: this.log,
+  } satisfies Partial<AdminDependencies>;
   #server: AdminServer | undefined;
 
   get server(): AdminServer {
@@ -195,9 +201,13 @@ export class AdminFixture {
     return this.#server;
   }
 
-  async open(changes: Partial<Parameters<typeof openAdminServer>[0]> = {}): Promise<this> {
+  async open(changes: Partial<AdminOptions> = {}): Promise<this> {
     const listen = { host: '127.0.0.1', port: 0 };
-    this.#server = await openAdminServer({ ...this.sources, listen, log: this.log, ...changes });
+    this.#server = await openAdminServer({
+      ...this.#dependencies,
+      listen,
+      ...changes,
+    } as AdminOptions);
     return this;
   }
 

@@ -2,12 +2,12 @@ import { createHash } from 'node:crypto';
 import { byCodeUnits } from '../../../../machines/model/ids.ts';
 import type { ObservedGroup } from '../../../history/classic/observed-group.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
-import type { ApiDependencies } from '../../dependencies.ts';
+import type { AdminDependencies } from '../../dependencies.ts';
 import { HttpError } from '../../http-error.ts';
 import type { Subject } from '../live-updates.ts';
 import type { ClassicGroupListResponse, ClassicGroupResponse, ClassicGroupRow } from '../types.ts';
 
-type Dependencies = Pick<ApiDependencies, 'classic' | 'migrations' | 'clock'>;
+type Dependencies = Pick<AdminDependencies, 'classic' | 'migrations' | 'clock'>;
 
 export function* classicGroupList(
   { classic, clock }: Dependencies,

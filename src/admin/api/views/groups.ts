@@ -8,13 +8,28 @@ import type { Group, GroupState } from '../../../../machines/model/group.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import { VERSION } from '../../../lib/version.ts';
-import { type ApiDependencies, shardFor } from '../../dependencies.ts';
+import { type AdminDependencies, shardFor } from '../../dependencies.ts';
 import { bySeverity, diagnose } from '../diagnosis/diagnose.ts';
 import type { Fingerprint } from '../live-updates.ts';
 import type { Diagnosis, GroupListResponse, GroupRow, OverviewResponse } from '../types.ts';
 import { drainView } from './drains.ts';
 import { LagCache } from './lag-cache.ts';
 import { countHeld, namesOf, sortNaturally } from './members.ts';
+
+export type GroupViewDependencies = Pick<
+  AdminDependencies,
+  | 'coordinator'
+  | 'shards'
+  | 'settings'
+  | 'behaviour'
+  | 'drainExpiryMs'
+  | 'history'
+  | 'topicCreator'
+  | 'readLag'
+  | 'migrations'
+  | 'clock'
+  | 'log'
+>;
 
 /** What the journal has recorded about a group since the coordinator started. */
 type Activity = {
@@ -25,11 +40,11 @@ type Activity = {
 
 /** Builds the group list and a group's overview, and detects when they change. */
 export class GroupViews {
-  readonly #dependencies: ApiDependencies;
+  readonly #dependencies: GroupViewDependencies;
   readonly #activity = new Map<string, Activity>();
   readonly #lags: LagCache | undefined;
 
-  constructor(dependencies: ApiDependencies) {
+  constructor(dependencies: GroupViewDependencies) {
     this.#dependencies = dependencies;
     const { coordinator, history, readLag, clock, log } = dependencies;
     this.#lags =

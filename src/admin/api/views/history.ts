@@ -5,7 +5,7 @@ import { rebalanceTimeline } from '../../../history/rebalances.ts';
 import { taskHistory } from '../../../history/task-history.ts';
 import { mapInSteps, type TimeSlicer } from '../../../lib/time-slicer.ts';
 import type { SequencedEntry } from '../../../store/journal/journal-reader.ts';
-import type { ApiDependencies } from '../../dependencies.ts';
+import type { AdminDependencies } from '../../dependencies.ts';
 import { HttpError } from '../../http-error.ts';
 import { RecentCache } from '../recent-cache.ts';
 import type {
@@ -19,7 +19,7 @@ const ENTRIES_MAX = 10_000;
 const CACHED_GROUPS_MAX = 8;
 const CACHE_IDLE_MS = 60_000;
 
-type Dependencies = Pick<ApiDependencies, 'journal' | 'coordinator' | 'classic' | 'clock'>;
+type Dependencies = Pick<AdminDependencies, 'journal' | 'coordinator' | 'classic' | 'clock'>;
 
 /** Builds views from a group's latest journal entries. A refresh reads only the new entries. */
 export class HistoryViews {

@@ -5,7 +5,7 @@ import { topologyDot } from '../../../topology-view/render/dot.ts';
 import { renderTopology } from '../../../topology-view/render/render-topology.ts';
 import { LayoutError } from '../../../topology-view/render/svg.ts';
 import { currentTopology, type GroupTopology } from '../../../topology-view/view.ts';
-import type { AdminSources } from '../../routes.ts';
+import type { AdminDependencies } from '../../dependencies.ts';
 import { RecentCache } from '../recent-cache.ts';
 import type { TopologyResponse } from '../types.ts';
 import { membersView } from './members.ts';
@@ -22,7 +22,7 @@ const drawings = new RecentCache<Drawing>(DRAWINGS_MAX);
 /** Builds the console's topology diagram and lists the processes that run each subtopology. */
 export async function topologyView(
   view: GroupView,
-  { descriptions, topics }: AdminSources,
+  { descriptions, topics }: AdminDependencies,
   slicer: TimeSlicer,
 ): Promise<TopologyResponse> {
   // If the description store is down, the heartbeat's topology still shows owners and topics.

@@ -1,7 +1,7 @@
 import { errorMessage } from '../../../../machines/lib/error-message.ts';
 import { ThreadSlots } from '../../../../workers/threads/thread-slots.ts';
 import type { TimeSlicer } from '../../../lib/time-slicer.ts';
-import type { ApiDependencies } from '../../dependencies.ts';
+import type { AdminDependencies } from '../../dependencies.ts';
 import { HttpError } from '../../http-error.ts';
 import { requireGroup } from '../../route.ts';
 import type { WhatIfRequest, WhatIfResponse } from '../types.ts';
@@ -27,7 +27,7 @@ export const WHAT_IF_BODY = {
   },
 };
 
-type Dependencies = Pick<ApiDependencies, 'coordinator' | 'pool'>;
+type Dependencies = Pick<AdminDependencies, 'coordinator' | 'pool'>;
 
 /**
  * Runs what-if requests on the assignor pool, one at a time. The pool serves jobs in order, so a real
