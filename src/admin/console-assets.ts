@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { HttpError } from './http-error.ts';
 import type { HttpResponse, Route, RouteRequest } from './route.ts';
+import { THIS_INSTANCE } from './scope.ts';
 
 const ASSET_FOLDER = new URL('../../console/', import.meta.url);
 
@@ -27,6 +28,7 @@ export const consoleAssetRoutes: readonly Route[] = [
   {
     path: ['console'],
     description: 'web console',
+    scope: THIS_INSTANCE,
     isPublic: true,
     produces: ['text/html'],
     handle: handlePage,
@@ -34,6 +36,7 @@ export const consoleAssetRoutes: readonly Route[] = [
   {
     path: ['console', ':file'],
     description: 'static file of the web console',
+    scope: THIS_INSTANCE,
     isPublic: true,
     produces: [...CONTENT_TYPES.values()],
     errors: { 404: 'The file does not exist' },

@@ -17,7 +17,9 @@ import type { HostPort } from '../lib/host-port.ts';
 import type { JournalReader } from '../store/journal/journal-reader.ts';
 import type { TopicLookup } from '../topology-view/view.ts';
 import type { LagReader } from '../upstream/group-lag.ts';
+import type { LiveUpdates } from './api/live-updates.ts';
 import type { BackupSource } from './backup-stream.ts';
+import type { HttpResponse } from './route.ts';
 
 export type InspectedShard = Pick<ShardActor, 'shard' | 'state' | 'timers' | 'transitions'>;
 
@@ -42,6 +44,8 @@ export type AdminDependencies = {
   readonly descriptions?: DescriptionReader | undefined;
   /** Undefined if the store is in memory. */
   readonly backup?: BackupSource | undefined;
+  /** Follows the changes of all instances, for the consoles that are connected to this one. */
+  readonly live: Pick<LiveUpdates<HttpResponse>, 'subscribe' | 'share'>;
   readonly metrics: { readonly contentType: string; text(): Promise<string> };
   /** Whether the gateway can reach its cluster. Always true in standalone mode. */
   readonly upstreamReached: () => boolean;

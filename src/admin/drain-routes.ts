@@ -10,6 +10,7 @@ import type { AdminDependencies } from './dependencies.ts';
 import { HttpError } from './http-error.ts';
 import type { HttpResponse } from './route.ts';
 import { json, type Route, type RouteRequest, requireGroup } from './route.ts';
+import { GROUP_OWNER } from './scope.ts';
 
 const BODY_BYTES_MAX = 64 * 1_024;
 const SELECTOR_KINDS = ['clientId', 'instanceId', 'host', 'processId'] as const;
@@ -39,6 +40,7 @@ export const drainRoutes: readonly Route[] = [
   {
     path: ['groups', ':groupId', 'drain'],
     description: 'drain of processes; succeeds when they are safe to stop',
+    scope: GROUP_OWNER,
     acceptsGroupToken: true,
     body: bodyWith({ ...SELECTORS, activeOnly: FLAG, checkOnly: FLAG }),
     errors: {
@@ -51,6 +53,7 @@ export const drainRoutes: readonly Route[] = [
   {
     path: ['groups', ':groupId', 'undrain'],
     description: 'end of a drain, so that the processes get tasks again',
+    scope: GROUP_OWNER,
     acceptsGroupToken: true,
     body: bodyWith(SELECTORS),
     errors: { ...SELECTOR_ERRORS, 409: 'The group is being migrated' },
@@ -67,7 +70,7 @@ async function handleDrain(
   request: RouteRequest,
   dependencies: AdminDependencies,
 ): Promise<HttpResponse> {
-  const [, groupId = ''] = request.path;
+  const { groupId } = request;
   const { drains } = dependencies;
   const { activeOnly, checkOnly, processIds = [] } = request.body as DrainBody;
   const selectors = selectorsOf(request);
@@ -88,7 +91,7 @@ async function handleUndrain(
   request: RouteRequest,
   dependencies: AdminDependencies,
 ): Promise<HttpResponse> {
-  const [, groupId = ''] = request.path;
+  const { groupId } = request;
   const selectors = selectorsOf(request);
   const outcome = await dependencies.drains.undo({ groupId, selectors });
   return json(await toResponse(groupId, outcome, dependencies));

@@ -1,6 +1,7 @@
 import type { Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { pipeline, Readable } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
 import { type FastifyError, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
 import type { Log } from '../../actors/ports.ts';
 import { isLoopback } from '../config/security-checks.ts';
@@ -9,10 +10,12 @@ import { systemClock } from '../lib/clock.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { checkHost } from './host-check.ts';
 import { HttpError } from './http-error.ts';
+import { monitoringRoutes } from './instance-routes.ts';
 import { HEADER_BYTES_MAX } from './request-limits.ts';
 import type { HttpResponse } from './route.ts';
-import { json, type Route, type RouteRequest } from './route.ts';
-import { monitoringRoutes, routesFor } from './routes.ts';
+import { json, parseRequest, parseTarget, type Route, type RouteRequest } from './route.ts';
+import { routesFor } from './routes.ts';
+import { requireLoaded } from './scope.ts';
 import type { AdminOptions } from './server.ts';
 import { tokenRejection } from './token-check.ts';
 import type { ErrorResponse } from './views.ts';
@@ -20,11 +23,12 @@ import type { ErrorResponse } from './views.ts';
 const RESPONSE_TIMEOUT_MS = 10_000;
 const STREAM_IDLE_TIMEOUT_MS = 30_000;
 const STREAM_TIMEOUT_MS = 30 * 60_000;
+const CHUNK_BYTES = 64 * 1_024;
 const COMMON_HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
 
 /** Attaches a Fastify application with the admin routes to a server that is not yet listening. */
 export async function attachApp(server: Server, options: AdminOptions): Promise<void> {
-  const { listen, log, allowedHosts = [], scope = 'admin' } = options;
+  const { listen, log, allowedHosts = [], portKind = 'admin' } = options;
   const onError = (error: FastifyError, request: FastifyRequest, reply: FastifyReply) => {
     send(reply, errorResponse(error, request, log), log);
   };
@@ -56,29 +60,27 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
   server.once('listening', () => {
     checksHost ||= isLoopback((server.address() as AddressInfo).address);
   });
-  for (const route of routesFor(scope, options.apiRoutes, options.tokens !== undefined)) {
+  for (const route of routesFor(portKind, options.apiRoutes, options.tokens !== undefined)) {
     // Probes and scrapers use arbitrary host names, and their routes reveal no group data.
     const isPrivate = !monitoringRoutes.includes(route);
-    for (const url of urlPatterns(route)) {
-      app.route({
-        url,
-        method: route.body ? 'POST' : ['GET', 'HEAD'],
-        ...(route.body && { bodyLimit: route.body.maxBytes, schema: { body: route.body.schema } }),
-        onRequest: async (request, reply) => {
-          if (checksHost && isPrivate) checkHost(request.hostname, [listen.host, ...allowedHosts]);
-          if (route.isPublic) return;
-          // The token is checked against the path that the handler gets, not the router's parameters.
-          const groupId = route.acceptsGroupToken
-            ? parseTarget(request.url).path[route.path.indexOf(':groupId')]
-            : undefined;
-          checkToken(request, reply, groupId, options);
-          authorized.set(reply.raw, groupId);
-          reply.raw.once('close', () => authorized.delete(reply.raw));
-        },
-        handler: async (request, reply) =>
-          send(reply, await handleWithTimeout(route, toRouteRequest(request, reply), options), log),
-      });
-    }
+    app.route({
+      url: `/${route.path.join('/')}`,
+      method: route.body ? 'POST' : ['GET', 'HEAD'],
+      ...(route.body && { bodyLimit: route.body.maxBytes, schema: { body: route.body.schema } }),
+      onRequest: async (request, reply) => {
+        if (checksHost && isPrivate) checkHost(request.hostname, [listen.host, ...allowedHosts]);
+        if (route.isPublic) return;
+        // The token is checked against the path that the handler gets, not the router's parameters.
+        const groupId = route.acceptsGroupToken
+          ? parseTarget(request.url).path[route.path.indexOf(':groupId')]
+          : undefined;
+        checkToken(request, reply, groupId, options);
+        authorized.set(reply.raw, groupId);
+        reply.raw.once('close', () => authorized.delete(reply.raw));
+      },
+      handler: async ({ url, body }, reply) =>
+        send(reply, await handleWithTimeout(route, parseRequest(route, url, body), options), log),
+    });
   }
   await app.ready();
 }
@@ -95,13 +97,6 @@ function checkToken(
   recorder?.authenticationFailed({ port: 'admin', reason, client: clientHost(ip), detail });
   reply.header('www-authenticate', 'Bearer realm="Headgate"');
   throw new HttpError(401, detail);
-}
-
-/** Returns the Fastify URL patterns of a route. The path `a/**` matches both `/a` and `/a/...`. */
-function urlPatterns({ path }: Route): readonly string[] {
-  if (path.at(-1) !== '**') return [`/${path.join('/')}`];
-  const prefix = `/${path.slice(0, -1).join('/')}`;
-  return [prefix, `${prefix}/*`];
 }
 
 /** Rejects an unknown path, a wrong method or an unexpected body before the body is read. */
@@ -124,37 +119,52 @@ function hasBody({ headers }: FastifyRequest): boolean {
   return headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0;
 }
 
-/** Like the router, this skips the scheme and host of an absolute URL, which a proxy may send. */
-function parseTarget(url: string): Pick<RouteRequest, 'path' | 'query'> {
-  const { path, query } =
-    /^(?:https?:\/\/[^/]*)?(?<path>[^?#]*)(?<query>.*)$/i.exec(url)?.groups ?? {};
-  return {
-    // The router has already rejected invalid percent-encoding.
-    path: (path ?? '').split('/').filter(Boolean).map(decodeURIComponent),
-    query: new URLSearchParams(query),
-  };
-}
-
-function toRouteRequest({ url, headers, body }: FastifyRequest, reply: FastifyReply): RouteRequest {
-  const finished = new AbortController();
-  reply.raw.once('close', () => finished.abort());
-  return { ...parseTarget(url), url, headers, body, signal: finished.signal };
-}
-
 async function handleWithTimeout(
   route: Route,
   request: RouteRequest,
   options: AdminOptions,
 ): Promise<HttpResponse> {
   const timeoutMs = options.responseTimeoutMs ?? RESPONSE_TIMEOUT_MS;
-  const pending = Promise.resolve(
-    options.relay?.(route, request) ?? route.handle(request, options),
-  );
+  const pending = handleInScope(route, request, options);
   const response = await withTimeout(systemClock, timeoutMs, pending);
   if (response !== undefined) return response;
   // A stream that becomes ready after the timeout has no reader to release it.
   pending.then(({ body }) => body instanceof Readable && body.destroy()).catch(() => undefined);
   throw new HttpError(503, `The request timed out after ${timeoutMs} ms`);
+}
+
+async function handleInScope(
+  route: Route,
+  request: RouteRequest,
+  options: AdminOptions,
+): Promise<HttpResponse> {
+  const { scope, isLiveView } = route;
+  const { groupId, url } = request;
+  if (scope.kind === 'thisInstance' || (scope.kind === 'groupOwner' && groupId === ''))
+    return route.handle(request, options);
+  const handle = async () => {
+    if (options.relay !== undefined) return options.relay.handle(route, request);
+    requireLoaded(scope, groupId, options);
+    return route.handle(request, options);
+  };
+  return streamIfLarge(
+    await (isLiveView ? options.live.share(groupId || null, url, handle) : handle()),
+  );
+}
+
+/** Streams a large body, so that the server disconnects a client that stops reading it. */
+function streamIfLarge(response: HttpResponse): HttpResponse {
+  const { body } = response;
+  return Buffer.isBuffer(body) && body.length > CHUNK_BYTES
+    ? { ...response, body: Readable.from(chunksOf(body)) }
+    : response;
+}
+
+async function* chunksOf(body: Buffer): AsyncGenerator<Buffer> {
+  for (let start = 0; start < body.length; start += CHUNK_BYTES) {
+    yield body.subarray(start, start + CHUNK_BYTES);
+    await setImmediate();
+  }
 }
 
 function errorResponse(error: FastifyError, request: FastifyRequest, log: Log): HttpResponse {

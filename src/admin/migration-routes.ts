@@ -1,6 +1,5 @@
 /** The routes that show and control an online migration. See docs/migration.md. */
 
-import { shardOf } from '../../machines/model/ids.ts';
 import { blockersText } from '../gateway/migration/blockers.ts';
 import type { MigrationAdmin, MigrationStatus } from '../gateway/migration/status.ts';
 import { UpstreamError } from '../upstream/upstream-error.ts';
@@ -9,17 +8,20 @@ import type { AdminDependencies } from './dependencies.ts';
 import { HttpError } from './http-error.ts';
 import type { HttpResponse } from './route.ts';
 import { GROUP_ERRORS, json, type Route, type RouteRequest } from './route.ts';
+import { GROUP_OWNER } from './scope.ts';
 
 export const migrationRoutes: readonly Route[] = [
   {
     path: ['groups', ':groupId', 'migration'],
     description: 'phase, members and blockers of a migration, also before it starts',
+    scope: GROUP_OWNER,
     errors: { ...GROUP_ERRORS, 409: 'Headgate is not a gateway' },
     handle: async (request, dependencies) => json(await requireStatus(request, dependencies)),
   },
   {
     path: ['groups', ':groupId', 'migration', 'hand-back'],
     description: 'start of the hand-back of a group that has only classic members',
+    scope: GROUP_OWNER,
     // A JSON body is required because a page from another origin cannot send one.
     body: { maxBytes: 1024, schema: { type: 'object', additionalProperties: false } },
     errors: { ...GROUP_ERRORS, 409: 'Headgate is not a gateway, or the hand-back is blocked' },
@@ -28,7 +30,7 @@ export const migrationRoutes: readonly Route[] = [
 ];
 
 async function requireStatus(
-  { path: [, groupId = ''] }: RouteRequest,
+  { groupId }: RouteRequest,
   dependencies: AdminDependencies,
 ): Promise<MigrationStatus> {
   try {
@@ -49,7 +51,7 @@ async function handleHandBack(
   request: RouteRequest,
   dependencies: AdminDependencies,
 ): Promise<HttpResponse> {
-  const [, groupId = ''] = request.path;
+  const { groupId } = request;
   const blockers = await requireMigrations(groupId, dependencies).handBack(groupId);
   if (blockers.length > 0)
     throw new HttpError(409, `Cannot hand back group "${groupId}". ${blockersText(blockers)}`);
@@ -60,16 +62,10 @@ async function handleHandBack(
   return json({ ...status, blockers: [], warnings: [], nextStep });
 }
 
-function requireMigrations(
-  groupId: string,
-  { migrations, coordinator }: AdminDependencies,
-): MigrationAdmin {
+function requireMigrations(groupId: string, { migrations }: AdminDependencies): MigrationAdmin {
   if (migrations === undefined)
     throw new HttpError(409, 'Only a gateway migrates groups. Start Headgate with --upstream.');
   if (Buffer.byteLength(groupId) > STRING_BYTES_MAX)
     throw new HttpError(400, `A group id has at most ${STRING_BYTES_MAX} bytes`);
-  const shards = coordinator.shards();
-  const shard = shardOf(groupId, shards.length);
-  if (shards[shard]?.state === 'active') return migrations;
-  throw new HttpError(503, `Cannot read group "${groupId}": shard ${shard} is not loaded`);
+  return migrations;
 }

@@ -20,7 +20,8 @@ export function describeApi(routes: readonly Route[], hasToken = false): object 
     info: {
       title: 'Headgate admin API',
       version: VERSION,
-      description: 'No GET operation changes state, and each also answers HEAD.',
+      description:
+        'GET operations change no state and also accept HEAD. POST operations under /groups change a group.',
     },
     paths,
     components: {
@@ -34,25 +35,34 @@ export function describeApi(routes: readonly Route[], hasToken = false): object 
 }
 
 function parameterName(segment: string): string | undefined {
-  if (segment === '**') return 'path';
   return segment.startsWith(':') ? segment.slice(1) : undefined;
+}
+
+function needsShards(scope: Route['scope']): boolean {
+  return scope.kind === 'groupOwner' || (scope.kind === 'allShards' && !scope.allowsPartial);
 }
 
 function describeOperation(route: Route, needsToken: boolean): object {
   const {
     path,
     description,
+    scope,
     query = {},
     errors = {},
     produces = ['application/json'],
     body,
+    response,
   } = route;
-  const schema = { type: 'string' };
   const failures = Object.entries({
+    ...(needsShards(scope) && { 503: 'A shard is not loaded, or its owner cannot be reached' }),
     ...errors,
     ...(needsToken && { 401: 'The token is missing or incorrect' }),
     default: 'The request is invalid, failed or timed out',
   });
+  const content = produces.map((type) => [
+    type,
+    type === 'application/json' ? { schema: response } : {},
+  ]);
   return {
     summary: description,
     ...(needsToken && {
@@ -61,12 +71,13 @@ function describeOperation(route: Route, needsToken: boolean): object {
     parameters: [
       ...path
         .flatMap((segment) => parameterName(segment) ?? [])
-        .map((name) => ({ name, in: 'path', required: true, schema })),
-      ...Object.entries(query).map(([name, text]) => ({
+        .map((name) => ({ name, in: 'path', required: true, schema: { type: 'string' } })),
+      ...Object.entries(query).map(([name, parameter]) => ({
         name,
         in: 'query',
-        description: text,
-        schema,
+        description: parameter.description,
+        required: parameter.isRequired ?? false,
+        schema: parameter.schema,
       })),
     ],
     ...(body && {
@@ -77,7 +88,7 @@ function describeOperation(route: Route, needsToken: boolean): object {
       },
     }),
     responses: {
-      200: { description, content: Object.fromEntries(produces.map((type) => [type, {}])) },
+      200: { description, content: Object.fromEntries(content) },
       ...Object.fromEntries(
         failures.map(([status, text]) => [status, { description: text, content: ERROR_CONTENT }]),
       ),

@@ -10,8 +10,8 @@ const PATTERN_LENGTH_MAX = 256;
  *
  * @throws {HttpError} 400 if the pattern is invalid or too long.
  */
-export async function compilePattern(pattern: string | null): Promise<(text: string) => boolean> {
-  if (pattern === null || pattern === '') return () => true;
+export async function compilePattern(pattern = ''): Promise<(text: string) => boolean> {
+  if (pattern === '') return () => true;
   if (pattern.length > PATTERN_LENGTH_MAX) {
     throw new HttpError(
       400,

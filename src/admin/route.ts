@@ -1,22 +1,22 @@
 /** The type of an admin API route, and helpers that the handlers share. */
 
-import type { IncomingHttpHeaders } from 'node:http';
 import type { Readable } from 'node:stream';
 import type { GroupView } from '../../actors/group-coordinator.ts';
 import type { AdminDependencies } from './dependencies.ts';
 import { HttpError } from './http-error.ts';
+import { parseQuery, type QueryParameters, type QueryValues } from './parameters.ts';
+import type { Scope } from './scope.ts';
 
-export type RouteRequest = {
-  /** The decoded path segments. */
-  readonly path: readonly string[];
-  readonly query: URLSearchParams;
+export type RouteRequest<Q extends QueryParameters = QueryParameters> = {
   /** The raw path and query. */
   readonly url: string;
-  readonly headers: IncomingHttpHeaders;
+  /** The decoded path segments. */
+  readonly path: readonly string[];
+  readonly query: QueryValues<Q>;
+  /** The path segment `:groupId`, or else the parameter `group`. Empty if there is neither. */
+  readonly groupId: string;
   /** The JSON body of a POST request. It matches the route's schema. */
   readonly body: unknown;
-  /** Aborts when the response ends or the client disconnects. */
-  readonly signal: AbortSignal;
 };
 
 export type HttpResponse = {
@@ -27,27 +27,53 @@ export type HttpResponse = {
   readonly headers?: Readonly<Record<string, string>>;
 };
 
-export type Route = {
-  /** Path segments. `:name` matches any single segment, and a final `**` matches the rest. */
+export type Route<Q extends QueryParameters = QueryParameters> = {
+  /** Path segments. `:name` matches any single segment. Instances name a route by its path. */
   readonly path: readonly string[];
   readonly description: string;
+  readonly scope: Scope<QueryValues<Q>>;
   /** If true, the route is served without the admin token. */
   readonly isPublic?: boolean;
   /** If true, the token of the group in `:groupId` is accepted as well as the admin token. */
   readonly acceptsGroupToken?: boolean;
-  /** The meaning of each query parameter. */
-  readonly query?: Readonly<Record<string, string>>;
-  /** The meaning of each error status that is specific to this route. */
-  readonly errors?: Readonly<Record<number, string>>;
-  /** The media types of a successful response. The default is JSON. */
-  readonly produces?: readonly string[];
+  /** If true, equal requests share a response while a console watches the group or the list. */
+  readonly isLiveView?: boolean;
+  readonly query?: Q;
   /** If present, the route takes POST requests, whose body must match this JSON Schema. */
   readonly body?: { readonly maxBytes: number; readonly schema: object };
+  /** The JSON Schema of a successful response, for `/openapi.json`. */
+  readonly response?: object;
+  /** The media types of a successful response. The default is JSON. */
+  readonly produces?: readonly string[];
+  /** The meaning of each error status that is specific to this route. */
+  readonly errors?: Readonly<Record<number, string>>;
+  /** Responds from the state of the instance on which it runs. */
   readonly handle: (
-    request: RouteRequest,
+    request: RouteRequest<Q>,
     dependencies: AdminDependencies,
   ) => HttpResponse | Promise<HttpResponse>;
 };
+
+/** Gives the handler and the merge function of a route the types of its query parameters. */
+export function defineRoute<Q extends QueryParameters>(route: Route<Q>): Route {
+  return route as unknown as Route;
+}
+
+/** @throws {HttpError} 400 if a query parameter is invalid. */
+export function parseRequest(route: Route, url: string, body: unknown): RouteRequest {
+  const { path, search } = parseTarget(url);
+  const query = parseQuery(route.query ?? {}, new URLSearchParams(search));
+  const groupId = path[route.path.indexOf(':groupId')] ?? String(query['group'] ?? '');
+  return { url, path, query, groupId, body };
+}
+
+/** Like the router, this skips the scheme and host of an absolute URL, which a proxy may send. */
+export function parseTarget(url: string): { path: readonly string[]; search: string } {
+  const { path = '', search = '' } =
+    /^(?:https?:\/\/[^/]*)?(?<path>[^?#]*)(?<search>.*)$/i.exec(url)?.groups ?? {};
+  // The router has already rejected invalid percent-encoding.
+  return { path: path.split('/').filter(Boolean).map(decodeURIComponent), search };
+}
 
 /** The `errors` of a route that calls {@link requireGroup}. */
 export const GROUP_ERRORS = { 404: 'The group does not exist' };
@@ -64,23 +90,10 @@ export function requireGroup(
   );
 }
 
-export function json(value: object): HttpResponse {
+export function json(value: object): HttpResponse & { readonly body: string } {
   return {
     status: 200,
     contentType: 'application/json; charset=utf-8',
     body: `${JSON.stringify(value)}\n`,
   };
-}
-
-export function parseLimit(
-  query: URLSearchParams,
-  { defaultLimit, max }: { readonly defaultLimit: number; readonly max: number },
-): number {
-  const text = query.get('limit');
-  if (text === null) return defaultLimit;
-  const limit = /^\d{1,9}$/.test(text) ? Number(text) : 0;
-  if (limit < 1 || limit > max) {
-    throw new HttpError(400, `Invalid limit "${text}": expected an integer from 1 to ${max}`);
-  }
-  return limit;
 }

@@ -7,9 +7,10 @@ import type { SecurityRecorder } from '../security/security-recorder.ts';
 import type { TlsContext } from '../server/security/listener/tls-context.ts';
 import { describeTlsFailure } from '../server/security/listener/tls-failure.ts';
 import type { AdminDependencies } from './dependencies.ts';
+import type { AdminRelay } from './relay/admin-relay.ts';
 import { HEADER_BYTES_MAX } from './request-limits.ts';
-import type { Route, RouteRequest } from './route.ts';
-import type { RouteScope } from './routes.ts';
+import type { Route } from './route.ts';
+import type { PortKind } from './routes.ts';
 import type { AdminTokens } from './token-check.ts';
 
 export type AdminOptions = AdminDependencies & {
@@ -21,13 +22,11 @@ export type AdminOptions = AdminDependencies & {
   readonly tls?: TlsContext | undefined;
   readonly recorder?: SecurityRecorder;
   /** The default is `admin`. */
-  readonly scope?: RouteScope;
+  readonly portKind?: PortKind;
   /** The routes under `/api/`. Unlike the others, they hold state, which the caller owns. */
   readonly apiRoutes?: readonly Route[];
-  /** Handles the requests that involve other instances, and returns undefined for the rest. */
-  readonly relay?:
-    | ((route: Route, request: RouteRequest) => ReturnType<Route['handle']> | undefined)
-    | undefined;
+  /** Undefined with a local store. */
+  readonly relay?: Pick<AdminRelay, 'handle'> | undefined;
   /** Extra names to accept in the Host header. If there are none, only loopback ports check it. */
   readonly allowedHosts?: readonly string[];
   /** A request that takes longer receives a 503 response. */
@@ -69,7 +68,7 @@ export async function openAdminServer(options: AdminOptions): Promise<AdminServe
   // Fastify is slow to load, so only a process that opens an HTTP port imports it.
   const { attachApp } = await import('./http-app.ts');
   await attachApp(server, options);
-  await listen(server, options.listen, options.scope ?? 'admin');
+  await listen(server, options.listen, options.portKind ?? 'admin');
   const { address, port } = server.address() as AddressInfo;
   return { address: { host: address, port }, close: () => close(server) };
 }
@@ -92,12 +91,12 @@ function createWebServer({ tls, recorder }: AdminOptions, limits: ServerOptions)
   return server;
 }
 
-function listen(server: Server, { host, port }: HostPort, scope: RouteScope): Promise<void> {
+function listen(server: Server, { host, port }: HostPort, portKind: PortKind): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', (cause: NodeJS.ErrnoException) => {
       const reason = cause.code === 'EADDRINUSE' ? 'the port is in use' : cause.message;
-      const setting = scope === 'admin' ? '--admin-port' : 'metrics.port';
-      const message = `Cannot listen on ${host}:${port} for the ${scope} server: ${reason} (${setting})`;
+      const setting = portKind === 'admin' ? '--admin-port' : 'metrics.port';
+      const message = `Cannot listen on ${host}:${port} for the ${portKind} server: ${reason} (${setting})`;
       reject(new AdminListenError(message, { cause }));
     });
     server.listen({ host, port }, () => {

@@ -8,8 +8,17 @@ import { diffText } from '../topology-view/render/text.ts';
 import { currentTopology, pastTopology } from '../topology-view/view.ts';
 import type { AdminDependencies } from './dependencies.ts';
 import { HttpError } from './http-error.ts';
+import { choice, integer, withDefault } from './parameters.ts';
 import type { HttpResponse } from './route.ts';
-import { GROUP_ERRORS, json, type Route, type RouteRequest, requireGroup } from './route.ts';
+import {
+  defineRoute,
+  GROUP_ERRORS,
+  json,
+  type Route,
+  type RouteRequest,
+  requireGroup,
+} from './route.ts';
+import { GROUP_OWNER } from './scope.ts';
 
 /** The response of `/groups/{id}/topology/versions`, oldest version first. */
 export type TopologyVersionsResponse = {
@@ -27,49 +36,54 @@ export type TopologyVersionsResponse = {
 
 const PLAIN_TEXT = 'text/plain; charset=utf-8';
 
+const TOPOLOGY_QUERY = {
+  format: withDefault(choice('The format of the response', TOPOLOGY_FORMATS), 'json'),
+  version: integer('A stored version; the current one by default', 'a version number'),
+};
+
+const DIFF_QUERY = {
+  from: integer('The older version; by default the one before `to`', 'a version number'),
+  to: integer('The newer version; the latest by default', 'a version number'),
+  format: withDefault(choice('The format of the response', ['text', 'json']), 'json'),
+};
+
 /** The admin routes that show a group's topology, list its stored versions and compare them. */
 export const topologyRoutes: readonly Route[] = [
-  {
+  defineRoute({
     path: ['groups', ':groupId', 'topology'],
     description: 'topology of a group',
-    query: {
-      format: `One of ${TOPOLOGY_FORMATS.join(', ')}; json by default`,
-      version: 'A stored version; the current one by default',
-    },
+    query: TOPOLOGY_QUERY,
+    scope: GROUP_OWNER,
     produces: ['application/json', 'image/svg+xml', 'text/plain'],
     errors: { 404: 'The group or version does not exist', 422: 'The topology cannot be drawn' },
     handle: handleTopology,
-  },
+  }),
   {
     path: ['groups', ':groupId', 'topology', 'versions'],
     description: 'stored topology descriptions of a group',
+    scope: GROUP_OWNER,
     errors: GROUP_ERRORS,
     handle: handleVersions,
   },
-  {
+  defineRoute({
     path: ['groups', ':groupId', 'topology', 'diff'],
     description: 'difference between two topology descriptions',
-    query: {
-      from: 'The older version; by default the one before `to`',
-      to: 'The newer version; the latest by default',
-      format: 'json (the default) or text',
-    },
+    query: DIFF_QUERY,
+    scope: GROUP_OWNER,
     produces: ['application/json', 'text/plain'],
     errors: { 404: 'The group or version does not exist' },
     handle: handleDiff,
-  },
+  }),
 ];
 
 async function handleTopology(
-  { path, query }: RouteRequest,
+  { groupId, query }: RouteRequest<typeof TOPOLOGY_QUERY>,
   dependencies: AdminDependencies,
 ): Promise<HttpResponse> {
-  const groupId = path[1] ?? '';
-  const format = parseFormat(query, TOPOLOGY_FORMATS);
+  const { format } = query;
   const { versions, current } = await readHistory(groupId, dependencies);
   const stored =
-    selectVersion(query, 'version', versions) ??
-    versions.find(({ version }) => version === current);
+    selectVersion(query.version, versions) ?? versions.find(({ version }) => version === current);
   const view =
     stored === undefined || stored.version === current
       ? await currentTopology(requireGroup(groupId, dependencies), stored, dependencies.topics)
@@ -85,10 +99,9 @@ async function handleTopology(
 }
 
 async function handleVersions(
-  { path }: RouteRequest,
+  { groupId }: RouteRequest,
   dependencies: AdminDependencies,
 ): Promise<HttpResponse> {
-  const groupId = path[1] ?? '';
   const { versions, current } = await readHistory(groupId, dependencies);
   const response: TopologyVersionsResponse = {
     groupId,
@@ -105,13 +118,12 @@ async function handleVersions(
 }
 
 async function handleDiff(
-  { path, query }: RouteRequest,
+  { groupId, query }: RouteRequest<typeof DIFF_QUERY>,
   dependencies: AdminDependencies,
 ): Promise<HttpResponse> {
-  const format = parseFormat(query, ['text', 'json']);
-  const { versions } = await readHistory(path[1] ?? '', dependencies);
-  const to = selectVersion(query, 'to', versions) ?? versions.at(-1);
-  const from = selectVersion(query, 'from', versions) ?? (to && versions[versions.indexOf(to) - 1]);
+  const { versions } = await readHistory(groupId, dependencies);
+  const to = selectVersion(query.to, versions) ?? versions.at(-1);
+  const from = selectVersion(query.from, versions) ?? (to && versions[versions.indexOf(to) - 1]);
   if (from === undefined || to === undefined) {
     throw new HttpError(
       404,
@@ -119,7 +131,7 @@ async function handleDiff(
     );
   }
   const diff = diffVersions(from, to);
-  return format === 'json'
+  return query.format === 'json'
     ? json(diff)
     : { status: 200, contentType: PLAIN_TEXT, body: diffText(diff) };
 }
@@ -142,17 +154,13 @@ async function readHistory(
 
 /** Returns the version that a parameter names, or undefined if the parameter is absent. */
 function selectVersion(
-  query: URLSearchParams,
-  parameter: string,
+  number: number | undefined,
   versions: readonly TopologyVersion[],
 ): TopologyVersion | undefined {
-  const text = query.get(parameter);
-  if (text === null) return undefined;
-  if (!/^\d{1,9}$/.test(text))
-    throw new HttpError(400, `Invalid ${parameter} "${text}": expected a version number`);
-  const selected = versions.find(({ version }) => version === Number(text));
+  if (number === undefined) return undefined;
+  const selected = versions.find(({ version }) => version === number);
   if (selected !== undefined) return selected;
-  throw new HttpError(404, `Cannot find topology version ${text}: ${storedText(versions)}`);
+  throw new HttpError(404, `Cannot find topology version ${number}: ${storedText(versions)}`);
 }
 
 function storedText(versions: readonly TopologyVersion[]): string {
@@ -161,14 +169,4 @@ function storedText(versions: readonly TopologyVersion[]): string {
   return versions.length === 1
     ? `only version ${numbers} is stored`
     : `the stored versions are ${numbers}`;
-}
-
-function parseFormat<Format extends string>(
-  query: URLSearchParams,
-  formats: readonly Format[],
-): Format {
-  const text = query.get('format') ?? 'json';
-  const format = formats.find((candidate) => candidate === text);
-  if (format !== undefined) return format;
-  throw new HttpError(400, `Invalid format "${text}": expected one of ${formats.join(', ')}`);
 }

@@ -321,7 +321,7 @@ export function readyView(
 export function chartMarks(
   chart: Chart['name'],
   { group }: GroupView,
-  shard: ShardStatus | undefined,
+  { shard, state }: Pick<ShardStatus, 'shard' | 'state'>,
 ): Readonly<Record<string, string>> {
   switch (chart) {
     case 'group':
@@ -329,7 +329,7 @@ export function chartMarks(
     case 'member':
       return memberMarks(group);
     case 'shard':
-      return shard === undefined ? {} : { [shard.state]: `shard ${shard.shard}` };
+      return { [state]: `shard ${shard}` };
     case 'placeholder':
       // The placeholder's state is not part of the group.
       return {};

@@ -165,14 +165,7 @@ export class Relay {
     const owners = this.#owners;
     const calls = new AdminCalls(local, owners, log);
     Object.assign(this.#served, calls.handlers());
-    return new AdminRelay({
-      calls,
-      owners,
-      directory: ha.ownership,
-      peers: this.#peers,
-      clock,
-      log,
-    });
+    return new AdminRelay({ calls, owners, directory: ha.ownership, peers: this.#peers });
   }
 
   /**

@@ -2,7 +2,9 @@ import type { Log } from '../../actors/ports.ts';
 import type { Router } from '../../actors/router.ts';
 import type { ShardRegistry } from '../../actors/shard-registry.ts';
 import { ConsoleApi } from '../admin/api/console-api.ts';
+import { LiveUpdates } from '../admin/api/live-updates.ts';
 import type { AdminDependencies } from '../admin/dependencies.ts';
+import type { HttpResponse } from '../admin/route.ts';
 import { routesFor } from '../admin/routes.ts';
 import { type AdminServer, openAdminServer } from '../admin/server.ts';
 import type { Config } from '../config/config.ts';
@@ -39,14 +41,19 @@ export async function startAdmin(
   closers: (() => Promise<void>)[],
 ): Promise<AdminServer | undefined> {
   const { shards, security, log } = components;
-  const dependencies = toDependencies(config, components);
+  const live = new LiveUpdates<HttpResponse>({
+    fingerprint: (subject) => (relay ?? api).fingerprint(subject),
+    clock: systemClock,
+    log,
+  });
+  const dependencies: AdminDependencies = { ...toDependencies(config, components), live };
   const api = new ConsoleApi(dependencies);
   shards.watch(api);
   if (config.metrics.listen !== undefined) {
     const server = await openAdminServer({
       ...dependencies,
       listen: config.metrics.listen,
-      scope: 'metrics',
+      portKind: 'metrics',
     });
     closers.push(() => server.close());
     log.info({ address: formatHostPort(server.address) }, 'Serving metrics and health checks');
@@ -64,7 +71,7 @@ export async function startAdmin(
       ...dependencies,
       listen: config.admin,
       apiRoutes,
-      relay: relay && ((route, request) => relay.handle(route, request)),
+      relay,
       tokens: security.adminTokens,
       tls: security.adminTlsContext,
       recorder: security.recorder,
@@ -72,13 +79,14 @@ export async function startAdmin(
     }));
   closers.push(async () => {
     api.close();
-    relay?.close();
+    // Open event streams would hold up the server's shutdown.
+    live.close();
     await admin?.close();
   });
   return admin;
 }
 
-function toDependencies(config: Config, components: Components): AdminDependencies {
+function toDependencies(config: Config, components: Components): Omit<AdminDependencies, 'live'> {
   const { router, storage, mode, ha, relay, listeners } = components;
   const { settings, history, pool, classic, descriptions, metrics, log } = components;
   return {

@@ -101,7 +101,7 @@ describe('the admin HTTP application', () => {
   });
 
   it('serves only metrics, health and their descriptions on the metrics port', async () => {
-    await fixture.open({ scope: 'metrics' });
+    await fixture.open({ portKind: 'metrics' });
     const served: string[] = [];
     for (const route of routesFor('admin')) {
       const path = `/${route.path.join('/').replace(':groupId', 'orders')}`;

@@ -9,7 +9,7 @@ import type { Fingerprint, Subject } from '../api/live-updates.ts';
 import type { AdminDependencies } from '../dependencies.ts';
 import { HttpError } from '../http-error.ts';
 import type { HttpResponse } from '../route.ts';
-import { json, type Route, type RouteRequest } from '../route.ts';
+import { json, parseRequest, type Route, type RouteRequest } from '../route.ts';
 
 /** The admin API of this instance alone. */
 export type LocalAdmin = {
@@ -59,7 +59,8 @@ export class AdminCalls {
     request: RouteRequest,
     timeoutMs = TIMEOUT_MS,
   ): Promise<BufferedResponse | undefined> {
-    if (owner === 'self') return this.#run(shards, route, request);
+    if (owner === 'self') return this.#run(shards, route, () => request);
+    // Earlier releases read `path` instead of parsing the URL.
     const { path, url, body = null } = request;
     const params = {
       shards,
@@ -83,17 +84,9 @@ export class AdminCalls {
   async #serve(params: Params<'admin'>): Promise<ResultInput<'admin'>> {
     const route = this.#local.routes.find((candidate) => routeName(candidate) === params.route);
     if (route === undefined) throw new Error(`${NO_ROUTE} /${params.route}`);
-    const { path, url, body }: RouteRequest = JSON.parse(params.request.toString());
-    const query = new URLSearchParams(url.replace(/^[^?]*/, ''));
-    const signal = AbortSignal.timeout(TIMEOUT_MS);
-    const response = await this.#run(params.shards, route, {
-      path,
-      url,
-      query,
-      body,
-      headers: {},
-      signal,
-    }).catch((err: unknown) => {
+    const { url, body }: RouteRequest = JSON.parse(params.request.toString());
+    const request = () => parseRequest(route, url, body);
+    const response = await this.#run(params.shards, route, request).catch((err: unknown) => {
       this.#log.error({ err, url }, 'Admin request failed');
       throw new Error("Internal error; see that instance's log");
     });
@@ -108,12 +101,12 @@ export class AdminCalls {
   async #run(
     shards: readonly number[],
     route: Route,
-    request: RouteRequest,
+    request: () => RouteRequest,
   ): Promise<BufferedResponse | undefined> {
     if (!this.#owners.servesAll(shards)) return undefined;
     let response: HttpResponse;
     try {
-      response = await route.handle(request, this.#local.dependencies);
+      response = await route.handle(request(), this.#local.dependencies);
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;
       response = { ...json({ error: error.message }), status: error.status };
@@ -137,7 +130,7 @@ export class AdminCalls {
   }
 }
 
-export function routeName({ path }: Route): string {
+function routeName({ path }: Route): string {
   return path.join('/');
 }
 

@@ -7,7 +7,7 @@ import { newGroup, newMember, newTransientState } from '../../../machines/model/
 import type { Member } from '../../../machines/model/member.ts';
 import { UNREFINED } from '../../../machines/model/refinement.ts';
 import type { TaskList } from '../../../machines/model/tasks.ts';
-import type { AdminDependencies } from '../../../src/admin/dependencies.ts';
+import type { AdminDependencies, InspectedShard } from '../../../src/admin/dependencies.ts';
 import { type AdminOptions, type AdminServer, openAdminServer } from '../../../src/admin/server.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { assignmentMember, assignmentProblem } from '../assignors/assignment.ts';
@@ -178,6 +178,15 @@ export class AdminFixture {
       problem: (id) => this.problems.get(id),
       shards: () => this.shards,
     },
+    shards: Array.from({ length: SHARDS }, (_, shard) => {
+      const state = () => this.shards[shard]?.state ?? 'active';
+      return {
+        shard,
+        get state() {
+          return state();
+        },
+      } as InspectedShard;
+    }),
     drains: NO_DRAINS,
     journal: {
       read: async (groupId, { limit }) => {

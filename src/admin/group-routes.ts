@@ -1,0 +1,142 @@
+/** The routes that list the streams groups and show a group's state, problem and journal. */
+
+import type { JournalEntry } from '../../actors/ports.ts';
+import { containsWord } from '../history/contains-word.ts';
+import { searchJournal } from '../history/search.ts';
+import { VERSION } from '../lib/version.ts';
+import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
+import type { AdminDependencies } from './dependencies.ts';
+import { HttpError } from './http-error.ts';
+import { GROUPS_LIMIT, limit, text } from './parameters.ts';
+import { compilePattern } from './pattern.ts';
+import {
+  defineRoute,
+  GROUP_ERRORS,
+  type HttpResponse,
+  json,
+  type Route,
+  type RouteRequest,
+  requireGroup,
+} from './route.ts';
+import { GROUP_OWNER } from './scope.ts';
+import { type GroupsResponse, type JournalResponse, stateView, summaryView } from './views.ts';
+
+/** The number of recent entries that a journal search examines. */
+const JOURNAL_SEARCHED_MAX = 10_000;
+
+const GROUPS_QUERY = {
+  match: text('An RE2 pattern that group ids must match'),
+  after: text('The last group id of the previous page'),
+  limit: GROUPS_LIMIT,
+};
+
+const JOURNAL_QUERY = {
+  task: text('A task id; entries are reduced to what they say about it'),
+  member: text('A member name, member id, instance id, client id, process id or host'),
+  word: text('A whole word that entries must contain, such as a task id'),
+  match: text('An RE2 pattern that entries must match'),
+  limit: limit(100, 1_000),
+};
+
+export const groupRoutes: readonly Route[] = [
+  defineRoute({
+    path: ['groups'],
+    description: 'list of streams groups',
+    query: GROUPS_QUERY,
+    scope: {
+      kind: 'allShards',
+      merge: (list, query) => ({ ...list, groups: list.groups.slice(0, query.limit) }),
+    },
+    handle: handleGroups,
+  }),
+  {
+    path: ['groups', ':groupId', 'state'],
+    description: 'current state of a group',
+    scope: GROUP_OWNER,
+    errors: GROUP_ERRORS,
+    handle: ({ groupId }, dependencies) => json(stateView(requireGroup(groupId, dependencies))),
+  },
+  {
+    path: ['groups', ':groupId', 'problem'],
+    description: 'current assignor input of a group, as a problem file',
+    scope: GROUP_OWNER,
+    errors: { ...GROUP_ERRORS, 409: 'The topology is not ready' },
+    handle: handleProblem,
+  },
+  defineRoute({
+    path: ['groups', ':groupId', 'journal'],
+    description: 'decisions about a group and their reasons',
+    query: JOURNAL_QUERY,
+    scope: { ...GROUP_OWNER, isIndependentOfShard: true },
+    errors: { 404: 'The group does not exist and has no journal entries' },
+    handle: handleJournal,
+  }),
+];
+
+async function handleGroups(
+  { query: { match, after, limit } }: RouteRequest<typeof GROUPS_QUERY>,
+  { coordinator }: AdminDependencies,
+): Promise<HttpResponse> {
+  const matches = await compilePattern(match);
+  const ids = coordinator.groupIds().filter((id) => matches(id));
+  const groups = ids
+    .filter((id) => after === undefined || id > after)
+    .slice(0, limit)
+    .map((id) => coordinator.view(id))
+    .filter((view) => view !== undefined);
+  const response: GroupsResponse = { total: ids.length, groups: groups.map(summaryView) };
+  return json(response);
+}
+
+/** Serializes the problem in chunks, so that a large group does not block the event loop. */
+async function handleProblem(
+  { groupId }: RouteRequest,
+  { coordinator }: AdminDependencies,
+): Promise<HttpResponse> {
+  requireGroup(groupId, { coordinator });
+  const problem = coordinator.problem(groupId);
+  if (problem === undefined) {
+    const text = `Cannot export the problem of group "${groupId}": its topology is not ready`;
+    throw new HttpError(409, text);
+  }
+  const dump = { at: new Date().toISOString(), why: 'asked', by: `headgate ${VERSION}` };
+  const body = await joinChunks(serializeGroupProblem(problem, { dump }));
+  return { status: 200, contentType: 'application/json; charset=utf-8', body };
+}
+
+/** Also serves deleted groups, because journal entries outlive their group. */
+async function handleJournal(
+  { groupId, query }: RouteRequest<typeof JOURNAL_QUERY>,
+  dependencies: AdminDependencies,
+): Promise<HttpResponse> {
+  const { task, member, word = '', match, limit } = query;
+  const matches = await compilePattern(match);
+  const filter = { task, member };
+  const hasFilter = task !== undefined || member !== undefined;
+  const readLimit = match === undefined && word === '' && !hasFilter ? limit : JOURNAL_SEARCHED_MAX;
+  const entries = await dependencies.journal.read(groupId, { limit: readLimit });
+  const group = dependencies.coordinator.view(groupId)?.group;
+  const matching = searchJournal(entries, filter, group).filter((entry) =>
+    searchableTexts(entry).some((text) => containsWord(text, word) && matches(text)),
+  );
+  const pruned = await dependencies.journal.pruned(groupId);
+  if (entries.length === 0 && pruned === undefined && group === undefined) {
+    throw new HttpError(404, `Cannot find group "${groupId}" or any journal entries for it`);
+  }
+  const response: JournalResponse = {
+    groupId,
+    entries: matching.slice(-limit),
+    ...(hasFilter && { filter }),
+    ...(pruned && { pruned }),
+  };
+  return json(response);
+}
+
+/**
+ * Returns the texts of an entry that a search examines. They include the task moves in its report,
+ * because the explanation may mention only some of the tasks.
+ */
+function searchableTexts({ cause, memberId, because, report }: JournalEntry): readonly string[] {
+  const moves = report?.moves.flatMap(({ said, tasks }) => [said, ...tasks]) ?? [];
+  return [cause, memberId ?? '', ...because, ...moves];
+}
