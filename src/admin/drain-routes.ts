@@ -1,13 +1,19 @@
 /** The routes that start, follow and undo a drain. See docs/zero-downtime.md. */
 
-import type { DrainOutcome, DrainRefusal, ProcessSelector } from '../../machines/model/drain.ts';
-import { systemClock } from '../lib/clock.ts';
+import type {
+  DrainOutcome,
+  DrainRefusal,
+  DrainState,
+  ProcessSelector,
+} from '../../machines/model/drain.ts';
+import { ROLES } from '../../machines/model/tasks.ts';
 import { TimeSlicer } from '../lib/time-slicer.ts';
-import type { DrainBody, DrainResponse, ProcessDrain } from './api/types.ts';
+import type { DrainBody, DrainResponse, DrainWait, ProcessDrain } from './api/types.ts';
 import { drainView } from './api/views/drains.ts';
 import { namesOf } from './api/views/members.ts';
 import type { AdminDependencies } from './dependencies.ts';
 import { HttpError } from './http-error.ts';
+import { arrayOf, BOOLEAN, INTEGER, objectOf, orNull, STRING } from './json-schema.ts';
 import type { HttpResponse } from './route.ts';
 import { json, type Route, type RouteRequest, requireGroup } from './route.ts';
 import { GROUP_OWNER } from './scope.ts';
@@ -16,7 +22,32 @@ const BODY_BYTES_MAX = 64 * 1_024;
 const SELECTOR_KINDS = ['clientId', 'instanceId', 'host', 'processId'] as const;
 const SELECTOR_LIST = { type: 'array', maxItems: 100, items: { type: 'string', minLength: 1 } };
 const SELECTORS = Object.fromEntries(SELECTOR_KINDS.map((kind) => [`${kind}s`, SELECTOR_LIST]));
-const FLAG = { type: 'boolean' };
+
+const PROCESS_DRAIN = objectOf<ProcessDrain>({
+  processId: STRING,
+  name: STRING,
+  state: { enum: ['draining', 'safe', 'left', 'suspended', 'notDraining'] satisfies DrainState[] },
+  summary: STRING,
+  remaining: objectOf<ProcessDrain['remaining']>({
+    active: INTEGER,
+    standby: INTEGER,
+    warmup: INTEGER,
+  }),
+  waitingFor: arrayOf(
+    objectOf<DrainWait>({
+      task: STRING,
+      role: { enum: ROLES },
+      reason: STRING,
+      lag: orNull(INTEGER),
+    }),
+  ),
+  expiresAtMs: orNull(INTEGER),
+});
+
+const DRAIN_RESPONSE = objectOf<DrainResponse>(
+  { safe: BOOLEAN, groupId: STRING, processes: arrayOf(PROCESS_DRAIN), warnings: arrayOf(STRING) },
+  { error: STRING },
+);
 
 /** `curl --retry` repeats a request only after 503, so a refusal does not hold up a shutdown. */
 const STATUSES: Readonly<Record<DrainRefusal['reason'], number>> = {
@@ -42,7 +73,8 @@ export const drainRoutes: readonly Route[] = [
     description: 'drain of processes; succeeds when they are safe to stop',
     scope: GROUP_OWNER,
     acceptsGroupToken: true,
-    body: bodyWith({ ...SELECTORS, activeOnly: FLAG, checkOnly: FLAG }),
+    body: bodyWith({ ...SELECTORS, activeOnly: BOOLEAN, checkOnly: BOOLEAN }),
+    response: DRAIN_RESPONSE,
     errors: {
       ...SELECTOR_ERRORS,
       409: 'The drain is refused, suspended or undone',
@@ -56,6 +88,7 @@ export const drainRoutes: readonly Route[] = [
     scope: GROUP_OWNER,
     acceptsGroupToken: true,
     body: bodyWith(SELECTORS),
+    response: DRAIN_RESPONSE,
     errors: { ...SELECTOR_ERRORS, 409: 'The group is being migrated' },
     handle: handleUndrain,
   },
@@ -120,7 +153,7 @@ async function toResponse(
   }
   const view = dependencies.coordinator.view(groupId);
   if (view === undefined) throw new HttpError(503, `Group "${groupId}" is unavailable. Try again.`);
-  const names = await new TimeSlicer(systemClock).run(namesOf(view.group));
+  const names = await new TimeSlicer(dependencies.clock).run(namesOf(view.group));
   const processes = outcome.processes.map((progress) => drainView(progress, names));
   // `safe` comes first, so that a shell script can match the start of the body.
   return { safe: outcome.isSafe, groupId, processes, warnings: outcome.warnings };

@@ -1,0 +1,145 @@
+import { expect } from 'chai';
+import { fastify } from 'fastify';
+import { shardOf } from '../../machines/model/ids.ts';
+import { ConsoleApi } from '../../src/admin/api/console-api.ts';
+import type { AdminDependencies } from '../../src/admin/dependencies.ts';
+import { AdminCalls } from '../../src/admin/relay/admin-calls.ts';
+import { routesFor } from '../../src/admin/routes.ts';
+import type { ShardOwners } from '../../src/ha/relay/shard-owners.ts';
+import { AdminFixture, entry, SHARDS, shardStatus } from '../support/server/admin-fixture.ts';
+
+const apiRoutes = new ConsoleApi({
+  history: { subscribe: () => {} },
+} as unknown as AdminDependencies).routes();
+const routes = routesFor('admin', apiRoutes);
+
+describe('admin routes', () => {
+  let fixture: AdminFixture;
+  beforeEach(() => {
+    fixture = new AdminFixture();
+  });
+  afterEach(() => fixture.close());
+
+  function post(path: string, body: object): Promise<Response> {
+    const { host, port } = fixture.server.address;
+    const headers = { 'content-type': 'application/json' };
+    return fetch(`http://${host}:${port}${path}`, {
+      method: 'POST',
+      headers,
+      body: JSON.stringify(body),
+    });
+  }
+
+  it("return 503 while their group's shard is not loaded, except for the journal", async () => {
+    await fixture.open({ apiRoutes: apiRoutes.map((route) => ({ ...route, isLiveView: false })) });
+    const shard = shardOf('orders', SHARDS);
+    fixture.shards = fixture.shards.with(shard, shardStatus(shard, 'failed'));
+    fixture.journal = [entry({})];
+    const error = `Cannot read group "orders": shard ${shard} is not loaded (failed)`;
+    const others: string[] = [];
+    for (const { path, query, body } of routes) {
+      if (!path.includes(':groupId') && query?.['group'] === undefined) continue;
+      if (path.at(-1) === 'events') continue;
+      const name = `/${path.join('/').replace(':groupId', 'orders')}`;
+      const url = `${name}?group=orders&task=0_0&epoch=1`;
+      const response = body
+        ? await post(url, {}).then(async (raw) => ({ status: raw.status, body: await raw.text() }))
+        : await fixture.request(url);
+      if (response.status !== 503 || JSON.parse(response.body).error !== error)
+        others.push(`${name} ${response.status}`);
+    }
+    expect(others).to.deep.equal(['/groups/orders/journal 200']);
+    expect(await fixture.request('/charts/group.json')).to.include({ status: 200 });
+  });
+
+  const INVALID_QUERIES = {
+    '/groups?limit=1e3': 'Invalid limit "1e3": expected an integer from 1 to 10000',
+    '/groups?limit=0&limit=1': 'Invalid limit "0": expected an integer from 1 to 10000',
+    '/groups/orders/journal?limit=1001': 'Invalid limit "1001": expected an integer from 1 to 1000',
+    '/groups/orders/topology?version=': 'Invalid version "": expected a version number',
+    '/groups/orders/topology/diff?format=svg': 'Invalid format "svg": expected one of text, json',
+    '/api/assignment?group=orders&epoch=-1': 'Invalid epoch "-1": expected a non-negative integer',
+    '/api/assignment?group=orders&epoch=': 'Missing query parameter "epoch"',
+    '/api/tasks': 'Missing query parameter "group"',
+  };
+
+  it('reject an invalid query, also when an earlier release has relayed it unchecked', async () => {
+    await fixture.open({ apiRoutes });
+    const owners = { servesAll: () => true } as unknown as ShardOwners;
+    const local = { routes, dependencies: {} as AdminDependencies, fingerprint: async () => [] };
+    const { admin } = new AdminCalls(local, owners, fixture.log).handlers();
+    for (const [url, error] of Object.entries(INVALID_QUERIES)) {
+      expect(await fixture.requestJson(url)).to.deep.equal({ status: 400, body: { error } });
+      const path = url.replace(/\?.*/, '').split('/').slice(1);
+      const route = path.join('/').replace('orders', ':groupId');
+      const request = Buffer.from(JSON.stringify({ path, url, body: null }));
+      const result = await admin?.({ shards: [], route, request }, undefined as never);
+      expect([result?.response?.status, JSON.parse(String(result?.response?.body))]).to.deep.equal([
+        400,
+        { error },
+      ]);
+    }
+  });
+
+  it('describe their parameters in /openapi.json', async () => {
+    await fixture.open({ apiRoutes });
+    const { paths } = JSON.parse((await fixture.request('/openapi.json')).body);
+    expect(paths['/groups'].get.parameters.at(-1)).to.deep.include({
+      name: 'limit',
+      required: false,
+      schema: { type: 'integer', minimum: 1, maximum: 10_000, default: 1_000 },
+    });
+    expect(paths['/api/tasks'].get.parameters[0]).to.include({ name: 'group', required: true });
+    expect(paths['/groups/{groupId}/state'].get.responses).to.have.keys(
+      '200',
+      '404',
+      '503',
+      'default',
+    );
+  });
+
+  it('send drain responses that match their schema in /openapi.json', async () => {
+    const wait = {
+      task: '0_0',
+      role: 'active',
+      memberId: 'A',
+      destination: 'B',
+      status: 'warmup',
+    } as const;
+    const process = { processId: 'process-A', memberIds: ['A'], awaitsAssignment: false };
+    const outcome = async () =>
+      ({
+        kind: 'progress',
+        isSafe: false,
+        warnings: ['few processes'],
+        processes: [
+          {
+            ...process,
+            state: 'draining',
+            expiresAtMs: 5,
+            tasks: [
+              { ...wait, lag: 7n },
+              { ...wait, lag: undefined },
+            ],
+          },
+          { ...process, state: 'notDraining', expiresAtMs: undefined, tasks: [] },
+        ],
+      }) as const;
+    await fixture.open({ drains: { start: outcome, undo: outcome, progress: outcome } });
+    const { paths } = JSON.parse((await fixture.request('/openapi.json')).body);
+    const validator = fastify({ ajv: { customOptions: { coerceTypes: false } } });
+    for (const name of ['drain', 'undrain']) {
+      const { schema } =
+        paths[`/groups/{groupId}/${name}`].post.responses[200].content['application/json'];
+      validator.post(`/${name}`, { schema: { body: schema } }, async () => 'valid');
+    }
+    for (const name of ['drain', 'undrain']) {
+      const response = await post(`/groups/orders/${name}`, { processIds: ['process-A'] });
+      const body = (await response.json()) as object;
+      const validate = async (payload: object) =>
+        (await validator.inject({ method: 'POST', url: `/${name}`, payload })).body;
+      expect(await validate(body)).to.equal('valid');
+      expect(await validate({ ...body, processes: [{}] })).to.contain('processId');
+    }
+  });
+});
