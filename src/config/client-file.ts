@@ -1,11 +1,11 @@
 import { decodeText } from '../lib/decode-text.ts';
 import { describeReadError } from '../lib/file-errors.ts';
 import type { ReadFile } from '../security/reloading-files.ts';
-import { clientSettings, isClientSetting, UPSTREAM_PREFIX } from './client-settings.ts';
 import { type Entry, fileEntries } from './entries.ts';
 import { nearestName } from './nearest-name.ts';
 import { PropertiesError } from './properties.ts';
 import type { ConfigIssue } from './resolve.ts';
+import { clientSettings, isClientSetting, UPSTREAM_PREFIX } from './settings/upstream-security.ts';
 
 export const CLIENT_PROPERTIES = Object.keys(clientSettings).map((name) =>
   name.slice(UPSTREAM_PREFIX.length),

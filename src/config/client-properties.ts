@@ -3,11 +3,11 @@
 import type { ClientSecurity } from '../security/client/client-security.ts';
 import { readOnce } from '../security/reloading-files.ts';
 import { readClientFile } from './client-file.ts';
-import { UPSTREAM_PREFIX } from './client-settings.ts';
 import { expandReferences } from './config-providers.ts';
 import type { Entry, Environment } from './entries.ts';
 import { ConfigError, type ConfigIssue } from './resolve.ts';
 import { type ReadClientInput, resolveClientSecurity } from './resolve-client-security.ts';
+import { UPSTREAM_PREFIX } from './settings/upstream-security.ts';
 
 type Properties = Readonly<Record<string, string | undefined>>;
 

@@ -1,11 +1,11 @@
-import { upstreamSecuritySettings } from './client-settings.ts';
-import { gatewaySecuritySettings } from './gateway-security-settings.ts';
 import { headgateSettings } from './headgate-settings.ts';
-import { brokerSettings, streamsSettings } from './kafka-settings.ts';
-import { listenerSecuritySettings } from './listener-security-settings.ts';
 import { ownershipSettings } from './ownership-settings.ts';
-import { peerSettings } from './peer-settings.ts';
 import type { Setting } from './setting.ts';
+import { gatewaySecuritySettings } from './settings/gateway.ts';
+import { peerSettings } from './settings/high-availability.ts';
+import { brokerSettings, streamsSettings } from './settings/kafka.ts';
+import { listenerSecuritySettings } from './settings/listener-security.ts';
+import { upstreamSecuritySettings } from './settings/upstream-security.ts';
 
 /** A section of the settings reference. */
 export type SettingSection = {

@@ -9,10 +9,14 @@ import { PropertyError } from '../security/client/errors.ts';
 import { reloadingSecurity } from '../security/client/reloading-security.ts';
 import type { ReadFile } from '../security/reloading-files.ts';
 import { clientFileWarnings } from './client-file.ts';
-import { type ClientSettingName, isClientSetting, UPSTREAM_PREFIX } from './client-settings.ts';
 import { ConfigError, type ConfigIssue } from './config-error.ts';
 import type { Entry } from './entries.ts';
 import { type Expand, type ParsedEntry, parseWithReferences } from './parse-entry.ts';
+import {
+  type ClientSettingName,
+  isClientSetting,
+  UPSTREAM_PREFIX,
+} from './settings/upstream-security.ts';
 
 export type ClientSecurityInput = {
   /** The last entry with a name wins. Entries that do not concern security are ignored. */

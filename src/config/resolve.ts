@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { Profile } from '../../machines/model/profile.ts';
 import { type ReadFile, readOnce } from '../security/reloading-files.ts';
-import { isClientSetting } from './client-settings.ts';
 import { buildConfig, type Config } from './config.ts';
 import { ConfigError, type ConfigIssue } from './config-error.ts';
 import { expandReferences } from './config-providers.ts';
@@ -31,6 +30,7 @@ import {
   ineffectiveSettingWarnings,
   securityProblems,
 } from './security-checks.ts';
+import { isClientSetting } from './settings/upstream-security.ts';
 import { syntaxHints } from './syntax-hints.ts';
 import { describeUnknownSetting, ignoredSettingWarnings } from './unused-settings.ts';
 import { resolveUpstreamSecurity } from './upstream-security.ts';

@@ -1,12 +1,12 @@
 import type { ReadFile } from '../security/reloading-files.ts';
 import { readClientFile } from './client-file.ts';
-import { UPSTREAM_PREFIX } from './client-settings.ts';
 import { expandReferences } from './config-providers.ts';
 import type { SettingName } from './definitions.ts';
 import type { Entry, Environment } from './entries.ts';
 import { type ParsedEntry, parseWithReferences } from './parse-entry.ts';
 import type { ConfigIssue } from './resolve.ts';
 import { type ReadClientInput, resolveClientSecurity } from './resolve-client-security.ts';
+import { UPSTREAM_PREFIX } from './settings/upstream-security.ts';
 
 const SERVERS = 'upstream.bootstrap.servers';
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { isSettingName, settingsByName } from '../../src/config/definitions.ts';
-import { brokerSettings, streamsSettings } from '../../src/config/kafka-settings.ts';
 import { ConfigError, type ConfigInput, resolveConfig } from '../../src/config/resolve.ts';
+import { brokerSettings, streamsSettings } from '../../src/config/settings/kafka.ts';
 import { handleIncrementalAlterConfigs } from '../../src/server/handlers/alter-configs.ts';
 import { handleDescribeConfigs } from '../../src/server/handlers/describe-configs.ts';
 import { errorName } from '../../src/wire/errors.ts';

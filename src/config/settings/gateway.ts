@@ -1,4 +1,4 @@
-import { flag, int } from './setting.ts';
+import { flag, int } from '../setting.ts';
 
 /** The settings with which a gateway applies the upstream cluster's ACLs. */
 export const gatewaySecuritySettings = {

@@ -1,4 +1,4 @@
-import { choice, flag, int, list, long, optional, type Setting, secret } from './setting.ts';
+import { choice, flag, int, list, long, optional, type Setting, secret } from '../setting.ts';
 
 const file = { allowed: 'a file path', parse: (text: string) => text };
 

@@ -1,5 +1,5 @@
-import { SASL_MECHANISMS, SECURITY_PROTOCOLS } from '../security/client/client-security.ts';
-import { choice, flag, optional, orList, type Setting, secret } from './setting.ts';
+import { SASL_MECHANISMS, SECURITY_PROTOCOLS } from '../../security/client/client-security.ts';
+import { choice, flag, optional, orList, type Setting, secret } from '../setting.ts';
 
 function text(allowed: string, about: string): Setting<string | undefined> {
   return optional({ allowed, parse: (value) => (/[\0\n]/.test(value) ? undefined : value) }, about);

@@ -1,5 +1,5 @@
-import { ASSIGNORS } from '../../machines/model/assignors.ts';
-import { choice, flag, int, int64, list, long, optional, type Setting } from './setting.ts';
+import { ASSIGNORS } from '../../../machines/model/assignors.ts';
+import { choice, flag, int, int64, list, long, optional, type Setting } from '../setting.ts';
 
 const INT_MAX = 2 ** 31 - 1;
 const ms = { unit: 'ms', min: 1 };

@@ -1,5 +1,5 @@
-import { host, integerRange } from './headgate-settings.ts';
-import { int, optional, secret } from './setting.ts';
+import { host, integerRange } from '../headgate-settings.ts';
+import { int, optional, secret } from '../setting.ts';
 
 /** How instances that share a Kafka store reach each other. See docs/high-availability.md. */
 export const peerSettings = {
