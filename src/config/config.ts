@@ -15,8 +15,8 @@ import {
   settingNames,
   settingsByName,
 } from './definitions.ts';
-import type { GatewayAddresses } from './headgate-settings.ts';
 import { buildListenerSecurity, type ListenerSecurityConfig } from './listener-security.ts';
+import type { GatewayAddresses } from './settings/gateway.ts';
 
 /**
  * Caps the default number of assignor threads. Each thread costs memory, and Node.js 20 ignores a

@@ -1,10 +1,14 @@
-import { headgateSettings } from './headgate-settings.ts';
-import { ownershipSettings } from './ownership-settings.ts';
 import type { Setting } from './setting.ts';
-import { gatewaySecuritySettings } from './settings/gateway.ts';
-import { peerSettings } from './settings/high-availability.ts';
+import { adminSettings } from './settings/admin.ts';
+import { assignmentSettings } from './settings/assignment.ts';
+import { gatewaySettings } from './settings/gateway.ts';
+import { highAvailabilitySettings } from './settings/high-availability.ts';
 import { brokerSettings, streamsSettings } from './settings/kafka.ts';
+import { limitSettings } from './settings/limits.ts';
 import { listenerSecuritySettings } from './settings/listener-security.ts';
+import { protocolSettings } from './settings/protocol.ts';
+import { serverSettings } from './settings/server.ts';
+import { storageSettings } from './settings/storage.ts';
 import { upstreamSecuritySettings } from './settings/upstream-security.ts';
 
 /** A section of the settings reference. */
@@ -15,12 +19,16 @@ export type SettingSection = {
 
 /** All settings. Validation, help, the docs and DescribeConfigs are derived from this table. */
 export const definitions = {
-  ...headgateSettings,
-  ...upstreamSecuritySettings,
+  ...serverSettings,
+  ...gatewaySettings,
+  ...storageSettings,
+  ...highAvailabilitySettings,
   ...listenerSecuritySettings,
-  ...ownershipSettings,
-  ...peerSettings,
-  ...gatewaySecuritySettings,
+  ...upstreamSecuritySettings,
+  ...adminSettings,
+  ...limitSettings,
+  ...protocolSettings,
+  ...assignmentSettings,
   ...streamsSettings,
   ...brokerSettings,
 } as const;
@@ -43,12 +51,16 @@ export function isSettingName(name: string): name is SettingName {
 
 /** The sections in the order of `docs/settings.md`. */
 export const sections: readonly SettingSection[] = [
-  { title: 'Headgate', settings: headgateSettings },
-  { title: 'Upstream security', settings: upstreamSecuritySettings },
+  { title: 'Server', settings: serverSettings },
+  { title: 'Gateway', settings: gatewaySettings },
+  { title: 'Storage', settings: storageSettings },
+  { title: 'High availability', settings: highAvailabilitySettings },
   { title: 'Listener security', settings: listenerSecuritySettings },
-  { title: 'Failure detection', settings: ownershipSettings },
-  { title: 'Connections between instances', settings: peerSettings },
-  { title: 'Gateway authorization', settings: gatewaySecuritySettings },
+  { title: 'Upstream security', settings: upstreamSecuritySettings },
+  { title: 'Admin API and monitoring', settings: adminSettings },
+  { title: 'Limits', settings: limitSettings },
+  { title: 'Protocol', settings: protocolSettings },
+  { title: 'Assignment and task moves', settings: assignmentSettings },
   { title: 'Streams groups', settings: streamsSettings },
   { title: 'Broker', settings: brokerSettings },
 ];

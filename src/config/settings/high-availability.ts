@@ -1,15 +1,23 @@
-import { host, integerRange } from '../headgate-settings.ts';
-import { int, optional, secret } from '../setting.ts';
+import { int, optional, required, secret } from '../setting.ts';
+import { host, port } from './value-rules.ts';
 
-/** How instances that share a Kafka store reach each other. See docs/high-availability.md. */
-export const peerSettings = {
+/** How instances that share a Kafka store cooperate. See docs/high-availability.md. */
+export const highAvailabilitySettings = {
+  'ha.name': required(
+    'headgate',
+    {
+      allowed: 'up to 200 letters, digits, ".", "_" and "-"',
+      parse: (text) => (/^[\w.-]{1,200}$/.test(text) ? text : undefined),
+    },
+    'With store=kafka, the name of the deployment. It is the prefix of its topics, its transactional ids and its instance group.',
+  ),
   'ha.peer.host': optional(
     host,
     'With store=kafka, the address to listen on for other instances. Defaults to host.',
   ),
   'ha.peer.port': int(
     0,
-    { min: 0, max: 65_535 },
+    port,
     'With store=kafka, the port to listen on for other instances. 0 selects a free port.',
   ),
   'ha.peer.advertised.host': optional(
@@ -22,8 +30,14 @@ export const peerSettings = {
   'ha.peer.previous.secret': secret(
     'A second secret that is accepted while ha.peer.secret is rotated.',
   ),
-  'gateway.first.node.id': optional(
-    integerRange(0, 2 ** 31 - 1),
-    'The lowest upstream node id. If it is set, or with store=kafka, the gateway listens for broker N on port + 1 + N - this value, which then defaults to 0. gateway.port.base takes precedence.',
+  'ha.session.timeout.ms': int(
+    10_000,
+    { min: 1_000, max: 300_000 },
+    'With store=kafka, how long an instance may be silent before the other instances take over its shards.',
+  ),
+  'ha.heartbeat.interval.ms': int(
+    250,
+    { min: 10, max: 100_000 },
+    'With store=kafka, how often an instance renews its lease and checks whether instances have joined or left.',
   ),
 } as const;

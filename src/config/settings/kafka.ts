@@ -1,9 +1,6 @@
 import { ASSIGNORS } from '../../../machines/model/assignors.ts';
 import { choice, flag, int, int64, list, long, optional, type Setting } from '../setting.ts';
-
-const INT_MAX = 2 ** 31 - 1;
-const ms = { unit: 'ms', min: 1 };
-const msOrZero = { unit: 'ms', min: 0 };
+import { INT_MAX, ms, msOrZero } from './value-rules.ts';
 
 /** Apache Kafka's broker settings for streams groups. */
 export const streamsSettings = {

@@ -1,6 +1,5 @@
 import { choice, flag, int, list, long, optional, type Setting, secret } from '../setting.ts';
-
-const file = { allowed: 'a file path', parse: (text: string) => text };
+import { file } from './value-rules.ts';
 
 /** An empty value selects the default, so that `--set NAME=` can override a broker's file. */
 function orEmpty<T>(setting: Setting<T>): Setting<T> {
@@ -9,7 +8,7 @@ function orEmpty<T>(setting: Setting<T>): Setting<T> {
   return { ...setting, parse };
 }
 
-/** The settings that protect the ports on which Headgate listens. */
+/** The settings that protect the client ports. */
 export const listenerSecuritySettings = {
   'security.protocol': choice(
     ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'],
@@ -74,20 +73,5 @@ export const listenerSecuritySettings = {
     false,
     {},
     'Whether everyone may access a resource that no rule in acl.file matches.',
-  ),
-  'admin.token': secret(
-    'The bearer token that the admin API and the console require. Health checks do not need it.',
-    { lengthMin: 16 },
-  ),
-  'admin.previous.token': secret('A second token that is accepted while admin.token is rotated.', {
-    lengthMin: 16,
-  }),
-  'admin.ssl.certificate.location': optional(
-    file,
-    'The PEM certificate chain with which the admin port serves HTTPS. It is reloaded when it changes.',
-  ),
-  'admin.ssl.key.location': optional(file, 'The PEM file with the private key of the admin port.'),
-  'admin.ssl.key.password': secret(
-    'The password of admin.ssl.key.location, if the key is encrypted.',
   ),
 } as const;

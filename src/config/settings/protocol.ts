@@ -1,0 +1,64 @@
+import { MIGRATION_POLICIES } from '../../../machines/model/migration.ts';
+import { choice, flag, int } from '../setting.ts';
+import { ms, msOrZero } from './value-rules.ts';
+
+/** The rules for members and topologies. See docs/protocol.md. */
+export const protocolSettings = {
+  'protocol.profile': choice(
+    ['kip', 'kafka'],
+    'kip',
+    {},
+    'The behaviour to use where KIP-1071 and Apache Kafka differ: "kip" follows the KIP, and "kafka" matches Apache Kafka 4.4.0 except for clear bugs.',
+  ),
+  'fence.removes.member': flag(
+    { kip: true, kafka: false },
+    {},
+    'Whether a member that is fenced for an invalid member epoch is also removed from its group.',
+  ),
+  'restart.removes.member': flag(
+    { kip: true, kafka: false },
+    {},
+    'Whether a Java member is removed before its session timeout when a member with the same process id and client id joins.',
+  ),
+  'group.streams.disconnect.timeout.ms': int(
+    { kip: 10_000, kafka: -1 },
+    { ...msOrZero, min: -1, listedOnlyWhenSet: true },
+    'How long a Java process may take to reconnect after closing its connections, if standbys can take over its tasks. At least two heartbeat intervals are used. Set to -1 to wait for the session timeout.',
+  ),
+  'join.with.stale.topology': flag(
+    { kip: false, kafka: true },
+    {},
+    "Whether a member may join with a topology epoch lower than the group's.",
+  ),
+  'group.streams.migration.policy': choice(
+    MIGRATION_POLICIES,
+    { kip: 'bidirectional', kafka: 'disabled' },
+    { listedOnlyWhenSet: true },
+    'The directions in which a gateway migrates a running application: upgrade is from the classic to the streams protocol, and downgrade is the reverse.',
+  ),
+  'source.topic.regex': flag(
+    { kip: true, kafka: false },
+    {},
+    'Whether source topic patterns are supported. If false, topologies that use them are rejected.',
+  ),
+  'source.topic.regex.topics.max': int(
+    1_000,
+    { min: 1, max: 100_000 },
+    'The maximum number of topics that a source topic pattern may match. A pattern that matches more is treated as a missing source topic.',
+  ),
+  'topology.description.versions.max': int(
+    { kip: 10, kafka: 0 },
+    { min: 0, max: 100 },
+    'The number of topology descriptions that the built-in store keeps per group. 0 disables that store.',
+  ),
+  'topology.description.max.bytes': int(
+    1_024 * 1_024,
+    { unit: 'bytes', min: 1 },
+    'The maximum size of a topology description, measured as JSON.',
+  ),
+  'topology.description.timeout.ms': int(
+    5_000,
+    ms,
+    'The time limit for a call to the topology description plugin.',
+  ),
+} as const;
