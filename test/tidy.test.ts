@@ -10,14 +10,21 @@ function readSources(...folders: string[]): Source[] {
     .flatMap((folder) =>
       readdirSync(join(projectRoot, folder), { recursive: true, withFileTypes: true }),
     )
-    .filter((entry) => entry.isFile() && /\.tsx?$/.test(entry.name))
+    .filter((entry) => entry.isFile() && /\.(tsx?|mjs)$/.test(entry.name))
     .map((entry) => join(entry.parentPath, entry.name))
     .map((file) => ({ path: relative(projectRoot, file), text: readFileSync(file, 'utf8') }));
 }
 
-/** Lists a file's imports: project files by their path from the root, packages by name. */
+const IMPORT_FORMS = [
+  /^(?:import|export)\s(?:[^'"]*?from )?'([^']+)';/gms,
+  /\b(?:import|require)\(\s*'([^']+)'/g,
+  // The script of a worker thread or a child process.
+  /\bnew URL\(\s*'(\.[^']+\.m?js)'/g,
+];
+
+/** Lists a file's imports, including those of types: project files by path, packages by name. */
 function importsOf({ path, text }: Source): string[] {
-  return [...text.matchAll(/^(?:import|export)\s[^'"]*?from '([^']+)';/gms)].map(([, from = '']) =>
+  return IMPORT_FORMS.flatMap((form) => [...text.matchAll(form)]).map(([, from = '']) =>
     from.startsWith('.') ? join(path, '..', from) : from,
   );
 }
@@ -55,9 +62,43 @@ const MACHINE_FOLDERS = [
   'migration',
 ].map((name) => `machines/${name}/`);
 
+/** The entries of `src/`. Each may import only those before it. */
+const SRC_ORDER = [
+  'lib',
+  'wire',
+  'security',
+  'config',
+  'client',
+  'upstream',
+  'server',
+  'store',
+  'cluster',
+  'observe',
+  'description',
+  'gateway',
+  'history',
+  'ha',
+  'problem',
+  'charts',
+  'topology-view',
+  'admin',
+  'app',
+  'library',
+  'cli',
+  'console',
+  'build',
+  'main.ts',
+];
+
+/** Returns the position of a path in {@link SRC_ORDER}, or -1 if it is outside `src/`. */
+function rankOf(path: string): number {
+  const [root, entry = ''] = path.split('/');
+  return root === 'src' ? SRC_ORDER.indexOf(entry) : -1;
+}
+
 const MODEL = ['machines/lib/', 'machines/model/'];
 
-/** The path prefixes that a folder may import, apart from its own files. */
+/** The path prefixes that a folder may import, apart from its own files and within the order. */
 const ALLOWED_IMPORTS: Record<string, string[]> = {
   ...Object.fromEntries(
     MACHINE_FOLDERS.map((folder, index) => [folder, MACHINE_FOLDERS.slice(0, index)]),
@@ -70,7 +111,7 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
   'src/config/': [...MODEL, 'machines/config/', 'src/lib/', 'src/security/', 'node:'],
   'src/store/': [
     'src/lib/',
-    'src/upstream/upstream-error.ts',
+    'src/upstream/',
     'src/wire/',
     'src/config/',
     'actors/ports.ts',
@@ -113,6 +154,39 @@ describe('source tree', () => {
       expect(findImports(readSources(folder), isForbidden)).to.deep.equal([]);
     });
   }
+
+  it('imports only earlier folders within src/', () => {
+    const backward = readSources('src').flatMap((source) =>
+      findImports([source], (target) => rankOf(target) > rankOf(source.path)),
+    );
+    expect(backward).to.deep.equal([]);
+  });
+
+  it('has a place in the order for every entry of src/', () => {
+    const entries = new Set(readSources('src').map(({ path }) => path.split('/')[1]));
+    expect([...entries]).to.have.members(SRC_ORDER);
+  });
+
+  it('finds every form of import', () => {
+    const text = [
+      "import type { A } from './a.ts';",
+      "import {\n  type B,\n} from '../b.ts';",
+      "export * from './c.ts';",
+      "import './d.ts';",
+      "type E = import('./e.ts').E;",
+      "await import(\n  'f'\n);",
+      "new Worker(new URL('./g.js', import.meta.url));",
+    ].join('\n');
+    expect(importsOf({ path: 'x/y.ts', text })).to.deep.equal([
+      'x/a.ts',
+      'b.ts',
+      'x/c.ts',
+      'x/d.ts',
+      'x/e.ts',
+      'f',
+      'x/g.js',
+    ]);
+  });
 
   it('has an import rule for every file in machines/', () => {
     const uncovered = readSources('machines')
