@@ -164,7 +164,7 @@ describe('source tree', () => {
 
   it('has a place in the order for every entry of src/', () => {
     const entries = new Set(readSources('src').map(({ path }) => path.split('/')[1]));
-    expect([...entries]).to.have.members(SRC_ORDER);
+    expect([...entries].sort()).to.deep.equal(SRC_ORDER.toSorted());
   });
 
   it('finds every form of import', () => {
