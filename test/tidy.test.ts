@@ -105,7 +105,7 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
   ),
   'machines/lib/': ['hash-wasm'],
   'machines/charts/': [...MODEL, 'xstate'],
-  'actors/': ['machines/'],
+  'actors/': ['machines/', 'xstate'],
   'workers/': [...MODEL, 'actors/ports.ts', 'node:', 'piscina', 're2js'],
   'src/wire/': [...MODEL, 'machines/state/records.ts', 'node:', 'fzstd', 'lz4-napi', 'snappy'],
   'src/config/': [...MODEL, 'machines/config/', 'src/lib/', 'src/security/', 'node:'],

@@ -1,3 +1,4 @@
+import type { LoadResult, LoadSignal } from '../../machines/charts/shard-machine.ts';
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { emptyGroupEntry, newTransientState } from '../../machines/model/empty.ts';
 import { apply } from '../../machines/state/apply.ts';
@@ -7,21 +8,19 @@ import type { GroupEntries } from './messages.ts';
 
 const HEAP_CHECK_RECORDS = 32;
 
-export type LoadedShard = {
-  readonly entries: GroupEntries;
-  /** For each group id with drain marks in the log, the ids of the marked members that are absent. */
-  readonly orphanedMarks: ReadonlyMap<string, readonly string[]>;
-};
+type LoadedShard = Pick<LoadResult, 'orphanedMarks'> & { readonly entries: GroupEntries };
 
 /**
  * Replays a shard's log into a new map of groups. It starts no timers and does not touch the shard,
  * so a load that fails partway leaves nothing behind.
  *
- * @throws if the log cannot be read, its records violate an invariant, or the heap is nearly full.
+ * @throws if the log cannot be read, its records violate an invariant, the heap is nearly full,
+ *   or the signal is aborted.
  */
 export async function loadShard(
   shard: number,
   env: Pick<ShardEnvironment, 'recordLog' | 'nextIncarnation' | 'log' | 'findHeapShortage'>,
+  signal?: LoadSignal,
 ): Promise<LoadedShard> {
   let entries: GroupEntries = PersistentMap.empty();
   let recordCount = 0;
@@ -31,6 +30,7 @@ export async function loadShard(
   await env.recordLog.load(
     shard,
     (record) => {
+      signal?.throwIfAborted();
       const shortage = recordCount++ % HEAP_CHECK_RECORDS === 0 && env.findHeapShortage?.();
       if (shortage) throw new Error(shortage);
       if (record.type === 'drainMark') {

@@ -1,16 +1,16 @@
 import { decideExpiry, decideTopicsDeleted } from '../../machines/admin/offsets.ts';
 import { type QualityUpdate, recordQuality } from '../../machines/assignment/record-quality.ts';
-import {
-  type ShardAction,
-  type ShardEvent,
-  type ShardState,
-  stepShard,
+import type {
+  LoadResult,
+  LoadSignal,
+  LoadSuccess,
+  ShardState,
 } from '../../machines/charts/shard-machine.ts';
 import { decideLoadedMarks } from '../../machines/drain/marks.ts';
 import { decideExtendSession } from '../../machines/heartbeat/extend-session.ts';
 import { decideConnectionClosed } from '../../machines/membership/closed-connections.ts';
 import { copyEntry } from '../../machines/model/copy.ts';
-import { ApiError, unreachable } from '../../machines/model/errors.ts';
+import { ApiError } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
 import { MemberOverBudgetError } from '../../machines/state/validate-growth.ts';
@@ -27,11 +27,11 @@ import { DeferredHeartbeats } from './deferred-heartbeats.ts';
 import { DeletedTopics } from './deleted-topics.ts';
 import { Effects } from './effects.ts';
 import { Jobs } from './jobs.ts';
-import { LoadRetry } from './load-retry.ts';
-import { type LoadedShard, loadShard } from './loader.ts';
+import { loadShard } from './loader.ts';
 import { toClientError } from './log-errors.ts';
 import { type AnyCommand, type AnyQuery, costOf, type Message, queueKeyOf } from './messages.ts';
 import { countGroups } from './shard-groups.ts';
+import { type RecordedTransition, ShardLifecycle } from './shard-lifecycle.ts';
 import { ShardLog } from './shard-log.ts';
 import {
   armLoadedTimers,
@@ -42,21 +42,14 @@ import {
 import { commandForTimer } from './timer-expiry.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
-const TRANSITIONS_KEPT = 20;
-
-type RecordedTransition = {
-  readonly atMs: number;
-  readonly from: ShardState;
-  readonly to: ShardState;
-  readonly cause: ShardEvent['type'];
-};
-
 /**
  * The actor that owns the groups of one shard, the equivalent of a `__consumer_offsets` partition.
  *
  * It processes one message at a time and never awaits between reading a group and updating it.
  * Decisions are applied in memory immediately. The records of one tick (a round of the scheduler)
  * are appended to the log together, and the responses are sent once that write is durable.
+ *
+ * {@link ShardLifecycle} decides when the shard loads and serves. Requests never pass through it.
  */
 export class ShardActor implements Schedulable {
   readonly shard: number;
@@ -66,17 +59,12 @@ export class ShardActor implements Schedulable {
   readonly #timers: Timers<TimerPurpose>;
   readonly #executor: DecisionExecutor;
   readonly #deferred: DeferredHeartbeats;
-  readonly #loadRetry: LoadRetry;
+  readonly #lifecycle: ShardLifecycle;
   readonly #deletedBeforeLoad = new DeletedTopics();
-  #state: ShardState = 'initial';
-  /** Counts the loads, so that the result of an abandoned one can be dropped. */
-  #loadNumber = 0;
-  #transitions: readonly RecordedTransition[] = [];
 
   constructor(shard: number, env: ShardEnvironment) {
     this.shard = shard;
     this.#env = env;
-    this.#loadRetry = new LoadRetry(shard, env);
     this.#log = new ShardLog({
       shard,
       env,
@@ -114,59 +102,42 @@ export class ShardActor implements Schedulable {
       timers: this.#timers,
       executor: this.#executor,
     });
+    this.#lifecycle = new ShardLifecycle(shard, env, {
+      load: (signal) => this.#loadGroups(signal),
+      startServing: (success) => this.#startServing(success),
+      clearTimers: () => this.#timers.clear(),
+      rejectRequests: () => this.#rejectRequests(),
+      dropGroups: () => this.#dropGroups(),
+    });
   }
 
   get state(): ShardState {
-    return this.#state;
+    return this.#lifecycle.state;
   }
 
   /** The latest transitions of the shard machine, oldest first. */
   get transitions(): readonly RecordedTransition[] {
-    return this.#transitions;
+    return this.#lifecycle.history;
   }
 
   get timers(): Pick<Timers<TimerPurpose>, 'elapsedMs' | 'remainingMs'> {
     return this.#timers;
   }
 
-  /** Makes one attempt to load the shard, and schedules a retry if it fails. Never rejects. */
-  async load(): Promise<void> {
-    if (!this.#transition('LOAD')) return;
-    const startedMs = this.#env.clock.monotonicMs();
-    const loadNumber = ++this.#loadNumber;
-    const isAbandoned = () => this.#state !== 'loading' || this.#loadNumber !== loadNumber;
-    let loaded: LoadedShard;
-    try {
-      loaded = await loadShard(this.shard, this.#env);
-      const { entries } = loaded;
-      if (isAbandoned()) return;
-      armLoadedTimers(entries, this.#timers, (groupId) =>
-        createDecisionContext(groupId, this.#env),
-      );
-      this.#scheduleSweep();
-      // Publish the groups last, so that a failed attempt leaves none behind.
-      this.#log.initialize(entries);
-      for (const entry of entries.values()) this.#executor.updateTotals(undefined, entry);
-    } catch (cause) {
-      if (!isAbandoned()) this.#transition('LOAD_FAILED', cause);
-      return;
-    }
-    this.#transition('LOADED');
-    for (const [groupId, orphanIds] of loaded.orphanedMarks)
-      this.#postInternal({ kind: 'marksLoaded', groupId, orphanIds });
-    const topics = this.#deletedBeforeLoad.take();
-    if (topics.length > 0) this.#postInternal({ kind: 'topicsDeleted', topics });
-    this.#reportLoaded(this.#env.clock.monotonicMs() - startedMs);
+  /** Resolves after the first attempt to load the shard, which is retried if it fails. Never rejects. */
+  load(): Promise<void> {
+    this.#lifecycle.send({ type: 'LOAD' });
+    return this.#lifecycle.loadEnded();
   }
 
   /** Drops the shard's groups from memory. Pending requests get a retriable error. */
   unload(): void {
-    this.#transition('UNLOAD');
+    this.#lifecycle.send({ type: 'UNLOAD' });
   }
 
   /** Queues a client request, or responds with a retriable error if the shard cannot accept it. */
   post(message: AnyCommand | AnyQuery): void {
-    if (this.#state === 'active') {
+    if (this.state === 'active') {
       if (this.#mailbox.offer(message)) this.#schedule();
       else
         message.reply(
@@ -177,7 +148,7 @@ export class ShardActor implements Schedulable {
         );
       return;
     }
-    const isDown = this.#state === 'failed' || this.#state === 'closed';
+    const isDown = this.state === 'failed' || this.state === 'closed';
     message.reply(
       message.errorResponse(isDown ? 'NOT_COORDINATOR' : 'COORDINATOR_LOAD_IN_PROGRESS', null),
     );
@@ -190,19 +161,19 @@ export class ShardActor implements Schedulable {
   notify(
     message: Extract<Message, { kind: 'topicsChanged' | 'topicsDeleted' | 'connectionClosed' }>,
   ): void {
-    if (this.#state !== 'active' && message.kind === 'topicsDeleted') {
+    if (this.state !== 'active' && message.kind === 'topicsDeleted') {
       this.#deletedBeforeLoad.add(message.topics);
     } else this.#postInternal(message);
   }
 
   /** Stops all timers and fails queued and deferred requests with NOT_COORDINATOR. */
   close(): void {
-    this.#transition('CLOSE');
+    this.#lifecycle.send({ type: 'CLOSE' });
   }
 
   /** Processing pauses while too many writes are in flight, and resumes when one completes. */
   canProcess(cost: MessageCost): boolean {
-    return this.#state === 'active' && !this.#log.isFull && this.#mailbox.has(cost);
+    return this.state === 'active' && !this.#log.isFull && this.#mailbox.has(cost);
   }
 
   processNext(cost: MessageCost): void {
@@ -234,65 +205,46 @@ export class ShardActor implements Schedulable {
   status(): ShardStatus {
     return {
       shard: this.shard,
-      state: this.#state,
+      state: this.state,
       queued: this.#mailbox.size,
       ...countGroups(this.#log.committed),
     };
   }
 
-  /** Sends an event to the shard machine and runs its actions. Returns false if it is unhandled. */
-  #transition(type: ShardEvent['type'], cause?: unknown): boolean {
-    const transition = stepShard(this.#state, { type });
-    if (transition === undefined) return false;
-    const recorded = {
-      atMs: this.#env.clock.nowMs(),
-      from: this.#state,
-      to: transition.to,
-      cause: type,
-    };
-    this.#transitions = [...this.#transitions, recorded].slice(-TRANSITIONS_KEPT);
-    this.#state = transition.to;
-    for (const action of transition.actions) this.#runAction(action, cause);
-    return true;
+  async #loadGroups(signal: LoadSignal): Promise<LoadResult> {
+    const { clock } = this.#env;
+    const startedMs = clock.monotonicMs();
+    const { entries, orphanedMarks } = await loadShard(this.shard, this.#env, signal);
+    signal.throwIfAborted();
+    armLoadedTimers(entries, this.#timers, (groupId) => createDecisionContext(groupId, this.#env));
+    this.#scheduleSweep();
+    // Publish the groups last, so that a failed attempt leaves none behind.
+    this.#log.initialize(entries);
+    for (const entry of entries.values()) this.#executor.updateTotals(undefined, entry);
+    return { orphanedMarks, durationMs: clock.monotonicMs() - startedMs };
   }
 
-  #runAction(action: ShardAction, cause: unknown): void {
-    switch (action) {
-      case 'scheduleRetry':
-        this.#loadRetry.schedule(cause, () => this.#retryLoad());
-        return;
-      case 'cancelRetry':
-        this.#loadRetry.cancel();
-        return;
-      case 'clearTimers':
-        this.#timers.clear();
-        return;
-      case 'rejectRequests':
-        this.#rejectRequests();
-        return;
-      case 'dropGroups':
-        this.#dropGroups();
-        return;
-      default:
-        unreachable(action);
-    }
-  }
-
-  /** Loading a shared log fences its writer, so that load waits for the next lease renewal. */
-  #retryLoad(): void {
-    if (this.#env.lease === undefined) void this.load();
-    else this.unload();
+  #startServing({ orphanedMarks, durationMs, failures }: LoadSuccess): void {
+    for (const [groupId, orphanIds] of orphanedMarks)
+      this.#postInternal({ kind: 'marksLoaded', groupId, orphanIds });
+    const topics = this.#deletedBeforeLoad.take();
+    if (topics.length > 0) this.#postInternal({ kind: 'topicsDeleted', topics });
+    this.#reportLoaded(durationMs, failures);
   }
 
   #dropGroups(): void {
     const { entries, committed } = this.#log;
     const groupIds = [...new Set([...entries.keys(), ...committed.keys()])];
-    this.#log.clear();
-    for (const groupId of groupIds) {
-      this.#executor.updateTotals(entries.get(groupId), undefined);
-      this.#env.assignor.forget(groupId);
+    try {
+      this.#log.clear();
+      for (const groupId of groupIds) {
+        this.#executor.updateTotals(entries.get(groupId), undefined);
+        this.#env.assignor.forget(groupId);
+      }
+    } finally {
+      // The watchers release the shard's claim and stop its placeholders.
+      this.#notifyWatchers('shardUnloaded', groupIds);
     }
-    this.#notifyWatchers('shardUnloaded', groupIds);
   }
 
   #notifyWatchers(event: keyof ShardWatcher, groupIds: readonly string[]): void {
@@ -314,7 +266,7 @@ export class ShardActor implements Schedulable {
     this.#deferred.close();
   }
 
-  #reportLoaded(ms: number): void {
+  #reportLoaded(ms: number, failures: number): void {
     const { watcher, metrics, log } = this.#env;
     this.#notifyWatchers('shardLoaded', [...this.#log.entries.keys()]);
     for (const { groupId, group } of this.#log.entries.values()) {
@@ -327,14 +279,12 @@ export class ShardActor implements Schedulable {
     this.#env.groupLimits?.memory.shardLoaded();
     metrics.loaded(ms);
     const fields = { shard: this.shard, groups: this.#log.entries.size, ms };
-    const { failures } = this.#loadRetry;
     if (failures === 0) log.debug(fields, 'Shard loaded');
     else log.info({ ...fields, failures }, 'Shard loaded after retrying');
-    this.#loadRetry.reset();
   }
 
   #postInternal(message: Message): void {
-    if (this.#state !== 'active') return;
+    if (this.state !== 'active') return;
     this.#mailbox.push(message);
     this.#schedule();
   }

@@ -1,7 +1,8 @@
 import { createMachine } from 'xstate';
 import { invariant } from '../model/errors.ts';
 import type { MemberState } from '../model/member.ts';
-import { stepWithActions, type Transition } from './step.ts';
+import { stepWithActions } from './step.ts';
+import type { Transition } from './transitions.ts';
 
 /** A heartbeat of a member that is not yet reconciled to the current target. */
 export type HeartbeatEvent = {

@@ -1,6 +1,7 @@
 import { setup } from 'xstate';
 import type { MigrationPhase } from '../model/migration.ts';
-import { stepWithActions, type Transition } from './step.ts';
+import { stepWithActions } from './step.ts';
+import type { Transition } from './transitions.ts';
 
 export type MigrationEvent =
   /** The steps that the gateway drives. */

@@ -4,7 +4,8 @@
  */
 
 import { setup } from 'xstate';
-import { stepWithActions, type Transition } from './step.ts';
+import { stepWithActions } from './step.ts';
+import type { Transition } from './transitions.ts';
 
 export type PlaceholderState =
   /** An earlier process may have left a placeholder in the upstream group. */

@@ -1,23 +1,12 @@
 /**
- * Runs the XState machines in this folder.
+ * Runs the XState machines that have too many instances to be actors, or whose state is stored.
  *
  * XState's `transition()` creates an actor on every call, which is about 100 times slower than a
  * table lookup. Each machine is therefore compiled once into a transition table, and a test checks
  * that the two agree. Machines must be flat, with named guards and named transition actions.
  */
 import type { AnyStateMachine } from 'xstate';
-
-/** A transition of a machine. The same object is returned every time it is taken. */
-export type Transition<TState extends string = string, TAction extends string = string> = {
-  readonly from: TState;
-  readonly event: string;
-  readonly guard: string | null;
-  readonly to: TState;
-  /** The actions that the caller must execute, in order. */
-  readonly actions: readonly TAction[];
-  /** The transition's `description`, which labels its arrow in diagrams. */
-  readonly cause: string | null;
-};
+import { readTransition, type Transition } from './transitions.ts';
 
 type MachineEvent = { readonly type: string };
 type Guard = (args: { readonly event: MachineEvent }) => boolean;
@@ -27,7 +16,6 @@ type TransitionObserver = (transition: Transition) => void;
 type CompiledMachine = {
   /** Candidates by state and event type, in the order in which their guards are evaluated. */
   readonly table: ReadonlyMap<string, ReadonlyMap<string, readonly Candidate[]>>;
-  readonly transitions: readonly Transition[];
   /** The argument of every guard call, reused to avoid an allocation. */
   readonly guardArgs: { event: MachineEvent };
   observer: TransitionObserver | undefined;
@@ -38,7 +26,8 @@ const compiledMachines = new WeakMap<AnyStateMachine, CompiledMachine>();
 /**
  * Sends one event to a machine, without allocating.
  *
- * @returns The first transition whose guard passes, or undefined if the event is unhandled.
+ * @returns The first transition whose guard passes, or undefined if the event is unhandled. The
+ *   caller must execute its actions.
  */
 export function stepWithActions<TState extends string, TAction extends string>(
   machine: AnyStateMachine,
@@ -66,11 +55,6 @@ export function step<TState extends string>(
   return stepWithActions(machine, current, event)?.to ?? current;
 }
 
-/** Lists a machine's transitions in definition order. */
-export function transitionsOf(machine: AnyStateMachine): readonly Transition[] {
-  return (compiledMachines.get(machine) ?? compile(machine)).transitions;
-}
-
 /** Sets or clears a callback for each transition taken. Tests use it to measure coverage. */
 export function observeTransitions(
   machine: AnyStateMachine,
@@ -82,27 +66,22 @@ export function observeTransitions(
 function compile(machine: AnyStateMachine): CompiledMachine {
   rejectUnsupportedFeatures(machine);
   const table = new Map<string, Map<string, Candidate[]>>();
-  const transitions: Transition[] = [];
   for (const [from, node] of Object.entries(machine.states)) {
     const byEvent = new Map<string, Candidate[]>();
     for (const [event, definitions] of node.transitions) {
-      const candidates = definitions.map(({ guard, target, actions, description }) => ({
-        guard: resolveGuard(machine, guard),
-        transition: {
-          from,
-          event,
-          guard: guard === undefined ? null : String(guard),
-          to: target?.[0]?.key ?? from,
-          actions: actions.map((action) => actionName(machine, action)),
-          cause: description ?? null,
-        },
-      }));
+      const candidates = definitions.map((definition) => {
+        if (definition.actions.some((action) => typeof action !== 'string'))
+          throw unsupported(machine, 'inline actions');
+        return {
+          guard: resolveGuard(machine, definition.guard),
+          transition: readTransition(definition),
+        };
+      });
       byEvent.set(event, candidates);
-      transitions.push(...candidates.map(({ transition }) => transition));
     }
     table.set(from, byEvent);
   }
-  const compiled = { table, transitions, guardArgs: { event: { type: '' } }, observer: undefined };
+  const compiled = { table, guardArgs: { event: { type: '' } }, observer: undefined };
   compiledMachines.set(machine, compiled);
   return compiled;
 }
@@ -133,11 +112,6 @@ function resolveGuard(machine: AnyStateMachine, name: unknown): Guard | undefine
   const guard = typeof name === 'string' ? machine.implementations.guards[name] : undefined;
   if (typeof guard !== 'function') throw unsupported(machine, 'inline or undeclared guards');
   return guard as unknown as Guard;
-}
-
-function actionName(machine: AnyStateMachine, action: unknown): string {
-  if (typeof action !== 'string') throw unsupported(machine, 'inline actions');
-  return action;
 }
 
 function unsupported(machine: AnyStateMachine, feature: string): Error {

@@ -1,5 +1,11 @@
 import { escapeDot } from '../lib/escape.ts';
-import { type Arrow, type ChartDrawing, type Frame, wrapLabel } from './chart-drawing.ts';
+import {
+  type Arrow,
+  type ChartDrawing,
+  type Frame,
+  invokeCaptions,
+  wrapLabel,
+} from './chart-drawing.ts';
 import type { ChartModel, ChartState } from './chart-model.ts';
 
 const FONT = 'fontname="Helvetica,Arial,sans-serif"';
@@ -28,9 +34,11 @@ export function chartDot({ model, title, arrows, frames }: ChartDrawing): string
   return `digraph ${quote(model.name)} {\n${lines.map((line) => `  ${line}\n`).join('')}}\n`;
 }
 
-function stateLine({ name, final, note }: ChartState, { marks }: ChartModel): string {
+function stateLine(state: ChartState, { marks }: ChartModel): string {
+  const { name, final, note } = state;
   const mark = marks[name];
   const captions = [
+    ...invokeCaptions(state),
     ...(note === null ? [] : wrapLabel(`(${note})`)),
     ...(mark === undefined ? [] : [truncate(mark)]),
   ];

@@ -1,4 +1,4 @@
-import type { ChartModel } from './chart-model.ts';
+import type { ChartModel, ChartState, ChartTransition } from './chart-model.ts';
 
 /** The arrows and frames of a diagram, independent of the output format. */
 export type ChartDrawing = {
@@ -35,22 +35,37 @@ export function arrangeChart(model: ChartModel): ChartDrawing {
   return { model, title: model.title, arrows, frames };
 }
 
-/** Groups causes that lead from the same states to the same target, largest groups first. */
+/** Groups labels that lead from the same states to the same target, largest groups first. */
 function groupTransitions({ transitions }: ChartModel): readonly Frame[] {
-  const groups = new Map<string, { states: string[]; to: string; causes: Set<string> }>();
-  for (const { to, cause } of transitions) {
-    if (cause === null) continue;
+  const groups = new Map<string, { states: string[]; to: string; labels: Set<string> }>();
+  for (const transition of transitions) {
+    const { to } = transition;
+    const label = labelOf(transition);
+    if (label === null) continue;
     const states = transitions
-      .filter((other) => other.to === to && other.cause === cause)
+      .filter((other) => other.to === to && labelOf(other) === label)
       .map(({ from }) => from);
     const key = JSON.stringify([states, to]);
-    const group = groups.get(key) ?? { states, to, causes: new Set() };
-    group.causes.add(cause);
+    const group = groups.get(key) ?? { states, to, labels: new Set() };
+    group.labels.add(label);
     groups.set(key, group);
   }
   return [...groups.values()]
-    .map(({ states, to, causes }) => ({ states, to, label: [...causes].join(', or ') }))
+    .map(({ states, to, labels }) => ({ states, to, label: [...labels].join(', or ') }))
     .sort((a, b) => b.states.length - a.states.length);
+}
+
+/** An invoked or delayed transition names its trigger: `load done: all records replayed`. */
+function labelOf({ cause, trigger }: ChartTransition): string | null {
+  if (cause === null || trigger === null) return cause;
+  return trigger.kind === 'after'
+    ? `after ${trigger.delay}: ${cause}`
+    : `${trigger.actor} ${trigger.kind}: ${cause}`;
+}
+
+/** Returns a caption for each actor that the state invokes. */
+export function invokeCaptions({ invokes }: ChartState): readonly string[] {
+  return invokes.map((actor) => `invoke / ${actor}`);
 }
 
 /** Wraps text at word boundaries, so that neighbouring labels stay apart. */

@@ -1,5 +1,5 @@
 import { escapeMermaid } from '../lib/escape.ts';
-import type { ChartDrawing } from './chart-drawing.ts';
+import { type ChartDrawing, invokeCaptions } from './chart-drawing.ts';
 
 /**
  * Renders a diagram as a Mermaid state diagram. Mermaid overlaps the labels of arrows that leave a
@@ -17,8 +17,11 @@ export function chartMermaid({ model, title, arrows, frames }: ChartDrawing): st
       `frame${depth} --> ${to} : ${escapeMermaid(label)}`,
     ]),
     ...model.states.filter(({ final }) => final).map(({ name }) => `${name} --> [*]`),
-    ...model.states.flatMap(({ name, note }) => {
-      const notes = [note, model.marks[name]].filter((text) => typeof text === 'string');
+    ...model.states.flatMap((state) => {
+      const { name, note } = state;
+      const notes = [...invokeCaptions(state), note, model.marks[name]].filter(
+        (text) => typeof text === 'string',
+      );
       return notes.length === 0
         ? []
         : [`note right of ${name} : ${escapeMermaid(notes.join(', '))}`];

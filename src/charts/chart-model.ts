@@ -1,5 +1,5 @@
 import type { Chart } from '../../machines/charts/index.ts';
-import { transitionsOf } from '../../machines/charts/step.ts';
+import { transitionsOf } from '../../machines/charts/transitions.ts';
 
 /** A state machine as plain data. This is the public JSON format of `visualize` and `/charts`. */
 export type ChartModel = {
@@ -17,6 +17,8 @@ export type ChartState = {
   readonly name: string;
   readonly final: boolean;
   readonly note: string | null;
+  /** The actors that run while the machine is in this state. */
+  readonly invokes: readonly string[];
   /** The state's transitions under their legacy names. Prefer {@link ChartModel.transitions}. */
   readonly on: readonly LegacyHandler[];
 };
@@ -29,6 +31,11 @@ export type ChartTransition = {
   readonly actions: readonly string[];
   /** The label of the transition's arrow, or null if it is not drawn. */
   readonly cause: string | null;
+  /** Null if the event is sent to the machine, rather than caused by an invoked actor or a delay. */
+  readonly trigger:
+    | { readonly kind: 'done' | 'error'; readonly actor: string }
+    | { readonly kind: 'after'; readonly delay: string }
+    | null;
 };
 
 type LegacyHandler = {
@@ -50,7 +57,7 @@ const LEGACY_NAMES: Readonly<Record<string, string>> = {
   revocationIsPending: 'hasNotLetGo',
 };
 
-/** Builds the model from the transition table that the coordinator runs. */
+/** Builds the model from the definition that the coordinator runs. */
 export function readChartModel(
   { name, title, machine }: Chart,
   marks: ChartModel['marks'] = {},
@@ -62,9 +69,15 @@ export function readChartModel(
     name: state,
     final: node.type === 'final',
     note: node.description ?? null,
-    on: legacyHandlers(transitions.filter(({ from }) => from === state)),
+    invokes: node.invoke.map(({ src }) => String(src)),
+    on: legacyHandlers(transitions.filter(({ from }) => from === state).filter(fitsLegacyFormat)),
   }));
   return { name, title, initial, marks, states, transitions };
+}
+
+/** The legacy format has no triggers, so it would apply a delay's guard to a sent event too. */
+function fitsLegacyFormat({ trigger, guard }: ChartTransition): boolean {
+  return trigger === null || guard === null;
 }
 
 /** If several events share a legacy name, the first one represents them all. */

@@ -39,7 +39,29 @@ describe('readChartModel()', () => {
       to: 'removed',
       actions: ['removeMember'],
       cause: 'rebalance timeout expired',
+      trigger: null,
     });
+  });
+
+  it('lists invoked and delayed transitions under their released event names', () => {
+    const rows = readChartModel(chart('shard')).transitions.flatMap(
+      ({ from, event, to, trigger }) => (trigger === null ? [] : [[from, event, to, trigger]]),
+    );
+    expect(rows).to.deep.equal([
+      ['loading', 'LOADED', 'active', { kind: 'done', actor: 'load' }],
+      ['loading', 'LOAD_FAILED', 'failed', { kind: 'error', actor: 'load' }],
+      ['failed', 'UNLOAD', 'unloaded', { kind: 'after', delay: 'retryDelay' }],
+      ['failed', 'LOAD', 'loading', { kind: 'after', delay: 'retryDelay' }],
+    ]);
+  });
+
+  it('keeps the released handlers of a state with a delay in `on`', () => {
+    const failed = readChartModel(chart('shard')).states.find(({ name }) => name === 'failed');
+    expect(failed?.on).to.deep.equal([
+      { event: 'LOAD', ways: [{ guard: null, target: 'loading' }] },
+      { event: 'UNLOAD', ways: [{ guard: null, target: 'unloaded' }] },
+      { event: 'CLOSE', ways: [{ guard: null, target: 'closed' }] },
+    ]);
   });
 
   it('keeps the released group state, event and guard names', () => {
@@ -128,6 +150,14 @@ describe('renderChart()', () => {
       const written = readFileSync(`docs/images/${subject.name}.svg`, 'utf8');
       const hint = `run: headgate visualize ${subject.name} --out docs/images/${subject.name}.svg`;
       expect(written, hint).to.equal(await renderChart(readChartModel(subject), 'svg'));
+    });
+  }
+
+  for (const format of ['svg', 'dot', 'mermaid'] as const) {
+    it(`draws invoked actors and delays as ${format}`, async () => {
+      const text = await renderChart(readChartModel(chart('shard')), format);
+      for (const label of ['invoke / load', 'load done', 'load error', 'after retryDelay'])
+        expect(text).to.contain(label);
     });
   }
 

@@ -1,12 +1,7 @@
 import { expect } from 'chai';
-import { LogError } from '../../../actors/ports.ts';
 import { type Chart, charts } from '../../../machines/charts/index.ts';
-import type { ShardEvent } from '../../../machines/charts/shard-machine.ts';
-import {
-  observeTransitions,
-  type Transition,
-  transitionsOf,
-} from '../../../machines/charts/step.ts';
+import { observeTransitions } from '../../../machines/charts/step.ts';
+import { transitionsOf } from '../../../machines/charts/transitions.ts';
 import { emptyGroupEntry } from '../../../machines/model/empty.ts';
 import type { MemberState } from '../../../machines/model/member.ts';
 import { apply } from '../../../machines/state/apply.ts';
@@ -14,14 +9,11 @@ import { arrangeChart } from '../../../src/charts/chart-drawing.ts';
 import { readChartModel } from '../../../src/charts/chart-model.ts';
 import { PLANS } from '../../model/plans.ts';
 import { randomSteps } from '../../model/walks.ts';
-import { Harness } from '../../support/actors/harness.ts';
-import { assignDirectly } from '../../support/assignors/assignment.ts';
 import { GroupFixture } from '../../support/machines/group-fixture.ts';
 import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';
 import { readTasks } from '../../support/machines/task-notation.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 import { recordKey } from '../../support/store/group-records.ts';
-import { MemoryLog } from '../../support/store/memory-log.ts';
 
 function chartNamed(name: Chart['name']): Chart {
   const chart = charts.find((candidate) => candidate.name === name);
@@ -39,19 +31,21 @@ function drawnArrows(name: Chart['name']): ReadonlySet<string> {
 }
 
 describe('the state machines under real commands', () => {
-  const taken = new Set<Transition>();
+  const machines = [chartNamed('group').machine, chartNamed('member').machine];
+  /** The transitions taken, as JSON. */
+  const taken = new Set<string>();
   /** Group state changes from before a command to after it, which is what clients can observe. */
   const groupChanges = new Set<string>();
 
   const untaken = (name: Chart['name']) =>
     transitionsOf(chartNamed(name).machine)
-      .filter((transition) => !taken.has(transition))
+      .filter((transition) => !taken.has(JSON.stringify(transition)))
       .map(({ from, event, to }) => `${from} ${event} ${to}`);
 
-  before(async function () {
+  before(function () {
     this.timeout(60_000);
-    for (const { machine } of charts) {
-      observeTransitions(machine, (transition) => taken.add(transition));
+    for (const machine of machines) {
+      observeTransitions(machine, (transition) => taken.add(JSON.stringify(transition)));
     }
     runRandomCommands(groupChanges);
     loadCompacted({ waiting: false });
@@ -59,11 +53,10 @@ describe('the state machines under real commands', () => {
     changeTargetsDuringRebalance();
     recoverFromUnknownState();
     removeInEveryState();
-    await runShardLifecycles();
   });
 
   after(() => {
-    for (const { machine } of charts) observeTransitions(machine, undefined);
+    for (const machine of machines) observeTransitions(machine, undefined);
   });
 
   it('take every reachable group transition', () => {
@@ -80,22 +73,17 @@ describe('the state machines under real commands', () => {
     expect(untaken('member')).to.deep.equal(['unknown HEARTBEAT unrevokedTasks']);
   });
 
-  it('take every shard transition', () => {
-    expect(untaken('shard')).to.deep.equal([]);
-  });
-
   it('make exactly the state changes in the group diagram', () => {
     expect([...groupChanges].sort()).to.deep.equal([...drawnArrows('group')].sort());
   });
 
-  for (const name of ['member', 'shard'] as const) {
-    it(`make exactly the state changes in the ${name} diagram`, () => {
-      const changes = transitionsOf(chartNamed(name).machine)
-        .filter((transition) => taken.has(transition) && transition.from !== transition.to)
-        .map(({ from, to }) => `${from} -> ${to}`);
-      expect(new Set(changes)).to.deep.equal(drawnArrows(name));
-    });
-  }
+  it('make exactly the state changes in the member diagram', () => {
+    const changes = transitionsOf(chartNamed('member').machine)
+      .filter((transition) => taken.has(JSON.stringify(transition)))
+      .filter(({ from, to }) => from !== to)
+      .map(({ from, to }) => `${from} -> ${to}`);
+    expect(new Set(changes)).to.deep.equal(drawnArrows('member'));
+  });
 });
 
 function runRandomCommands(groupChanges: Set<string>): void {
@@ -202,54 +190,5 @@ function removeInEveryState(): void {
       remove(fixture);
       expect(fixture.coordinator.entry.group?.members.has('A'), state).to.equal(false);
     }
-  }
-}
-
-/** A log whose loads block until the test completes or fails them. */
-class GatedLog extends MemoryLog {
-  #end: (failed: boolean) => void = () => {};
-
-  override async load(...args: Parameters<MemoryLog['load']>): Promise<void> {
-    const failed = await new Promise<boolean>((resolve) => {
-      this.#end = resolve;
-    });
-    if (failed) throw new LogError('KAFKA_STORAGE_ERROR', 'Simulated load failure');
-    await super.load(...args);
-  }
-
-  endLoad(failed: boolean): void {
-    this.#end(failed);
-  }
-}
-
-const SHARD_LIFECYCLES: readonly (readonly ShardEvent['type'][])[] = [
-  ['CLOSE'],
-  ['LOAD', 'CLOSE'],
-  ['LOAD', 'LOADED', 'CLOSE'],
-  ['LOAD', 'LOAD_FAILED', 'CLOSE'],
-  ['LOAD', 'LOAD_FAILED', 'LOAD', 'LOADED'],
-  ['UNLOAD', 'LOAD', 'UNLOAD', 'CLOSE'],
-  ['LOAD', 'LOADED', 'UNLOAD'],
-  ['LOAD', 'LOAD_FAILED', 'UNLOAD'],
-];
-
-/** Loads shards, with and without failures, and closes them in every state. */
-async function runShardLifecycles(): Promise<void> {
-  for (const lifecycle of SHARD_LIFECYCLES) {
-    const recordLog = new GatedLog();
-    const [shard] = new Harness({ recordLog, compute: assignDirectly }).shards.all;
-    if (shard === undefined) throw new Error('There is no shard');
-    let loading = Promise.resolve();
-    for (const event of lifecycle) {
-      if (event === 'LOAD') loading = shard.load();
-      else if (event === 'CLOSE') shard.close();
-      else if (event === 'UNLOAD') shard.unload();
-      else {
-        recordLog.endLoad(event === 'LOAD_FAILED');
-        await loading;
-      }
-    }
-    recordLog.endLoad(false);
-    await loading;
   }
 }

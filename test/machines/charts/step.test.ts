@@ -17,12 +17,13 @@ import {
   memberActions,
   memberMachine,
 } from '../../../machines/charts/member-machine.ts';
-import type { ShardEvent, ShardState } from '../../../machines/charts/shard-machine.ts';
-import { stepShard } from '../../../machines/charts/shard-machine.ts';
 import { step, stepWithActions } from '../../../machines/charts/step.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import { fc } from '../../support/fast-check.ts';
 import { times } from '../../support/times.ts';
+
+/** The shard machine runs as an actor, and has no table. */
+const tables = charts.filter(({ name }) => name !== 'shard');
 
 const small = fc.nat({ max: 3 });
 
@@ -55,7 +56,7 @@ const placeholderRetry = fc.record({
 });
 
 const bare = fc.constantFrom(
-  ...[...charts.flatMap(({ machine }) => machine.events), 'NONSENSE']
+  ...[...tables.flatMap(({ machine }) => machine.events), 'NONSENSE']
     .filter((type) => type !== 'RECORD_APPLIED' && type !== 'HEARTBEAT')
     .map((type) => ({ type })),
 );
@@ -74,7 +75,7 @@ describe('step()', () => {
   it('agrees with XState on the next state, the actions and whether the event is handled', () => {
     fc.assert(
       fc.property(
-        fc.constantFrom(...charts),
+        fc.constantFrom(...tables),
         small,
         small,
         fc.oneof(recordApplied, heartbeat, rebalanceTimeout, placeholderRetry, bare),
@@ -217,23 +218,6 @@ describe('the member machine', () => {
     expect(memberActions('unrevokedTasks', timeout)).to.deep.equal(['removeMember']);
     expect(memberActions('unrevokedTasks', { ...timeout, memberEpoch: 3 })).to.deep.equal([]);
     expect(memberActions('stable', timeout)).to.deep.equal([]);
-  });
-});
-
-describe('the shard machine', () => {
-  const reach = (...events: readonly ShardEvent['type'][]): string =>
-    events.reduce<ShardState>((state, type) => stepShard(state, { type })?.to ?? state, 'initial');
-
-  it('is active from a completed load until it is closed', () => {
-    expect(reach('LOAD')).to.equal('loading');
-    expect(reach('LOAD', 'LOADED')).to.equal('active');
-    expect(reach('LOAD', 'LOADED', 'CLOSE')).to.equal('closed');
-  });
-
-  it('can retry a failed load but cannot reopen', () => {
-    expect(reach('LOAD', 'LOAD_FAILED')).to.equal('failed');
-    expect(reach('LOAD', 'LOAD_FAILED', 'LOAD', 'LOADED')).to.equal('active');
-    expect(reach('LOAD', 'CLOSE', 'LOADED', 'LOAD')).to.equal('closed');
   });
 });
 
