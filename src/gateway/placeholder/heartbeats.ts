@@ -1,4 +1,5 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
+import { backOffMs } from '../../../machines/lib/back-off.ts';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { COORDINATOR_ERRORS, type UpstreamClient } from '../../upstream/client.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
@@ -27,11 +28,12 @@ export function startHeartbeats(
   onRejected: (code: number) => void,
 ): () => void {
   const intervalMs = Math.min(sessionTimeoutMs / HEARTBEATS_PER_SESSION, INTERVAL_MAX_MS);
+  const retryBackOff = { firstMs: RETRY_FIRST_MS, maxMs: intervalMs };
   let isStopped = false;
   let cancelTimer = schedule(intervalMs, 0);
 
   function schedule(delayMs: number, failures: number): () => void {
-    return clock.after(Math.min(delayMs, intervalMs), () => void send(failures));
+    return clock.after(delayMs, () => void send(failures));
   }
 
   async function send(failures: number): Promise<void> {
@@ -44,7 +46,7 @@ export function startHeartbeats(
     if (isStopped) return;
     if (code === ERROR_CODES.NONE) cancelTimer = schedule(intervalMs, 0);
     else if (COORDINATOR_ERRORS.includes(code)) {
-      cancelTimer = schedule(RETRY_FIRST_MS * 2 ** failures, failures + 1);
+      cancelTimer = schedule(backOffMs(retryBackOff, failures), failures + 1);
     } else onRejected(code);
   }
 

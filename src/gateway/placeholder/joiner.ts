@@ -1,4 +1,5 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
+import { type BackOff, backOffMs } from '../../../machines/lib/back-off.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
 import { sleep } from '../../lib/clock.ts';
 import { COORDINATOR_ERRORS, type UpstreamClient } from '../../upstream/client.ts';
@@ -39,8 +40,7 @@ const SESSION_TIMEOUTS_MS = [
   1_800_000, 300_000, 120_000, 60_000, 45_000, 30_000, 20_000, 10_000, 6_000, 600_000, 3_600_000,
 ];
 const ATTEMPTS_MAX = 8;
-const BACK_OFF_FIRST_MS = 50;
-const BACK_OFF_MAX_MS = 2_000;
+const RETRY_BACK_OFF: BackOff = { firstMs: 50, maxMs: 2_000 };
 /**
  * A join blocks for the broker's `group.initial.rebalance.delay.ms` (3 s by default), so joins run
  * concurrently. Each one uses a dedicated connection.
@@ -130,8 +130,7 @@ export class PlaceholderJoiner {
     for (let attempt = 1; !this.isClosed && !isCancelled(); attempt++) {
       const { outcome, isFinal } = await this.attempt(options);
       if (isFinal || attempt === ATTEMPTS_MAX) return outcome;
-      const delayMs = Math.min(BACK_OFF_FIRST_MS * 2 ** (attempt - 1), BACK_OFF_MAX_MS);
-      await sleep(this.deps.clock, delayMs);
+      await sleep(this.deps.clock, backOffMs(RETRY_BACK_OFF, attempt - 1));
     }
     return { kind: 'unavailable', reason: 'The gateway no longer serves the group' };
   }

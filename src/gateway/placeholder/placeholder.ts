@@ -5,6 +5,7 @@ import {
   type PlaceholderState,
   stepPlaceholder,
 } from '../../../machines/charts/placeholder-machine.ts';
+import { type BackOff, backOffMs } from '../../../machines/lib/back-off.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { type Failure, toFailure } from './failure.ts';
@@ -47,15 +48,11 @@ export type PlaceholderDependencies = {
  */
 export type Trigger = 'client' | 'background';
 
-const BACK_OFF_FIRST_MS = 1_000;
-/**
- * The back-off is shorter for an outage, which tends to end sooner than a rejection by the cluster.
- */
-const OUTAGE_BACK_OFF_MAX_MS = 5_000;
-const REJECTION_BACK_OFF_MAX_MS = 60_000;
+const REJECTION_BACK_OFF: BackOff = { firstMs: 1_000, maxMs: 60_000 };
+/** An outage tends to end sooner than a rejection by the cluster. */
+const OUTAGE_BACK_OFF: BackOff = { firstMs: 1_000, maxMs: 5_000 };
 /** The back-off after another gateway has taken over the group. It doubles with each takeover. */
-const FENCE_FIRST_MS = 60_000;
-const FENCE_MAX_MS = 900_000;
+const FENCE_BACK_OFF: BackOff = { firstMs: 60_000, maxMs: 900_000 };
 /**
  * An outage is logged as a warning after this many consecutive failures. Fewer are normal while the
  * upstream coordinator moves to another broker.
@@ -284,19 +281,16 @@ export class Placeholder {
     const { clock, log } = this.#deps;
     const { kind, reason } = this.#failure ?? {};
     const isOutage = kind === 'unavailable';
-    const backOffMs = Math.min(
-      BACK_OFF_FIRST_MS * 2 ** this.#failureCount,
-      isOutage ? OUTAGE_BACK_OFF_MAX_MS : REJECTION_BACK_OFF_MAX_MS,
-    );
+    const delayMs = backOffMs(isOutage ? OUTAGE_BACK_OFF : REJECTION_BACK_OFF, this.#failureCount);
     this.#failureCount += 1;
-    this.#retryAtMs = clock.monotonicMs() + backOffMs;
+    this.#retryAtMs = clock.monotonicMs() + delayMs;
 
     const isPersistent = !isOutage || this.#failureCount >= OUTAGE_FAILURES_TO_WARN;
     const shouldWarn = isPersistent && this.#warnedKind !== kind;
     if (shouldWarn) this.#warnedKind = kind;
     log[shouldWarn ? 'warn' : 'debug'](
       // The status is logged as `hold`, which is a public field name.
-      { groupId: this.#groupId, hold: this.status, reason, backOffMs },
+      { groupId: this.#groupId, hold: this.status, reason, backOffMs: delayMs },
       operation === 'join' && !isOutage
         ? 'The upstream cluster rejected the placeholder'
         : `Placeholder could not ${operation}`,
@@ -304,11 +298,11 @@ export class Placeholder {
   }
 
   #startFenceBackOff(): void {
-    const backOffMs = Math.min(FENCE_FIRST_MS * 2 ** this.#takeoverCount, FENCE_MAX_MS);
+    const delayMs = backOffMs(FENCE_BACK_OFF, this.#takeoverCount);
     this.#takeoverCount += 1;
-    this.#retryAtMs = this.#deps.clock.monotonicMs() + backOffMs;
+    this.#retryAtMs = this.#deps.clock.monotonicMs() + delayMs;
     this.#deps.log.error(
-      { groupId: this.#groupId, backOffMs },
+      { groupId: this.#groupId, backOffMs: delayMs },
       'Another gateway has taken over the group; this gateway will not serve it until it is empty',
     );
   }
