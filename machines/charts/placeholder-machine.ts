@@ -51,6 +51,10 @@ const FENCED = { target: 'fenced', description: 'replaced by another gateway' } 
  * `idle` and `fenced` ignore LEAVE, because any placeholder in the upstream group then belongs to
  * another gateway. A placeholder stays fenced until this gateway's streams group is empty, so that
  * later members start from the offsets that the other gateway committed.
+ *
+ * Unlike the shard machine, this one runs as a table. Every stored group has a placeholder, and an
+ * actor would add 4 to 6 KB to each. Nor can a request be abandoned, as an invoked promise is when
+ * its actor stops: the group's lock must be held until the request ends.
  */
 export const placeholderMachine = setup({
   types: {} as { events: PlaceholderEvent },
