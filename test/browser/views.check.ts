@@ -96,7 +96,7 @@ describe('console views', () => {
     await expectCount(page.locator('.recent.to_Dead'), 0);
     await group.join('orders-3');
     await see(current, 'Reconciling');
-    await see(rows(page, 'Transitions').nth(1), 'orders-3-t1 joined the group');
+    await see(rows(page, 'Transitions').nth(1), 'orders-3 joined the group');
     await expectAccessible(page, 'group-machine');
     await link(page, 'Member').click();
     await see(current, 'unreleasedTasks');

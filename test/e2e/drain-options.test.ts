@@ -65,12 +65,12 @@ describe('headgate groups drain', () => {
     await start({}, { isStatic: true });
     expect(await drain('--instance-id i-orders-2 --host orders-3.test')).to.deep.equal({
       code: 0,
-      out: 'i-orders-2-1 is safe to stop.\ni-orders-3-1 is safe to stop.\n',
+      out: 'i-orders-2 is safe to stop.\ni-orders-3 is safe to stop.\n',
     });
     await waitFor('all tasks', async () => application.activeCount('orders-1') === 6 || undefined);
     expect(await drain('--host orders-2.test:8080 --undo')).to.deep.equal({
       code: 0,
-      out: 'i-orders-2-1 is not draining.\n',
+      out: 'i-orders-2 is not draining.\n',
     });
   });
 
