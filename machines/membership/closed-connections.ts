@@ -49,6 +49,7 @@ const PUNCTUAL_INTERVALS = 1.5;
 const MEASUREMENT_LEAD_MS = 2_000;
 /** The time that the removal and the assignor get before the heirs' next heartbeat. */
 const ASSIGNMENT_MARGIN_MS = 100;
+const HAS_STATIC_MEMBER = 'it has a static member';
 
 /** Records the connection of a heartbeat that did not arrive on the member's previous one. */
 export function recordConnection(
@@ -84,7 +85,7 @@ export function decideConnectionClosed(
     nowMs - previous.atMs < disconnectTimeoutOf(settings) &&
     (previous.isShared || previous.processId !== processId);
   const isEnabled = settings.disconnectTimeoutMs >= 0;
-  const suspect = isEnabled && !isShared ? findSuspect(builder, processId) : undefined;
+  const suspect = isEnabled && !isShared ? findSuspect(builder, processId, silenceMs) : undefined;
   watch(builder, { processId, atMs: nowMs, isShared, suspect });
   return builder.build(NO_RESPONSE);
 }
@@ -195,22 +196,34 @@ function watch(builder: DecisionBuilder, loss: ConnectionLoss): void {
   builder.updateTransient({ connectionLoss: { ...loss, suspect } });
 }
 
-/** Suspects a process if all its members are dynamic and it has closed all their connections. */
-function findSuspect(builder: DecisionBuilder, processId: string): Suspect | undefined {
+/**
+ * Suspects a process that has closed the connections of all its members. A static member keeps its
+ * whole session, so the deadline of its process only tells the heirs when to send a heartbeat.
+ */
+function findSuspect(
+  builder: DecisionBuilder,
+  processId: string,
+  silenceMs: Reachability['silenceMs'],
+): Suspect | undefined {
   const { group, transient, context } = builder;
   const members: Member[] = [];
   for (const member of group.members.values()) {
     if (member.processId !== processId) continue;
-    if (member.instanceId !== null || !isClosedByClient(builder, member.memberId)) return undefined;
+    if (!isClosedByClient(builder, member.memberId)) return undefined;
     members.push(member);
   }
+  const memberIds = members.map(({ memberId }) => memberId);
+  const isStatic = members.some(({ instanceId }) => instanceId !== null);
+  const timeoutMs = isStatic
+    ? context.settings.sessionTimeoutMs - Math.min(...memberIds.map(silenceMs))
+    : disconnectTimeoutOf(context.settings);
   return {
-    memberIds: members.map(({ memberId }) => memberId),
+    memberIds,
     heirProcessIds: findHeirs(group, members),
     membersAtClose: transient.members,
-    deadlineMs: context.nowMs + disconnectTimeoutOf(context.settings),
+    deadlineMs: context.nowMs + timeoutMs,
     checkAtMs: context.nowMs,
-    obstacle: undefined,
+    obstacle: isStatic ? HAS_STATIC_MEMBER : undefined,
   };
 }
 
@@ -233,6 +246,8 @@ function findDoubt(
   { silenceMs, msSinceOutage }: Reachability,
 ): string | undefined {
   const { settings } = builder.context;
+  if (memberIds.some((memberId) => builder.member(memberId).instanceId !== null))
+    return HAS_STATIC_MEMBER;
   if (msSinceOutage < disconnectTimeoutOf(settings)) return 'the cluster was not fully reachable';
   // A heartbeat that is rejected or rolled back extends the session, but records no connection.
   if (memberIds.some((memberId) => isPunctual(silenceMs(memberId), settings)))

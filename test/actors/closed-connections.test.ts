@@ -220,6 +220,17 @@ describe('a process that closes its connections', () => {
     expect(causes).to.have.members(group.activeTasks('a1', 'a2'));
   });
 
+  it('keeps its static members until their session ends, when its standbys take over at once', async () => {
+    const group = await startGroup(undefined, { isStatic: true });
+    await group.heartbeat('a1');
+    await group.close('a1');
+    await group.run(group.harness.settings.sessionTimeoutMs - 100);
+    expect(group.removals()).to.deep.equal([]);
+    await group.run(1_100);
+    expect(group.removals()).to.deep.equal([['a1 sessionTimeout']]);
+    expect(group.activeTasks('b1', 'c1')).to.have.length(TASKS);
+  });
+
   it('does not wait for the assignment interval if a process joins just before the deadline', async () => {
     const group = await startGroup(['a1', 'b1']);
     await group.close('a1');
