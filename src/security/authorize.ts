@@ -1,4 +1,4 @@
-import type { ClientConnection, IncomingRequest } from '../server/dispatch.ts';
+import type { IncomingConnection, IncomingRequest } from '../server/dispatch.ts';
 
 /** A Kafka ACL operation. */
 export type Operation =
@@ -27,7 +27,7 @@ export const CLUSTER_RESOURCE = 'kafka-cluster';
 export const ANONYMOUS = 'User:ANONYMOUS';
 
 /** The connection on which a request arrived. An authorizer may cache verdicts by its identity. */
-export type Requester = Pick<ClientConnection, 'principal' | 'clientHost' | 'hasOtherIdentity'>;
+export type Requester = Pick<IncomingConnection, 'principal' | 'clientHost' | 'hasOtherIdentity'>;
 
 /** Decides whether a client may perform an operation on a resource. */
 export interface Authorizer {

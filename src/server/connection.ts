@@ -11,7 +11,7 @@ import { type Delivery, FrameReader } from '../wire/socket/frame-reader.ts';
 import { readInPlace } from '../wire/socket/read-in-place.ts';
 import type { BufferAccount, BufferHolder } from './buffer-budget.ts';
 import type { Capacity } from './capacity.ts';
-import type { ClientConnection, Dispatch, HandlerResult, ListenerInfo } from './dispatch.ts';
+import type { Dispatch, HandlerResult, IncomingConnection, ListenerInfo } from './dispatch.ts';
 import type { ServerMetrics } from './ports.ts';
 import { RequestQueue } from './request-queue.ts';
 import type { Slot } from './response-queue.ts';
@@ -96,7 +96,7 @@ let lastConnectionId = 0;
  * responses, or while a handler has called `holdUntil`. Fully received requests are processed even
  * if the client has disconnected. A failure closes only this connection.
  */
-export class Connection implements ClientConnection, BufferHolder {
+export class Connection implements IncomingConnection, BufferHolder {
   readonly id: number;
   readonly clientHost: string;
   readonly listener: ListenerInfo;

@@ -16,7 +16,7 @@ export type ListenerInfo = {
 };
 
 /** The view of a client connection that handlers use. */
-export interface ClientConnection {
+export interface IncomingConnection {
   /** Unique within this process. */
   readonly id: number;
   /** The remote address in Java's format, such as `/127.0.0.1`. */
@@ -69,7 +69,7 @@ export type IncomingRequest = {
    */
   readonly frame: Buffer;
   readonly bodyOffset: number;
-  readonly connection: ClientConnection;
+  readonly connection: IncomingConnection;
   readonly errorCounter: ErrorCounter;
   /** The fields that the gateway adds to a streams group join. */
   readonly joinFields?: {
@@ -112,7 +112,7 @@ export type VersionTable = ReadonlyMap<number, VersionRange>;
 
 export interface Dispatch {
   /** Calls the frame's handler synchronously, which preserves request order. Never rejects. */
-  handle(frame: Buffer, connection: ClientConnection): HandlerResult | Promise<HandlerResult>;
+  handle(frame: Buffer, connection: IncomingConnection): HandlerResult | Promise<HandlerResult>;
 }
 
 export type DispatchDependencies = {
@@ -147,7 +147,7 @@ export function createDispatch(dependencies: DispatchDependencies): Dispatch {
   const { limits = DEFAULT_REQUEST_LIMITS } = dependencies;
   const warnings = rateLimitedWarnings(log, systemClock);
 
-  function close(connection: ClientConnection, reason: string): 'close' {
+  function close(connection: IncomingConnection, reason: string): 'close' {
     const fields = { connection: connection.id, client: connection.clientHost, reason };
     log.info(fields, 'Connection closed: bad request');
     return 'close';
@@ -169,7 +169,7 @@ export function createDispatch(dependencies: DispatchDependencies): Dispatch {
 
   function handle(
     frame: Buffer,
-    connection: ClientConnection,
+    connection: IncomingConnection,
   ): HandlerResult | Promise<HandlerResult> {
     if (frame.length < KEY_AND_VERSION_BYTES) {
       return close(connection, `The request is too short for a header (${frame.length} bytes)`);

@@ -1,5 +1,5 @@
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
-import type { ClientConnection, MemberFields } from './dispatch.ts';
+import type { IncomingConnection, MemberFields } from './dispatch.ts';
 
 const JAVA_CLIENT = 'apache-kafka-java';
 
@@ -10,14 +10,14 @@ const JAVA_CLIENT = 'apache-kafka-java';
 export class HeartbeatConnections {
   readonly #coordinator: Pick<GroupCoordinator, 'connectionClosed'>;
   /** Each Java consumer has connections of its own, so a connection is watched for one member. */
-  readonly #members = new WeakMap<ClientConnection, Omit<MemberFields, 'memberEpoch'>>();
+  readonly #members = new WeakMap<IncomingConnection, Omit<MemberFields, 'memberEpoch'>>();
 
   constructor(coordinator: Pick<GroupCoordinator, 'connectionClosed'>) {
     this.#coordinator = coordinator;
   }
 
   /** Returns the connection's id if its end will be reported for this member. */
-  watch(connection: ClientConnection, { groupId, memberId }: MemberFields): number | undefined {
+  watch(connection: IncomingConnection, { groupId, memberId }: MemberFields): number | undefined {
     if (connection.software.name !== JAVA_CLIENT || connection.isClosed) return undefined;
     const watched = this.#members.get(connection);
     if (watched === undefined) this.#add(connection, groupId, memberId);
@@ -25,7 +25,7 @@ export class HeartbeatConnections {
     return connection.id;
   }
 
-  #add(connection: ClientConnection, groupId: string, memberId: string): void {
+  #add(connection: IncomingConnection, groupId: string, memberId: string): void {
     this.#members.set(connection, { groupId, memberId });
     connection.onClose(() =>
       this.#coordinator.connectionClosed(groupId, {

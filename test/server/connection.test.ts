@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import type {
-  ClientConnection,
   Handler,
   HandlerResult,
+  IncomingConnection,
   IncomingRequest,
 } from '../../src/server/dispatch.ts';
 import { apis } from '../../src/wire/apis.ts';
@@ -419,7 +419,7 @@ describe('Connection', () => {
   });
 
   it('notifies listeners when a congested connection becomes writable', async () => {
-    const connections: ClientConnection[] = [];
+    const connections: IncomingConnection[] = [];
     const large = Buffer.alloc(50_000_000);
     large.writeInt32BE(large.length - 4);
     server = await openServer(

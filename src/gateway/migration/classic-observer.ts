@@ -1,7 +1,7 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
 import { CLASSIC_PROTOCOL_NAME } from '../../../machines/model/classic-metadata.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
-import type { ClientConnection, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import type { HandlerResult, IncomingConnection, IncomingRequest } from '../../server/dispatch.ts';
 import { decodeWithinLimits } from '../../server/request-limits.ts';
 import { apis, isFlexibleApi, type RequestOf, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
@@ -39,7 +39,7 @@ export type ObservedMember = {
   /** The time between the two latest responses. */
   readonly intervalMs: number;
   /** The connection of the latest request. */
-  readonly connection: WeakRef<Pick<ClientConnection, 'isClosed'>>;
+  readonly connection: WeakRef<Pick<IncomingConnection, 'isClosed'>>;
 };
 
 export type ObservedJoin = {
@@ -162,7 +162,7 @@ export class ClassicObserver {
     }
   }
 
-  #record({ api, request, response }: ClassicExchange, connection: ClientConnection): void {
+  #record({ api, request, response }: ClassicExchange, connection: IncomingConnection): void {
     const { groupId } = request;
     const isSuccess = response.errorCode === ERROR_CODES.NONE;
     if (api === 'LeaveGroup') {
@@ -182,7 +182,7 @@ export class ClassicObserver {
   #update(
     groupId: string,
     memberId: string,
-    connection: ClientConnection,
+    connection: IncomingConnection,
     generationId: number | undefined,
     join?: ObservedJoin,
   ): void {

@@ -1,5 +1,5 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
-import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts';
+import type { IncomingConnection, IncomingRequest } from '../../server/dispatch.ts';
 import type { BrokerVersions } from '../../upstream/broker-versions.ts';
 import type { UpstreamConnection } from '../../upstream/connection.ts';
 import type { UpstreamPool } from '../../upstream/pool.ts';
@@ -71,7 +71,7 @@ const COMMIT_KEYS: readonly number[] = [apis.OffsetCommit.key, apis.TxnOffsetCom
  * If the client disconnects, its in-flight requests get a short time to complete.
  */
 export class DirectLink implements ClientLink {
-  private readonly client: ClientConnection;
+  private readonly client: IncomingConnection;
   private readonly pool: UpstreamPool;
   private readonly clock: Clock;
   private lastUsedMs = 0;
@@ -84,7 +84,7 @@ export class DirectLink implements ClientLink {
   private isAwaitingClient = false;
   private readonly inFlight: Record<RequestKind, number> = { forwarded: 0, commit: 0, rebuilt: 0 };
 
-  constructor(client: ClientConnection, deps: ClientLinkDependencies) {
+  constructor(client: IncomingConnection, deps: ClientLinkDependencies) {
     this.client = client;
     this.pool = deps.pool;
     this.clock = deps.clock;

@@ -2,9 +2,9 @@ import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type {
-  ClientConnection,
   Handler,
   HandlerResult,
+  IncomingConnection,
   IncomingRequest,
 } from '../../server/dispatch.ts';
 import type { ClusterMap } from '../../upstream/cluster-map.ts';
@@ -37,8 +37,8 @@ const PRODUCE_TRANSACTIONAL_SINCE = 3;
  */
 export class Forwarder {
   private readonly deps: ForwarderDependencies;
-  private readonly links = new WeakMap<ClientConnection, DirectLink>();
-  private readonly remoteLinks = new WeakMap<ClientConnection, ClientLink>();
+  private readonly links = new WeakMap<IncomingConnection, DirectLink>();
+  private readonly remoteLinks = new WeakMap<IncomingConnection, ClientLink>();
   private readonly throttleTimesMs = new WeakMap<IncomingRequest, number>();
   /** The keys of the APIs for which a missing broker version has been logged. */
   private readonly warnedApiKeys = new Set<number>();
@@ -48,17 +48,17 @@ export class Forwarder {
   }
 
   /** Returns the client's upstream link, which may lead through another instance. */
-  link(client: ClientConnection): ClientLink {
+  link(client: IncomingConnection): ClientLink {
     return this.remoteLinks.get(client) ?? this.directLink(client);
   }
 
   /** Registers the link of a client that is connected to another instance. */
-  setRemoteLink(client: ClientConnection, link: ClientLink): void {
+  setRemoteLink(client: IncomingConnection, link: ClientLink): void {
     this.remoteLinks.set(client, link);
   }
 
   /** Returns the link of a client whose socket is in this process, creating it on first use. */
-  directLink(client: ClientConnection): DirectLink {
+  directLink(client: IncomingConnection): DirectLink {
     const existing = this.links.get(client);
     if (existing !== undefined) return existing;
     if (this.remoteLinks.has(client)) throw new Error('A relayed client has no direct link');
@@ -204,7 +204,7 @@ export class Forwarder {
    * coordinator has no gateway address.
    */
   findCoordinatorHandler(
-    isStreamsGroup: (groupId: string, client: ClientConnection) => boolean,
+    isStreamsGroup: (groupId: string, client: IncomingConnection) => boolean,
   ): Handler {
     return (request) => {
       const { connection } = request;
@@ -235,7 +235,7 @@ export class Forwarder {
     return response ?? fallback;
   }
 
-  private listenerNode({ listener }: ClientConnection): NodeEndpoint | undefined {
+  private listenerNode({ listener }: IncomingConnection): NodeEndpoint | undefined {
     const { clusterMap } = this.deps;
     const nodeId = listener.nodeId === 'bootstrap' ? clusterMap.firstAdvertisedId : listener.nodeId;
     if (nodeId === undefined) return undefined;

@@ -10,7 +10,7 @@ import {
   type Right,
 } from '../../security/authorize.ts';
 import type { SecurityRecorder } from '../../security/security-recorder.ts';
-import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts';
+import type { IncomingConnection, IncomingRequest } from '../../server/dispatch.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { type ProbeResult, Probes } from './probes.ts';
@@ -196,7 +196,7 @@ export class ClusterAuthorizer implements Authorizer {
   }
 
   /** Whether the client was allowed to read or describe the group in its current session. */
-  knowsGroup(connection: ClientConnection, groupId: string): boolean {
+  knowsGroup(connection: IncomingConnection, groupId: string): boolean {
     if (!this.checks(connection)) return true;
     const verdict =
       this.#grant(connection, 'READ', 'GROUP', groupId) ??
@@ -204,7 +204,7 @@ export class ClusterAuthorizer implements Authorizer {
     return verdict !== undefined;
   }
 
-  cacheOf(connection: ClientConnection): VerdictCache {
+  cacheOf(connection: IncomingConnection): VerdictCache {
     const cache = this.#caches.get(connection) ?? new VerdictCache();
     this.#caches.set(connection, cache);
     return cache;
@@ -212,7 +212,7 @@ export class ClusterAuthorizer implements Authorizer {
 
   /** Returns the verdict if it allows the operation and belongs to the current SASL session. */
   #grant(
-    connection: ClientConnection,
+    connection: IncomingConnection,
     operation: Operation,
     type: ResourceType,
     name: string,
@@ -223,7 +223,7 @@ export class ClusterAuthorizer implements Authorizer {
       : undefined;
   }
 
-  #isReusable(connection: ClientConnection, { operation, type, name }: Right): boolean {
+  #isReusable(connection: IncomingConnection, { operation, type, name }: Right): boolean {
     const { clock, cacheMs } = this.#deps;
     const verdict = this.#grant(connection, operation, type, name);
     if (verdict === undefined || NEVER_REUSED.includes(operation)) return false;

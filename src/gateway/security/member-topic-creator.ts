@@ -4,7 +4,7 @@ import { truncateList } from '../../../machines/lib/truncate-list.ts';
 import type { CreatableTopic } from '../../../machines/model/topology.ts';
 import { toCreateOutcomes, toWireTopics } from '../../cluster/create-topics.ts';
 import type { CreateOutcome, TopicCreator } from '../../cluster/topic-creator.ts';
-import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts';
+import type { IncomingConnection, IncomingRequest } from '../../server/dispatch.ts';
 import { highestCommonVersion } from '../../upstream/broker-versions.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import type { ClusterAuthorizer } from './cluster-authorizer.ts';
@@ -36,7 +36,7 @@ const FAILURE_TTL_MS = 20_000;
  */
 export class MemberTopicCreator implements TopicCreatorPort {
   readonly #deps: MemberTopicCreatorDependencies;
-  readonly #nextAttemptsMs = new WeakMap<ClientConnection, number>();
+  readonly #nextAttemptsMs = new WeakMap<IncomingConnection, number>();
   /** The latest denial for each group's list of missing topics, for the group's diagnosis. */
   readonly #denials = new WeakMap<readonly CreatableTopic[], string>();
 
@@ -96,7 +96,7 @@ export class MemberTopicCreator implements TopicCreatorPort {
    * denied topics. Returns the names of the denied topics.
    */
   #recordVerdicts(
-    connection: ClientConnection,
+    connection: IncomingConnection,
     outcomes: readonly CreateOutcome[],
   ): readonly string[] {
     const { authorizer, clock } = this.#deps;

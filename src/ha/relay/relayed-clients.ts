@@ -1,6 +1,6 @@
 import type { Forwarder } from '../../gateway/proxy/forward.ts';
 import type { Session } from '../../security/session.ts';
-import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts';
+import type { IncomingConnection, IncomingRequest } from '../../server/dispatch.ts';
 import type { PeerChannel, PeerHandlers } from '../peer/peer-channel.ts';
 import type { Result } from '../peer/protocol.ts';
 import { callTimeoutMs } from './group-apis.ts';
@@ -9,7 +9,7 @@ import { describeClient, type UpstreamIdentity } from './remote-connection.ts';
 import { remoteLinkHandlers } from './remote-link.ts';
 
 type RelayedClient = {
-  readonly connection: ClientConnection;
+  readonly connection: IncomingConnection;
   /**
    * The channels on which this client's requests were relayed, and the session last sent on each.
    */
@@ -81,7 +81,7 @@ export class RelayedClients {
     for (const { sessions } of this.#clients.values()) sessions.delete(channel);
   }
 
-  #add(connection: ClientConnection): RelayedClient {
+  #add(connection: IncomingConnection): RelayedClient {
     const client: RelayedClient = { connection, sessions: new Map(), requestsInFlight: 0 };
     this.#clients.set(connection.id, client);
     if (!connection.isClosed) connection.onClose(() => this.#removeIfDone(client));

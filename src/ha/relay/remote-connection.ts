@@ -1,7 +1,7 @@
 import { Fifo } from '../../../actors/runtime/fifo.ts';
 import type { ClientSecurity } from '../../security/client/client-security.ts';
 import type { Session } from '../../security/session.ts';
-import type { ClientConnection, ListenerInfo } from '../../server/dispatch.ts';
+import type { IncomingConnection, ListenerInfo } from '../../server/dispatch.ts';
 import type { Params } from '../peer/protocol.ts';
 
 export type ClientDescription = NonNullable<Params<'relay'>['client']>;
@@ -29,7 +29,7 @@ function differsFrom(
 }
 
 export function describeClient(
-  { clientHost, software, listener, session }: ClientConnection,
+  { clientHost, software, listener, session }: IncomingConnection,
   upstreamIdentity: UpstreamIdentity,
 ): ClientDescription {
   const nodeId = listener.nodeId === 'bootstrap' ? BOOTSTRAP_NODE_ID : listener.nodeId;
@@ -51,14 +51,14 @@ export function sessionOf({ session }: ClientDescription): Session {
  * Represents a client of another instance to the handlers of this one. The other instance applies
  * the limits on the client's requests, heap use and unsent responses.
  */
-export class RemoteConnection implements ClientConnection {
+export class RemoteConnection implements IncomingConnection {
   readonly id = --lastId;
   readonly clientHost: string;
   readonly listener: ListenerInfo;
   readonly hasOtherIdentity: boolean;
   readonly isCongested = false;
-  readonly closeSoon: ClientConnection['closeSoon'];
-  software: ClientConnection['software'];
+  readonly closeSoon: IncomingConnection['closeSoon'];
+  software: IncomingConnection['software'];
   session: Session;
   isClosed = false;
   isClosedByClient = false;
@@ -70,7 +70,7 @@ export class RemoteConnection implements ClientConnection {
   constructor(
     client: ClientDescription,
     ownIdentity: UpstreamIdentity,
-    closeSoon: ClientConnection['closeSoon'],
+    closeSoon: IncomingConnection['closeSoon'],
   ) {
     const { nodeId } = client.listener;
     this.clientHost = client.clientHost;

@@ -8,9 +8,9 @@ import { withTimeout } from '../../lib/with-timeout.ts';
 import type { RelayOutcome } from '../../observe/relay-metrics.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import type {
-  ClientConnection,
   Handler,
   HandlerResult,
+  IncomingConnection,
   IncomingRequest,
 } from '../../server/dispatch.ts';
 import { type ApiName, apis } from '../../wire/apis.ts';
@@ -92,7 +92,7 @@ export class RequestRelay {
   readonly #deps: RequestRelayDependencies;
   readonly #warnings: Pick<Log, 'warn'>;
   /** A connection's pipelined heartbeat, for as long as no other group request has followed it. */
-  readonly #lastHeartbeats = new WeakMap<ClientConnection, IncomingRequest>();
+  readonly #lastHeartbeats = new WeakMap<IncomingConnection, IncomingRequest>();
 
   constructor(deps: RequestRelayDependencies) {
     this.#deps = deps;

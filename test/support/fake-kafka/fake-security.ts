@@ -1,7 +1,7 @@
 import { respondLocally } from '../../../src/gateway/proxy/local-response.ts';
 import { OPERATION_CODES } from '../../../src/security/authorize.ts';
 import { decodeBody, reply } from '../../../src/server/api-handler.ts';
-import type { ClientConnection, Handler, IncomingRequest } from '../../../src/server/dispatch.ts';
+import type { Handler, IncomingConnection, IncomingRequest } from '../../../src/server/dispatch.ts';
 import { RESOURCE_TYPES } from '../../../src/server/handlers/config-resources.ts';
 import { apiByKey } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
@@ -41,7 +41,7 @@ export class FakeSecurity {
   readonly denials: string[] = [];
   /** The requests that arrived before or during a SASL exchange. */
   readonly violations: string[] = [];
-  readonly #logins = new WeakMap<ClientConnection, { mechanism: string; user?: string }>();
+  readonly #logins = new WeakMap<IncomingConnection, { mechanism: string; user?: string }>();
   readonly #userWithoutLogin: string | undefined;
 
   /** @param userWithoutLogin The user of a second listener, which needs no SASL exchange. */

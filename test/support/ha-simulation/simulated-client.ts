@@ -1,5 +1,5 @@
 import { ANONYMOUS_SESSION } from '../../../src/security/session.ts';
-import type { ClientConnection, ListenerInfo } from '../../../src/server/dispatch.ts';
+import type { IncomingConnection, ListenerInfo } from '../../../src/server/dispatch.ts';
 import { decodeResponseFrame } from '../../../src/upstream/decode-response.ts';
 import type { RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
 import { encodeRequestFrame } from '../../../src/wire/headers.ts';
@@ -14,7 +14,7 @@ import type { SimulatedProcess } from './simulated-time.ts';
 import type { World } from './world.ts';
 
 /** An instance's end of a client connection. A client has one request in flight, so none is held. */
-class Connection implements ClientConnection {
+class Connection implements IncomingConnection {
   readonly id: number;
   readonly instance: SimulatedInstance;
   readonly listener: ListenerInfo;

@@ -1,9 +1,9 @@
 import { ANONYMOUS_SESSION } from '../../../src/security/session.ts';
-import type { ClientConnection, IncomingRequest } from '../../../src/server/dispatch.ts';
+import type { IncomingConnection, IncomingRequest } from '../../../src/server/dispatch.ts';
 import { DEFAULT_REQUEST_LIMITS } from '../../../src/server/request-limits.ts';
 
 /** A socketless connection for handler tests. It records `holdUntil` and `closeSoon` calls. */
-export class FakeConnection implements ClientConnection {
+export class FakeConnection implements IncomingConnection {
   readonly id = 1;
   readonly clientHost = '/127.0.0.1';
   readonly principal = 'User:ANONYMOUS';
@@ -35,7 +35,7 @@ export class FakeConnection implements ClientConnection {
 /** Builds the request context for a handler. The frame is empty. */
 export function incoming(
   apiVersion: number,
-  connection: ClientConnection = new FakeConnection(),
+  connection: IncomingConnection = new FakeConnection(),
 ): IncomingRequest {
   return {
     apiKey: 0,

@@ -6,7 +6,12 @@ import type { FailureReason, SecurityRecorder } from '../../../security/security
 import { apiByKey, apis } from '../../../wire/apis.ts';
 import { errorCode } from '../../../wire/errors.ts';
 import { decodeBody, reply } from '../../api-handler.ts';
-import type { ClientConnection, Handler, HandlerResult, IncomingRequest } from '../../dispatch.ts';
+import type {
+  Handler,
+  HandlerResult,
+  IncomingConnection,
+  IncomingRequest,
+} from '../../dispatch.ts';
 import type { SaslBackend, SaslExchange, SaslStep } from './sasl-backend.ts';
 
 export type GateOptions = {
@@ -42,14 +47,14 @@ const FAILURE_DELAY_MS = 100;
 /** Keeps requests away from their handlers until their connection has authenticated with SASL. */
 export class AuthenticationGate {
   readonly #options: GateOptions;
-  readonly #connections = new WeakMap<ClientConnection, ConnectionGate>();
+  readonly #connections = new WeakMap<IncomingConnection, ConnectionGate>();
 
   constructor(options: GateOptions) {
     this.#options = options;
   }
 
   /** Registers a new connection and starts its deadline. */
-  register(connection: ClientConnection): void {
+  register(connection: IncomingConnection): void {
     this.#connections.set(connection, new ConnectionGate(connection, this.#options));
   }
 
@@ -72,7 +77,7 @@ export class AuthenticationGate {
 
 /** The authentication state machine of one connection. */
 class ConnectionGate {
-  readonly #connection: ClientConnection;
+  readonly #connection: IncomingConnection;
   readonly #options: GateOptions;
   #state: State = { name: 'connected' };
   #cancelDeadline: () => void;
@@ -83,7 +88,7 @@ class ConnectionGate {
     if (this.#pendingRequests === 0) this.#onDrained?.();
   };
 
-  constructor(connection: ClientConnection, options: GateOptions) {
+  constructor(connection: IncomingConnection, options: GateOptions) {
     this.#connection = connection;
     this.#options = options;
     this.#cancelDeadline = this.#startDeadline();

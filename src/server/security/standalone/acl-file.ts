@@ -21,7 +21,7 @@ export type AclRule = {
   readonly resourceType: ResourceType;
   readonly patternType: 'LITERAL' | 'PREFIXED';
   readonly name: string;
-  /** The wildcard, or an address in the format of `ClientConnection.clientHost`. */
+  /** The wildcard, or an address in the format of `IncomingConnection.clientHost`. */
   readonly host: string;
 };
 

@@ -9,7 +9,7 @@ import {
   type ScramMechanism,
   serverSignature,
 } from '../../../security/scram.ts';
-import type { ClientConnection } from '../../dispatch.ts';
+import type { IncomingConnection } from '../../dispatch.ts';
 import type {
   SaslBackend,
   SaslExchange,
@@ -51,7 +51,7 @@ export class UsersBackend implements SaslBackend {
   }
 
   /** Verifies a PLAIN message, `[authzid] NUL user NUL password` (RFC 4616). */
-  async #verifyPlain(message: string, connection: ClientConnection): Promise<SaslStep> {
+  async #verifyPlain(message: string, connection: IncomingConnection): Promise<SaslStep> {
     const [authorizationId, user, password, extra] = message.split('\0', 4);
     if (!user || !password || extra !== undefined) return malformed('PLAIN');
     if (authorizationId !== '' && authorizationId !== user) return malformed('PLAIN');
@@ -66,7 +66,7 @@ export class UsersBackend implements SaslBackend {
   }
 
   /** Hashes one password at a time, because the store's writes need the same thread pool. */
-  #inTurn<T>(connection: ClientConnection, work: () => Promise<T>): Promise<T> {
+  #inTurn<T>(connection: IncomingConnection, work: () => Promise<T>): Promise<T> {
     if (this.#queuedPasswords >= QUEUED_PASSWORDS_MAX)
       throw new Error(`${QUEUED_PASSWORDS_MAX} other passwords are waiting to be checked`);
     this.#queuedPasswords += 1;
