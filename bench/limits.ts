@@ -5,8 +5,9 @@ import type { ChildProcess } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
-import { type BrokerAddress, ClientConnection } from '../src/client/connection.ts';
+import { ClientConnection } from '../src/client/connection.ts';
 import { expectAccepted, ScriptedMember } from '../src/client/member.ts';
+import type { HostPort } from '../src/lib/host-port.ts';
 import { encodeRequestFrame } from '../src/wire/headers.ts';
 import { joinAndReconcile, LoadClient, SOURCE_TOPIC } from './lib/load-client.ts';
 import { readCpuSeconds, withServer } from './lib/server-process.ts';
@@ -105,7 +106,7 @@ async function sampleLatency(members: readonly ScriptedMember[]) {
  * Measures the heartbeat latency of ordinary members (bystanders) before and during a flood of
  * heartbeats. The flooding member is in their group, so all requests wait in the same queue.
  */
-async function measureFairness(_server: ChildProcess, address: BrokerAddress) {
+async function measureFairness(_server: ChildProcess, address: HostPort) {
   const client = await LoadClient.connect(address, BYSTANDERS);
   await client.createSourceTopic(PARTITIONS);
   const group = { groupId: 'g', topics: [SOURCE_TOPIC] };

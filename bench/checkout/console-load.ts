@@ -4,11 +4,12 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
 import { AdminClient } from '../../src/client/admin.ts';
-import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
 import { expectAccepted, ScriptedMember } from '../../src/client/member.ts';
+import type { HostPort } from '../../src/lib/host-port.ts';
 
 export type LoadOptions = {
-  readonly address: BrokerAddress;
+  readonly address: HostPort;
   readonly groupId: string;
   readonly members: number;
 };

@@ -6,8 +6,9 @@
 
 import { loadavg } from 'node:os';
 import { throwIfError } from '../../src/client/client-error.ts';
-import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
+import type { HostPort } from '../../src/lib/host-port.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeDeployment } from '../../test/support/gateway/fake-deployment.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../test/support/ha/instance-set.ts';
@@ -53,7 +54,7 @@ async function deploy(instanceCount: number): Promise<Subject> {
   await instances.settled();
   const members = await Promise.all(
     Array.from({ length: GROUPS * GROUP_SIZE }, async (_, index) => {
-      const address = instances.bootstrapAddresses[index % instanceCount] as BrokerAddress;
+      const address = instances.bootstrapAddresses[index % instanceCount] as HostPort;
       const connection = await ClientConnection.open(address, { clientId: 'bench' });
       const groupId = `orders-${Math.floor(index / GROUP_SIZE)}`;
       return new ScriptedMember(connection, { groupId, topics: [SOURCE_TOPIC] });

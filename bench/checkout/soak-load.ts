@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { AdminClient } from '../../src/client/admin.ts';
-import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
 import { expectAccepted, ScriptedMember } from '../../src/client/member.ts';
-import { formatHostPort } from '../../src/lib/host-port.ts';
+import { formatHostPort, type HostPort } from '../../src/lib/host-port.ts';
 
 export const TASKS_TOPIC = 'tasks';
 export const BULK_TOPIC = 'bulk';
@@ -20,7 +20,7 @@ const RECORDS_PER_BURST = 2048;
 const KCAT_TIMEOUT_MS = 60_000;
 
 export type SoakLoad = {
-  readonly gateway: BrokerAddress;
+  readonly gateway: HostPort;
   /** The deadline, as a value of `performance.now()`. */
   readonly endMs: number;
   /** The work that has been completed. The load functions update it. */

@@ -8,8 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
 import { AdminClient } from '../../src/client/admin.ts';
-import type { BrokerAddress } from '../../src/client/connection.ts';
-import { formatHostPort } from '../../src/lib/host-port.ts';
+import { formatHostPort, type HostPort } from '../../src/lib/host-port.ts';
 import { findChromium, rows } from '../../test/browser/browser.ts';
 import { HeadgateProcess } from '../../test/support/headgate-process.ts';
 import { CountingWorkload } from '../../test/support/kafka/counting-workload.ts';
@@ -107,7 +106,7 @@ async function measureWithConsole(origin: string, load: SoakLoad): Promise<Perio
   }
 }
 
-async function createTopics(gateway: BrokerAddress): Promise<void> {
+async function createTopics(gateway: HostPort): Promise<void> {
   const admin = await AdminClient.connect([gateway], { clientId: 'soak' });
   for (const [name, count] of Object.entries(PARTITION_COUNTS))
     await admin.createTopic(name, count);

@@ -1,12 +1,12 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
-import type { BrokerAddress } from '../../src/client/connection.ts';
 import { expectAccepted, type ScriptedMember } from '../../src/client/member.ts';
+import type { HostPort } from '../../src/lib/host-port.ts';
 import { LoadClient, MAX_IN_FLIGHT, SOURCE_TOPIC } from '../lib/load-client.ts';
 
 export type BystanderLoad = {
-  readonly address: BrokerAddress;
+  readonly address: HostPort;
   readonly members: number;
   readonly beatsPerSecond: number;
 };

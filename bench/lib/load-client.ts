@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
 import { expectAccepted, type MemberOptions, ScriptedMember } from '../../src/client/member.ts';
+import type { HostPort } from '../../src/lib/host-port.ts';
 
 export const MAX_CONNECTIONS = 20;
 /** A `ClientConnection` allows 1,000 requests in flight. */
@@ -21,7 +22,7 @@ export class LoadClient {
     this.#connections = connections;
   }
 
-  static async connect(address: BrokerAddress, connections = MAX_CONNECTIONS): Promise<LoadClient> {
+  static async connect(address: HostPort, connections = MAX_CONNECTIONS): Promise<LoadClient> {
     const open = () => ClientConnection.open(address, { clientId: 'bench' });
     return new LoadClient(await Promise.all(Array.from({ length: connections }, open)));
   }

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import type { BrokerAddress } from '../../src/client/connection.ts';
+import type { HostPort } from '../../src/lib/host-port.ts';
 import type { LoopDelay } from './loop-delay.ts';
 
 /** The V8 flags that `headgate serve` runs with. Measured processes use them too. */
@@ -34,7 +34,7 @@ export const LONG_SESSIONS: readonly string[] = [
 /** Like {@link withDefaultServer}, but with long sessions and without assignment delays. */
 export function withServer<T>(
   settings: readonly string[],
-  work: (server: ChildProcess, address: BrokerAddress) => Promise<T>,
+  work: (server: ChildProcess, address: HostPort) => Promise<T>,
 ): Promise<T> {
   const noDelays = [
     'group.streams.initial.rebalance.delay.ms=0',
@@ -46,7 +46,7 @@ export function withServer<T>(
 /** Runs `work` against a new server with a temporary store, then removes both. */
 export async function withDefaultServer<T>(
   settings: readonly string[],
-  work: (server: ChildProcess, address: BrokerAddress) => Promise<T>,
+  work: (server: ChildProcess, address: HostPort) => Promise<T>,
 ): Promise<T> {
   const dataDir = await mkdtemp(join(tmpdir(), 'headgate-bench-'));
   const server = startServer(dataDir, settings);
@@ -102,7 +102,7 @@ function startServer(dataDir: string, extraSettings: readonly string[]): ChildPr
   );
 }
 
-function waitUntilReady(server: ChildProcess): Promise<BrokerAddress> {
+function waitUntilReady(server: ChildProcess): Promise<HostPort> {
   return new Promise((resolve, reject) => {
     const fail = (reason: string) => reject(new Error(`The benchmark server ${reason}`));
     setTimeout(fail, STARTUP_TIMEOUT_MS, `did not start within ${STARTUP_TIMEOUT_MS} ms`).unref();

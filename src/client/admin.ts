@@ -1,3 +1,4 @@
+import type { HostPort } from '../lib/host-port.ts';
 import type { ResponseOf } from '../wire/apis.ts';
 import { ERROR_CODES, errorName, type WireErrorName } from '../wire/errors.ts';
 import type { PartitionOffset, TopicListing, TopicOptions, TopicPartition } from './client-api.js';
@@ -8,7 +9,6 @@ import {
   type ClusterOptions,
   type CoordinatorRequest,
 } from './cluster-client.ts';
-import type { BrokerAddress } from './connection.ts';
 import {
   type ConfigsByTopic,
   type FetchedTopicConfigs,
@@ -83,7 +83,7 @@ export class AdminClient {
 
   /** Connects to the first reachable address, or rejects with the last error. */
   static async connect(
-    addresses: readonly BrokerAddress[],
+    addresses: readonly HostPort[],
     options: ClusterOptions,
   ): Promise<AdminClient> {
     const cluster = new ClusterClient(addresses, options);
@@ -96,7 +96,7 @@ export class AdminClient {
   }
 
   /** Returns the advertised brokers. */
-  async brokers(): Promise<readonly BrokerAddress[]> {
+  async brokers(): Promise<readonly HostPort[]> {
     return (await this.#metadata([])).brokers;
   }
 
@@ -114,7 +114,7 @@ export class AdminClient {
 
   /** Lists the groups of all brokers, sorted by id. An empty `types` selects all types. */
   async listGroups(types: readonly string[]): Promise<readonly ListedGroup[]> {
-    const listAt = async (broker: BrokerAddress) => {
+    const listAt = async (broker: HostPort) => {
       const connection = await this.#cluster.connectionTo(broker);
       const response = await connection.request('ListGroups', { typesFilter: [...types] });
       throwIfError(response, 'list groups');

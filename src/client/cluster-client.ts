@@ -1,14 +1,10 @@
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { findSecurityError } from '../security/client/errors.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../wire/apis.ts';
 import { ClientError, firstEntry, isRetriable, throwIfError } from './client-error.ts';
-import {
-  type BrokerAddress,
-  ClientConnection,
-  type ConnectionOptions,
-  formatAddress,
-} from './connection.ts';
+import { ClientConnection, type ConnectionOptions } from './connection.ts';
 
 export type ClusterOptions = Omit<ConnectionOptions, 'signal'> & {
   /** How long a request is retried, measured from the start of its first attempt. */
@@ -19,7 +15,7 @@ export type ClusterOptions = Omit<ConnectionOptions, 'signal'> & {
   readonly wait?: (ms: number) => Promise<void>;
 };
 
-export type BrokerNode = BrokerAddress & { readonly nodeId: number };
+export type BrokerNode = HostPort & { readonly nodeId: number };
 
 /** `action` completes the error message "Cannot ..." and names the group and the broker. */
 export type CoordinatorRequest<T> = (
@@ -37,7 +33,7 @@ const BATCHED_FIND_SINCE = 4;
 
 /** Routes and retries requests. Connections are opened on demand and replaced when they close. */
 export class ClusterClient {
-  readonly #bootstrap: readonly BrokerAddress[];
+  readonly #bootstrap: readonly HostPort[];
   readonly #options: ClusterOptions;
   readonly #connections = new Map<string, Promise<ClientConnection>>();
   readonly #closing = new AbortController();
@@ -45,7 +41,7 @@ export class ClusterClient {
   #nextBootstrapIndex = 0;
   #lastCoordinator: { readonly groupId: string; readonly node: BrokerNode } | undefined;
 
-  constructor(bootstrap: readonly BrokerAddress[], options: ClusterOptions) {
+  constructor(bootstrap: readonly HostPort[], options: ClusterOptions) {
     this.#bootstrap = bootstrap;
     this.#options = options;
     // Every connection and every back-off listens to this signal.
@@ -82,10 +78,10 @@ export class ClusterClient {
     return (await this.anyBroker()).request(name, body);
   }
 
-  async connectionTo(address: BrokerAddress): Promise<ClientConnection> {
+  async connectionTo(address: HostPort): Promise<ClientConnection> {
     const { signal } = this.#closing;
     signal.throwIfAborted();
-    const key = formatAddress(address);
+    const key = formatHostPort(address);
     const existing = this.#connections.get(key);
     if (existing !== undefined) return existing;
     const opening = ClientConnection.open(address, { ...this.#options, signal });
@@ -106,7 +102,11 @@ export class ClusterClient {
       const node =
         cached?.groupId === groupId ? cached.node : await this.#findCoordinator(groupId, action);
       this.#lastCoordinator = { groupId, node };
-      return await send(await this.connectionTo(node), `${action} at ${formatAddress(node)}`, node);
+      return await send(
+        await this.connectionTo(node),
+        `${action} at ${formatHostPort(node)}`,
+        node,
+      );
     } catch (error) {
       this.#lastCoordinator = undefined;
       throw error;
@@ -142,7 +142,7 @@ export class ClusterClient {
       ...(isBatched ? { coordinatorKeys: [groupId] } : { key: groupId }),
     });
     const coordinator = isBatched ? firstEntry(response.coordinators, 'FindCoordinator') : response;
-    throwIfError(coordinator, `${action} at ${formatAddress(connection.address)}`);
+    throwIfError(coordinator, `${action} at ${formatHostPort(connection.address)}`);
     return { nodeId: coordinator.nodeId, host: coordinator.host, port: coordinator.port };
   }
 }

@@ -1,5 +1,6 @@
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { systemClock } from '../lib/clock.ts';
+import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { VERSION } from '../lib/version.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
 import { SecurityError } from '../security/client/errors.ts';
@@ -14,9 +15,7 @@ import { ERROR_CODES } from '../wire/errors.ts';
 import { decodeResponseHeader } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
 import { ClientError, type ClientFailure } from './client-error.ts';
-import { type BrokerAddress, formatAddress, Transport } from './transport.ts';
-
-export { type BrokerAddress, formatAddress };
+import { Transport } from './transport.ts';
 
 export type ConnectionOptions = {
   readonly clientId: string;
@@ -48,7 +47,7 @@ export class ClientConnection extends Transport {
   readonly #options: ConnectionOptions;
   #versions: ReadonlyMap<number, Range> = new Map();
 
-  private constructor(address: BrokerAddress, options: ConnectionOptions) {
+  private constructor(address: HostPort, options: ConnectionOptions) {
     super(address, {
       clock: systemClock,
       connectTimeoutMs: options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
@@ -67,7 +66,7 @@ export class ClientConnection extends Transport {
    * @throws {ClientError} `unreachable`, `protocol` if the handshake fails, or `rejected` if the
    *   login does.
    */
-  static async open(address: BrokerAddress, options: ConnectionOptions): Promise<ClientConnection> {
+  static async open(address: HostPort, options: ConnectionOptions): Promise<ClientConnection> {
     const connection = new ClientConnection(address, options);
     const close = () => connection.close();
     options.signal?.addEventListener('abort', close);
@@ -97,7 +96,7 @@ export class ClientConnection extends Transport {
           : `${brokerRange.minVersion} to ${brokerRange.maxVersion}`;
       throw new ClientError(
         'protocol',
-        `Cannot send ${name} to ${formatAddress(this.address)}: no common version (broker: ${supported}; client: ${minVersion} to ${Math.min(maxVersion, cap)})`,
+        `Cannot send ${name} to ${formatHostPort(this.address)}: no common version (broker: ${supported}; client: ${minVersion} to ${Math.min(maxVersion, cap)})`,
       );
     }
     return version;
@@ -131,7 +130,7 @@ export class ClientConnection extends Transport {
       return decodeResponse(name, responseVersion, new Reader(frame, bodyOffset));
     } catch (cause) {
       const reason = errorMessage(cause);
-      const message = `Cannot decode the ${name} response from ${formatAddress(this.address)}: ${reason}`;
+      const message = `Cannot decode the ${name} response from ${formatHostPort(this.address)}: ${reason}`;
       throw new ClientError('protocol', message, { cause });
     }
   }

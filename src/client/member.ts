@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
+import type { HostPort } from '../lib/host-port.ts';
 import type { RequestInput, RequestOf, ResponseOf } from '../wire/apis.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
-import { type BrokerAddress, ClientConnection } from './connection.ts';
+import { ClientConnection } from './connection.ts';
 
 export type HeartbeatResponse = ResponseOf<'StreamsGroupHeartbeat'>;
 export type MemberTopology = NonNullable<RequestInput<'StreamsGroupHeartbeat'>['topology']>;
@@ -61,7 +62,7 @@ export class ScriptedMember {
   }
 
   /** Creates a member with its own connection. Call {@link close} to release it. */
-  static async connect({ host, port, ...options }: BrokerAddress & MemberOptions) {
+  static async connect({ host, port, ...options }: HostPort & MemberOptions) {
     const connection = await ClientConnection.open({ host, port }, { clientId: 'scripted' });
     return new ScriptedMember(connection, options);
   }

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { errorMessage } from '../../machines/lib/error-message.ts';
+import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import {
   type ClientSecurity,
   PLAINTEXT,
@@ -24,8 +25,6 @@ import { BatchWriter } from '../wire/socket/batch-writer.ts';
 import { type Delivery, FrameReader } from '../wire/socket/frame-reader.ts';
 import { readInPlace } from '../wire/socket/read-in-place.ts';
 import type { ClientFailure } from './client-error.ts';
-
-export type BrokerAddress = { readonly host: string; readonly port: number };
 
 /** The client software reported in ApiVersions, which brokers expose in metrics (KIP-511). */
 export type Software = { readonly name: string; readonly version: string };
@@ -87,7 +86,7 @@ const TLS_ALERT = 0x15;
  * their length prefix.
  */
 export abstract class Transport {
-  readonly address: BrokerAddress;
+  readonly address: HostPort;
   readonly #options: TransportOptions;
   readonly #security: ClientSecurity;
   readonly #socket: Socket;
@@ -113,7 +112,7 @@ export abstract class Transport {
   #failure: Error | undefined;
 
   /** Starts to connect. The subclass must call {@link establish} in the same tick. */
-  protected constructor(address: BrokerAddress, options: TransportOptions) {
+  protected constructor(address: HostPort, options: TransportOptions) {
     this.address = address;
     this.#options = options;
     this.#nextCorrelationId = options.firstCorrelationId ?? 0;
@@ -300,7 +299,7 @@ export abstract class Transport {
     const { clock, connectTimeoutMs } = this.#options;
     const socket = this.#socket;
     const fail = (reason: string, cause?: unknown): void => {
-      const message = `Cannot connect to ${formatAddress(this.address)}: ${reason}`;
+      const message = `Cannot connect to ${formatHostPort(this.address)}: ${reason}`;
       this.#destroy(this.createError('unreachable', message, cause));
     };
     const onError = (cause: Error): void => {
@@ -337,7 +336,7 @@ export abstract class Transport {
     } catch (cause) {
       this.close();
       const hint = this.#isClosedByPeer ? `. ${handshakeHint(this.#security)}` : '';
-      const message = `Kafka handshake with ${formatAddress(this.address)} failed: ${errorMessage(cause)}${hint}`;
+      const message = `Kafka handshake with ${formatHostPort(this.address)} failed: ${errorMessage(cause)}${hint}`;
       throw this.createError('protocol', message, cause);
     }
   }
@@ -372,7 +371,7 @@ export abstract class Transport {
   }
 
   #failLogin({ mechanism }: SaslLogin, cause: unknown): void {
-    const message = `Cannot log in to ${formatAddress(this.address)} with ${mechanism}: ${errorMessage(cause)}`;
+    const message = `Cannot log in to ${formatHostPort(this.address)} with ${mechanism}: ${errorMessage(cause)}`;
     const isRejected = cause instanceof SecurityError && cause.error !== undefined;
     // Requests that were sent before a re-authentication began may have been executed.
     const failure = this.#pending.length > 0 ? 'lost' : 'unreachable';
@@ -434,7 +433,7 @@ export abstract class Transport {
   }
 
   #error(failure: ClientFailure, description: string, cause?: unknown): Error {
-    const message = `The connection to ${formatAddress(this.address)} ${description}`;
+    const message = `The connection to ${formatHostPort(this.address)} ${description}`;
     return this.createError(failure, message, cause);
   }
 
@@ -461,9 +460,4 @@ export abstract class Transport {
 function describeSocketError(error: NodeJS.ErrnoException & { readonly reason?: string }): string {
   if (error.code === 'ECONNREFUSED') return 'connection refused';
   return error.reason ?? error.message.trim();
-}
-
-/** Formats an address as `host:port`, with brackets around an IPv6 host. */
-export function formatAddress({ host, port }: BrokerAddress): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }

@@ -18,6 +18,7 @@ import type { TopicConfigReader } from '../cluster/internal-topic-check.ts';
 import { TopicCreator } from '../cluster/topic-creator.ts';
 import { UpstreamChangelogs } from '../cluster/upstream-changelogs.ts';
 import { UpstreamTopics } from '../cluster/upstream-topics.ts';
+import type { HostPort } from '../lib/host-port.ts';
 import { KeyedLocks } from '../lib/keyed-locks.ts';
 import { allowAll } from '../security/authorize.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
@@ -25,7 +26,6 @@ import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts'
 import { UpstreamClient } from '../upstream/client.ts';
 import { type AddressBook, ClusterMap, type OpenListener } from '../upstream/cluster-map.ts';
 import { ClusterMonitor, type ClusterStore } from '../upstream/cluster-monitor.ts';
-import type { Address } from '../upstream/connection.ts';
 import { type LagReader, lagReader } from '../upstream/group-lag.ts';
 import { UpstreamPool } from '../upstream/pool.ts';
 import { apis } from '../wire/apis.ts';
@@ -55,10 +55,10 @@ import {
 
 export type GatewayDependencies = Pick<MigrationsDependencies, 'migrationPolicy' | 'settings'> & {
   /** `upstream.bootstrap.servers`. */
-  readonly bootstrap: readonly Address[];
+  readonly bootstrap: readonly HostPort[];
   readonly upstreamSecurity?: ClientSecurity;
   /** `gateway.addresses`, by node id. */
-  readonly addresses: ReadonlyMap<number, Address>;
+  readonly addresses: ReadonlyMap<number, HostPort>;
   /** The configured port of the bootstrap listener; 0 selects an ephemeral port. */
   readonly bootstrapPort: number;
   /** `gateway.port.base`. */

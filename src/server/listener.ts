@@ -1,6 +1,7 @@
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { createServer } from 'node:net';
 import type { Clock, Log } from '../../actors/ports.ts';
+import type { HostPort } from '../lib/host-port.ts';
 import type { SecurityRecorder } from '../security/security-recorder.ts';
 import type { Session } from '../security/session.ts';
 import { Capacity } from './capacity.ts';
@@ -26,7 +27,7 @@ export type ListenerOptions = {
   /** The flag or setting that configures the address, for error messages. */
   readonly setBy?: string;
   /** Returns the advertised address, given the bound one. */
-  readonly info: (bound: { readonly host: string; readonly port: number }) => ListenerInfo;
+  readonly info: (bound: HostPort) => ListenerInfo;
   readonly dispatch: Dispatch;
   readonly limits: ListenerLimits;
   /** The capacity to share with other listeners. By default, the listener has its own. */

@@ -1,10 +1,10 @@
 import type { Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
-import type { Address } from './connection.ts';
+import type { HostPort } from '../lib/host-port.ts';
 import { UpstreamError } from './upstream-error.ts';
 
 /** A broker as reported in upstream metadata. */
-export type UpstreamNode = Address & { readonly nodeId: number; readonly rack: string | null };
+export type UpstreamNode = HostPort & { readonly nodeId: number; readonly rack: string | null };
 
 /** The stored form of a broker listener: its position in the port sequence and its bound port. */
 export type StoredAddress = {
@@ -31,14 +31,14 @@ export type OpenListener = (options: {
   /** Defaults to the host of the bootstrap listener. */
   readonly host: string | undefined;
   readonly port: number;
-}) => Promise<Address & { readonly boundPort?: number }>;
+}) => Promise<HostPort & { readonly boundPort?: number }>;
 
 /** Returns the address to advertise for a broker, or undefined for this gateway's own listener. */
-export type ChooseAddress = (nodeId: number, aliveIds: readonly number[]) => Address | undefined;
+export type ChooseAddress = (nodeId: number, aliveIds: readonly number[]) => HostPort | undefined;
 
 export type ClusterMapDependencies = {
   /** `gateway.addresses`, by node id. */
-  readonly addresses: ReadonlyMap<number, Address>;
+  readonly addresses: ReadonlyMap<number, HostPort>;
   /** The configured bootstrap port. If it is 0, broker listeners also use ephemeral ports. */
   readonly bootstrapPort: number;
   /** `gateway.port.base`. */
@@ -68,7 +68,7 @@ export class ClusterMap {
   private nodesById: ReadonlyMap<number, UpstreamNode> = new Map();
   private alive: readonly number[] = [];
   private readonly racks = new Map<number, string | null>();
-  private readonly gatewayAddresses = new Map<number, Address>();
+  private readonly gatewayAddresses = new Map<number, HostPort>();
   private readonly opening = new Map<number, Promise<void>>();
   private readonly listenErrors = new Map<number, UpstreamError>();
   private readonly stored = new Map<number, StoredAddress>();
@@ -110,7 +110,7 @@ export class ClusterMap {
   }
 
   /** Returns the address advertised for a node, or undefined if no instance listens for it. */
-  gatewayAddress(nodeId: number): Address | undefined {
+  gatewayAddress(nodeId: number): HostPort | undefined {
     return this.chooseAddress?.(nodeId, this.alive) ?? this.gatewayAddresses.get(nodeId);
   }
 
@@ -160,7 +160,7 @@ export class ClusterMap {
   }
 
   /** Like {@link update}, but for a partial list. Known brokers are left unchanged. */
-  async addNodes(nodes: readonly (Address & { readonly nodeId: number })[]): Promise<void> {
+  async addNodes(nodes: readonly (HostPort & { readonly nodeId: number })[]): Promise<void> {
     const unknown = nodes.filter((node) => !this.nodesById.has(node.nodeId));
     if (unknown.length > 0) {
       this.nodesById = new Map([
@@ -225,7 +225,7 @@ export class ClusterMap {
     }
   }
 
-  private async listen(nodeId: number): Promise<Address> {
+  private async listen(nodeId: number): Promise<HostPort> {
     const { addresses, addressBook, bootstrapPort, portBase, openListener, log } = this.deps;
     if (this.gatewayAddresses.size + this.opening.size >= NODES_MAX) {
       throw new Error(`The limit is ${NODES_MAX} listeners, including those of removed brokers.`);

@@ -1,12 +1,11 @@
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { ClientFailure } from '../client/client-error.ts';
 import {
-  type BrokerAddress,
-  formatAddress,
   REQUEST_CORRELATION_OFFSET,
   Transport,
   type TransportOptions,
 } from '../client/transport.ts';
+import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { SecurityError } from '../security/client/errors.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../wire/apis.ts';
 import { lengthPrefix } from '../wire/frame.ts';
@@ -14,8 +13,6 @@ import type { BrokerVersions } from './broker-versions.ts';
 import { brokerVersions, highestCommonVersion, NO_VERSIONS } from './broker-versions.ts';
 import { decodeResponseFrame } from './decode-response.ts';
 import { UpstreamError, type UpstreamFault } from './upstream-error.ts';
-
-export type Address = BrokerAddress;
 
 export type ConnectionOptions = Omit<TransportOptions, 'responseBytesMax'> & {
   /** Applies to the gateway's own requests. Forwarded requests have no timeout by default. */
@@ -54,7 +51,7 @@ export class UpstreamConnection extends Transport {
   #versions: BrokerVersions = NO_VERSIONS;
   #throttle: Throttle | undefined;
 
-  private constructor(address: Address, options: ConnectionOptions) {
+  private constructor(address: HostPort, options: ConnectionOptions) {
     super(address, { ...options, responseBytesMax: RESPONSE_BYTES_MAX });
     this.#options = options;
     this.onClose(() => this.#endThrottle());
@@ -65,7 +62,7 @@ export class UpstreamConnection extends Transport {
    *
    * @throws UpstreamError (`unreachable`) if either step fails, times out or is aborted.
    */
-  static async open(address: Address, options: ConnectionOptions): Promise<UpstreamConnection> {
+  static async open(address: HostPort, options: ConnectionOptions): Promise<UpstreamConnection> {
     try {
       const connection = new UpstreamConnection(address, options);
       connection.#versions = brokerVersions(await connection.establish());
@@ -169,7 +166,7 @@ export class UpstreamConnection extends Transport {
 
   #waitFor({ waiters }: Throttle): Promise<void> {
     if (waiters.length >= this.#options.inFlightMax) {
-      const message = `Upstream ${formatAddress(this.address)} is throttling Headgate, and ${waiters.length} requests are already waiting`;
+      const message = `Upstream ${formatHostPort(this.address)} is throttling Headgate, and ${waiters.length} requests are already waiting`;
       throw new UpstreamError('full', message);
     }
     return new Promise((resolve) => waiters.push(resolve));

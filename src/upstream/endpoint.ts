@@ -1,12 +1,13 @@
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
-import { formatAddress, type Software } from '../client/transport.ts';
+import type { Software } from '../client/transport.ts';
+import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { VERSION } from '../lib/version.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
 import { findSecurityError, isLoginFailure, TlsError } from '../security/client/errors.ts';
-import { type Address, type ConnectionOptions, UpstreamConnection } from './connection.ts';
+import { type ConnectionOptions, UpstreamConnection } from './connection.ts';
 import { UpstreamError } from './upstream-error.ts';
 
 export type EndpointDependencies = {
@@ -49,7 +50,7 @@ const BACK_OFF_MAX_MS = 5_000;
  * connection, the cluster id is verified on the client's connection once it has logged in.
  */
 export class Endpoint {
-  readonly address: Address;
+  readonly address: HostPort;
   /** Whether the latest attempt to use this address failed or was slow. */
   isSuspect = false;
   /** Whether a broker has ever advertised this address. A bootstrap address may be an alias. */
@@ -69,7 +70,7 @@ export class Endpoint {
   /** The id that the broker last reported, if it is that of another cluster. */
   #foreignClusterId: string | undefined;
 
-  constructor(address: Address, deps: EndpointDependencies) {
+  constructor(address: HostPort, deps: EndpointDependencies) {
     this.address = { host: address.host, port: address.port };
     this.#deps = deps;
     this.#warnings = rateLimitedWarnings(deps.log, deps.clock);
@@ -119,7 +120,7 @@ export class Endpoint {
     const isRepeated = clusterId === this.#foreignClusterId;
     this.#foreignClusterId = clusterId === expected ? undefined : clusterId;
     if (clusterId === expected) return;
-    const message = `The broker at ${formatAddress(this.address)} belongs to cluster ${clusterId}, but Headgate serves cluster ${expected} and does not forward to others. To change clusters, restart with a different --data-dir`;
+    const message = `The broker at ${formatHostPort(this.address)} belongs to cluster ${clusterId}, but Headgate serves cluster ${expected} and does not forward to others. To change clusters, restart with a different --data-dir`;
     if (!isRepeated) this.#deps.log.error({ ...this.address, clusterId, expected }, message);
     this.closeAllConnections();
     throw new UpstreamError('unreachable', message);

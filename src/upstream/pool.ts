@@ -1,20 +1,21 @@
 import { setMaxListeners } from 'node:events';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
-import { formatAddress, type Software } from '../client/transport.ts';
+import type { Software } from '../client/transport.ts';
+import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { type ClientSecurity, PLAINTEXT } from '../security/client/client-security.ts';
 import { findSecurityError } from '../security/client/errors.ts';
 import type { ResponseOf } from '../wire/apis.ts';
 import type { BrokerVersions } from './broker-versions.ts';
 import type { ClusterMap } from './cluster-map.ts';
-import type { Address, UpstreamConnection } from './connection.ts';
+import type { UpstreamConnection } from './connection.ts';
 import { Endpoint } from './endpoint.ts';
 import { HEDGE_DELAY_MS, hedge } from './hedge.ts';
 import { UpstreamError } from './upstream-error.ts';
 
 export type PoolDependencies = {
-  readonly bootstrap: readonly Address[];
+  readonly bootstrap: readonly HostPort[];
   /** Defaults to PLAINTEXT. */
   readonly security?: ClientSecurity | undefined;
   readonly clusterMap: ClusterMap;
@@ -23,7 +24,7 @@ export type PoolDependencies = {
 };
 
 /** A cluster's id and its brokers' addresses. */
-export type KnownCluster = { readonly clusterId: string; readonly brokers: readonly Address[] };
+export type KnownCluster = { readonly clusterId: string; readonly brokers: readonly HostPort[] };
 
 export type MetadataResult = {
   readonly response: ResponseOf<'Metadata'>;
@@ -102,10 +103,10 @@ export class UpstreamPool {
     const body = { topics, allowAutoTopicCreation: topics?.length === 0 };
     const candidates = moveToEnd(
       this.#candidates(),
-      ({ address }) => formatAddress(address) === avoid,
+      ({ address }) => formatHostPort(address) === avoid,
     );
     const result = await this.#firstToSucceed(candidates, async (endpoint) => {
-      const source = formatAddress(endpoint.address);
+      const source = formatHostPort(endpoint.address);
       const response = await (await endpoint.shared()).request('Metadata', body);
       endpoint.checkClusterId(response.clusterId);
       if (response.brokers.length > 0) return { response, source };
@@ -213,15 +214,15 @@ export class UpstreamPool {
     return endpoint;
   }
 
-  #endpointAt(address: Address): Endpoint {
-    const key = formatAddress(address);
+  #endpointAt(address: HostPort): Endpoint {
+    const key = formatHostPort(address);
     const existing = this.#endpoints.get(key);
     if (existing !== undefined) return existing;
     const { bootstrap, clusterMap, clock, log } = this.#deps;
     // Accept any cluster id from a bootstrap address at startup. If the address leads to a
     // different cluster, saving that cluster's id fails the startup with a clear error. Rejecting
     // the id here would only skip the misconfigured address.
-    const isConfigured = bootstrap.some((configured) => formatAddress(configured) === key);
+    const isConfigured = bootstrap.some((configured) => formatHostPort(configured) === key);
     const endpoint = new Endpoint(address, {
       clock,
       log,

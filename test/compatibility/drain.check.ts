@@ -5,8 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import type { DrainResponse } from '../../src/admin/api/types.ts';
-import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
 import { systemClock } from '../../src/lib/clock.ts';
+import type { HostPort } from '../../src/lib/host-port.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
@@ -30,9 +31,9 @@ class Application {
   readonly group: ScriptedGroup;
   readonly leaving: StreamsMember;
   readonly staying: StreamsMember;
-  readonly #address: () => BrokerAddress | undefined;
+  readonly #address: () => HostPort | undefined;
 
-  constructor(groupId: string, address: () => BrokerAddress | undefined) {
+  constructor(groupId: string, address: () => HostPort | undefined) {
     this.#address = address;
     this.group = new ScriptedGroup({ port: 0, adminPort: 0 }, groupId, 50);
     this.leaving = this.start('leaving');
@@ -92,7 +93,7 @@ describe('a drain in a LevelDB store', function () {
     skipWithoutRelease(this);
     const adminPort = await freePorts(1);
     const admin = `127.0.0.1:${adminPort}`;
-    let address: BrokerAddress | undefined;
+    let address: HostPort | undefined;
     const serve = async (name: string, main = mainFile) => {
       const flags = [`--data-dir=${join(folder, name)}`, '--port=0', `--admin-port=${adminPort}`];
       const server = new HeadgateProcess(['serve', ...flags, ...FLAGS], [], main);

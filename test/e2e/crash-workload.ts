@@ -1,8 +1,9 @@
 import { expect } from 'chai';
 import { AdminClient } from '../../src/client/admin.ts';
 import { ClientError } from '../../src/client/client-error.ts';
-import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
 import type { HeartbeatResponse } from '../../src/client/member.ts';
+import type { HostPort } from '../../src/lib/host-port.ts';
 import type { RequestInput, ResponseOf } from '../../src/wire/apis.ts';
 import { errorName } from '../../src/wire/errors.ts';
 import type { SeededRandom } from '../support/seeded-random.ts';
@@ -33,7 +34,7 @@ class WorkloadMember {
     this.memberId = memberId;
   }
 
-  async connect(address: BrokerAddress): Promise<void> {
+  async connect(address: HostPort): Promise<void> {
     this.#connection = await ClientConnection.open(address, { clientId: this.memberId });
   }
 
@@ -124,7 +125,7 @@ export class CrashWorkload {
     );
   }
 
-  static async createTopic(address: BrokerAddress): Promise<void> {
+  static async createTopic(address: HostPort): Promise<void> {
     const connection = await ClientConnection.open(address, { clientId: 'crash' });
     const { topics } = await connection.request('CreateTopics', {
       topics: [{ name: TOPIC, numPartitions: PARTITIONS, replicationFactor: 1 }],
@@ -138,7 +139,7 @@ export class CrashWorkload {
    * Runs all members concurrently and calls `kill` after `killAfter` responses. Resolves when every
    * member has lost its connection.
    */
-  async runUntilKilled(address: BrokerAddress, killAfter: number, kill: () => void): Promise<void> {
+  async runUntilKilled(address: HostPort, killAfter: number, kill: () => void): Promise<void> {
     let responseCount = 0;
     await this.#onEveryMember(async (member) => {
       await member.connect(address);
@@ -158,7 +159,7 @@ export class CrashWorkload {
    * - Each member matches its last response. A member whose response was lost may be ahead of it.
    * - No task has two owners.
    */
-  async check(address: BrokerAddress): Promise<void> {
+  async check(address: HostPort): Promise<void> {
     const admin = await AdminClient.connect([address], { clientId: 'crash' });
     try {
       for (const groupId of this.#groupIds) {
@@ -177,7 +178,7 @@ export class CrashWorkload {
   }
 
   /** Sends heartbeats until every group is stable, then checks that all tasks are assigned. */
-  async converge(address: BrokerAddress): Promise<void> {
+  async converge(address: HostPort): Promise<void> {
     for (const member of this.#members) await member.connect(address);
     const admin = await AdminClient.connect([address], { clientId: 'crash' });
     for (let round = 0; ; round++) {

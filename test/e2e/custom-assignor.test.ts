@@ -1,9 +1,9 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import type { BrokerAddress } from '../../src/client/connection.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
+import type { HostPort } from '../../src/lib/host-port.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { createTopics } from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
@@ -50,7 +50,7 @@ async function serve(folder: string, timeoutMs: number) {
   return { headgate, connection, memberOf: (groupId: string) => joinGroup(address, groupId) };
 }
 
-async function joinGroup(address: BrokerAddress, groupId: string): Promise<ScriptedMember> {
+async function joinGroup(address: HostPort, groupId: string): Promise<ScriptedMember> {
   const member = await ScriptedMember.connect({ ...address, groupId, topics: ['in'] });
   await member.join();
   return member;

@@ -1,8 +1,9 @@
 import { type AddressInfo, createServer } from 'node:net';
 import { expect } from 'chai';
 import { AdminClient } from '../../src/client/admin.ts';
-import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
+import type { HostPort } from '../../src/lib/host-port.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
@@ -10,7 +11,7 @@ import { waitFor } from '../support/wait-for.ts';
 
 const READY = /^Headgate ready on 127\.0\.0\.1:\d+$/;
 
-async function createTopic(address: BrokerAddress): Promise<void> {
+async function createTopic(address: HostPort): Promise<void> {
   const connection = await ClientConnection.open(address, { clientId: 'test' });
   await connection.request('CreateTopics', {
     topics: [{ name: 'in', numPartitions: 4, replicationFactor: 1 }],
@@ -22,7 +23,7 @@ async function createTopic(address: BrokerAddress): Promise<void> {
 const ASSIGNMENT_DELAYED = 5;
 
 /** Joins a group, waits for an assignment and acknowledges it. */
-async function joinAndReconcile(address: BrokerAddress, groupId: string): Promise<ScriptedMember> {
+async function joinAndReconcile(address: HostPort, groupId: string): Promise<ScriptedMember> {
   const member = await ScriptedMember.connect({ ...address, groupId, topics: ['in'] });
   let response = await member.join();
   // On a busy machine, the join response can be sent before the assignor has finished.
@@ -163,7 +164,7 @@ describe('headgate serve as a child process', () => {
 describe('headgate serve and its clients', () => {
   let folder: string;
   let headgate: HeadgateProcess;
-  let address: BrokerAddress;
+  let address: HostPort;
   let done: () => void;
   let cleanedUp: Promise<void>;
 
@@ -276,7 +277,7 @@ function join(memberId: string) {
   };
 }
 
-async function describeGroup(address: BrokerAddress, groupId: string) {
+async function describeGroup(address: HostPort, groupId: string) {
   const admin = await AdminClient.connect([address], { clientId: 'test' });
   try {
     return (await admin.describe(groupId)).group;

@@ -2,8 +2,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { AdminClient } from '../../src/client/admin.ts';
-import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
+import type { HostPort } from '../../src/lib/host-port.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { fileEndingIn, flipBit, readFiles } from '../support/store/store-files.ts';
@@ -18,12 +19,12 @@ async function runStore(exitCode: number, ...args: readonly string[]): Promise<s
   return io.output + io.errors;
 }
 
-async function withAdmin<T>(address: BrokerAddress, work: (admin: AdminClient) => Promise<T>) {
+async function withAdmin<T>(address: HostPort, work: (admin: AdminClient) => Promise<T>) {
   const admin = await AdminClient.connect([address], { clientId: 'test' });
   return work(admin).finally(() => admin.close());
 }
 
-async function joinGroup(address: BrokerAddress, groupId: string): Promise<void> {
+async function joinGroup(address: HostPort, groupId: string): Promise<void> {
   const member = await ScriptedMember.connect({ ...address, groupId, topics: ['in'] });
   expect((await member.join()).errorCode).to.equal(0);
   member.close();
@@ -43,7 +44,7 @@ async function commitAll(connection: ClientConnection, offset: number): Promise<
 }
 
 /** Returns the committed offset, which must be the same for all partitions. */
-async function commonOffset(address: BrokerAddress): Promise<number> {
+async function commonOffset(address: HostPort): Promise<number> {
   const committed = await withAdmin(address, (admin) => admin.committedOffsets('writer'));
   const offsets = committed.map(({ offset }) => Number(offset));
   expect(offsets).to.deep.equal(Array(PARTITIONS).fill(offsets[0]));

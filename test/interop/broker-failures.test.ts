@@ -3,11 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
-import {
-  type BrokerAddress,
-  ClientConnection,
-  formatAddress,
-} from '../../src/client/connection.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
+import { formatHostPort, type HostPort } from '../../src/lib/host-port.ts';
 import type { ApiName, RequestInput } from '../../src/wire/apis.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { type KafkaCluster, startKafkaCluster } from '../support/kafka/cluster.ts';
@@ -26,7 +23,7 @@ describe('an exactly-once application on three brokers, with default Headgate se
   let folder: string | undefined;
   let cluster: KafkaCluster;
   let headgate: HeadgateProcess;
-  let gateway: BrokerAddress;
+  let gateway: HostPort;
   let workload: CountingWorkload;
 
   /** Sends a request on a new connection to the gateway's bootstrap address. */
@@ -83,7 +80,7 @@ describe('an exactly-once application on three brokers, with default Headgate se
     expect(topics.map(({ errorCode }) => errorCode)).to.deep.equal([0, 0]);
     workload = new CountingWorkload({
       applicationId: GROUP_ID,
-      gateway: formatAddress(gateway),
+      gateway: formatHostPort(gateway),
       cluster: cluster.bootstrap,
       stateDir: join(folder, 'state'),
     });

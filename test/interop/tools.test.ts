@@ -2,9 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import type { BrokerAddress } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
-import { formatHostPort } from '../../src/lib/host-port.ts';
+import { formatHostPort, type HostPort } from '../../src/lib/host-port.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { kafkaTool, oracleSkipReason } from '../support/oracle.ts';
 
@@ -15,7 +14,7 @@ const topics = 'org.apache.kafka.tools.TopicCommand';
 describe('Kafka tools against a standalone coordinator', function () {
   this.timeout(300_000);
   const folder = mkdtempSync(join(tmpdir(), 'headgate-data-'));
-  let address: BrokerAddress = { host: '', port: 0 };
+  let address: HostPort = { host: '', port: 0 };
 
   before(async function () {
     const skipReason = oracleSkipReason();

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import type { BrokerAddress } from '../../src/client/connection.ts';
+import type { HostPort } from '../../src/lib/host-port.ts';
 
 /** The compiled entry point of the CLI. */
 export const mainFile = fileURLToPath(new URL('../../src/main.js', import.meta.url));
@@ -80,7 +80,7 @@ export class HeadgateProcess {
   }
 
   /** Waits for the ready line and returns the listener address. Rejects on exit or timeout. */
-  async ready(): Promise<BrokerAddress> {
+  async ready(): Promise<HostPort> {
     const line = await this.waitForLine(this.out, /^Headgate ready on .+:\d+$/);
     const [, host = '', port] = /on (.+):(\d+)$/.exec(line) ?? [];
     return { host, port: Number(port) };

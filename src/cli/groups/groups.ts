@@ -20,7 +20,6 @@ import type {
   TopicPartition,
 } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
-import { formatAddress } from '../../client/connection.ts';
 import {
   checkInternalTopics,
   type InternalTopicCheck,
@@ -28,7 +27,7 @@ import {
 } from '../../cluster/internal-topic-check.ts';
 import { nameMembers, withNames } from '../../history/member-names.ts';
 import { escapeLine } from '../../lib/escape.ts';
-import type { HostPort } from '../../lib/host-port.ts';
+import { formatHostPort, type HostPort } from '../../lib/host-port.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
 import { formatQualityLine, pluralize } from '../output/quality.ts';
@@ -108,7 +107,7 @@ export async function describeGroup(
       [
         [
           groupId,
-          `${formatAddress(coordinator)} (${coordinator.nodeId})`,
+          `${formatHostPort(coordinator)} (${coordinator.nodeId})`,
           assignorName ?? '-',
           groupState,
           String(groupEpoch),

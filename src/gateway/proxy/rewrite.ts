@@ -1,11 +1,11 @@
+import type { HostPort } from '../../lib/host-port.ts';
 import type { ClusterMap } from '../../upstream/cluster-map.ts';
-import type { Address } from '../../upstream/connection.ts';
 import { decodeResponseFrame } from '../../upstream/decode-response.ts';
 import type { ApiName, ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
 
-export type NodeEndpoint = Address & { readonly nodeId: number };
+export type NodeEndpoint = HostPort & { readonly nodeId: number };
 type MetadataPartition = ResponseOf<'Metadata'>['topics'][number]['partitions'][number];
 
 /** The APIs whose responses contain broker addresses. */

@@ -1,12 +1,13 @@
 import { connect, isIP, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
+import type { HostPort } from '../../lib/host-port.ts';
 import type { ClientTls } from './client-security.ts';
 
 const KEEP_ALIVE_DELAY_MS = 30_000;
 
 /** Starts to connect. A TLS socket is ready at `secureConnect`, and any other at `connect`. */
 export function openSocket(
-  { host, port }: { readonly host: string; readonly port: number },
+  { host, port }: HostPort,
   tls: ClientTls | undefined,
   warn?: (message: string) => void,
 ): Socket {

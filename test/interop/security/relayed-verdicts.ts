@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { shardOf } from '../../../machines/model/ids.ts';
 import type { InstancesResponse } from '../../../src/admin/api/types.ts';
-import type { BrokerAddress } from '../../../src/client/connection.ts';
+import type { HostPort } from '../../../src/lib/host-port.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import type { SecureCluster } from '../../support/kafka/secure-cluster.ts';
 import { freePorts } from '../../support/oracle.ts';
@@ -15,7 +15,7 @@ const SSL_PORT_OFFSET = 2;
 
 export type RelayingInstances = {
   /** The receiver, which uses SASL_SSL. */
-  readonly address: BrokerAddress;
+  readonly address: HostPort;
   /** A group of an owner with SASL_SSL, and one of an owner with a shared certificate identity. */
   readonly groupIds: readonly string[];
 };

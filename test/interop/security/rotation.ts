@@ -2,13 +2,10 @@ import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
-import {
-  type BrokerAddress,
-  ClientConnection,
-  formatAddress,
-} from '../../../src/client/connection.ts';
+import { ClientConnection } from '../../../src/client/connection.ts';
 import { ScriptedMember } from '../../../src/client/member.ts';
 import { clientSecurityOf } from '../../../src/config/client-properties.ts';
+import { formatHostPort, type HostPort } from '../../../src/lib/host-port.ts';
 import { errorName } from '../../../src/wire/errors.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { freePorts, run } from '../../support/oracle.ts';
@@ -17,7 +14,7 @@ import { waitFor } from '../../support/wait-for.ts';
 
 export type RotationFixture = {
   readonly directory: () => string;
-  readonly addressOf: (listener: 'SSL' | 'SASL_PLAINTEXT') => BrokerAddress;
+  readonly addressOf: (listener: 'SSL' | 'SASL_PLAINTEXT') => HostPort;
   /** Sets the SCRAM-SHA-256 password of user `admin`, whose sessions last `sessionMs`. */
   readonly setPassword: (password: string) => Promise<void>;
   readonly sessionMs: number;
@@ -78,7 +75,7 @@ export function rotationCases({
         store,
         'ha.peer.secret': 'the-secret-of-this-deployment',
         'security.protocol': 'SASL_PLAINTEXT',
-        'upstream.bootstrap.servers': formatAddress(addressOf('SASL_PLAINTEXT')),
+        'upstream.bootstrap.servers': formatHostPort(addressOf('SASL_PLAINTEXT')),
         'upstream.security.protocol': 'SASL_PLAINTEXT',
         'upstream.sasl.mechanism': 'SCRAM-SHA-256',
         'upstream.sasl.username': 'admin',
@@ -131,7 +128,7 @@ export function rotationCases({
         }).flatMap((pair) => ['-X', pair.join('=')]);
         const consumer = [
           '-b',
-          formatAddress(gateway.address),
+          formatHostPort(gateway.address),
           ...settings,
           '-c',
           '1',
@@ -173,7 +170,7 @@ export function rotationCases({
     await publish('bob');
     const gateway = await serve('rotating-store', {
       'gateway.allow.shared.identity': 'true',
-      'upstream.bootstrap.servers': formatAddress(addressOf('SSL')),
+      'upstream.bootstrap.servers': formatHostPort(addressOf('SSL')),
       'upstream.security.protocol': 'SSL',
       'upstream.ssl.truststore.location': join(directory(), 'tls/ca.crt'),
       'upstream.ssl.keystore.location': join(mount, 'user.p12'),

@@ -3,12 +3,9 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
-import {
-  type BrokerAddress,
-  ClientConnection,
-  formatAddress,
-} from '../../../src/client/connection.ts';
+import { ClientConnection } from '../../../src/client/connection.ts';
 import { clientSecurityOf, loadClientProperties } from '../../../src/config/client-properties.ts';
+import { formatHostPort, type HostPort } from '../../../src/lib/host-port.ts';
 import { OPERATION_CODES } from '../../../src/security/authorize.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
@@ -72,14 +69,14 @@ for (const version of VERSIONS) {
     const cleanups: (() => unknown)[] = [];
     let cluster: SecureCluster;
     let gateway: HeadgateProcess;
-    let address: BrokerAddress;
+    let address: HostPort;
     let adminPort: number;
     let tools: KafkaTools;
     let application: Deployment;
     let stable: { groupEpoch: number | undefined; sinceMs: number };
     let rounds = 0;
 
-    async function open(target: BrokerAddress, properties: Record<string, string>) {
+    async function open(target: HostPort, properties: Record<string, string>) {
       const security = clientSecurityOf({
         'ssl.truststore.type': 'PEM',
         'ssl.truststore.location': cluster.caFile,
@@ -102,7 +99,7 @@ for (const version of VERSIONS) {
       (
         await tools.run(name, [
           '--bootstrap-server',
-          formatAddress(address),
+          formatHostPort(address),
           '--command-config',
           cluster.clientConfig(user, 'plain'),
           ...args,
@@ -151,7 +148,7 @@ for (const version of VERSIONS) {
         [TOPIC]: 1,
       });
       // The application keeps running during the other tests, which saves waiting for its sessions.
-      application = new Deployment(formatAddress(address), 'app', {
+      application = new Deployment(formatHostPort(address), 'app', {
         clientConfig: cluster.clientConfig('alice'),
         config: EXACTLY_ONCE,
       });
@@ -292,7 +289,7 @@ for (const version of VERSIONS) {
         writeFileSync(file, properties);
         const args = [
           '--bootstrap-server',
-          formatAddress(address),
+          formatHostPort(address),
           '--command-config',
           file,
           '--list',
@@ -334,7 +331,7 @@ for (const version of VERSIONS) {
         const flags = [
           '-q',
           '-b',
-          formatAddress(address),
+          formatHostPort(address),
           '-t',
           'lines',
           ...settings.flatMap((setting) => ['-X', setting]),

@@ -1,6 +1,6 @@
 import { createServer } from 'node:http';
 import { type AddressInfo, createServer as createSocketServer } from 'node:net';
-import type { BrokerAddress } from '../../../src/client/connection.ts';
+import type { HostPort } from '../../../src/lib/host-port.ts';
 import { HeadgateProcess } from '../headgate-process.ts';
 
 /** A gateway process that another process can restart, keeping its port and data directory. */
@@ -14,14 +14,14 @@ export class RestartableGateway {
     );
   });
   #process: HeadgateProcess | undefined;
-  #address: BrokerAddress | undefined;
+  #address: HostPort | undefined;
 
   constructor(folder: string, ...flags: readonly string[]) {
     this.#folder = folder;
     this.#flags = flags;
   }
 
-  async start(): Promise<BrokerAddress> {
+  async start(): Promise<HostPort> {
     const port = this.#address?.port ?? (await findStablePort());
     const flags = [...this.#flags, '--port', String(port)];
     this.#process = HeadgateProcess.serveWithDefaults(this.#folder, ...flags);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { shardOf } from '../../../machines/model/ids.ts';
 import type { InstancesResponse } from '../../../src/admin/api/types.ts';
-import { type BrokerAddress, formatAddress } from '../../../src/client/connection.ts';
+import { formatHostPort, type HostPort } from '../../../src/lib/host-port.ts';
 import { HeadgateProcess, mainFile } from '../headgate-process.ts';
 import { freePorts } from '../oracle.ts';
 import { releasedMainFile } from '../released-build.ts';
@@ -47,7 +47,7 @@ export class InstanceSet {
     return new InstanceSet(options, peerPort - PORT_OFFSETS.peer);
   }
 
-  get bootstrapAddresses(): readonly BrokerAddress[] {
+  get bootstrapAddresses(): readonly HostPort[] {
     const hosts = this.#options.hasBalancer ? [BALANCER_HOST] : [...this.#responsive];
     return hosts.map((host) => ({ host, port: this.#port }));
   }
@@ -64,7 +64,7 @@ export class InstanceSet {
 
   /** The value of `bootstrap.servers`. */
   get bootstrap(): string {
-    return this.bootstrapAddresses.map(formatAddress).join();
+    return this.bootstrapAddresses.map(formatHostPort).join();
   }
 
   /** The logs of the load balancer and of every instance that has run. */
