@@ -11,6 +11,7 @@ import {
   descriptionMachine,
 } from '../charts/description-machine.ts';
 import { stepWithActions } from '../charts/step.ts';
+import { backOffMs } from '../lib/back-off.ts';
 import { unreachable } from '../model/errors.ts';
 import type { Group } from '../model/group.ts';
 import { shardOf } from '../model/ids.ts';
@@ -19,8 +20,7 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 const NO_EPOCH = -1;
 /** The stored epoch while it is unknown whether the storage plugin holds a description. */
 const UNCERTAIN_EPOCH = -2;
-const BACKOFF_INITIAL_MS = 30_000;
-const BACKOFF_MAX_MS = 3_600_000;
+const BACK_OFF = { firstMs: 30_000, maxMs: 3_600_000 };
 const JITTER_PERCENT = 20;
 
 /**
@@ -110,7 +110,7 @@ function writeEpochs(builder: DecisionBuilder, stored: number, failed: number): 
 function extendBackoff(builder: DecisionBuilder): void {
   const attempts = builder.transient.pendingPush?.attempts ?? 0;
   const percent = 100 - JITTER_PERCENT + shardOf(builder.group.groupId, 2 * JITTER_PERCENT + 1);
-  const delayMs = (Math.min(BACKOFF_INITIAL_MS * 2 ** attempts, BACKOFF_MAX_MS) * percent) / 100;
+  const delayMs = (backOffMs(BACK_OFF, attempts) * percent) / 100;
   builder.updateTransient({
     pendingPush: { attempts: attempts + 1, solicitAtMs: builder.context.nowMs + delayMs },
   });

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { backOffMs } from '../../machines/lib/back-off.ts';
 import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { findSecurityError } from '../security/client/errors.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../wire/apis.ts';
@@ -25,8 +26,7 @@ export type CoordinatorRequest<T> = (
 ) => Promise<T>;
 
 const RETRY_FOR_MS = 15_000;
-const RETRY_FIRST_MS = 100;
-const RETRY_MAX_MS = 1_000;
+const BACK_OFF = { firstMs: 100, maxMs: 1_000 };
 const GROUP_KEY_TYPE = 0;
 /** The first FindCoordinator version that accepts several keys. */
 const BATCHED_FIND_SINCE = 4;
@@ -119,7 +119,8 @@ export class ClusterClient {
     const { signal } = this.#closing;
     const startedMs = performance.now();
     let waitedMs = 0;
-    for (let waitMs = RETRY_FIRST_MS; ; waitMs = Math.min(2 * waitMs, RETRY_MAX_MS)) {
+    for (let failures = 0; ; failures++) {
+      const waitMs = backOffMs(BACK_OFF, failures);
       try {
         return await attempt();
       } catch (error) {

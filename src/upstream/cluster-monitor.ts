@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Log } from '../../actors/ports.ts';
+import { backOffMs } from '../../machines/lib/back-off.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { findSecurityError, isLoginFailure } from '../security/client/errors.ts';
@@ -22,8 +23,7 @@ export type ClusterMonitorDependencies = {
   readonly log: Log;
 };
 
-const RETRY_FIRST_MS = 200;
-const RETRY_MAX_MS = 5_000;
+const BACK_OFF = { firstMs: 200, maxMs: 5_000 };
 
 /** Makes first contact with the upstream cluster, then tracks its brokers and its reachability. */
 export class ClusterMonitor {
@@ -88,7 +88,7 @@ export class ClusterMonitor {
           failure,
           lacksPort ? 'No broker has a gateway port yet' : 'Upstream cannot be reached yet',
         );
-        await this.#sleep(Math.min(RETRY_FIRST_MS * 2 ** attempt, RETRY_MAX_MS));
+        await this.#sleep(backOffMs(BACK_OFF, attempt));
       }
     }
     return !this.#isClosed;

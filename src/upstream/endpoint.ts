@@ -1,4 +1,5 @@
 import type { Clock, Log } from '../../actors/ports.ts';
+import { backOffMs } from '../../machines/lib/back-off.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { Software } from '../client/transport.ts';
 import { formatHostPort, type HostPort } from '../lib/host-port.ts';
@@ -36,8 +37,7 @@ const OWN_OPTIONS = {
 const CLIENT_IN_FLIGHT_MAX = 10_000;
 /** How long a client's connection waits for Headgate's own login. */
 const LOGIN_WAIT_MS = 500;
-const BACK_OFF_FIRST_MS = 100;
-const BACK_OFF_MAX_MS = 5_000;
+const BACK_OFF = { firstMs: 100, maxMs: 5_000 };
 
 /**
  * The connections to one upstream address, and that address's health.
@@ -66,7 +66,7 @@ export class Endpoint {
   readonly #clientConnections = new Set<UpstreamConnection>();
   #shared: UpstreamConnection | undefined;
   #connecting: Promise<UpstreamConnection> | undefined;
-  #backOff: { delayMs: number; retryAtMs: number; error: UpstreamError } | undefined;
+  #backOff: { failures: number; retryAtMs: number; error: UpstreamError } | undefined;
   /** The id that the broker last reported, if it is that of another cluster. */
   #foreignClusterId: string | undefined;
 
@@ -178,10 +178,9 @@ export class Endpoint {
 
   #startBackOff(error: UpstreamError): void {
     const { clock, log } = this.#deps;
-    const delayMs = this.#backOff
-      ? Math.min(2 * this.#backOff.delayMs, BACK_OFF_MAX_MS)
-      : BACK_OFF_FIRST_MS;
-    this.#backOff = { delayMs, retryAtMs: clock.monotonicMs() + delayMs, error };
+    const failures = this.#backOff?.failures ?? 0;
+    const delayMs = backOffMs(BACK_OFF, failures);
+    this.#backOff = { failures: failures + 1, retryAtMs: clock.monotonicMs() + delayMs, error };
     this.isSuspect = true;
     log.debug(
       { ...this.address, reason: error.message, backOffMs: delayMs },

@@ -1,3 +1,4 @@
+import { backOffMs } from '../../machines/lib/back-off.ts';
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 
 /** The reason why an assignor module did not provide a usable assignment. */
@@ -11,8 +12,7 @@ export class ModuleFault extends Error {
 }
 
 const FAILURE_THRESHOLD = 3;
-const OPEN_MIN_MS = 10_000;
-const OPEN_MAX_MS = 600_000;
+const BACK_OFF = { firstMs: 10_000, maxMs: 600_000 };
 
 /**
  * Suspends calls to a failing assignor module.
@@ -30,7 +30,7 @@ export class CircuitBreaker {
     this.#lastMessage = message;
     const doublings = this.#consecutiveFailures - FAILURE_THRESHOLD;
     if (doublings >= 0) {
-      this.#openUntilMs = nowMs + Math.min(OPEN_MAX_MS, OPEN_MIN_MS * 2 ** doublings);
+      this.#openUntilMs = nowMs + backOffMs(BACK_OFF, doublings);
     }
   }
 

@@ -1,3 +1,4 @@
+import { backOffMs } from '../../../machines/lib/back-off.ts';
 import type { systemClock } from '../../lib/clock.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import type { RequestInput, ResponseOf } from '../../wire/apis.ts';
@@ -31,8 +32,7 @@ const JOIN_EPOCH = 0;
 const TIMEOUT_SHARE = 0.8;
 const HEARTBEATS_PER_TIMEOUT_MIN = 3;
 const HEARTBEAT_TIMEOUT_MS = 10_000;
-const RETRY_FIRST_MS = 100;
-const RETRY_MAX_MS = 1_000;
+const BACK_OFF = { firstMs: 100, maxMs: 1_000 };
 const STATUS_SHUTDOWN_APPLICATION = 4;
 const STATUS_ASSIGNMENT_DELAYED = 5;
 const REMOVAL_ERRORS = ['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID', 'GROUP_ID_NOT_FOUND'];
@@ -132,7 +132,7 @@ export class Session {
         if (!isRetriable(error) || (isJoining && clock.monotonicMs() >= joinDeadlineMs))
           throw error;
         if (failures === 0) this.#options.onWarning(`${error.message}; retrying`);
-        delayMs = Math.min(RETRY_FIRST_MS * 2 ** failures++, RETRY_MAX_MS);
+        delayMs = backOffMs(BACK_OFF, failures++);
       }
       await withTimeout(clock, delayMs, woken);
     }

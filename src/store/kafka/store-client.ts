@@ -1,4 +1,5 @@
 import type { Clock } from '../../../actors/ports.ts';
+import { backOffMs } from '../../../machines/lib/back-off.ts';
 import { sleep } from '../../lib/clock.ts';
 import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
@@ -24,8 +25,7 @@ const RETRY_TIMEOUT_MS = 30_000;
 /** A broker with outdated metadata can briefly report that an existing topic is unknown. */
 const MISSING_TOPIC_TIMEOUT_MS = 5_000;
 /** CONCURRENT_TRANSACTIONS is routine after a commit and lasts only a few milliseconds. */
-const BACK_OFF_FIRST_MS = 2;
-const BACK_OFF_MAX_MS = 200;
+const BACK_OFF = { firstMs: 2, maxMs: 200 };
 
 const RETRIABLE_ERRORS: readonly number[] = [
   ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION,
@@ -123,7 +123,7 @@ export class StoreClient {
    */
   async retry<T>(action: string, attempt: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const startMs = this.clock.monotonicMs();
-    for (let delayMs = BACK_OFF_FIRST_MS; ; delayMs = Math.min(2 * delayMs, BACK_OFF_MAX_MS)) {
+    for (let failures = 0; ; failures++) {
       signal?.throwIfAborted();
       if (this.#isClosed) throw new StoreError('closed', 'The store is closed');
       try {
@@ -137,7 +137,7 @@ export class StoreClient {
           });
         }
       }
-      await sleep(this.clock, delayMs);
+      await sleep(this.clock, backOffMs(BACK_OFF, failures));
     }
   }
 
