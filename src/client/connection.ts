@@ -4,16 +4,9 @@ import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { VERSION } from '../lib/version.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
 import { SecurityError } from '../security/client/errors.ts';
-import {
-  type ApiName,
-  apis,
-  decodeResponse,
-  type RequestInput,
-  type ResponseOf,
-} from '../wire/apis.ts';
-import { ERROR_CODES } from '../wire/errors.ts';
-import { decodeResponseHeader } from '../wire/headers.ts';
-import { Reader } from '../wire/reader.ts';
+import { type ApiName, apis, type RequestInput, type ResponseOf } from '../wire/apis.ts';
+import { decodeResponseFrame } from '../wire/headers.ts';
+import { advertisedRanges, chooseVersion, type VersionRange } from '../wire/versions.ts';
 import { ClientError, type ClientFailure } from './client-error.ts';
 import { Transport } from './transport.ts';
 
@@ -35,8 +28,6 @@ export type RequestOptions = {
   readonly timeoutMs?: number;
 };
 
-type Range = { readonly minVersion: number; readonly maxVersion: number };
-
 const CONNECT_TIMEOUT_MS = 5_000;
 const REQUEST_TIMEOUT_MS = 30_000;
 const IN_FLIGHT_MAX = 1_000;
@@ -45,7 +36,7 @@ const RESPONSE_BYTES_MAX = 100 * 1_024 * 1_024;
 /** A client's connection to one broker. Its methods fail with {@link ClientError}. */
 export class ClientConnection extends Transport {
   readonly #options: ConnectionOptions;
-  #versions: ReadonlyMap<number, Range> = new Map();
+  #versions: ReadonlyMap<number, VersionRange> = new Map();
 
   private constructor(address: HostPort, options: ConnectionOptions) {
     super(address, {
@@ -71,8 +62,7 @@ export class ClientConnection extends Transport {
     const close = () => connection.close();
     options.signal?.addEventListener('abort', close);
     connection.onClose(() => options.signal?.removeEventListener('abort', close));
-    const { apiKeys } = await connection.establish();
-    connection.#versions = new Map(apiKeys.map((range) => [range.apiKey, range]));
+    connection.#versions = advertisedRanges(await connection.establish());
     return connection;
   }
 
@@ -85,21 +75,11 @@ export class ClientConnection extends Transport {
    *
    * @throws {ClientError} `protocol` if there is none.
    */
-  version(name: ApiName, cap = Number.MAX_SAFE_INTEGER): number {
-    const brokerRange = this.#versions.get(apis[name].key);
-    const { minVersion, maxVersion } = apis[name];
-    const version = Math.min(brokerRange?.maxVersion ?? -1, maxVersion, cap);
-    if (brokerRange === undefined || version < Math.max(brokerRange.minVersion, minVersion)) {
-      const supported =
-        brokerRange === undefined
-          ? 'none'
-          : `${brokerRange.minVersion} to ${brokerRange.maxVersion}`;
-      throw new ClientError(
-        'protocol',
-        `Cannot send ${name} to ${formatHostPort(this.address)}: no common version (broker: ${supported}; client: ${minVersion} to ${Math.min(maxVersion, cap)})`,
-      );
-    }
-    return version;
+  version(name: ApiName, cap?: number): number {
+    return chooseVersion(this.#versions, name, cap, (reason) => {
+      const message = `Cannot send ${name} to ${formatHostPort(this.address)}: ${reason}`;
+      return new ClientError('protocol', message);
+    });
   }
 
   /** Returns the response without checking its error codes. Rejects with {@link ClientError}. */
@@ -121,13 +101,7 @@ export class ClientConnection extends Transport {
 
   #decode<N extends ApiName>(name: N, version: number, frame: Buffer): ResponseOf<N> {
     try {
-      // An ApiVersions response with UNSUPPORTED_VERSION always uses version 0 (KIP-511). The error
-      // code follows the 4-byte correlation id.
-      const isUnsupported =
-        name === 'ApiVersions' && frame.readInt16BE(4) === ERROR_CODES.UNSUPPORTED_VERSION;
-      const responseVersion = isUnsupported ? 0 : version;
-      const { bodyOffset } = decodeResponseHeader(frame, apis[name].key, responseVersion);
-      return decodeResponse(name, responseVersion, new Reader(frame, bodyOffset));
+      return decodeResponseFrame(name, version, frame);
     } catch (cause) {
       const reason = errorMessage(cause);
       const message = `Cannot decode the ${name} response from ${formatHostPort(this.address)}: ${reason}`;

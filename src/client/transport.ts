@@ -10,17 +10,10 @@ import { diagnoseTlsError, firstRequestHint, handshakeHint } from '../security/c
 import { SecurityError, TlsError } from '../security/client/errors.ts';
 import { openSocket } from '../security/client/open-socket.ts';
 import { SaslSession } from '../security/client/sasl-session.ts';
-import {
-  type ApiName,
-  apis,
-  decodeResponse,
-  type RequestInput,
-  type ResponseOf,
-} from '../wire/apis.ts';
+import { type ApiName, apis, type RequestInput, type ResponseOf } from '../wire/apis.ts';
 import { ERROR_CODES, errorName } from '../wire/errors.ts';
 import { lengthPrefix } from '../wire/frame.ts';
-import { encodeRequestFrame } from '../wire/headers.ts';
-import { Reader } from '../wire/reader.ts';
+import { decodeResponseFrame, encodeRequestFrame } from '../wire/headers.ts';
 import { BatchWriter } from '../wire/socket/batch-writer.ts';
 import { type Delivery, FrameReader } from '../wire/socket/frame-reader.ts';
 import { readInPlace } from '../wire/socket/read-in-place.ts';
@@ -208,14 +201,13 @@ export abstract class Transport {
     const body = { clientSoftwareName: software.name, clientSoftwareVersion: software.version };
     for (let version = API_VERSIONS_MAX; ; ) {
       const frame = await this.send('ApiVersions', version, body, timeoutMs);
-      const reader = new Reader(frame, INT32_BYTES);
-      const error = new Reader(frame, INT32_BYTES).i16();
-      if (error === ERROR_CODES.NONE) return decodeResponse('ApiVersions', version, reader);
+      const response = decodeResponseFrame('ApiVersions', version, frame);
+      const { errorCode: error, apiKeys } = response;
+      if (error === ERROR_CODES.NONE) return response;
       if (error !== ERROR_CODES.UNSUPPORTED_VERSION || version <= 0) {
         throw this.createError('protocol', `ApiVersions returned ${errorName(error)}`);
       }
-      // An older broker responds in version 0 with the range that it supports (KIP-511).
-      const { apiKeys } = decodeResponse('ApiVersions', 0, reader);
+      // An older broker responds with the range that it supports (KIP-511).
       const range = apiKeys.find(({ apiKey }) => apiKey === apis.ApiVersions.key);
       version = Math.min(range?.maxVersion ?? 0, version - 1);
     }

@@ -3,11 +3,12 @@ import { withTimeout } from '../lib/with-timeout.ts';
 import { decodeBody, reply } from '../server/api-handler.ts';
 import { apiVersionsHandler, type Capabilities, type Feature } from '../server/api-versions.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
-import { type BrokerVersions, intersect, type VersionRange } from '../upstream/broker-versions.ts';
+import type { BrokerVersions } from '../upstream/broker-versions.ts';
 import type { ClusterMap } from '../upstream/cluster-map.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
 import { apis } from '../wire/apis.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
+import { intersect, type VersionRange } from '../wire/versions.ts';
 import { usableVersions } from './broker-support.ts';
 import { routes } from './routing.ts';
 

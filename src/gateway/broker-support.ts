@@ -1,8 +1,9 @@
 /** What the gateway requires of a broker, and how it adapts to an old one. */
 
-import type { BrokerVersions, VersionRange } from '../upstream/broker-versions.ts';
+import type { BrokerVersions } from '../upstream/broker-versions.ts';
 import { UpstreamError } from '../upstream/upstream-error.ts';
 import { type ApiName, apis } from '../wire/apis.ts';
+import type { VersionRange } from '../wire/versions.ts';
 
 const OLDEST_SUPPORTED_RELEASE = '2.8';
 /**

@@ -1,5 +1,5 @@
-import type { VersionRange } from '../upstream/broker-versions.ts';
 import { type ApiName, apis } from '../wire/apis.ts';
+import type { VersionRange } from '../wire/versions.ts';
 
 /**
  * How the gateway handles an API. See "Request routing" in docs/gateway.md. For a group that is

@@ -4,6 +4,7 @@ import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import type { Session } from '../security/session.ts';
 import type { ApiName } from '../wire/apis.ts';
 import { decodeRequestHeader } from '../wire/headers.ts';
+import type { VersionRange } from '../wire/versions.ts';
 import { rejectRequest } from './reject-request.ts';
 import { DEFAULT_REQUEST_LIMITS, RequestLimitError, type RequestLimits } from './request-limits.ts';
 
@@ -105,8 +106,6 @@ export type HandlerResult = Buffer | readonly Buffer[] | 'none' | 'close';
 
 export type Handler = (request: IncomingRequest) => HandlerResult | Promise<HandlerResult>;
 
-/** An inclusive range of API versions. */
-export type VersionRange = { readonly min: number; readonly max: number };
 /** The advertised versions by API key. Requests outside this table are not served. */
 export type VersionTable = ReadonlyMap<number, VersionRange>;
 

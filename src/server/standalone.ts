@@ -1,8 +1,9 @@
 import { invariant } from '../../machines/model/errors.ts';
 import { apiByKey, apis } from '../wire/apis.ts';
+import type { VersionRange } from '../wire/versions.ts';
 import { bindHandler } from './api-handler.ts';
 import { apiVersionsHandler, type Capabilities } from './api-versions.ts';
-import type { Handler, VersionRange } from './dispatch.ts';
+import type { Handler } from './dispatch.ts';
 import type { HandlerDependencies } from './handler-dependencies.ts';
 import { handleAlterConfigs, handleIncrementalAlterConfigs } from './handlers/alter-configs.ts';
 import { classicMemberHandlers } from './handlers/classic-members.ts';

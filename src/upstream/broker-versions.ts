@@ -1,9 +1,6 @@
 import type { ApiName, ResponseOf } from '../wire/apis.ts';
-import { apis } from '../wire/apis.ts';
+import { advertisedRanges, chooseVersion, type VersionRange } from '../wire/versions.ts';
 import { UpstreamError } from './upstream-error.ts';
-
-/** An inclusive range. */
-export type VersionRange = { readonly min: number; readonly max: number };
 
 export type SupportedFeature = {
   readonly name: string;
@@ -36,20 +33,11 @@ export const NO_VERSIONS: BrokerVersions = {
 
 export function brokerVersions(response: ResponseOf<'ApiVersions'>): BrokerVersions {
   return {
-    ranges: new Map(
-      response.apiKeys.map((api) => [api.apiKey, { min: api.minVersion, max: api.maxVersion }]),
-    ),
+    ranges: advertisedRanges(response),
     supportedFeatures: response.supportedFeatures,
     finalizedFeatures: response.finalizedFeatures,
     finalizedFeaturesEpoch: response.finalizedFeaturesEpoch,
   };
-}
-
-/** Returns the overlap of two ranges, or undefined if they are disjoint. */
-export function intersect(a: VersionRange, b: VersionRange): VersionRange | undefined {
-  const min = Math.max(a.min, b.min);
-  const max = Math.min(a.max, b.max);
-  return min > max ? undefined : { min, max };
 }
 
 /**
@@ -60,16 +48,12 @@ export function intersect(a: VersionRange, b: VersionRange): VersionRange | unde
 export function highestCommonVersion(
   versions: BrokerVersions,
   name: ApiName,
-  cap: number = Number.MAX_SAFE_INTEGER,
+  cap?: number,
 ): number {
-  const api = apis[name];
-  const brokerRange = versions.ranges.get(api.key);
-  const codecRange = { min: api.minVersion, max: Math.min(api.maxVersion, cap) };
-  const common = brokerRange === undefined ? undefined : intersect(codecRange, brokerRange);
-  if (common !== undefined) return common.max;
-  const supported = brokerRange === undefined ? 'none' : `${brokerRange.min} to ${brokerRange.max}`;
-  throw new UpstreamError(
-    'unsupported',
-    `Cannot send ${name} upstream: no common version (broker: ${supported}; Headgate: ${codecRange.min} to ${codecRange.max})`,
+  return chooseVersion(
+    versions.ranges,
+    name,
+    cap,
+    (reason) => new UpstreamError('unsupported', `Cannot send ${name} upstream: ${reason}`),
   );
 }

@@ -11,7 +11,7 @@ import type { ApiName, RequestInput, ResponseOf } from '../wire/apis.ts';
 import { lengthPrefix } from '../wire/frame.ts';
 import type { BrokerVersions } from './broker-versions.ts';
 import { brokerVersions, highestCommonVersion, NO_VERSIONS } from './broker-versions.ts';
-import { decodeResponseFrame } from './decode-response.ts';
+import { decodeUpstreamResponse } from './decode-response.ts';
 import { UpstreamError, type UpstreamFault } from './upstream-error.ts';
 
 export type ConnectionOptions = Omit<TransportOptions, 'responseBytesMax'> & {
@@ -109,7 +109,7 @@ export class UpstreamConnection extends Transport {
   ): Promise<ResponseOf<N>> {
     if (this.#throttle !== undefined) await this.#waitFor(this.#throttle);
     const frame = await this.send(name, version, body, timeoutMs, clientId);
-    const response = decodeResponseFrame(name, version, frame).body;
+    const response = decodeUpstreamResponse(name, version, frame);
     const { throttleTimeMs = 0 } = response as { readonly throttleTimeMs?: number };
     if (throttleTimeMs > 0) this.#startThrottle(throttleTimeMs);
     return response;

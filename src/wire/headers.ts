@@ -1,7 +1,8 @@
-/** Reads and writes request and response headers, and encodes complete frames. */
+/** Reads and writes request and response headers, and encodes and decodes complete frames. */
 
-import type { ApiName, RequestInput, ResponseInput } from './apis.ts';
-import { apis, encodeRequest, encodeResponse, isFlexibleApi } from './apis.ts';
+import type { ApiName, RequestInput, ResponseInput, ResponseOf } from './apis.ts';
+import { apis, decodeResponse, encodeRequest, encodeResponse, isFlexibleApi } from './apis.ts';
+import { ERROR_CODES } from './errors.ts';
 import { Reader } from './reader.ts';
 import { Writer } from './writer.ts';
 
@@ -95,6 +96,25 @@ export function readResponseHeader(reader: Reader, version: 0 | 1): ResponseHead
 export function writeResponseHeader(writer: Writer, correlationId: number, version: 0 | 1): void {
   writer.i32(correlationId);
   if (version === 1) writer.uvarint(0);
+}
+
+/**
+ * Decodes the body of a response. The API and version must come from the matching request.
+ *
+ * @param frame The frame without its length prefix.
+ * @throws WireError if the frame is malformed.
+ */
+export function decodeResponseFrame<N extends ApiName>(
+  name: N,
+  version: number,
+  frame: Buffer,
+): ResponseOf<N> {
+  const { bodyOffset } = decodeResponseHeader(frame, apis[name].key, version);
+  // An ApiVersions response with UNSUPPORTED_VERSION always uses version 0 (KIP-511).
+  const isUnsupported =
+    name === 'ApiVersions' &&
+    new Reader(frame, bodyOffset).i16() === ERROR_CODES.UNSUPPORTED_VERSION;
+  return decodeResponse(name, isUnsupported ? 0 : version, new Reader(frame, bodyOffset));
 }
 
 let scratch = new Writer();

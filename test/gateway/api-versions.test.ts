@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import type { Feature } from '../../src/server/api-versions.ts';
-import type { VersionRange } from '../../src/server/dispatch.ts';
 import { apis } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
+import type { VersionRange } from '../../src/wire/versions.ts';
 import { versionsWithoutStreams } from '../support/fake-kafka/fake-broker.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';

@@ -1,5 +1,5 @@
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
-import { decodeResponseFrame } from '../../upstream/decode-response.ts';
+import { decodeUpstreamResponse } from '../../upstream/decode-response.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 import { decodeRequestHeader, encodeRequestFrame } from '../../wire/headers.ts';
 
@@ -41,5 +41,5 @@ export function responseBody<N extends ApiName>(
   if (typeof result === 'string') throw new Error(`The local ${name} handler returned no response`);
   const bytes = Buffer.isBuffer(result) ? result : Buffer.concat([...result]);
   const response = bytes.subarray(LENGTH_BYTES);
-  return decodeResponseFrame(name, apiVersion, response).body;
+  return decodeUpstreamResponse(name, apiVersion, response);
 }

@@ -1,6 +1,6 @@
 import type { HostPort } from '../../lib/host-port.ts';
 import type { ClusterMap } from '../../upstream/cluster-map.ts';
-import { decodeResponseFrame } from '../../upstream/decode-response.ts';
+import { decodeUpstreamResponse } from '../../upstream/decode-response.ts';
 import type { ApiName, ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
@@ -55,10 +55,11 @@ export async function rewriteResponse<N extends RewrittenApi>(
   fallbackCoordinator?: NodeEndpoint,
 ): Promise<Buffer | undefined> {
   if (name === 'Produce' && version < PRODUCE_ENDPOINTS_SINCE) return undefined;
-  const { correlationId, body } = decodeResponseFrame(name, version, response);
+  const body = decodeUpstreamResponse(name, version, response);
   const rewriter: Rewriters[N] = rewriters[name];
   const rewritten = await rewriter(body, clusterMap, version, fallbackCoordinator);
   if (rewritten === body) return undefined;
+  const correlationId = response.readInt32BE(0);
   return encodeResponseFrame<ApiName>(name, version, correlationId, rewritten);
 }
 

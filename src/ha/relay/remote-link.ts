@@ -2,7 +2,7 @@
 
 import type { ClientLink, RawRequest } from '../../gateway/proxy/client-link.ts';
 import type { BrokerVersions } from '../../upstream/broker-versions.ts';
-import { decodeResponseFrame } from '../../upstream/decode-response.ts';
+import { decodeUpstreamResponse } from '../../upstream/decode-response.ts';
 import { UpstreamError, type UpstreamFault } from '../../upstream/upstream-error.ts';
 import {
   type ApiName,
@@ -57,7 +57,7 @@ export class RemoteLink implements ClientLink {
     const framed = encodeRequestFrame(name, version, { correlationId: 0, clientId }, body);
     const params = { connectionId: this.#connectionId, frame: framed.subarray(LENGTH_BYTES) };
     const { response } = await this.#call('upstreamRequest', params, apis[name].key);
-    return decodeResponseFrame(name, version, response).body;
+    return decodeUpstreamResponse(name, version, response);
   }
 
   async versions(): Promise<BrokerVersions> {

@@ -1,6 +1,5 @@
-import { apis, decodeResponse, type ResponseOf } from '../../wire/apis.ts';
-import { encodeRequestFrame } from '../../wire/headers.ts';
-import { Reader } from '../../wire/reader.ts';
+import { apis, type ResponseOf } from '../../wire/apis.ts';
+import { decodeResponseFrame, encodeRequestFrame } from '../../wire/headers.ts';
 import { authenticate, type SaslRequester, withoutSasl } from './authenticate.ts';
 import type { ClientSecurity, SaslLogin } from './client-security.ts';
 import { SecurityError } from './errors.ts';
@@ -69,7 +68,7 @@ export class SaslSession {
     const request: SaslRequester = async (name, body) => {
       const frame = encodeRequestFrame(name, SASL_API_VERSION, header, body).subarray(INT32_BYTES);
       const response = await connection.exchange(frame, timeoutMs);
-      return decodeResponse(name, SASL_API_VERSION, new Reader(response, INT32_BYTES));
+      return decodeResponseFrame(name, SASL_API_VERSION, response);
     };
     this.#state = { name: 'authenticating' };
     try {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { type RewrittenApi, rewriteResponse } from '../../../src/gateway/proxy/rewrite.ts';
 import { ClusterMap } from '../../../src/upstream/cluster-map.ts';
-import { decodeResponseFrame } from '../../../src/upstream/decode-response.ts';
+import { decodeUpstreamResponse } from '../../../src/upstream/decode-response.ts';
 import { apis, type ResponseInput, type ResponseOf } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
@@ -53,7 +53,7 @@ describe('rewriteResponse, if broker 1 has no port', () => {
       const response = encodeResponseFrame(name, version, 0, body).subarray(4);
       const frame = (await rewriteResponse(name, version, response, clusterMap)) ?? expect.fail();
       expect(frame.includes('real-host')).to.equal(false);
-      bodies.push(decodeResponseFrame(name, version, frame.subarray(4)).body);
+      bodies.push(decodeUpstreamResponse(name, version, frame.subarray(4)));
     }
     expect(bodies).not.to.have.length(0);
     return bodies;

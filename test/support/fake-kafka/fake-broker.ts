@@ -5,7 +5,6 @@ import {
   type Handler,
   type HandlerResult,
   type IncomingRequest,
-  type VersionRange,
 } from '../../../src/server/dispatch.ts';
 import { type Listener, openListener } from '../../../src/server/listener.ts';
 import {
@@ -18,6 +17,7 @@ import {
 } from '../../../src/wire/apis.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { Reader } from '../../../src/wire/reader.ts';
+import type { VersionRange } from '../../../src/wire/versions.ts';
 import { RecordingLogger } from '../recording-logger.ts';
 import { TEST_LIMITS } from '../server/open-server.ts';
 

@@ -1,6 +1,6 @@
 import { ANONYMOUS_SESSION } from '../../../src/security/session.ts';
 import type { IncomingConnection, ListenerInfo } from '../../../src/server/dispatch.ts';
-import { decodeResponseFrame } from '../../../src/upstream/decode-response.ts';
+import { decodeUpstreamResponse } from '../../../src/upstream/decode-response.ts';
 import type { RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
 import { encodeRequestFrame } from '../../../src/wire/headers.ts';
 import {
@@ -97,7 +97,7 @@ export class SimulatedClient {
     const waitsForOthers = api === 'JoinGroup' || api === 'SyncGroup';
     const timeoutMs = world.clientTimeoutMs + (waitsForOthers ? REBALANCE_TIMEOUT_MS : 0);
     const response = await this.#exchange(connection, frame, timeoutMs);
-    if (response !== undefined) return decodeResponseFrame(api, VERSIONS[api], response).body;
+    if (response !== undefined) return decodeUpstreamResponse(api, VERSIONS[api], response);
     this.disconnect();
     return undefined;
   }

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { decodeResponseFrame } from '../../../src/upstream/decode-response.ts';
+import { decodeUpstreamResponse } from '../../../src/upstream/decode-response.ts';
 import { apis, decodeRequest } from '../../../src/wire/apis.ts';
 import { FrameSplitter } from '../../../src/wire/frame.ts';
 import { decodeRequestHeader } from '../../../src/wire/headers.ts';
@@ -44,7 +44,7 @@ export class WireTap {
       audit?.request(clientId ?? '', api, request);
       awaited.set(correlationId, (response) => {
         awaited.delete(correlationId);
-        audit?.response(clientId ?? '', api, decodeResponseFrame(api, apiVersion, response).body);
+        audit?.response(clientId ?? '', api, decodeUpstreamResponse(api, apiVersion, response));
       });
     });
     this.#pipe(gateway, client, (frame) => awaited.get(frame.readInt32BE(0))?.(frame));
