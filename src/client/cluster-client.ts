@@ -4,6 +4,7 @@ import { backOffMs } from '../../machines/lib/back-off.ts';
 import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { findSecurityError } from '../security/client/errors.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../wire/apis.ts';
+import { findCoordinators } from '../wire/find-coordinators.ts';
 import { ClientError, firstEntry, isRetriable, throwIfError } from './client-error.ts';
 import { ClientConnection, type ConnectionOptions } from './connection.ts';
 
@@ -27,9 +28,6 @@ export type CoordinatorRequest<T> = (
 
 const RETRY_FOR_MS = 15_000;
 const BACK_OFF = { firstMs: 100, maxMs: 1_000 };
-const GROUP_KEY_TYPE = 0;
-/** The first FindCoordinator version that accepts several keys. */
-const BATCHED_FIND_SINCE = 4;
 
 /** Routes and retries requests. Connections are opened on demand and replaced when they close. */
 export class ClusterClient {
@@ -137,12 +135,11 @@ export class ClusterClient {
 
   async #findCoordinator(groupId: string, action: string): Promise<BrokerNode> {
     const connection = await this.anyBroker();
-    const isBatched = connection.version('FindCoordinator') >= BATCHED_FIND_SINCE;
-    const response = await connection.request('FindCoordinator', {
-      keyType: GROUP_KEY_TYPE,
-      ...(isBatched ? { coordinatorKeys: [groupId] } : { key: groupId }),
-    });
-    const coordinator = isBatched ? firstEntry(response.coordinators, 'FindCoordinator') : response;
+    const version = connection.version('FindCoordinator');
+    const results = await findCoordinators('group', [groupId], version, (body) =>
+      connection.request('FindCoordinator', body),
+    );
+    const coordinator = firstEntry(results, 'FindCoordinator');
     throwIfError(coordinator, `${action} at ${formatHostPort(connection.address)}`);
     return { nodeId: coordinator.nodeId, host: coordinator.host, port: coordinator.port };
   }

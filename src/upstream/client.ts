@@ -2,6 +2,7 @@ import type { Clock } from '../../actors/ports.ts';
 import type { ApiName, RequestInput, ResponseInput, ResponseOf } from '../wire/apis.ts';
 import { collectErrorCodes } from '../wire/collect-error-codes.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
+import { findCoordinators } from '../wire/find-coordinators.ts';
 import { highestCommonVersion } from './broker-versions.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import type { RequestOptions, UpstreamConnection } from './connection.ts';
@@ -20,8 +21,6 @@ export type BrokerRequester = Pick<UpstreamConnection, 'request' | 'versions'>;
 
 export type TopicPartition = { readonly topic: string; readonly partition: number };
 
-const GROUP_KEY_TYPE = 0;
-const COORDINATOR_KEYS_SINCE = 4;
 /** Retriable errors: the upstream coordinator has moved or is not ready. */
 export const COORDINATOR_ERRORS: readonly number[] = [
   ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
@@ -171,14 +170,11 @@ export class UpstreamClient {
   }
 
   async #findCoordinator(groupId: string): Promise<number> {
-    const coordinator = await this.#pool.withAny(async (connection) => {
-      const isBatched =
-        highestCommonVersion(connection.versions, 'FindCoordinator') >= COORDINATOR_KEYS_SINCE;
-      const response = await connection.request('FindCoordinator', {
-        keyType: GROUP_KEY_TYPE,
-        ...(isBatched ? { coordinatorKeys: [groupId] } : { key: groupId }),
-      });
-      return isBatched ? response.coordinators[0] : response;
+    const [coordinator] = await this.#pool.withAny((connection) => {
+      const version = highestCommonVersion(connection.versions, 'FindCoordinator');
+      return findCoordinators('group', [groupId], version, (body) =>
+        connection.request('FindCoordinator', body),
+      );
     });
     if (coordinator === undefined || coordinator.errorCode !== ERROR_CODES.NONE) {
       const code = coordinator?.errorCode ?? ERROR_CODES.UNKNOWN_SERVER_ERROR;

@@ -11,6 +11,7 @@ import type { ClusterMap } from '../../upstream/cluster-map.ts';
 import { UpstreamError, undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
+import { COORDINATOR_KEY_TYPES, COORDINATOR_KEYS_SINCE } from '../../wire/find-coordinators.ts';
 import { lengthPrefix } from '../../wire/frame.ts';
 import { type ClientLink, type ClientLinkDependencies, DirectLink } from './client-link.ts';
 import { readPrefix } from './request-prefix.ts';
@@ -21,8 +22,6 @@ export type ForwarderDependencies = ClientLinkDependencies & { readonly clusterM
 
 const BROKER_ENDPOINT = 1;
 const CONTROLLER_ENDPOINT = 2;
-const GROUP_KEY_TYPE = 0;
-const COORDINATOR_KEYS_SINCE = 4;
 /**
  * A member cannot heartbeat while it looks for its coordinator, so this timeout is well below the
  * default session timeout (45 s).
@@ -212,7 +211,8 @@ export class Forwarder {
       const isBatched = request.apiVersion >= COORDINATOR_KEYS_SINCE;
       const keys = isBatched ? body.coordinatorKeys : [body.key];
       const hasOnlyStreamsGroups =
-        body.keyType === GROUP_KEY_TYPE && keys.every((key) => isStreamsGroup(key, connection));
+        body.keyType === COORDINATOR_KEY_TYPES.group &&
+        keys.every((key) => isStreamsGroup(key, connection));
       const node = hasOnlyStreamsGroups ? this.listenerNode(connection) : undefined;
       const forwarded = this.forwardAndRewrite('FindCoordinator', request, node);
       if (node === undefined) return this.closeOnFailure(request, forwarded);

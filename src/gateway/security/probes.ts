@@ -4,6 +4,7 @@ import { highestCommonVersion } from '../../upstream/broker-versions.ts';
 import { COORDINATOR_ERRORS } from '../../upstream/client.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
+import { findCoordinators } from '../../wire/find-coordinators.ts';
 import type { ClientLink } from '../proxy/client-link.ts';
 
 /**
@@ -30,8 +31,6 @@ const TOPIC_VISIBLE = [
   ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION,
   ERROR_CODES.INVALID_TOPIC_EXCEPTION,
 ];
-const GROUP_KEY_TYPE = 0;
-const COORDINATOR_KEYS_SINCE = 4;
 /** Brokers append a UUID to every classic member id, so this id matches no member. */
 const PROBE_MEMBER = { generationId: -1, memberId: 'headgate-authorization-probe' };
 
@@ -122,18 +121,10 @@ export class Probes {
   }
 
   async #describeGroups(groupIds: readonly string[]): Promise<ProbeResult[]> {
-    const keyType = GROUP_KEY_TYPE;
     const version = highestCommonVersion(await this.#link.versions(), 'FindCoordinator');
-    if (version < COORDINATOR_KEYS_SINCE) {
-      const responses = await Promise.all(
-        groupIds.map((key) => this.#send('FindCoordinator', { keyType, key })),
-      );
-      return responses.map(({ errorCode }) => this.#classifyGroup(errorCode, []));
-    }
-    const { coordinators } = await this.#send('FindCoordinator', {
-      keyType,
-      coordinatorKeys: groupIds,
-    });
+    const coordinators = await findCoordinators('group', groupIds, version, (body) =>
+      this.#send('FindCoordinator', body),
+    );
     const codes = new Map(coordinators.map(({ key, errorCode }) => [key, errorCode]));
     return groupIds.map((groupId) => this.#classifyGroup(codes.get(groupId), []));
   }

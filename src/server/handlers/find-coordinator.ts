@@ -1,16 +1,13 @@
 import type { ResponseInput } from '../../wire/apis.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
+import { COORDINATOR_KEY_TYPES, COORDINATOR_KEYS_SINCE } from '../../wire/find-coordinators.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 
 type Coordinator = NonNullable<ResponseInput<'FindCoordinator'>['coordinators']>[number];
 
-const GROUP = 0;
-const TRANSACTION = 1;
-const SHARE = 2;
 const MIN_VERSION_WITH_SHARE = 6;
-const MIN_VERSION_WITH_KEYS = 4;
 
 /**
  * Handles FindCoordinator in standalone mode, where this node coordinates every group and there is
@@ -22,7 +19,7 @@ export function handleFindCoordinator({
 }: Pick<HandlerDependencies, 'identity' | 'authorizer'>): ApiHandler<'FindCoordinator'> {
   return (request, incoming) => {
     const { apiVersion } = incoming;
-    if (apiVersion >= MIN_VERSION_WITH_KEYS) {
+    if (apiVersion >= COORDINATOR_KEYS_SINCE) {
       return {
         coordinators: request.coordinatorKeys.map((key) => find(key, request.keyType, incoming)),
       };
@@ -40,20 +37,20 @@ export function handleFindCoordinator({
   function find(key: string, keyType: number, incoming: IncomingRequest): Coordinator {
     const { connection, apiVersion } = incoming;
     switch (keyType) {
-      case GROUP: {
+      case COORDINATOR_KEY_TYPES.group: {
         if (!authorizer.allows(connection, 'DESCRIBE', 'GROUP', key)) {
           return errorEntry(key, 'GROUP_AUTHORIZATION_FAILED', null);
         }
         const { host, port } = connection.listener;
         return { key, nodeId: identity.nodeId, host, port, errorCode: 0, errorMessage: '' };
       }
-      case TRANSACTION:
+      case COORDINATOR_KEY_TYPES.transaction:
         return errorEntry(
           key,
           'COORDINATOR_NOT_AVAILABLE',
           'Transactions require an upstream cluster (--upstream)',
         );
-      case SHARE:
+      case COORDINATOR_KEY_TYPES.share:
         return apiVersion >= MIN_VERSION_WITH_SHARE && isShareKey(key)
           ? errorEntry(
               key,

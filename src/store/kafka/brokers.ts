@@ -24,12 +24,15 @@ export interface Brokers {
   ): Promise<ResponseOf<N>>;
 }
 
+/** Every supported broker has this version. */
+export const FIND_COORDINATOR_VERSION = 3;
+
 /**
  * The highest versions that {@link Brokers} may use. Later versions identify topics by id, batch
  * their keys, or change the producer epoch with every transaction (KIP-890).
  */
 export const VERSION_CAPS: Readonly<Partial<Record<ApiName, number>>> = {
-  FindCoordinator: 3,
+  FindCoordinator: FIND_COORDINATOR_VERSION,
   InitProducerId: 4,
   AddPartitionsToTxn: 3,
   EndTxn: 3,

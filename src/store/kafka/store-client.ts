@@ -1,11 +1,13 @@
 import type { Clock } from '../../../actors/ports.ts';
 import { backOffMs } from '../../../machines/lib/back-off.ts';
+import { invariant } from '../../../machines/model/errors.ts';
 import { sleep } from '../../lib/clock.ts';
 import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
+import { type CoordinatorKind, findCoordinators } from '../../wire/find-coordinators.ts';
 import { StoreError, singleLineMessage } from '../store-error.ts';
-import type { Brokers } from './brokers.ts';
+import { type Brokers, FIND_COORDINATOR_VERSION } from './brokers.ts';
 import { type StoreNames, storeNames } from './format.ts';
 
 export type StoreClientOptions = {
@@ -186,11 +188,13 @@ export class StoreClient {
   }
 
   /** Returns the node id of the coordinator of a group or a transactional id. */
-  async findCoordinator(kind: keyof typeof KEY_TYPES, key: string, acl: string): Promise<number> {
-    const body = { key, keyType: KEY_TYPES[kind] };
-    const { errorCode, nodeId } = await this.brokers.request('any', 'FindCoordinator', body);
-    checkErrorCode(errorCode, acl);
-    return nodeId;
+  async findCoordinator(kind: CoordinatorKind, key: string, acl: string): Promise<number> {
+    const [coordinator] = await findCoordinators(kind, [key], FIND_COORDINATOR_VERSION, (body) =>
+      this.brokers.request('any', 'FindCoordinator', body),
+    );
+    invariant(coordinator !== undefined, 'a lookup that is not batched has a result for each key');
+    checkErrorCode(coordinator.errorCode, acl);
+    return coordinator.nodeId;
   }
 
   /** Stops all retries. */
@@ -198,8 +202,6 @@ export class StoreClient {
     this.#isClosed = true;
   }
 }
-
-const KEY_TYPES = { group: 0, transaction: 1 } as const;
 
 /** Describes all permissions that the store needs on one of its topics. */
 export function topicAcl(topic: string): string {
