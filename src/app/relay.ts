@@ -38,7 +38,7 @@ import type { Listeners } from './listeners.ts';
 export type RelayDependencies = {
   readonly config: Config;
   readonly ha: HighAvailability;
-  readonly gateway: Pick<Gateway, 'forwarder' | 'logins' | 'clusterMap' | 'upstream'>;
+  readonly gateway: Pick<Gateway, 'forwarder' | 'logins' | 'listeners' | 'upstream'>;
   readonly shards: ShardRegistry;
   readonly listeners: Listeners;
   readonly security: ListenerSecurity;
@@ -77,7 +77,7 @@ export class Relay {
     const { config, gateway, shards, listeners, security, metrics, log } = deps;
     const directory = deps.ha.ownership;
     const brokers = new AdvertisedBrokers(() => listeners.nodeAddresses(), clock);
-    gateway.clusterMap.advertiseWith((nodeId, aliveIds) => brokers.choose(nodeId, aliveIds));
+    gateway.listeners.advertiseWith((nodeId, aliveIds) => brokers.choose(nodeId, aliveIds));
     this.#deps = deps;
     this.#identity = upstreamIdentityOf(config.upstream?.security);
     this.#clients = new RelayedClients(this.#identity);

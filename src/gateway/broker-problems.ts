@@ -3,6 +3,7 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { ClusterMap } from '../upstream/cluster-map.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
 import type { UpstreamError } from '../upstream/upstream-error.ts';
+import type { BrokerListeners } from './broker-listeners.ts';
 import { unsupportedBrokerError } from './broker-support.ts';
 
 export type BrokerProblem = {
@@ -13,6 +14,7 @@ export type BrokerProblem = {
 type Dependencies = {
   readonly pool: UpstreamPool;
   readonly clusterMap: ClusterMap;
+  readonly listeners: BrokerListeners;
   readonly clock: Clock;
   readonly log: Log;
 };
@@ -33,10 +35,10 @@ export class BrokerProblems {
   }
 
   list(): readonly BrokerProblem[] {
-    const { pool, clusterMap } = this.#deps;
+    const { pool, clusterMap, listeners } = this.#deps;
     return clusterMap.aliveIds.flatMap((nodeId) => {
       const problems: BrokerProblem[] = [];
-      if (clusterMap.listenError(nodeId)) problems.push({ nodeId, reason: 'no_port' });
+      if (listeners.listenError(nodeId)) problems.push({ nodeId, reason: 'no_port' });
       if (this.#versionError(nodeId)) problems.push({ nodeId, reason: 'unsupported' });
       if (pool.isSuspect(nodeId)) problems.push({ nodeId, reason: 'unreachable' });
       return problems;
@@ -72,10 +74,10 @@ export class BrokerProblems {
   }
 
   async #warn({ nodeId, reason }: BrokerProblem): Promise<void> {
-    const { pool, clusterMap, log } = this.#deps;
+    const { pool, clusterMap, listeners, log } = this.#deps;
     if (reason !== 'unreachable') {
       const error =
-        reason === 'no_port' ? clusterMap.listenError(nodeId) : this.#versionError(nodeId);
+        reason === 'no_port' ? listeners.listenError(nodeId) : this.#versionError(nodeId);
       log.warn({ nodeId }, errorMessage(error));
       return;
     }

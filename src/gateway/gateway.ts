@@ -23,14 +23,15 @@ import { KeyedLocks } from '../lib/keyed-locks.ts';
 import { allowAll } from '../security/authorize.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
-import { UpstreamClient } from '../upstream/client.ts';
-import { type AddressBook, ClusterMap, type OpenListener } from '../upstream/cluster-map.ts';
-import { ClusterMonitor, type ClusterStore } from '../upstream/cluster-monitor.ts';
+import type { UpstreamClient } from '../upstream/client.ts';
+import type { ClusterStore } from '../upstream/cluster-monitor.ts';
+import { createUpstream } from '../upstream/create-upstream.ts';
 import { type LagReader, lagReader } from '../upstream/group-lag.ts';
-import { UpstreamPool } from '../upstream/pool.ts';
+import type { UpstreamPool } from '../upstream/pool.ts';
 import { apis } from '../wire/apis.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
 import { GatewayApiVersions } from './api-versions.ts';
+import { type AddressBook, BrokerListeners, type OpenListener } from './broker-listeners.ts';
 import { type BrokerProblem, BrokerProblems } from './broker-problems.ts';
 import { ConfigHandlers } from './handlers/configs.ts';
 import { GroupAdminHandlers } from './handlers/group-admin.ts';
@@ -104,7 +105,7 @@ export type GatewayDependencies = Pick<MigrationsDependencies, 'migrationPolicy'
 export interface Gateway {
   readonly upstream: UpstreamClient;
   readonly forwarder: Forwarder;
-  readonly clusterMap: ClusterMap;
+  readonly listeners: BrokerListeners;
   readonly topics: TopicsPort;
   readonly topicCreator: TopicCreatorPort;
   readonly readTopicConfigs: TopicConfigReader;
@@ -163,15 +164,23 @@ function localVersions(usesSasl: boolean): VersionTable {
 /** Creates a gateway. It performs no I/O until {@link Gateway.ready} is called. */
 export function createGateway(deps: GatewayDependencies): Gateway {
   const { coordinator, clock, log } = deps;
-  const clusterMap = new ClusterMap(deps);
-  const pool = new UpstreamPool({
+  const listeners: BrokerListeners = new BrokerListeners({
+    ...deps,
+    aliveIds: () => clusterMap.aliveIds,
+  });
+  const {
+    clusterMap,
+    pool,
+    client: upstream,
+    monitor,
+  } = createUpstream({
     bootstrap: deps.bootstrap,
     security: deps.upstreamSecurity,
-    clusterMap,
+    store: deps.clusterStore,
+    listeners,
     clock,
     log,
   });
-  const upstream = new UpstreamClient({ pool, clusterMap, clock });
   const apiVersions = new GatewayApiVersions({
     pool,
     clusterMap,
@@ -179,7 +188,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     localVersions: localVersions(deps.security !== undefined && !deps.security.trustsOwnClients),
     streamsEnabled: deps.streamsEnabled,
   });
-  const forwarder = new Forwarder({ pool, clusterMap, clock, log });
+  const forwarder = new Forwarder({ pool, clusterMap, listeners, clock, log });
   const topics = new UpstreamTopics({
     fetchTopics: topicFetcher(upstream, clusterMap),
     fetchAllTopics: allTopicsFetcher(upstream, clusterMap),
@@ -222,8 +231,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
   });
   const migrations = new Migrations({ ...deps, upstream, placeholders });
   const groupExpiry = new GroupExpiry({ ...deps, upstream, placeholders });
-  const monitor = new ClusterMonitor({ pool, clusterMap, store: deps.clusterStore, clock, log });
-  const brokerProblems = new BrokerProblems({ pool, clusterMap, clock, log });
+  const brokerProblems = new BrokerProblems({ pool, clusterMap, listeners, clock, log });
   const shardWatchers: ShardWatcher[] = [migrations, placeholders];
 
   function handlers(local: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
@@ -233,7 +241,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       forwarder,
       pool,
       upstream,
-      clusterMap,
+      listeners,
       placeholders,
       migrations,
       topics,
@@ -315,7 +323,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
   return {
     upstream,
     forwarder,
-    clusterMap,
+    listeners,
     topics,
     topicCreator: security?.topicCreator ?? topicCreator,
     readTopicConfigs: (wanted) =>
@@ -340,7 +348,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     handlers: (local) => security?.layer.wrap(handlers(local)) ?? handlers(local),
     versions: (listener) => apiVersions.forListener(listener).versions,
     async ready({ failFast }) {
-      await clusterMap.openStoredListeners();
+      await listeners.openStored();
       if (!(await monitor.connect(failFast))) return;
       brokerProblems.requireSupportedBroker();
       brokerProblems.report();

@@ -15,10 +15,21 @@ export interface ClusterStore {
   save(cluster: KnownCluster): Promise<void>;
 }
 
+/** Why no broker has a listener. Only a change of settings corrects a permanent failure. */
+export type ListenFailure = { readonly error: UpstreamError; readonly isPermanent: boolean };
+
+/** A gateway's listeners, which follow the cluster's brokers. */
+export interface GatewayListeners {
+  openAll(nodeIds: readonly number[]): Promise<void>;
+  retryFailed(): Promise<void>;
+  findStartupFailure(): Promise<ListenFailure | undefined>;
+}
+
 export type ClusterMonitorDependencies = {
   readonly pool: UpstreamPool;
   readonly clusterMap: ClusterMap;
-  readonly store: ClusterStore;
+  readonly store?: ClusterStore | undefined;
+  readonly listeners?: GatewayListeners | undefined;
   readonly clock: Clock;
   readonly log: Log;
 };
@@ -63,16 +74,15 @@ export class ClusterMonitor {
    *   or on any failure if `failFast` is set.
    */
   async connect(failFast: boolean): Promise<boolean> {
-    const { pool, store } = this.#deps;
-    this.#stored = await store.load();
+    const { pool, store, listeners } = this.#deps;
+    this.#stored = await store?.load();
     pool.useStoredBrokers(this.#stored);
     for (let attempt = 0; !this.#isClosed; attempt++) {
-      let lacksPort = false;
+      let listenFailure: ListenFailure | undefined;
       try {
         await pool.refresh();
-        const listenError = await this.#findListenError();
-        lacksPort = listenError !== undefined;
-        if (lacksPort) throw listenError;
+        listenFailure = await listeners?.findStartupFailure();
+        if (listenFailure !== undefined) throw listenFailure.error;
         await pool.connectAll();
         await this.#saveBrokers();
         this.#markReachable();
@@ -83,10 +93,10 @@ export class ClusterMonitor {
         const needsAdvice = error.fault === 'unreachable' && findSecurityError(error) === undefined;
         const advice = needsAdvice ? '. Check upstream.bootstrap.servers.' : '';
         const failure = new UpstreamError(error.fault, error.message + advice, { cause: error });
-        if (failFast || isPortOutOfRange(error)) throw failure;
+        if (failFast || listenFailure?.isPermanent) throw failure;
         this.#warn(
           failure,
-          lacksPort ? 'No broker has a gateway port yet' : 'Upstream cannot be reached yet',
+          listenFailure ? 'No broker has a gateway port yet' : 'Upstream cannot be reached yet',
         );
         await this.#sleep(backOffMs(BACK_OFF, attempt));
       }
@@ -107,17 +117,8 @@ export class ClusterMonitor {
     this.#interruptSleep();
   }
 
-  /** An instance without a listener for any broker could serve no client, so it must not start. */
-  async #findListenError(): Promise<UpstreamError | undefined> {
-    const { clusterMap } = this.#deps;
-    await clusterMap.retryListeners();
-    const errors = clusterMap.aliveIds.map((nodeId) => clusterMap.listenError(nodeId));
-    if (errors.length === 0 || !errors.every((error) => error !== undefined)) return undefined;
-    return errors.find((error) => !isPortOutOfRange(error)) ?? errors[0];
-  }
-
   async #poll(): Promise<void> {
-    const { pool, clusterMap } = this.#deps;
+    const { pool, listeners } = this.#deps;
     try {
       await pool.refresh();
     } catch (error) {
@@ -127,7 +128,7 @@ export class ClusterMonitor {
       return;
     }
     this.#markReachable();
-    void clusterMap.retryListeners();
+    void listeners?.retryFailed();
     await pool.probeAll();
     await this.#saveBrokers().catch((error: unknown) => {
       this.#warn(error, 'Cannot store the upstream broker addresses');
@@ -141,7 +142,7 @@ export class ClusterMonitor {
     const nodes = aliveIds.flatMap((nodeId) => clusterMap.node(nodeId) ?? []);
     const cluster = { clusterId, brokers: nodes.map(({ host, port }) => ({ host, port })) };
     if (isDeepStrictEqual(cluster, this.#stored)) return;
-    await store.save(cluster);
+    await store?.save(cluster);
     this.#stored = cluster;
     pool.useStoredBrokers(cluster);
   }
@@ -168,9 +169,4 @@ export class ClusterMonitor {
       };
     });
   }
-}
-
-/** A port that is in use can become free, but only a change of settings corrects an invalid one. */
-function isPortOutOfRange({ cause }: UpstreamError): boolean {
-  return cause instanceof Error && 'code' in cause && cause.code === 'ERANGE';
 }

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
+import type { AddressBook } from '../../src/gateway/broker-listeners.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
 import { StoredAddresses } from '../../src/store/stored-addresses.ts';
-import type { AddressBook } from '../../src/upstream/cluster-map.ts';
 
 describe('StoredAddresses', () => {
   it('load() returns the last saved address of each node', async () => {

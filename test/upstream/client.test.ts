@@ -1,11 +1,10 @@
 import { expect } from 'chai';
-import { UpstreamClient } from '../../src/upstream/client.ts';
-import { ClusterMap } from '../../src/upstream/cluster-map.ts';
-import { UpstreamPool } from '../../src/upstream/pool.ts';
+import type { UpstreamClient } from '../../src/upstream/client.ts';
+import { createUpstream } from '../../src/upstream/create-upstream.ts';
+import type { UpstreamPool } from '../../src/upstream/pool.ts';
 import type { ApiName } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
-import { StoredAddresses } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
@@ -37,15 +36,7 @@ describe('UpstreamClient', () => {
     clock = new ManualClock();
     cluster = await FakeCluster.open(clock, 3);
     const log = new RecordingLogger();
-    const clusterMap = new ClusterMap({
-      addresses: new Map(),
-      bootstrapPort: 0,
-      addressBook: new StoredAddresses(),
-      openListener: async ({ nodeId }) => ({ host: 'gateway', port: nodeId }),
-      log,
-    });
-    pool = new UpstreamPool({ bootstrap: cluster.nodes(), clusterMap, clock, log });
-    upstream = new UpstreamClient({ pool, clusterMap, clock });
+    ({ pool, client: upstream } = createUpstream({ bootstrap: cluster.nodes(), clock, log }));
     await pool.refresh();
     await pool.connectAll();
   });

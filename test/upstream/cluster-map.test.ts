@@ -1,42 +1,8 @@
 import { expect } from 'chai';
-import type { StoredAddress } from '../../src/upstream/cluster-map.ts';
 import { ClusterMap } from '../../src/upstream/cluster-map.ts';
-import { RecordingLogger } from '../support/recording-logger.ts';
 
-/** Creates a map with fake listeners. Ports in `busyPorts` fail to bind. */
-function setUp(options: {
-  bootstrapPort?: number;
-  stored?: readonly StoredAddress[];
-  addresses?: ReadonlyMap<number, { host: string; port: number }>;
-  busyPorts?: readonly number[];
-  cannotSave?: boolean;
-}) {
-  const saved: StoredAddress[] = [];
-  const opened: string[] = [];
-  let free = 40_000;
-  const map = new ClusterMap({
-    addresses: options.addresses ?? new Map(),
-    bootstrapPort: options.bootstrapPort ?? 9092,
-    addressBook: {
-      load: async () => options.stored ?? [],
-      save: async (address) => {
-        if (options.cannotSave) throw new Error('The disk is full');
-        saved.push(address);
-      },
-    },
-    openListener: async ({ nodeId, host, port }) => {
-      if (options.busyPorts?.includes(port)) throw new Error(`port ${port} is taken`);
-      opened.push(`${nodeId} ${host ?? '-'}:${port}`);
-      if (port === 0) free += 1;
-      return { host: host ?? 'gate', port: port === 0 ? free : port };
-    },
-    log: new RecordingLogger(),
-  });
-  return { map, saved, opened };
-}
-
-function node(nodeId: number, host = `b${nodeId}`) {
-  return { nodeId, host, port: 9000 + nodeId, rack: null };
+function node(nodeId: number) {
+  return { nodeId, host: `b${nodeId}`, port: 9000 + nodeId, rack: null };
 }
 
 function list(...nodes: ReturnType<typeof node>[]) {
@@ -44,111 +10,8 @@ function list(...nodes: ReturnType<typeof node>[]) {
 }
 
 describe('ClusterMap', () => {
-  it('assigns consecutive ports in order of node id', async () => {
-    const { map, saved } = setUp({});
-    await map.update(list(node(7), node(3)));
-    expect([3, 7].map((id) => map.gatewayAddress(id)?.port)).to.deep.equal([9093, 9094]);
-    expect(saved).to.deep.equal([
-      { nodeId: 3, index: 0, port: 9093 },
-      { nodeId: 7, index: 1, port: 9094 },
-    ]);
-  });
-
-  it('keeps stored indexes after a restart and appends new brokers', async () => {
-    const stored = [
-      { nodeId: 7, index: 0, port: 9093 },
-      { nodeId: 3, index: 4, port: 9097 },
-    ];
-    const { map, saved } = setUp({ stored });
-    await map.openStoredListeners();
-    expect(map.gatewayAddress(3)?.port).to.equal(9097);
-    await map.update(list(node(1), node(3), node(7)));
-    expect([1, 3, 7].map((id) => map.gatewayAddress(id)?.port)).to.deep.equal([9098, 9097, 9093]);
-    expect(saved).to.deep.equal([{ nodeId: 1, index: 5, port: 9098 }]);
-  });
-
-  it('reuses stored ephemeral ports', async () => {
-    const { map, opened } = setUp({
-      bootstrapPort: 0,
-      stored: [{ nodeId: 1, index: 0, port: 31_000 }],
-    });
-    await map.update(list(node(1), node(2)));
-    expect(opened).to.deep.equal(['1 -:31000', '2 -:0']);
-  });
-
-  it('binds and stores another ephemeral port if the stored one is in use', async () => {
-    const { map, saved } = setUp({
-      bootstrapPort: 0,
-      stored: [{ nodeId: 1, index: 0, port: 31_000 }],
-      busyPorts: [31_000],
-    });
-    await map.update(list(node(1)));
-    expect(saved).to.deep.equal([{ nodeId: 1, index: 0, port: 40_001 }]);
-  });
-
-  it('uses the address configured in gateway.addresses', async () => {
-    const addresses = new Map([[2, { host: 'edge', port: 7002 }]]);
-    const { map } = setUp({ addresses });
-    await map.update(list(node(2)));
-    expect(map.gatewayAddress(2)).to.deep.equal({ host: 'edge', port: 7002 });
-  });
-
-  it('skips a broker whose port is in use, and opens and stores that port at a retry', async () => {
-    const busyPorts = [9093];
-    const { map, saved } = setUp({ busyPorts });
-    const ports = () => [1, 2].map((id) => map.gatewayAddress(id)?.port);
-    await map.update(list(node(1), node(2)));
-    expect(map.listenError(1)?.message).to.equal(
-      'Cannot open a listener for upstream broker 1: port 9093 is taken',
-    );
-    busyPorts.pop();
-    await map.update(list(node(1), node(2)));
-    expect(ports()).to.deep.equal([undefined, 9094]);
-    await map.retryListeners();
-    expect([...ports(), map.listenError(1)]).to.deep.equal([9093, 9094, undefined]);
-    expect(saved.map(({ port }) => port)).to.deep.equal([9094, 9093]);
-  });
-
-  it('reopens the other stored listeners if one port is in use', async () => {
-    const stored = [1, 2].map((nodeId) => ({ nodeId, index: nodeId - 1, port: 9092 + nodeId }));
-    const { map, opened } = setUp({ stored, busyPorts: [9093] });
-    await map.openStoredListeners();
-    expect(opened).to.deep.equal(['2 -:9094']);
-  });
-
-  it('advertises a listener whose port cannot be stored', async () => {
-    const { map } = setUp({ cannotSave: true });
-    await map.update(list(node(1)));
-    expect(map.gatewayAddress(1)?.port).to.equal(9093);
-  });
-
-  it('keeps its listeners when a cluster exceeds their limit', async () => {
-    const { map, opened } = setUp({});
-    await map.update(list(...Array.from({ length: 1_001 }, (_, nodeId) => node(nodeId))));
-    expect(opened).to.have.length(1_000);
-    expect(map.listenError(1_000)?.message).to.include('The limit is 1000 listeners');
-  });
-
-  it('opens one listener for a broker that is discovered concurrently', async () => {
-    const { map, opened } = setUp({});
-    await Promise.all([
-      map.update(list(node(1))),
-      map.addNodes([node(1)]),
-      map.addNodes([node(1)]),
-    ]);
-    expect(opened).to.deep.equal(['1 -:9093']);
-  });
-
-  it('keeps the listener when a broker changes its address', async () => {
-    const { map, opened } = setUp({});
-    await map.update(list(node(1)));
-    await map.update(list(node(1, 'elsewhere')));
-    expect(map.node(1)?.host).to.equal('elsewhere');
-    expect(opened).to.have.length(1);
-  });
-
   it('remembers the rack of an offline broker (TOP-11)', async () => {
-    const { map } = setUp({});
+    const map = new ClusterMap();
     await map.update(list({ ...node(1), rack: 'a' } as never, node(2)));
     await map.update(list(node(2)));
     expect(map.rackOf(1)).to.equal('a');
@@ -156,7 +19,7 @@ describe('ClusterMap', () => {
   });
 
   it('ignores an empty broker list', async () => {
-    const { map } = setUp({});
+    const map = new ClusterMap();
     await map.update(list(node(1)));
     await map.update(list());
     expect(map.aliveIds).to.deep.equal([1]);

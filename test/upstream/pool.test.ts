@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import { systemClock as clock } from '../../src/lib/clock.ts';
 import { PLAINTEXT, type SaslLogin } from '../../src/security/client/client-security.ts';
 import { SecurityError } from '../../src/security/client/errors.ts';
-import { ClusterMap } from '../../src/upstream/cluster-map.ts';
-import { UpstreamPool } from '../../src/upstream/pool.ts';
+import { createUpstream } from '../../src/upstream/create-upstream.ts';
+import type { UpstreamPool } from '../../src/upstream/pool.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
@@ -27,15 +27,8 @@ describe('the upstream pool', () => {
       },
     };
     const log = new RecordingLogger();
-    const clusterMap = new ClusterMap({
-      addresses: new Map(),
-      bootstrapPort: 0,
-      addressBook: { load: async () => [], save: async () => {} },
-      openListener: async () => ({ host: '', port: 0 }),
-      log,
-    });
     const security = { ...PLAINTEXT, protocol: 'SASL_PLAINTEXT', sasl } as const;
-    pool = new UpstreamPool({ bootstrap: cluster.nodes(), security, clusterMap, clock, log });
+    ({ pool } = createUpstream({ bootstrap: cluster.nodes(), security, clock, log }));
   });
   afterEach(async () => {
     pool.close();

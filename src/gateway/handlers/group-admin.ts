@@ -3,7 +3,6 @@ import { type Authorizer, CLUSTER_RESOURCE, isChecked } from '../../security/aut
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
-import type { ClusterMap } from '../../upstream/cluster-map.ts';
 import type {
   ApiName,
   RequestInput,
@@ -14,6 +13,7 @@ import type {
 import { apis } from '../../wire/apis.ts';
 import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
+import type { BrokerListeners } from '../broker-listeners.ts';
 import { groupErrorCode } from '../placeholder/failure.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import { describeUpstreamGroup } from '../placeholder/upstream-group.ts';
@@ -24,7 +24,7 @@ export type GroupAdminDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly forwarder: Forwarder;
   readonly upstream: UpstreamClient;
-  readonly clusterMap: ClusterMap;
+  readonly listeners: BrokerListeners;
   readonly placeholders: Placeholders;
   readonly authorizer: Authorizer;
   /** The standalone handlers, by API key. */
@@ -190,7 +190,7 @@ export class GroupAdminHandlers {
     body: RequestOf<'ListGroups'>,
     pendingUpstream: Promise<Listing>,
   ): Promise<Listing> {
-    const { coordinator, clusterMap, authorizer } = this.deps;
+    const { coordinator, listeners, authorizer } = this.deps;
     const { connection } = request;
     const { nodeId } = connection.listener;
     const { statesFilter: states, typesFilter: types } = body;
@@ -206,7 +206,7 @@ export class GroupAdminHandlers {
         body,
       );
       const isListedHere =
-        nodeId === 'bootstrap' || nodeId === (clusterMap.firstAdvertisedId ?? nodeId);
+        nodeId === 'bootstrap' || nodeId === (listeners.firstAdvertisedId ?? nodeId);
       return isListedHere ? all : { ...all, groups: [] };
     }
     const { error, groups } = await coordinator().list({ states, types });

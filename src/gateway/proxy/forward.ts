@@ -7,7 +7,6 @@ import type {
   IncomingConnection,
   IncomingRequest,
 } from '../../server/dispatch.ts';
-import type { ClusterMap } from '../../upstream/cluster-map.ts';
 import { UpstreamError, undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
@@ -15,10 +14,10 @@ import { COORDINATOR_KEY_TYPES, COORDINATOR_KEYS_SINCE } from '../../wire/find-c
 import { lengthPrefix } from '../../wire/frame.ts';
 import { type ClientLink, type ClientLinkDependencies, DirectLink } from './client-link.ts';
 import { readPrefix } from './request-prefix.ts';
-import type { NodeEndpoint, RewrittenApi } from './rewrite.ts';
+import type { KnownBrokers, NodeEndpoint, RewrittenApi } from './rewrite.ts';
 import { rewriteResponse } from './rewrite.ts';
 
-export type ForwarderDependencies = ClientLinkDependencies & { readonly clusterMap: ClusterMap };
+export type ForwarderDependencies = ClientLinkDependencies & KnownBrokers;
 
 const BROKER_ENDPOINT = 1;
 const CONTROLLER_ENDPOINT = 2;
@@ -236,10 +235,10 @@ export class Forwarder {
   }
 
   private listenerNode({ listener }: IncomingConnection): NodeEndpoint | undefined {
-    const { clusterMap } = this.deps;
-    const nodeId = listener.nodeId === 'bootstrap' ? clusterMap.firstAdvertisedId : listener.nodeId;
+    const { listeners } = this.deps;
+    const nodeId = listener.nodeId === 'bootstrap' ? listeners.firstAdvertisedId : listener.nodeId;
     if (nodeId === undefined) return undefined;
-    const address = clusterMap.gatewayAddress(nodeId);
+    const address = listeners.gatewayAddress(nodeId);
     return address === undefined ? undefined : { nodeId, ...address };
   }
 
@@ -254,15 +253,9 @@ export class Forwarder {
     fallbackCoordinator?: NodeEndpoint,
   ): Promise<HandlerResult> {
     const response = await this.link(request.connection).forward(request);
-    const { clusterMap } = this.deps;
     return (
-      (await rewriteResponse(
-        name,
-        request.apiVersion,
-        response,
-        clusterMap,
-        fallbackCoordinator,
-      )) ?? withLengthPrefix(response)
+      (await rewriteResponse(name, request.apiVersion, response, this.deps, fallbackCoordinator)) ??
+      withLengthPrefix(response)
     );
   }
 }

@@ -4,6 +4,7 @@ import { decodeUpstreamResponse } from '../../upstream/decode-response.ts';
 import type { ApiName, ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
+import type { BrokerListeners } from '../broker-listeners.ts';
 
 export type NodeEndpoint = HostPort & { readonly nodeId: number };
 type MetadataPartition = ResponseOf<'Metadata'>['topics'][number]['partitions'][number];
@@ -17,10 +18,13 @@ export type RewrittenApi =
   | 'ShareFetch'
   | 'ShareAcknowledge';
 
+/** The map learns the brokers in a response, and waits until their listeners are open. */
+export type KnownBrokers = { readonly clusterMap: ClusterMap; readonly listeners: BrokerListeners };
+
 type Rewriters = {
   readonly [N in RewrittenApi]: (
     body: ResponseOf<N>,
-    clusterMap: ClusterMap,
+    known: KnownBrokers,
     version: number,
     fallbackCoordinator: NodeEndpoint | undefined,
   ) => Promise<ResponseOf<N>>;
@@ -51,24 +55,24 @@ export async function rewriteResponse<N extends RewrittenApi>(
   name: N,
   version: number,
   response: Buffer,
-  clusterMap: ClusterMap,
+  known: KnownBrokers,
   fallbackCoordinator?: NodeEndpoint,
 ): Promise<Buffer | undefined> {
   if (name === 'Produce' && version < PRODUCE_ENDPOINTS_SINCE) return undefined;
   const body = decodeUpstreamResponse(name, version, response);
   const rewriter: Rewriters[N] = rewriters[name];
-  const rewritten = await rewriter(body, clusterMap, version, fallbackCoordinator);
+  const rewritten = await rewriter(body, known, version, fallbackCoordinator);
   if (rewritten === body) return undefined;
   const correlationId = response.readInt32BE(0);
   return encodeResponseFrame<ApiName>(name, version, correlationId, rewritten);
 }
 
 const rewriters: Rewriters = {
-  async Metadata(body, clusterMap, version) {
+  async Metadata(body, { clusterMap, listeners }, version) {
     const { brokers: nodes, controllerId, clusterId } = body;
     if (version < METADATA_RACKS_SINCE) await registerNodes(nodes, clusterMap);
     else await clusterMap.update({ nodes, controllerId, clusterId });
-    const { omittedIds, ...advertised } = advertiseBrokers(nodes, controllerId, clusterMap);
+    const { omittedIds, ...advertised } = advertiseBrokers(nodes, controllerId, listeners);
     if (omittedIds.length === 0) return { ...body, ...advertised };
     const topics = body.topics.map((topic) => ({
       ...topic,
@@ -77,21 +81,21 @@ const rewriters: Rewriters = {
     return { ...body, ...advertised, topics };
   },
 
-  async FindCoordinator(body, clusterMap, _version, fallbackCoordinator) {
+  async FindCoordinator(body, { clusterMap, listeners }, _version, fallbackCoordinator) {
     const { coordinators } = body;
     await registerNodes([body, ...coordinators], clusterMap);
     const rewrite = <T extends NodeEndpoint>(node: T): T =>
-      withGatewayAddress(node, clusterMap) ?? {
+      withGatewayAddress(node, listeners) ?? {
         ...node,
         ...(fallbackCoordinator ?? coordinatorNotAvailable(node.nodeId)),
       };
     return { ...rewrite(body), coordinators: coordinators.map(rewrite) };
   },
 
-  async DescribeCluster(body, clusterMap) {
+  async DescribeCluster(body, { clusterMap, listeners }) {
     const nodes = body.brokers.map((broker) => ({ ...broker, nodeId: broker.brokerId }));
     await registerNodes(nodes, clusterMap);
-    const { brokers, controllerId } = advertiseBrokers(nodes, body.controllerId, clusterMap);
+    const { brokers, controllerId } = advertiseBrokers(nodes, body.controllerId, listeners);
     return { ...body, brokers, controllerId };
   },
 
@@ -102,13 +106,13 @@ const rewriters: Rewriters = {
 
 async function rewriteNodeEndpoints<T extends { readonly nodeEndpoints: readonly NodeEndpoint[] }>(
   body: T,
-  clusterMap: ClusterMap,
+  { clusterMap, listeners }: KnownBrokers,
 ): Promise<T> {
   const { nodeEndpoints } = body;
   if (nodeEndpoints.length === 0) return body;
   await registerNodes(nodeEndpoints, clusterMap);
   // A client ignores a new leader whose endpoint is missing, and refreshes its metadata.
-  return { ...body, nodeEndpoints: withGatewayAddresses(nodeEndpoints, clusterMap) };
+  return { ...body, nodeEndpoints: withGatewayAddresses(nodeEndpoints, listeners) };
 }
 
 /**
@@ -118,13 +122,13 @@ async function rewriteNodeEndpoints<T extends { readonly nodeEndpoints: readonly
 function advertiseBrokers<T extends NodeEndpoint>(
   nodes: readonly T[],
   controllerId: number,
-  clusterMap: ClusterMap,
+  listeners: BrokerListeners,
 ): { brokers: readonly T[]; controllerId: number; omittedIds: readonly number[] } {
-  const brokers = withGatewayAddresses(nodes, clusterMap);
+  const brokers = withGatewayAddresses(nodes, listeners);
   const advertisedIds = new Set(brokers.map(({ nodeId }) => nodeId));
   const omittedIds = nodes.map(({ nodeId }) => nodeId).filter((id) => !advertisedIds.has(id));
   if (!omittedIds.includes(controllerId)) return { brokers, controllerId, omittedIds };
-  return { brokers, controllerId: clusterMap.firstAdvertisedId ?? NO_NODE.nodeId, omittedIds };
+  return { brokers, controllerId: listeners.firstAdvertisedId ?? NO_NODE.nodeId, omittedIds };
 }
 
 function withOfflineBrokers(
@@ -161,16 +165,16 @@ function isRealNode(node: NodeEndpoint): boolean {
 
 function withGatewayAddresses<T extends NodeEndpoint>(
   nodes: readonly T[],
-  clusterMap: ClusterMap,
+  listeners: BrokerListeners,
 ): readonly T[] {
-  return nodes.flatMap((node) => withGatewayAddress(node, clusterMap) ?? []);
+  return nodes.flatMap((node) => withGatewayAddress(node, listeners) ?? []);
 }
 
 function withGatewayAddress<T extends NodeEndpoint>(
   node: T,
-  clusterMap: ClusterMap,
+  listeners: BrokerListeners,
 ): T | undefined {
   if (!isRealNode(node)) return node;
-  const address = clusterMap.gatewayAddress(node.nodeId);
+  const address = listeners.gatewayAddress(node.nodeId);
   return address && { ...node, host: address.host, port: address.port };
 }

@@ -1,28 +1,20 @@
 import { expect } from 'chai';
 import { type RewrittenApi, rewriteResponse } from '../../../src/gateway/proxy/rewrite.ts';
-import { ClusterMap } from '../../../src/upstream/cluster-map.ts';
 import { decodeUpstreamResponse } from '../../../src/upstream/decode-response.ts';
 import { apis, type ResponseInput, type ResponseOf } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
-import { StoredAddresses } from '../../support/gateway/open-gateway.ts';
-import { RecordingLogger } from '../../support/recording-logger.ts';
+import { knownBrokers } from '../../support/gateway/known-brokers.ts';
 
 describe('rewriteResponse', () => {
   it('keeps the known racks and controller after Metadata version 0, which has neither', async () => {
-    const clusterMap = new ClusterMap({
-      addresses: new Map(),
-      bootstrapPort: 9092,
-      addressBook: new StoredAddresses(),
-      openListener: async ({ port }) => ({ host: 'gateway', port }),
-      log: new RecordingLogger(),
-    });
+    const brokers = knownBrokers();
     const body = { brokers: [{ nodeId: 1, host: 'b1', port: 9092, rack: 'a' }], controllerId: 1 };
     for (const version of [1, 0]) {
       const response = encodeResponseFrame('Metadata', version, 0, body).subarray(4);
-      await rewriteResponse('Metadata', version, response, clusterMap);
+      await rewriteResponse('Metadata', version, response, brokers);
     }
-    expect([clusterMap.rackOf(1), clusterMap.controllerId]).to.deep.equal(['a', 1]);
+    expect([brokers.clusterMap.rackOf(1), brokers.clusterMap.controllerId]).to.deep.equal(['a', 1]);
   });
 });
 
@@ -36,22 +28,18 @@ describe('rewriteResponse, if broker 1 has no port', () => {
     body: ResponseInput<N>,
     [first, last]: readonly [number, number] = [apis[name].minVersion, apis[name].maxVersion],
   ) {
-    const clusterMap = new ClusterMap({
-      addresses: new Map(),
-      bootstrapPort: 9092,
-      addressBook: new StoredAddresses(),
+    const brokers = knownBrokers({
       openListener: async ({ nodeId, port }) => {
         if (nodeId === 1) throw new Error('The port is in use');
         return { host: 'gateway', port };
       },
-      log: new RecordingLogger(),
     });
     const known = nodes.map((node) => ({ ...node, rack: null }));
-    await clusterMap.update({ nodes: known, controllerId: 1, clusterId: null });
+    await brokers.clusterMap.update({ nodes: known, controllerId: 1, clusterId: null });
     const bodies: ResponseOf<N>[] = [];
     for (let version = first; version <= last; version++) {
       const response = encodeResponseFrame(name, version, 0, body).subarray(4);
-      const frame = (await rewriteResponse(name, version, response, clusterMap)) ?? expect.fail();
+      const frame = (await rewriteResponse(name, version, response, brokers)) ?? expect.fail();
       expect(frame.includes('real-host')).to.equal(false);
       bodies.push(decodeUpstreamResponse(name, version, frame.subarray(4)));
     }

@@ -4,6 +4,7 @@ import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { Group, GroupState } from '../../../machines/model/group.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import type { CommitRequest, CommitResponse } from '../../../machines/state/commands.ts';
+import type { AddressBook } from '../../../src/gateway/broker-listeners.ts';
 import {
   createGateway,
   type Gateway,
@@ -12,7 +13,7 @@ import {
 import { createDispatch, type ListenerInfo } from '../../../src/server/dispatch.ts';
 import { type Listener, openListener } from '../../../src/server/listener.ts';
 import { createStandalone } from '../../../src/server/standalone.ts';
-import type { AddressBook, StoredAddress } from '../../../src/upstream/cluster-map.ts';
+import type { StoredAddress } from '../../../src/store/stored-addresses.ts';
 import { GROUP_SETTINGS } from '../machines/in-memory-coordinator.ts';
 import type { ManualClock } from '../manual-clock.ts';
 import { RecordingLogger } from '../recording-logger.ts';
