@@ -15,7 +15,6 @@ import {
 } from '../wire/apis.ts';
 import { batchFromJson, batchToJson } from '../wire/batch-json.ts';
 import { crc32c } from '../wire/crc32c.ts';
-import { FrameSplitter } from '../wire/frame.ts';
 import type { RequestHeader } from '../wire/headers.ts';
 import {
   encodeRequestFrame,
@@ -42,6 +41,7 @@ import {
   recordTypes,
 } from '../wire/records/record-types.ts';
 import type { AnyMessage } from '../wire/schema.ts';
+import { FrameSplitter } from '../wire/socket/frame-splitter.ts';
 import { WireError } from '../wire/wire-error.ts';
 import { Writer } from '../wire/writer.ts';
 

@@ -5,8 +5,8 @@ import { ClientError } from '../../src/client/client-error.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { apis } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { FrameSplitter } from '../../src/wire/frame.ts';
 import { decodeRequestHeader, encodeResponseFrame } from '../../src/wire/headers.ts';
+import { FrameSplitter } from '../../src/wire/socket/frame-splitter.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 type ReceivedRequest = {

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import { apis, decodeRequest, decodeResponse } from '../../src/wire/apis.ts';
-import { FrameSplitter } from '../../src/wire/frame.ts';
 import { decodeRequestHeader } from '../../src/wire/headers.ts';
 import type { JsonObject } from '../../src/wire/json.ts';
 import { Reader } from '../../src/wire/reader.ts';
 import { decodeRecordBatches } from '../../src/wire/record-batch.ts';
 import { decodeRecord } from '../../src/wire/records/group-record.ts';
+import { FrameSplitter } from '../../src/wire/socket/frame-splitter.ts';
 import { WireError } from '../../src/wire/wire-error.ts';
 import { fc } from '../support/fast-check.ts';
 import { readVectors } from './vectors.ts';

@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../../actors/ports.ts';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
-import { FrameSplitter } from '../../wire/frame.ts';
+import { FrameSplitter } from '../../wire/socket/frame-splitter.ts';
 import { PeerError } from './peer-error.ts';
 import {
   decodeFrame,

@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { decodeUpstreamResponse } from '../../../src/upstream/decode-response.ts';
 import { apis, decodeRequest } from '../../../src/wire/apis.ts';
-import { FrameSplitter } from '../../../src/wire/frame.ts';
 import { decodeRequestHeader } from '../../../src/wire/headers.ts';
 import { Reader } from '../../../src/wire/reader.ts';
+import { FrameSplitter } from '../../../src/wire/socket/frame-splitter.ts';
 import { AUDITED_APIS, type GroupAudit } from './group-audit.ts';
 
 const FRAME_BYTES_MAX = 2 ** 30;

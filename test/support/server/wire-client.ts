@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import type { ApiName, RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
 import { apis, decodeResponse } from '../../../src/wire/apis.ts';
-import { FrameSplitter } from '../../../src/wire/frame.ts';
 import { decodeResponseHeader, encodeRequestFrame } from '../../../src/wire/headers.ts';
 import { Reader } from '../../../src/wire/reader.ts';
+import { FrameSplitter } from '../../../src/wire/socket/frame-splitter.ts';
 
 /** A TCP client that can send arbitrary bytes and collects the response frames. */
 export class WireClient {

@@ -1,12 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { expect } from 'chai';
-import { FrameSplitter, lengthPrefix, REQUEST_BYTES_MAX } from '../../../src/wire/frame.ts';
+import { lengthPrefix, REQUEST_BYTES_MAX } from '../../../src/wire/frame.ts';
 import { BufferPool } from '../../../src/wire/socket/buffer-pool.ts';
 import {
   type Delivery,
   FrameReader,
   SEGMENT_BYTES,
 } from '../../../src/wire/socket/frame-reader.ts';
+import { FrameSplitter } from '../../../src/wire/socket/frame-splitter.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 
 const MIB = 1 << 20;
@@ -76,7 +77,7 @@ describe('FrameReader', () => {
     }
   }
 
-  it('agrees with FrameSplitter on corrupted streams', () => {
+  it('reads a corrupted stream byte by byte as it does in one chunk', () => {
     const random = new SeededRandom(2);
     const outcome = (read: () => Buffer[]) => {
       try {
