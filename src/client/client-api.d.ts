@@ -41,7 +41,15 @@ export interface SecurityProperties {
 /** A failed request. */
 export declare class ClientError extends Error {
   private constructor();
-  /** After `timeout` or `lost`, the request may or may not have taken effect. */
+  /**
+   * Why the request failed. After `timeout` or `lost`, it may or may not have taken effect.
+   *
+   * - `unreachable`: the connection could not be established.
+   * - `timeout`: the response did not arrive in time.
+   * - `lost`: the connection closed before the response arrived.
+   * - `protocol`: the peer sent an invalid response or supports no common API version.
+   * - `rejected`: the broker returned an error, or too many requests are in flight.
+   */
   readonly failure: 'unreachable' | 'timeout' | 'lost' | 'protocol' | 'rejected';
   /** The name of the Kafka error, such as `GROUP_ID_NOT_FOUND`, if the broker returned one. */
   readonly error: string | undefined;

@@ -1,23 +1,12 @@
 import { errorName, type WireErrorName } from '../wire/errors.ts';
+import type * as api from './client-api.js';
 
-/** Why a client request failed. */
-export type ClientFailure =
-  /** The connection could not be established. */
-  | 'unreachable'
-  /** The response did not arrive in time. */
-  | 'timeout'
-  /** The connection closed before the response arrived. */
-  | 'lost'
-  /** The peer sent an invalid response or supports no common API version. */
-  | 'protocol'
-  /** The broker returned an error, or too many requests are in flight. */
-  | 'rejected';
+export type ClientFailure = api.ClientError['failure'];
 
 /** A failed request, with a one-line message for the user. */
-export class ClientError extends Error {
+export class ClientError extends Error implements api.ClientError {
   override readonly name = 'ClientError';
   readonly failure: ClientFailure;
-  /** The broker's error, if it returned one. */
   readonly error: WireErrorName | undefined;
 
   constructor(
