@@ -3,7 +3,7 @@
 import { type Compression, compress, decompress } from './compression.ts';
 import { crc32c } from './crc32c.ts';
 import { Reader } from './reader.ts';
-import { withPathPrefix } from './wire-error.ts';
+import { WireError, withPathPrefix } from './wire-error.ts';
 import { Writer } from './writer.ts';
 
 export type LogRecord = {
@@ -45,11 +45,12 @@ export type RecordBatchInput = Partial<RecordBatch> & Pick<RecordBatch, 'records
 const COMPRESSIONS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const;
 const COMPRESSION_BITS = 0x07;
 const APPEND_TIME_FLAG = 0x08;
-const TRANSACTIONAL_FLAG = 0x10;
-const CONTROL_FLAG = 0x20;
+export const TRANSACTIONAL_FLAG = 0x10;
+export const CONTROL_FLAG = 0x20;
 const DELETE_HORIZON_FLAG = 0x40;
 
 const MAGIC = 2;
+const LENGTH_OFFSET = 8;
 /** The size of the base offset and length fields. */
 const PREFIX_BYTES = 12;
 /** The size of the header fields from the leader epoch through the record count. */
@@ -61,39 +62,46 @@ const NO_ID = -1;
 /**
  * Decodes the consecutive batches of a `records` field. Keys and values are not copied.
  *
- * @param tail How to treat a truncated final batch. Use `ignore` for Fetch responses, which may
- *   legitimately end with one.
  * @throws WireError if a batch is malformed, fails its checksum, decompresses to more than 64 MiB,
  *   or uses another magic value.
  */
-export function decodeRecordBatches(
-  bytes: Buffer,
-  tail: 'reject' | 'ignore' = 'reject',
-): RecordBatch[] {
+export function decodeRecordBatches(bytes: Buffer): RecordBatch[] {
   const reader = new Reader(bytes);
   const batches: RecordBatch[] = [];
   try {
-    while (reader.remaining > 0) {
-      if (tail === 'ignore' && isTruncated(reader)) break;
-      batches.push(decodeBatch(reader));
-    }
+    while (reader.remaining > 0) batches.push(decodeBatch(reader));
   } catch (error) {
     throw withPathPrefix(error, `[${batches.length}]`);
   }
   return batches;
 }
 
-function isTruncated(reader: Reader): boolean {
-  const { buffer, offset, remaining } = reader;
-  return remaining < PREFIX_BYTES || remaining - PREFIX_BYTES < buffer.readInt32BE(offset + 8);
+/**
+ * Splits the records of a Fetch response into batches. It may end with an incomplete batch, which is
+ * left out.
+ *
+ * @throws WireError if a batch is too short for its header.
+ */
+export function* splitBatches(bytes: Buffer): Generator<Buffer> {
+  for (let start = 0; start + PREFIX_BYTES + FIXED_BYTES <= bytes.length; ) {
+    const length = bytes.readInt32BE(start + LENGTH_OFFSET);
+    if (length < FIXED_BYTES) throw new WireError(tooShort(length), start);
+    const end = start + PREFIX_BYTES + length;
+    if (end > bytes.length) return;
+    yield bytes.subarray(start, end);
+    start = end;
+  }
+}
+
+function tooShort(length: number): string {
+  return `A batch declares ${length} bytes, expected at least ${FIXED_BYTES}`;
 }
 
 function decodeBatch(reader: Reader): RecordBatch {
   const start = reader.offset;
   const baseOffset = reader.i64();
   const length = reader.i32();
-  if (length < FIXED_BYTES)
-    throw reader.error(`A batch declares ${length} bytes, expected at least ${FIXED_BYTES}`);
+  if (length < FIXED_BYTES) throw reader.error(tooShort(length));
   const end = reader.offset + length;
   if (length > reader.remaining) {
     throw reader.error(`A batch declares ${length} bytes, ${reader.remaining} are left`);

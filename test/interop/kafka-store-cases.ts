@@ -9,7 +9,7 @@ import {
   TransactionalProducer,
 } from '../../src/store/kafka/transactional-producer.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { decodeRecordBatches } from '../../src/wire/record-batch.ts';
+import { decodeRecordBatches, splitBatches } from '../../src/wire/record-batch.ts';
 import { encodeRecord } from '../../src/wire/records/group-record.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import type { Acl } from '../support/kafka/acls.ts';
@@ -291,6 +291,8 @@ function codecsOf(client: StoreClient, topic: string): Promise<string[]> {
       ],
     });
     const records = responses[0]?.partitions[0]?.records ?? Buffer.alloc(0);
-    return decodeRecordBatches(records, 'ignore').map(({ compression }) => compression);
+    return [...splitBatches(records)]
+      .flatMap(decodeRecordBatches)
+      .map(({ compression }) => compression);
   });
 }

@@ -3,7 +3,7 @@ import { apis, decodeRequest, decodeResponse } from '../../src/wire/apis.ts';
 import { decodeRequestHeader } from '../../src/wire/headers.ts';
 import type { JsonObject } from '../../src/wire/json.ts';
 import { Reader } from '../../src/wire/reader.ts';
-import { decodeRecordBatches } from '../../src/wire/record-batch.ts';
+import { decodeRecordBatches, splitBatches } from '../../src/wire/record-batch.ts';
 import { decodeRecord } from '../../src/wire/records/group-record.ts';
 import { FrameSplitter } from '../../src/wire/socket/frame-splitter.ts';
 import { WireError } from '../../src/wire/wire-error.ts';
@@ -111,7 +111,9 @@ describe('corrupt input', () => {
       fc.boolean(),
       (vector, damage, ignoreTail) => {
         const bytes = corrupt(Buffer.from(String(vector['hex']), 'hex'), damage);
-        expectValueOrWireError(() => decodeRecordBatches(bytes, ignoreTail ? 'ignore' : 'reject'));
+        expectValueOrWireError(() =>
+          (ignoreTail ? [...splitBatches(bytes)] : [bytes]).map(decodeRecordBatches),
+        );
       },
     );
     expectBoundedAllocation(() => fc.assert(property, { numRuns: 3000 }));

@@ -1,7 +1,11 @@
 import { expect } from 'chai';
 import { crc32c } from '../../src/wire/crc32c.ts';
-import type { RecordBatch } from '../../src/wire/record-batch.ts';
-import { decodeRecordBatches, encodeRecordBatches } from '../../src/wire/record-batch.ts';
+import {
+  decodeRecordBatches,
+  encodeRecordBatches,
+  type RecordBatch,
+  splitBatches,
+} from '../../src/wire/record-batch.ts';
 import { WireError } from '../../src/wire/wire-error.ts';
 import { fc } from '../support/fast-check.ts';
 
@@ -88,13 +92,13 @@ describe('record batches', () => {
     });
   });
 
-  it('decodeRecordBatches() rejects a truncated final batch unless tail is "ignore"', () => {
+  it('decodeRecordBatches() rejects a truncated final batch, and splitBatches() leaves it out', () => {
     const record = { offset: 0n, timestamp: 1n, key: null, value: null, headers: [] };
     const whole = encodeRecordBatches([{ records: [record] }]);
     for (let cut = 1; cut < whole.length; cut++) {
       const stream = Buffer.concat([whole, whole.subarray(0, cut)]);
       expect(() => decodeRecordBatches(stream), `${cut} bytes`).to.throw(WireError, '[1]');
-      expect(decodeRecordBatches(stream, 'ignore').length, `${cut} bytes`).to.equal(1);
+      expect([...splitBatches(stream)], `${cut} bytes`).to.deep.equal([whole]);
     }
   });
 

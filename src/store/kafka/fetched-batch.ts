@@ -1,13 +1,13 @@
-import { decodeRecordBatches, type LogRecord } from '../../wire/record-batch.ts';
+import {
+  CONTROL_FLAG,
+  decodeRecordBatches,
+  type LogRecord,
+  TRANSACTIONAL_FLAG,
+} from '../../wire/record-batch.ts';
 import { WireError } from '../../wire/wire-error.ts';
 
 /** The positions of the header fields of a batch in message format v2. */
-const AT = { length: 8, attributes: 21, lastDelta: 23, producerId: 43, epoch: 51, count: 57 };
-/** The size of the base offset and length fields. */
-const PREFIX_BYTES = 12;
-const HEADER_BYTES = 61;
-const TRANSACTIONAL_FLAG = 0x10;
-const CONTROL_FLAG = 0x20;
+const AT = { attributes: 21, lastDelta: 23, producerId: 43, epoch: 51, count: 57 };
 
 /** A batch whose records are decoded on demand, so that a reader can pass one that it cannot decode. */
 export class FetchedBatch {
@@ -40,16 +40,5 @@ export class FetchedBatch {
       if (error instanceof WireError) return undefined;
       throw error;
     }
-  }
-}
-
-/** Splits the records of a Fetch response, which may end with an incomplete batch. */
-export function* splitBatches(bytes: Buffer): Generator<FetchedBatch> {
-  for (let start = 0; start + HEADER_BYTES <= bytes.length; ) {
-    const size = PREFIX_BYTES + bytes.readInt32BE(start + AT.length);
-    if (size < HEADER_BYTES) throw new Error(`a batch has an invalid size of ${size} bytes`);
-    if (start + size > bytes.length) return;
-    yield new FetchedBatch(bytes.subarray(start, start + size));
-    start += size;
   }
 }

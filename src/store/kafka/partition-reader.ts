@@ -1,8 +1,9 @@
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
+import { splitBatches } from '../../wire/record-batch.ts';
 import { StoreError } from '../store-error.ts';
 import type { Destination } from './brokers.ts';
-import { type FetchedBatch, splitBatches } from './fetched-batch.ts';
+import { FetchedBatch } from './fetched-batch.ts';
 import {
   checkErrorCode,
   RetriableError,
@@ -83,7 +84,8 @@ export class PartitionReader {
       );
       const end = goal ?? highWatermark;
       goal = end;
-      for (const batch of splitBatches(records ?? Buffer.alloc(0))) this.#take(batch, onBatch);
+      for (const bytes of splitBatches(records ?? Buffer.alloc(0)))
+        this.#take(new FetchedBatch(bytes), onBatch);
       const isAtEnd = this.#position >= end;
       const isAwaited = ([first]: [FetchedBatch, ...FetchedBatch[]]) =>
         first.baseOffset < end && awaits?.(first);
