@@ -1,6 +1,7 @@
 import type { HostPort } from '../lib/host-port.ts';
 import type { ResponseOf } from '../wire/apis.ts';
 import { ERROR_CODES, errorName, type WireErrorName } from '../wire/errors.ts';
+import { EARLIEST, LATEST } from '../wire/messages/list-offsets.ts';
 import type { PartitionOffset, TopicListing, TopicOptions, TopicPartition } from './client-api.js';
 import { firstEntry, isRetriableCode, throwIfError } from './client-error.ts';
 import {
@@ -61,9 +62,6 @@ const CREATE_TIMEOUT_MS = 20_000;
 /** The operation codes of IncrementalAlterConfigs. */
 const SET = 0;
 const DELETE = 1;
-/** The special ListOffsets timestamps that select the end and the start of a log. */
-const LATEST = -1n;
-const EARLIEST = -2n;
 /** OffsetCommit uses topic ids from version 10. */
 const COMMIT_BY_NAME_MAX = 9;
 /** OffsetFetch accepts several groups from version 8, and uses topic ids from version 10. */

@@ -8,7 +8,8 @@ import {
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import type { TopicPartition, UpstreamClient } from '../upstream/client.ts';
-import { EARLIEST, LATEST, type ListedOffset, listOffsets } from '../upstream/list-offsets.ts';
+import { type ListedOffset, listOffsets } from '../upstream/list-offsets.ts';
+import { EARLIEST, LATEST } from '../wire/messages/list-offsets.ts';
 
 const UNKNOWN_SIZE = 'Cannot read the size of a changelog, so its task needs a warm-up';
 const UNKNOWN_END = "Cannot read the end of a changelog, so a classic member's lag is unknown";

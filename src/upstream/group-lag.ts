@@ -1,10 +1,9 @@
 import { ERROR_CODES } from '../wire/errors.ts';
+import { LATEST } from '../wire/messages/list-offsets.ts';
+import { SINGLE_GROUP_FETCH_MAX } from '../wire/messages/offset-fetch.ts';
 import type { UpstreamClient } from './client.ts';
-import { LATEST, listOffsets } from './list-offsets.ts';
+import { listOffsets } from './list-offsets.ts';
 import { formatErrorCode } from './upstream-error.ts';
-
-/** The last OffsetFetch version that takes a single group. Every supported broker accepts it. */
-const OFFSET_FETCH_VERSION = 7;
 
 /**
  * Sums a group's lag over the partitions of `topics` that have a committed offset. Resolves to
@@ -21,7 +20,11 @@ export function lagReader(
 ): LagReader {
   return async (groupId, topics) => {
     const response = await upstream.withCoordinator(groupId, (coordinator) =>
-      coordinator.request('OffsetFetch', { groupId, topics: null }, { cap: OFFSET_FETCH_VERSION }),
+      coordinator.request(
+        'OffsetFetch',
+        { groupId, topics: null },
+        { cap: SINGLE_GROUP_FETCH_MAX },
+      ),
     );
     const fetched = response.topics
       .filter(({ name }) => topics.has(name))

@@ -1,10 +1,7 @@
 import { ERROR_CODES } from '../wire/errors.ts';
+import { CONSUMER_REPLICA_ID } from '../wire/messages/list-offsets.ts';
 import type { TopicPartition, UpstreamClient } from './client.ts';
 import { formatErrorCode } from './upstream-error.ts';
-
-/** The timestamps that select the log start offset and the high watermark. */
-export const [EARLIEST, LATEST] = [-2n, -1n];
-const CONSUMER_REPLICA_ID = -1;
 
 /** An offset, or why there is none. */
 export type ListedOffset = bigint | { readonly reason: string };

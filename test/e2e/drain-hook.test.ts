@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { parseAllDocuments } from 'yaml';
 import { systemClock } from '../../src/lib/clock.ts';
-import { EARLIEST } from '../../src/upstream/list-offsets.ts';
+import { EARLIEST } from '../../src/wire/messages/list-offsets.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import type { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { FakeDeployment, groupOn, type TestInstance } from '../support/gateway/fake-deployment.ts';

@@ -1,6 +1,7 @@
 import type { ImportedMember } from '../../../machines/migration/commands.ts';
 import { sleep } from '../../lib/clock.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
+import { SINGLE_GROUP_FETCH_MAX } from '../../wire/messages/offset-fetch.ts';
 import { rejection } from '../placeholder/failure.ts';
 import { type Inspection, memberBlocker, REBALANCING } from './blockers.ts';
 import { COMMIT_APIS } from './gated-requests.ts';
@@ -10,8 +11,6 @@ import type { Blocker } from './status.ts';
 /** A member counts as idle if its offsets have not advanced for this long. */
 const WATCH_MS = 2_000;
 const POLL_MS = 250;
-/** The last OffsetFetch version that takes a single group. Every supported broker accepts it. */
-const OFFSET_FETCH_VERSION = 7;
 
 /** What is known about one member's offsets in one generation, in which it keeps its partitions. */
 type Watch = {
@@ -122,7 +121,7 @@ export class DirectCommits {
     }
     const request = { groupId, topics: [...requested.values()], requireStable: true };
     const response = await this.#deps.upstream.withCoordinator(groupId, (coordinator) =>
-      coordinator.request('OffsetFetch', request, { cap: OFFSET_FETCH_VERSION }),
+      coordinator.request('OffsetFetch', request, { cap: SINGLE_GROUP_FETCH_MAX }),
     );
     if (response.errorCode !== ERROR_CODES.NONE) throw rejection('OffsetFetch', response.errorCode);
     const offsets = new Map<string, bigint | 'unstable'>();

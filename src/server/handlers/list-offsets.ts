@@ -2,6 +2,7 @@ import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { RequestedPartitions } from '../../../machines/state/commands.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
+import { EARLIEST, LATEST } from '../../wire/messages/list-offsets.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 
@@ -11,8 +12,6 @@ type ResponsePartition = NonNullable<
   NonNullable<ResponseInput<'ListOffsets'>['topics']>[number]['partitions']
 >[number];
 
-const LATEST = -1n;
-const EARLIEST = -2n;
 const EARLIEST_LOCAL = -4n;
 /** Leadership never changes in standalone mode. */
 const LEADER_EPOCH = 0;

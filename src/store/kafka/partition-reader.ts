@@ -1,16 +1,12 @@
+import type { TopicPartition } from '../../upstream/client.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
+import { CONSUMER_REPLICA_ID, EARLIEST } from '../../wire/messages/list-offsets.ts';
 import { splitBatches } from '../../wire/record-batch.ts';
 import { StoreError } from '../store-error.ts';
 import type { Destination } from './brokers.ts';
 import { FetchedBatch } from './fetched-batch.ts';
-import {
-  checkErrorCode,
-  RetriableError,
-  type StoreClient,
-  type TopicPartition,
-  topicAcl,
-} from './store-client.ts';
+import { checkErrorCode, RetriableError, type StoreClient, topicAcl } from './store-client.ts';
 
 type FetchedPartition = ResponseOf<'Fetch'>['responses'][number]['partitions'][number];
 
@@ -24,8 +20,6 @@ export type ReadOptions = {
   readonly signal?: AbortSignal | undefined;
 };
 
-const CONSUMER_REPLICA_ID = -1;
-const EARLIEST_TIMESTAMP = -2n;
 /**
  * Limits how long decoding blocks the event loop. A response's first batch may exceed the limit.
  */
@@ -133,9 +127,7 @@ export class PartitionReader {
     const { topic, partition } = this.#source;
     const { topics } = await this.#client.brokers.request(leader, 'ListOffsets', {
       replicaId: CONSUMER_REPLICA_ID,
-      topics: [
-        { name: topic, partitions: [{ partitionIndex: partition, timestamp: EARLIEST_TIMESTAMP }] },
-      ],
+      topics: [{ name: topic, partitions: [{ partitionIndex: partition, timestamp: EARLIEST }] }],
     });
     const earliest = topics[0]?.partitions[0];
     if (earliest === undefined) throw new RetriableError('the broker reports no start offset');

@@ -1,13 +1,8 @@
+import type { TopicPartition } from '../../upstream/client.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { encodeRecordBatches } from '../../wire/record-batch.ts';
 import type { StoredRecord } from './format.ts';
-import {
-  checkErrorCode,
-  type StoreClient,
-  type TopicPartition,
-  topicAcl,
-  transactionAcl,
-} from './store-client.ts';
+import { checkErrorCode, type StoreClient, topicAcl, transactionAcl } from './store-client.ts';
 
 const BATCH_HEADER_BYTES = 61;
 /** An upper bound on a record's lengths, attributes, deltas and header count. */

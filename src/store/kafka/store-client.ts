@@ -2,6 +2,7 @@ import type { Clock } from '../../../actors/ports.ts';
 import { backOffMs } from '../../../machines/lib/back-off.ts';
 import { invariant } from '../../../machines/model/errors.ts';
 import { sleep } from '../../lib/clock.ts';
+import type { TopicPartition } from '../../upstream/client.ts';
 import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
@@ -20,7 +21,6 @@ export type StoreClientOptions = {
   readonly retryTimeoutMsMax?: number;
 };
 
-export type TopicPartition = { readonly topic: string; readonly partition: number };
 export type TopicMetadata = ResponseOf<'Metadata'>['topics'][number];
 
 const RETRY_TIMEOUT_MS = 30_000;

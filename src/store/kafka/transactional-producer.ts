@@ -1,3 +1,4 @@
+import type { TopicPartition } from '../../upstream/client.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { singleLineMessage } from '../store-error.ts';
 import { type Destination, mayHaveBeenExecuted } from './brokers.ts';
@@ -7,7 +8,6 @@ import {
   checkErrorCode,
   ProducerStateError,
   type StoreClient,
-  type TopicPartition,
   topicAcl,
   transactionAcl,
 } from './store-client.ts';

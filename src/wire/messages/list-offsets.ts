@@ -1,5 +1,11 @@
 import { array, i8, i16, i32, i64, message, str, struct } from '../schema.ts';
 
+/** The special timestamps that select the end and the start of a log. */
+export const LATEST = -1n;
+export const EARLIEST = -2n;
+/** The replica id of a client that is not a broker. */
+export const CONSUMER_REPLICA_ID = -1;
+
 /** Schema of the ListOffsets request (API key 2). */
 export const listOffsetsRequest = message(
   { versions: [1, 11], flexibleSince: 6 },

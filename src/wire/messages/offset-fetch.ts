@@ -1,5 +1,8 @@
 import { array, bool, i16, i32, i64, message, str, struct, uuid } from '../schema.ts';
 
+/** The last OffsetFetch version that takes a single group. Every supported broker accepts it. */
+export const SINGLE_GROUP_FETCH_MAX = 7;
+
 /** Schema of the OffsetFetch request (API key 9). */
 export const offsetFetchRequest = message(
   { versions: [1, 10], flexibleSince: 6 },
