@@ -8,13 +8,13 @@
 import { throwIfError } from '../../src/client/client-error.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
-import { clientSecurityOf } from '../../src/config/client-properties.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { FakeCluster } from '../../test/support/fake-kafka/fake-cluster.ts';
 import {
   FakeSecurity,
   SASL_GATEWAY_SETTINGS,
 } from '../../test/support/fake-kafka/fake-security.ts';
+import { clientSecurityOf } from '../../test/support/security/client-security.ts';
 import { joinAndReconcile, SOURCE_TOPIC } from '../lib/load-client.ts';
 import { readCpuSeconds, withServer } from '../lib/server-process.ts';
 

@@ -5,7 +5,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { throwIfError } from '../../src/client/client-error.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
-import { clientSecurityOf } from '../../src/config/client-properties.ts';
+import { clientSecurityOf } from '../../test/support/security/client-security.ts';
 import { inTemporaryFolder } from '../../test/support/temporary-folder.ts';
 import { choiceOption, countOption, JSON_OPTION, runBench } from '../lib/command-line.ts';
 import { clearProgress, describeMachine, formatNumber, showProgress } from '../lib/output.ts';

@@ -105,13 +105,6 @@ export type GroupResult = {
 
 const NO_REPORTS: TaskReports = { taskOffsets: [], taskEndOffsets: [] };
 
-/** Converts a problem to plain lists for display or export. This visits the whole group. */
-export function toAssignmentProblem(problem: GroupProblem): AssignmentProblem {
-  const { members, reports, targets: _, group: __, assignToStaleMembers, ...request } = problem;
-  const memberList = listMembers({ ...request, members, reports, assignToStaleMembers });
-  return { ...request, members: [...memberList] };
-}
-
 /** Yields the members of a problem lazily, sorted by member id. */
 export function* listMembers({
   members,

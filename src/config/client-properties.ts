@@ -48,11 +48,3 @@ export function loadClientProperties({
   if (issues.length > 0) throw new ConfigError(issues);
   return { security, warnings };
 }
-
-export function clientSecurityOf(properties: Properties): ClientSecurity {
-  return loadClientProperties({ properties }).security;
-}
-
-export function readClientSecurity(file: string): ClientSecurity {
-  return loadClientProperties({ file }).security;
-}

@@ -2,7 +2,6 @@
 
 import {
   type AssignmentMember,
-  type AssignmentProblem,
   type AssignmentRequest,
   type GroupProblem,
   listMembers,
@@ -61,11 +60,6 @@ export function serializeGroupProblem(
     }),
     targetOf: (memberId) => targets.get(memberId),
   });
-}
-
-/** Serializes a problem synchronously. Use this only where blocking is acceptable. */
-export function stringifyProblem(problem: AssignmentProblem, metadata?: ProblemMetadata): string {
-  return [...serializeProblem(problem, metadata)].join('');
 }
 
 const YIELD_AFTER_CHARS = 16 * 1_024;

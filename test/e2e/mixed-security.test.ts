@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import type { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
-import { clientSecurityOf } from '../../src/config/client-properties.ts';
 import { type GuardedApi, NEEDED_RIGHTS } from '../../src/gateway/security/needed-rights.ts';
 import type { HostPort } from '../../src/lib/host-port.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
@@ -14,6 +13,7 @@ import {
 } from '../support/gateway/fake-deployment.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { releasedMainFile, skipWithoutRelease } from '../support/released-build.ts';
+import { clientSecurityOf } from '../support/security/client-security.ts';
 import {
   errorsOf,
   joinRequest,

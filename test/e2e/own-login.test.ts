@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { ClientConnection } from '../../src/client/connection.ts';
-import { clientSecurityOf } from '../../src/config/client-properties.ts';
 import { withBody } from '../../src/gateway/proxy/local-response.ts';
 import { decodeBody, reply } from '../../src/server/api-handler.ts';
 import { apis } from '../../src/wire/apis.ts';
@@ -17,6 +16,7 @@ import {
 } from '../support/gateway/fake-deployment.ts';
 import { freePorts } from '../support/oracle.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
+import { clientSecurityOf } from '../support/security/client-security.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 const LOGIN = { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.mechanism': 'PLAIN' };

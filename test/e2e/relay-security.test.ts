@@ -1,6 +1,5 @@
 import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
-import { clientSecurityOf } from '../../src/config/client-properties.ts';
 import { RESOURCE_TYPES } from '../../src/server/handlers/config-resources.ts';
 import type { ApiName, RequestInput } from '../../src/wire/apis.ts';
 import { collectErrorCodes } from '../../src/wire/collect-error-codes.ts';
@@ -14,6 +13,7 @@ import {
   type TestInstance,
 } from '../support/gateway/fake-deployment.ts';
 import { createAuthority, writeIdentity } from '../support/security/certificates.ts';
+import { clientSecurityOf } from '../support/security/client-security.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 

@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { isLagAcceptable, lagBetween } from '../../machines/model/lag.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
-import { readClientSecurity } from '../../src/config/client-properties.ts';
 import type { ApiName, RequestInput } from '../../src/wire/apis.ts';
 import { errorName } from '../../src/wire/errors.ts';
 import { FailoverRig, LONG_TRANSACTIONS } from '../support/ha/failover-rig.ts';
@@ -23,6 +22,7 @@ import {
 } from '../support/kafka/secure-cluster.ts';
 import { oracleSkipReason } from '../support/oracle.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
+import { readClientSecurity } from '../support/security/client-security.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 const STEPS = [

@@ -4,9 +4,9 @@ import type { TaskList } from '../../machines/model/tasks.ts';
 import { findMoves } from '../../src/problem/moves.ts';
 import { type ProblemFile, taskListOf } from '../../src/problem/problem-file.ts';
 import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
-import { stringifyProblem } from '../../src/problem/write-problem-file.ts';
 import { assignDirectly, tasks } from '../support/assignors/assignment.ts';
 import { forEachState } from '../support/assignors/assignment-scenario.ts';
+import { stringifyProblem } from '../support/assignors/stringify-problem.ts';
 
 const topology = [
   { id: '10', tasks: 2, stateful: true },

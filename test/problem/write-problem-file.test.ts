@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import { problemFromFile } from '../../src/problem/problem-file.ts';
 import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
-import { serializeProblem, stringifyProblem } from '../../src/problem/write-problem-file.ts';
+import { serializeProblem } from '../../src/problem/write-problem-file.ts';
 import {
   assignDirectly,
   assignmentMember,
@@ -10,6 +10,7 @@ import {
   tasks,
 } from '../support/assignors/assignment.ts';
 import { AssignmentScenario } from '../support/assignors/assignment-scenario.ts';
+import { stringifyProblem } from '../support/assignors/stringify-problem.ts';
 import { fc } from '../support/fast-check.ts';
 import { seeds } from '../support/seeds.ts';
 

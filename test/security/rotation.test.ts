@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { expect } from 'chai';
 import { aclFile } from '../../src/app/listener-security.ts';
-import { readClientSecurity } from '../../src/config/client-properties.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
 import { secretPairFiles } from '../../src/config/secret-source.ts';
 import { adminTokenProblem } from '../../src/config/security-checks.ts';
@@ -16,6 +15,7 @@ import { openTlsContext } from '../../src/server/security/listener/tls-context.t
 import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { createAuthority, type TestIdentity } from '../support/security/certificates.ts';
+import { readClientSecurity } from '../support/security/client-security.ts';
 import { startTokenServer, unsignedToken } from '../support/security/token-server.ts';
 import { advancing, waitFor } from '../support/wait-for.ts';
 

@@ -8,7 +8,6 @@ import { connect } from 'node:tls';
 import { expect } from 'chai';
 import { fetchAdmin } from '../../src/cli/fetch-admin.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
-import { clientSecurityOf } from '../../src/config/client-properties.ts';
 import { readKeyStore } from '../../src/security/keystore/read-store.ts';
 import { openTlsContext } from '../../src/server/security/listener/tls-context.ts';
 import { ManualClock } from '../support/manual-clock.ts';
@@ -19,6 +18,7 @@ import {
   type TestIdentity,
   writeIdentity,
 } from '../support/security/certificates.ts';
+import { clientSecurityOf } from '../support/security/client-security.ts';
 import { openSecureListener } from '../support/security/secure-listener.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { waitFor } from '../support/wait-for.ts';

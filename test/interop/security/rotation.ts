@@ -4,11 +4,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { ClientConnection } from '../../../src/client/connection.ts';
 import { ScriptedMember } from '../../../src/client/member.ts';
-import { clientSecurityOf } from '../../../src/config/client-properties.ts';
 import { formatHostPort, type HostPort } from '../../../src/lib/host-port.ts';
 import { errorName } from '../../../src/wire/errors.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { freePorts, run } from '../../support/oracle.ts';
+import { clientSecurityOf } from '../../support/security/client-security.ts';
 import { runTool } from '../../support/security/key-stores.ts';
 import { waitFor } from '../../support/wait-for.ts';
 

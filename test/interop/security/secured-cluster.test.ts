@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { ClientConnection } from '../../../src/client/connection.ts';
-import { clientSecurityOf, loadClientProperties } from '../../../src/config/client-properties.ts';
+import { loadClientProperties } from '../../../src/config/client-properties.ts';
 import { formatHostPort, type HostPort } from '../../../src/lib/host-port.ts';
 import { OPERATION_CODES } from '../../../src/security/authorize.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
@@ -20,6 +20,7 @@ import {
 } from '../../support/kafka/secure-cluster.ts';
 import { freePorts, oracleSkipReason, run } from '../../support/oracle.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
+import { clientSecurityOf } from '../../support/security/client-security.ts';
 import { joinRequest } from '../../support/security/sample-requests.ts';
 import { createTopics } from '../../support/server/open-coordinator.ts';
 import { waitFor } from '../../support/wait-for.ts';

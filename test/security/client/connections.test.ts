@@ -6,7 +6,6 @@ import { pipeline } from 'node:stream';
 import { createServer, type TlsOptions } from 'node:tls';
 import { inspect } from 'node:util';
 import { expect } from 'chai';
-import { clientSecurityOf } from '../../../src/config/client-properties.ts';
 import { connectAdmin } from '../../../src/library/client.ts';
 import { Endpoint } from '../../../src/upstream/endpoint.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
@@ -18,6 +17,7 @@ import { ManualClock } from '../../support/manual-clock.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { createAuthority } from '../../support/security/certificates.ts';
+import { clientSecurityOf } from '../../support/security/client-security.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
 
 const SESSION_MS = 10_000;

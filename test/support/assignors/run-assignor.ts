@@ -3,7 +3,7 @@ import {
   type AssignmentResult,
   type GroupProblem,
   type GroupResult,
-  toAssignmentProblem,
+  listMembers,
 } from '../../../machines/model/assignment.ts';
 import { NO_TASKS } from '../../../machines/model/tasks.ts';
 
@@ -20,4 +20,10 @@ export function runAssignor(
     targets: members.map(({ active, standby }) => ({ active, standby, warmup: NO_TASKS })),
     unassigned,
   };
+}
+
+function toAssignmentProblem(problem: GroupProblem): AssignmentProblem {
+  const { members, reports, targets: _, group: __, assignToStaleMembers, ...request } = problem;
+  const memberList = listMembers({ ...request, members, reports, assignToStaleMembers });
+  return { ...request, members: [...memberList] };
 }

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { throwIfError } from '../../../src/client/client-error.ts';
 import { ClientConnection } from '../../../src/client/connection.ts';
-import { readClientSecurity } from '../../../src/config/client-properties.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
 import type { KafkaCluster } from '../kafka/cluster.ts';
 import { CountingWorkload } from '../kafka/counting-workload.ts';
+import { readClientSecurity } from '../security/client-security.ts';
 import { waitFor } from '../wait-for.ts';
 import { INSTANCE_HOSTS, InstanceSet, type InstanceSetOptions } from './instance-set.ts';
 

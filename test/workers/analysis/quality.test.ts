@@ -2,7 +2,6 @@ import { expect } from 'chai';
 import { type Grade, grade } from '../../../bench/assign/grader/grade.ts';
 import type { QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
 import { describeResult } from '../../../src/problem/problem-file.ts';
-import { stringifyProblem } from '../../../src/problem/write-problem-file.ts';
 import { assignAndAnalyze } from '../../support/assignors/analyze.ts';
 import {
   assignmentMember,
@@ -11,6 +10,7 @@ import {
   withoutDuplicateClaims,
 } from '../../support/assignors/assignment.ts';
 import { forEachState } from '../../support/assignors/assignment-scenario.ts';
+import { stringifyProblem } from '../../support/assignors/stringify-problem.ts';
 import { seeds } from '../../support/seeds.ts';
 
 const SEEDS = seeds(40);
