@@ -7,7 +7,6 @@ import {
   decideSuspectCheck,
   type Reachability,
 } from '../../machines/membership/closed-connections.ts';
-import { decidePredecessorExpired } from '../../machines/membership/predecessor.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
 import type { DecisionCause } from '../ports.ts';
@@ -50,7 +49,7 @@ export function commandForTimer(
         decide: (entry, context) =>
           Math.ceil(reachability.silenceMs(memberId)) < silenceMs
             ? undefined
-            : decidePredecessorExpired(entry, memberId, context),
+            : decideSessionExpired(entry, memberId, context, 'its process has restarted'),
       };
     }
     case 'suspectCheck':

@@ -12,21 +12,23 @@ import { sessionTimeoutOf } from '../state/session-timer.ts';
 
 const NO_RESPONSE = { kind: 'response', value: undefined } as const;
 
-/** Removes a member whose session has expired. Returns undefined if it is gone or frozen. */
+/**
+ * Removes a member whose session has expired. Returns undefined if it is gone or frozen.
+ *
+ * @param earlyReason Why the session ends before its timeout, if it does.
+ */
 export function decideSessionExpired(
   entry: GroupEntry | undefined,
   memberId: string,
   context: DecisionContext,
+  earlyReason?: string,
 ): GroupDecision<undefined> | undefined {
   if (entry?.group?.members.has(memberId) !== true || isFrozen(entry.group)) return undefined;
   const builder = new DecisionBuilder(entry, context);
   const sessionTimeoutMs = sessionTimeoutOf(builder.member(memberId), context.settings);
-  handleRemovalEvent(
-    builder,
-    memberId,
-    { type: 'SESSION_EXPIRED' },
-    `${memberId} was removed because it missed its session timeout (${sessionTimeoutMs} ms)`,
-  );
+  const why = earlyReason ?? `it missed its session timeout (${sessionTimeoutMs} ms)`;
+  const reason = `${memberId} was removed because ${why}`;
+  handleRemovalEvent(builder, memberId, { type: 'SESSION_EXPIRED' }, reason);
   return builder.build(NO_RESPONSE);
 }
 

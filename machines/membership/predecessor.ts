@@ -4,14 +4,12 @@
  * until their sessions expire.
  */
 
-import type { Group, GroupEntry } from '../model/group.ts';
+import type { Group } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import type { Client, HeartbeatRequest } from '../state/commands.ts';
-import type { DecisionContext, GroupDecision } from '../state/decision.ts';
-import { DecisionBuilder } from '../state/decision-builder.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { isClosedByClient } from './closed-connections.ts';
-import { isFrozen } from './migration-phase.ts';
-import { deleteMember, handleRemovalEvent } from './remove-member.ts';
+import { deleteMember } from './remove-member.ts';
 
 /** Returns the disconnected classic members that have the process id of a streams member. */
 export function findPredecessors(
@@ -74,17 +72,4 @@ function supersedeThread(builder: DecisionBuilder, successor: Member, client: Cl
   if (closedId === undefined) return [];
   deleteMember(builder, closedId);
   return [`it replaces ${closedId}, whose process has restarted`];
-}
-
-/** Removes a predecessor that has stayed silent. Returns undefined if it is gone or frozen. */
-export function decidePredecessorExpired(
-  entry: GroupEntry | undefined,
-  memberId: string,
-  context: DecisionContext,
-): GroupDecision<undefined> | undefined {
-  if (entry?.group?.members.has(memberId) !== true || isFrozen(entry.group)) return undefined;
-  const builder = new DecisionBuilder(entry, context);
-  const reason = `${memberId} was removed because its process has restarted`;
-  handleRemovalEvent(builder, memberId, { type: 'SESSION_EXPIRED' }, reason);
-  return builder.build({ kind: 'response', value: undefined });
 }
