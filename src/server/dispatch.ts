@@ -116,9 +116,7 @@ export interface Dispatch {
 
 export type DispatchDependencies = {
   /** Keyed by API key. */
-  readonly handlers: ReadonlyMap<number, Handler>;
-  /** Handles advertised APIs that have no handler. The gateway uses it to forward requests. */
-  readonly fallback?: Handler;
+  readonly handlers: Pick<ReadonlyMap<number, Handler>, 'get'>;
   readonly versions: (listener: ListenerInfo) => VersionTable;
   readonly log: Log;
   readonly errorCounter?: ErrorCounter;
@@ -142,7 +140,7 @@ const KEY_AND_VERSION_BYTES = 4;
  * is read. ApiVersions is dispatched in any version, because its handler negotiates.
  */
 export function createDispatch(dependencies: DispatchDependencies): Dispatch {
-  const { handlers, fallback, versions, log, errorCounter = NOOP_ERROR_COUNTER } = dependencies;
+  const { handlers, versions, log, errorCounter = NOOP_ERROR_COUNTER } = dependencies;
   const { limits = DEFAULT_REQUEST_LIMITS } = dependencies;
   const warnings = rateLimitedWarnings(log, systemClock);
 
@@ -184,7 +182,7 @@ export function createDispatch(dependencies: DispatchDependencies): Dispatch {
         `API key ${apiKey}: version ${apiVersion} is not supported, expected ${supported}`,
       );
     }
-    const handler = handlers.get(apiKey) ?? fallback;
+    const handler = handlers.get(apiKey);
     if (handler === undefined) return close(connection, `API key ${apiKey} has no handler`);
     let request: IncomingRequest;
     try {

@@ -16,18 +16,13 @@ function frame(version = 4, clientId: string | null = 'c'): Buffer {
   return encodeRequestFrame('Heartbeat', version, header, body).subarray(4);
 }
 
-function dispatchOf(
-  handler: Handler,
-  change: { readonly fallback?: Handler; readonly versions?: VersionTable } = {},
-) {
+function dispatchOf(handler: Handler, change: { readonly versions?: VersionTable } = {}) {
   const log = new RecordingLogger();
   const versions: VersionTable = change.versions ?? new Map([[HEARTBEAT, { min: 1, max: 4 }]]);
-  const { fallback } = change;
   const dispatch = createDispatch({
     handlers: new Map([[HEARTBEAT, handler]]),
     versions: () => versions,
     log,
-    ...(fallback === undefined ? {} : { fallback }),
   });
   return { handle: (bytes: Buffer) => dispatch.handle(bytes, new FakeConnection()), log };
 }
@@ -82,19 +77,14 @@ describe('createDispatch()', () => {
     ]);
   });
 
-  it('routes an advertised API without a handler to the fallback', () => {
+  it('closes the connection for an advertised API without a handler', () => {
     const versions: VersionTable = new Map([
       [HEARTBEAT, { min: 0, max: 4 }],
       [METADATA, { min: 0, max: 13 }],
     ]);
     const header = { correlationId: 1, clientId: 'c' };
     const metadata = encodeRequestFrame('Metadata', 13, header, {}).subarray(4);
-    const forwarded = Buffer.from('forwarded');
-    const handler: Handler = () => DONE;
-    expect(dispatchOf(handler, { versions, fallback: () => forwarded }).handle(metadata)).to.equal(
-      forwarded,
-    );
-    expect(dispatchOf(handler, { versions }).handle(metadata)).to.equal('close');
+    expect(dispatchOf(() => DONE, { versions }).handle(metadata)).to.equal('close');
   });
 
   it('logs one error and closes the connection when a handler throws or rejects', async () => {

@@ -165,8 +165,9 @@ export class FakeBroker {
       port,
       info: (bound) => ({ nodeId: this.nodeId, ...bound }),
       dispatch: createDispatch({
-        handlers: new Map(),
-        fallback: (request) => this.intercept(request, (passed) => this.handle(passed)),
+        handlers: {
+          get: () => (request) => this.intercept(request, (passed) => this.handle(passed)),
+        },
         versions: () => this.versions,
         log: this.log,
       }),
