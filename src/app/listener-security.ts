@@ -4,7 +4,6 @@ import { type SecretPair, secretPairFiles } from '../config/secret-source.ts';
 import { adminTokenProblem } from '../config/security-checks.ts';
 import { systemClock } from '../lib/clock.ts';
 import type { SecurityMetrics, WatchedFile } from '../observe/security-metrics.ts';
-import type { Authorizer } from '../security/authorize.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
 import { type FileSource, ReloadingFiles } from '../security/reloading-files.ts';
 import {
@@ -12,6 +11,7 @@ import {
   type PortKind,
   type SecurityRecorder,
 } from '../security/security-recorder.ts';
+import type { Authorizer } from '../server/security/authorizer.ts';
 import { AuthenticationGate } from '../server/security/listener/authentication-gate.ts';
 import type { SaslBackend } from '../server/security/listener/sasl-backend.ts';
 import { TlsAcceptor } from '../server/security/listener/tls-acceptor.ts';

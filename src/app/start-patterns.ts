@@ -3,7 +3,7 @@ import { PatternPool } from '../../workers/regex/pattern-pool.ts';
 import { TopicPatterns } from '../cluster/topic-patterns.ts';
 import type { Config } from '../config/config.ts';
 import { systemClock } from '../lib/clock.ts';
-import { type Authorizer, allowAll } from '../security/authorize.ts';
+import { type Authorizer, allowAll } from '../server/security/authorizer.ts';
 import { VisiblePatterns } from '../server/security/visible-patterns.ts';
 
 /** Starts the matching of source topic patterns. `visiblePatterns` exists only if ACLs apply. */

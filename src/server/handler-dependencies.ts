@@ -1,10 +1,10 @@
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { Log, PatternsPort, TopicsPort } from '../../actors/ports.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
-import type { Authorizer } from '../security/authorize.ts';
 import type { DescriptionService } from './description-service.ts';
 import type { IncomingRequest } from './dispatch.ts';
 import type { ClusterIdentity, ConfigStore, TopicCatalogue } from './ports.ts';
+import type { Authorizer } from './security/authorizer.ts';
 import type { VisiblePatterns } from './security/visible-patterns.ts';
 
 /** The dependencies of all handlers. Each handler picks the subset that it needs. */

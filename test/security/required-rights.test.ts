@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { routes } from '../../src/gateway/routing.ts';
 import { NEEDED_RIGHTS } from '../../src/gateway/security/needed-rights.ts';
-import type { Authorizer } from '../../src/security/authorize.ts';
 import { type ProtectedApi, REQUIRED_RIGHTS } from '../../src/security/required-rights.ts';
+import type { Authorizer } from '../../src/server/security/authorizer.ts';
 import { createStandalone } from '../../src/server/standalone.ts';
 import { apiByKey } from '../../src/wire/apis.ts';
 import {

@@ -1,7 +1,8 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import { type Authorizer, CLUSTER_RESOURCE, isChecked } from '../../security/authorize.ts';
+import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import { type Authorizer, isChecked } from '../../server/security/authorizer.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
 import type {
   ApiName,

@@ -1,6 +1,6 @@
-import { type Authorizer, isChecked } from '../../security/authorize.ts';
 import type { Handler } from '../../server/dispatch.ts';
 import { decodeWithinLimits } from '../../server/request-limits.ts';
+import { type Authorizer, isChecked } from '../../server/security/authorizer.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
 import { responseBody } from '../proxy/local-response.ts';

@@ -2,15 +2,14 @@ import type { Clock, Log } from '../../../actors/ports.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import {
-  type Authorizer,
   OPERATIONS_BY_RESOURCE_TYPE,
   type Operation,
-  type Requester,
   type ResourceType,
   type Right,
 } from '../../security/authorize.ts';
 import type { SecurityRecorder } from '../../security/security-recorder.ts';
 import type { IncomingConnection, IncomingRequest } from '../../server/dispatch.ts';
+import type { Authorizer, Requester } from '../../server/security/authorizer.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { type ProbeResult, Probes } from './probes.ts';

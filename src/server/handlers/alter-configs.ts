@@ -1,9 +1,9 @@
-import type { Requester } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { ConfigResources, Outcome } from '../ports.ts';
+import type { Requester } from '../security/authorizer.ts';
 import {
   authorizeConfigAccess,
   type ConfigKind,

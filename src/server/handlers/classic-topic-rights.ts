@@ -7,10 +7,11 @@ import type { ClassicAssignment } from '../../../machines/model/classic-metadata
 import type { Topology } from '../../../machines/model/topology.ts';
 import { hasPatterns } from '../../../machines/topology/resolve-topology.ts';
 import { mentionedTopics } from '../../../machines/topology/topology.ts';
-import { describableTopics, isChecked, type Right } from '../../security/authorize.ts';
+import type { Right } from '../../security/authorize.ts';
 import { requiredRights } from '../../security/required-rights.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
+import { describableTopics, isChecked } from '../security/authorizer.ts';
 
 type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer'>;
 

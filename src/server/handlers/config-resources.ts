@@ -1,9 +1,9 @@
 /** Resource types, errors and authorization shared by the config handlers. */
 
-import type { Authorizer, Requester } from '../../security/authorize.ts';
 import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import type { ConfigStore, Outcome } from '../ports.ts';
+import type { Authorizer, Requester } from '../security/authorizer.ts';
 
 export type ConfigKind = keyof ConfigStore;
 

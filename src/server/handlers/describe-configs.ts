@@ -1,11 +1,12 @@
 import { setImmediate } from 'node:timers/promises';
-import { CLUSTER_RESOURCE, type Requester } from '../../security/authorize.ts';
+import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { ConfigEntry, ConfigSource, ConfigType, Outcome } from '../ports.ts';
 import { responseEntryCounter } from '../request-limits.ts';
+import type { Requester } from '../security/authorizer.ts';
 import {
   authorizeConfigAccess,
   configKind,

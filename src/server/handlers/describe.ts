@@ -1,11 +1,12 @@
 import { ApiError } from '../../../machines/model/errors.ts';
 import type { DescribedGroup, DescribedTopology } from '../../../machines/state/commands.ts';
-import { AUTHORIZED_OPERATIONS_OMITTED, authorizedOperations } from '../../security/authorize.ts';
+import { AUTHORIZED_OPERATIONS_OMITTED } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { DescriptionLookup } from '../description-service.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
+import { authorizedOperations } from '../security/authorizer.ts';
 
 type Entry = NonNullable<ResponseInput<'StreamsGroupDescribe'>['groups']>[number];
 

@@ -1,14 +1,11 @@
 import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { ListedGroup } from '../../../machines/state/commands.ts';
-import {
-  AUTHORIZED_OPERATIONS_OMITTED,
-  authorizedOperations,
-  CLUSTER_RESOURCE,
-} from '../../security/authorize.ts';
+import { AUTHORIZED_OPERATIONS_OMITTED, CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
+import { authorizedOperations } from '../security/authorizer.ts';
 
 type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer'>;
 type ClassicEntry = NonNullable<ResponseInput<'DescribeGroups'>['groups']>[number];

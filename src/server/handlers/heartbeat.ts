@@ -9,12 +9,7 @@ import {
   requiredTopics,
   validateTopicNames,
 } from '../../../machines/topology/topology.ts';
-import {
-  type Authorizer,
-  CLUSTER_RESOURCE,
-  isChecked,
-  type Requester,
-} from '../../security/authorize.ts';
+import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
@@ -22,6 +17,7 @@ import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { HeartbeatConnections } from '../heartbeat-connections.ts';
 import { logOncePerClient } from '../log-once-per-client.ts';
+import { type Authorizer, isChecked, type Requester } from '../security/authorizer.ts';
 import { hideTopics, lendRights, mayNameTopics } from './hidden-topics.ts';
 
 type Response = ResponseInput<'StreamsGroupHeartbeat'>;

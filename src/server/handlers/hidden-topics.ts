@@ -7,9 +7,9 @@ import type {
 } from '../../../machines/state/commands.ts';
 import { effectiveTopology, hasPatterns } from '../../../machines/topology/resolve-topology.ts';
 import { mentionedTopics } from '../../../machines/topology/topology.ts';
-import { describableTopics } from '../../security/authorize.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
+import { describableTopics } from '../security/authorizer.ts';
 
 type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'behaviour'>;
 type Status = HeartbeatResponse['statuses'][number];

@@ -1,7 +1,6 @@
 import { byCodeUnits } from '../../../machines/model/ids.ts';
 import {
   AUTHORIZED_OPERATIONS_OMITTED,
-  authorizedOperations,
   CLUSTER_RESOURCE,
   type ResourceType,
 } from '../../security/authorize.ts';
@@ -12,6 +11,7 @@ import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { CatalogueTopic } from '../ports.ts';
 import { responseEntryCounter } from '../request-limits.ts';
+import { authorizedOperations } from '../security/authorizer.ts';
 
 type Dependencies = Pick<HandlerDependencies, 'catalogue' | 'identity' | 'authorizer'>;
 type RequestTopic = NonNullable<RequestOf<'Metadata'>['topics']>[number];

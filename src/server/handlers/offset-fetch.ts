@@ -1,10 +1,10 @@
 import type { OffsetFetchResponse } from '../../../machines/state/commands.ts';
-import type { Requester } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
+import type { Requester } from '../security/authorizer.ts';
 
 type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>;
 type RequestGroup = RequestOf<'OffsetFetch'>['groups'][number];

@@ -1,11 +1,11 @@
 /** Handlers that reject classic, consumer and share group requests in standalone mode. */
 
-import type { Requester } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { logOncePerClient } from '../log-once-per-client.ts';
+import type { Requester } from '../security/authorizer.ts';
 
 type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'log'>;
 type OtherDescribe = 'ConsumerGroupDescribe' | 'ShareGroupDescribe';

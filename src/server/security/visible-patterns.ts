@@ -1,7 +1,7 @@
 import type { Clock, PatternsPort } from '../../../actors/ports.ts';
 import type { PatternSearch } from '../../../machines/model/patterns.ts';
-import { type Authorizer, describableTopics, isChecked } from '../../security/authorize.ts';
 import type { IncomingRequest } from '../dispatch.ts';
+import { type Authorizer, describableTopics, isChecked } from './authorizer.ts';
 
 const HEARTBEAT_WAIT_MS = 60_000;
 

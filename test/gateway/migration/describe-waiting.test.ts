@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { describeWaiting } from '../../../src/gateway/migration/describe-waiting.ts';
 import { responseBody, withBody } from '../../../src/gateway/proxy/local-response.ts';
-import { type Authorizer, allowAll } from '../../../src/security/authorize.ts';
 import { reply } from '../../../src/server/api-handler.ts';
+import { type Authorizer, allowAll } from '../../../src/server/security/authorizer.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { incoming } from '../../support/server/incoming.ts';
 

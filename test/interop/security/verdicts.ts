@@ -1,8 +1,9 @@
 /** Collects a server's verdicts on every protected API, for users with different sets of ACLs. */
 
 import { ClientConnection } from '../../../src/client/connection.ts';
-import { type Authorizer, CLUSTER_RESOURCE } from '../../../src/security/authorize.ts';
+import { CLUSTER_RESOURCE } from '../../../src/security/authorize.ts';
 import type { ProtectedApi } from '../../../src/security/required-rights.ts';
+import type { Authorizer } from '../../../src/server/security/authorizer.ts';
 import { parseAcls } from '../../../src/server/security/standalone/acl-file.ts';
 import { AclTable } from '../../../src/server/security/standalone/acl-table.ts';
 import { encodeSubscription } from '../../../src/wire/classic-streams/subscription.ts';

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { Authorizer } from '../../../src/security/authorize.ts';
+import type { Authorizer } from '../../../src/server/security/authorizer.ts';
 import { VisiblePatterns } from '../../../src/server/security/visible-patterns.ts';
 import { errorName } from '../../../src/wire/errors.ts';
 import { joinHeartbeat } from '../../support/actors/harness.ts';

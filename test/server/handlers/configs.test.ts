@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import type { Profile } from '../../../machines/model/profile.ts';
-import type { Authorizer } from '../../../src/security/authorize.ts';
 import {
   handleAlterConfigs,
   handleIncrementalAlterConfigs,
 } from '../../../src/server/handlers/alter-configs.ts';
 import { handleDescribeConfigs } from '../../../src/server/handlers/describe-configs.ts';
+import type { Authorizer } from '../../../src/server/security/authorizer.ts';
 import { MemoryKeyValues } from '../../../src/store/memory-key-values.ts';
 import { incoming } from '../../support/server/incoming.ts';
 import type { TestDependencies } from '../../support/server/standalone-dependencies.ts';

@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { DescribedGroup, ListedGroup } from '../../../machines/state/commands.ts';
-import type { Authorizer } from '../../../src/security/authorize.ts';
 import type { DescriptionService } from '../../../src/server/description-service.ts';
 import {
   handleDescribe,
@@ -12,6 +11,7 @@ import {
   handleDescribeGroups,
   handleListGroups,
 } from '../../../src/server/handlers/groups.ts';
+import type { Authorizer } from '../../../src/server/security/authorizer.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { sampleDescription } from '../../description/samples.ts';
 import { incoming } from '../../support/server/incoming.ts';

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
-import { type Authorizer, allowAll } from '../../../src/security/authorize.ts';
 import type { HeartbeatDependencies } from '../../../src/server/handlers/heartbeat.ts';
 import { handleHeartbeat, withNoDataNotice } from '../../../src/server/handlers/heartbeat.ts';
+import { type Authorizer, allowAll } from '../../../src/server/security/authorizer.ts';
 import type { RequestOf } from '../../../src/wire/apis.ts';
 import { decodeRequest } from '../../../src/wire/apis.ts';
 import { decodeRequestHeader, encodeRequestFrame } from '../../../src/wire/headers.ts';

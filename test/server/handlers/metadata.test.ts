@@ -1,11 +1,11 @@
 import { expect } from 'chai';
-import type { Authorizer } from '../../../src/security/authorize.ts';
 import { handleFindCoordinator } from '../../../src/server/handlers/find-coordinator.ts';
 import {
   handleDescribeCluster,
   handleDescribeTopicPartitions,
   handleMetadata,
 } from '../../../src/server/handlers/metadata.ts';
+import type { Authorizer } from '../../../src/server/security/authorizer.ts';
 import { ZERO_UUID } from '../../../src/wire/reader.ts';
 import { incoming } from '../../support/server/incoming.ts';
 import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';

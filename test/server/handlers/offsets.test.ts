@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import type { Authorizer } from '../../../src/security/authorize.ts';
 import { handleOffsetCommit } from '../../../src/server/handlers/offset-commit.ts';
 import { handleOffsetDelete } from '../../../src/server/handlers/offset-delete.ts';
 import { handleOffsetFetch } from '../../../src/server/handlers/offset-fetch.ts';
+import type { Authorizer } from '../../../src/server/security/authorizer.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { ZERO_UUID } from '../../../src/wire/reader.ts';
 import { incoming } from '../../support/server/incoming.ts';

@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
-import type { Authorizer } from '../../../src/security/authorize.ts';
 import type { Handler } from '../../../src/server/dispatch.ts';
 import {
   handleJoinGroup,
   handleOtherHeartbeat,
 } from '../../../src/server/handlers/other-groups.ts';
+import type { Authorizer } from '../../../src/server/security/authorizer.ts';
 import { createStandalone } from '../../../src/server/standalone.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
 import { apis } from '../../../src/wire/apis.ts';

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
-import type { Authorizer } from '../../../src/security/authorize.ts';
 import {
   handleCreatePartitions,
   handleCreateTopics,
   handleDeleteTopics,
   handleListPartitionReassignments,
 } from '../../../src/server/handlers/topics.ts';
+import type { Authorizer } from '../../../src/server/security/authorizer.ts';
 import { ZERO_UUID } from '../../../src/wire/reader.ts';
 import { incoming } from '../../support/server/incoming.ts';
 import type { TestDependencies } from '../../support/server/standalone-dependencies.ts';

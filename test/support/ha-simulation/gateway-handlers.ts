@@ -4,12 +4,12 @@ import { HeartbeatGuard } from '../../../src/gateway/handlers/heartbeat-guard.ts
 import { OffsetCommits } from '../../../src/gateway/handlers/offset-commits.ts';
 import { offsetFetchHandler } from '../../../src/gateway/handlers/offset-fetches.ts';
 import { ClassicRouter } from '../../../src/gateway/migration/classic-router.ts';
-import { allowAll } from '../../../src/security/authorize.ts';
 import { bindHandler } from '../../../src/server/api-handler.ts';
 import type { Handler } from '../../../src/server/dispatch.ts';
 import { classicMemberHandlers } from '../../../src/server/handlers/classic-members.ts';
 import { handleHeartbeat } from '../../../src/server/handlers/heartbeat.ts';
 import { handleOtherHeartbeat } from '../../../src/server/handlers/other-groups.ts';
+import { allowAll } from '../../../src/server/security/authorizer.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { SimulatedInstance } from './simulated-instance.ts';

@@ -1,10 +1,6 @@
 import type { AclPolicy } from '../../../config/listener-security.ts';
-import type {
-  Authorizer,
-  Operation,
-  Requester,
-  ResourceType,
-} from '../../../security/authorize.ts';
+import type { Operation, ResourceType } from '../../../security/authorize.ts';
+import type { Authorizer, Requester } from '../authorizer.ts';
 import { type AclRule, WILDCARD } from './acl-file.ts';
 
 const ANY_PRINCIPAL = 'User:*';
