@@ -8,6 +8,7 @@ import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import { holdConnection } from '../../server/hold-connection.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import type { RequestOf } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
@@ -133,33 +134,30 @@ export class HeartbeatGuard {
     return errorResponse(request, ...(mayRejoin === true ? GROUP_IS_CLASSIC : WAITING));
   }
 
-  private async defer(
+  private defer(
     request: IncomingRequest,
     groupId: string,
     /** Undefined for a join. */
     memberId: string | undefined,
   ): Promise<HandlerResult> {
-    const { clock } = this.deps;
+    const { coordinator, placeholders, migrations, clock, local } = this.deps;
     const isJoin = memberId === undefined;
-    const ready = isJoin ? this.prepareJoin(request, groupId) : this.loadStoredTopics(groupId);
-    // Later requests on the connection wait until this heartbeat is dispatched, not until it is
-    // answered. The response promise is wrapped in an object so that `dispatched` does not await
-    // it.
-    const dispatched = withTimeout(clock, UPSTREAM_TIMEOUT_MS, ready).then((outcome = WAITING) => {
-      if (outcome === 'ready') {
-        if (!isJoin) return { response: this.deps.local(request) };
-        const joinFields = {
-          waitedMs: this.deps.placeholders.joinDurationMs(groupId),
-          disconnectedMemberIds: this.deps.migrations.disconnectedMemberIds(groupId),
-        };
-        return { response: this.deps.local({ ...request, joinFields }) };
+    return holdConnection(request.connection, async (releaseNext) => {
+      const ready = isJoin ? this.prepareJoin(request, groupId) : this.loadStoredTopics(groupId);
+      const outcome = (await withTimeout(clock, UPSTREAM_TIMEOUT_MS, ready)) ?? WAITING;
+      if (outcome !== 'ready') {
+        // Keep the member's session alive while it retries.
+        if (!isJoin) coordinator().extendSession(groupId, memberId);
+        return errorResponse(request, ...outcome);
       }
-      // Keep the member's session alive while it retries.
-      if (!isJoin) this.deps.coordinator().extendSession(groupId, memberId);
-      return { response: errorResponse(request, ...outcome) };
+      const joinFields = isJoin && {
+        waitedMs: placeholders.joinDurationMs(groupId),
+        disconnectedMemberIds: migrations.disconnectedMemberIds(groupId),
+      };
+      const response = local(joinFields ? { ...request, joinFields } : request);
+      releaseNext();
+      return response;
     });
-    request.connection.holdUntil(dispatched);
-    return (await dispatched).response;
   }
 
   private async prepareJoin(request: IncomingRequest, groupId: string): Promise<Outcome> {

@@ -7,6 +7,7 @@ import type {
   IncomingConnection,
   IncomingRequest,
 } from '../../server/dispatch.ts';
+import { holdConnection } from '../../server/hold-connection.ts';
 import { UpstreamError, undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
@@ -112,21 +113,12 @@ export class Forwarder {
     }
   }
 
-  /**
-   * Preserves request order for a handler that awaits something before it sends upstream. Later
-   * requests on the connection wait until `work` calls `releaseNext` or settles, so `work` must
-   * have a deadline.
-   */
-  async inOrder(
+  /** Combines {@link holdConnection} and {@link closeOnFailure}. */
+  inOrder(
     request: IncomingRequest,
     work: (releaseNext: () => void) => Promise<HandlerResult>,
   ): Promise<HandlerResult> {
-    let releaseNext = (): void => undefined;
-    const gate = new Promise<void>((resolve) => {
-      releaseNext = resolve;
-    });
-    request.connection.holdUntil(gate);
-    return this.closeOnFailure(request, work(releaseNext).finally(releaseNext));
+    return this.closeOnFailure(request, holdConnection(request.connection, work));
   }
 
   /** Forwards requests without decoding them. */

@@ -5,6 +5,7 @@ import type { Right } from '../../security/authorize.ts';
 import { requiredRights } from '../../security/required-rights.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import { holdConnection } from '../../server/hold-connection.ts';
 import { apis, type RequestInput, type RequestOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { respondLocally } from '../proxy/local-response.ts';
@@ -101,9 +102,8 @@ export class AuthorizationLayer {
       if (request.apiVersion < apis[api].minVersion) return handler(request);
       const { connection } = request;
       const body = decodeBody(api, request);
-      // The connection's later requests wait until this one has reached its handler. The response
-      // promise is wrapped in an object, so that they do not also wait for the response.
-      const dispatched = this.#fetchVerdicts(api, body, request).then(({ rights, outcome }) => {
+      return holdConnection(connection, async (releaseNext) => {
+        const { rights, outcome } = await this.#fetchVerdicts(api, body, request);
         const response =
           outcome === 'decided'
             ? this.#enforce(api, body, request, rights, handler)
@@ -111,10 +111,9 @@ export class AuthorizationLayer {
         const cache = this.#deps.authorizer.cacheOf(connection);
         if (cache.isOversized)
           connection.holdUntil(Promise.resolve(response).finally(() => cache.clear()));
-        return { response };
+        releaseNext();
+        return response;
       });
-      connection.holdUntil(dispatched);
-      return (await dispatched).response;
     };
   }
 

@@ -11,6 +11,7 @@ import type { Right } from '../../security/authorize.ts';
 import { requiredRights } from '../../security/required-rights.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
+import { holdConnection } from '../hold-connection.ts';
 import { describableTopics, isChecked } from '../security/authorizer.ts';
 
 type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer'>;
@@ -42,16 +43,17 @@ export async function withTopicVerdict<T>(
   if (topology === undefined) return submit('undecided');
   const rights = rightsOn(topology);
   if (memberId !== undefined && authorizer.admits?.(incoming, rights)) return submit('allowed');
-  const submitted = Promise.resolve(authorizer.prepare?.(incoming, rights)).then((isPrepared) => {
-    if (isPrepared === false || coordinator.view(groupId)?.group.topology !== topology)
-      return { pending: submit('undecided') };
-    const isAllowed = rights.every(({ operation, type, name }) =>
-      authorizer.allows(connection, operation, type, name),
-    );
-    return { pending: submit(isAllowed ? 'allowed' : 'denied') };
+  return holdConnection(connection, async (releaseNext) => {
+    const isPrepared = await authorizer.prepare?.(incoming, rights);
+    const isAllowed = ({ operation, type, name }: Right) =>
+      authorizer.allows(connection, operation, type, name);
+    const pending =
+      isPrepared === false || coordinator.view(groupId)?.group.topology !== topology
+        ? submit('undecided')
+        : submit(rights.every(isAllowed) ? 'allowed' : 'denied');
+    releaseNext();
+    return pending;
   });
-  connection.holdUntil(submitted);
-  return (await submitted).pending;
 }
 
 function rightsOn(topology: Topology): readonly Right[] {

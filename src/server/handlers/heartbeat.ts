@@ -16,6 +16,7 @@ import type { ApiHandler } from '../api-handler.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { HeartbeatConnections } from '../heartbeat-connections.ts';
+import { holdConnection } from '../hold-connection.ts';
 import { logOncePerClient } from '../log-once-per-client.ts';
 import { type Authorizer, isChecked, type Requester } from '../security/authorizer.ts';
 import { hideTopics, lendRights, mayNameTopics } from './hidden-topics.ts';
@@ -111,18 +112,16 @@ export function handleHeartbeat(
     ]);
     const { joinFields } = incoming;
     const join = joinFields === undefined ? request : { ...request, ...joinFields };
-    // Wrap the promise, so that the connection is held only until the heartbeat is submitted.
-    const submitted = lookups.then(([, patternSearch]) => ({
-      pending: coordinator.heartbeat(
+    const result = holdConnection(connection, async (releaseNext) => {
+      const [, patternSearch] = await lookups;
+      const pending = coordinator.heartbeat(
         patternSearch === undefined ? join : { ...join, patternSearch },
         client,
-      ),
-    }));
-    connection.holdUntil(submitted);
-    return submitted
-      .then(({ pending }) => pending)
-      .then(respond)
-      .catch(fail);
+      );
+      releaseNext();
+      return pending;
+    });
+    return result.then(respond).catch(fail);
   };
 }
 
