@@ -18,17 +18,16 @@ import type { PeerHandlers } from '../ha/peer/peer-channel.ts';
 import { PeerServer } from '../ha/peer/peer-server.ts';
 import { DRAIN_MS, Peers } from '../ha/peer/peers.ts';
 import { AdvertisedBrokers } from '../ha/relay/advertised-brokers.ts';
-import { GROUP_APIS } from '../ha/relay/group-apis.ts';
 import { Lockout } from '../ha/relay/lockout.ts';
 import { RelayedClients } from '../ha/relay/relayed-clients.ts';
 import { RemoteClients } from '../ha/relay/remote-clients.ts';
 import { type UpstreamIdentity, upstreamIdentityOf } from '../ha/relay/remote-connection.ts';
 import { RequestRelay } from '../ha/relay/request-relay.ts';
 import { ShardOwners } from '../ha/relay/shard-owners.ts';
-import { SPLIT_APIS } from '../ha/relay/split-apis.ts';
 import { systemClock as clock } from '../lib/clock.ts';
 import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import type { Metrics } from '../observe/metrics.ts';
+import { groupTraitsByApiKey } from '../server/api-traits.ts';
 import { createDispatch, type Handler, type VersionTable } from '../server/dispatch.ts';
 import type { TlsContext } from '../server/security/listener/tls-context.ts';
 import type { HighAvailability } from './high-availability.ts';
@@ -52,7 +51,7 @@ export type RelayDependencies = {
  */
 const RELAYED_VERSIONS: VersionTable = new Map(
   [...routes]
-    .filter(([key]) => GROUP_APIS.has(key) || SPLIT_APIS.has(key))
+    .filter(([key]) => groupTraitsByApiKey(key) !== undefined)
     .map(([key, { range }]) => [key, range]),
 );
 const RECOMMENDED_SECRET_LENGTH = 16;

@@ -264,7 +264,8 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     const table = new Map<number, Handler>();
     for (const [key, { handling }] of routes) {
       const localHandler = local.get(key);
-      if (handling === 'opaque') table.set(key, forwarder.opaqueHandler());
+      if (handling === 'opaque' || handling === 'classic')
+        table.set(key, forwarder.opaqueHandler());
       else if (handling === 'observe')
         table.set(
           key,

@@ -1,22 +1,35 @@
+import type { GroupApi } from '../server/api-traits.ts';
 import { type ApiName, apis } from '../wire/apis.ts';
 import type { VersionRange } from '../wire/versions.ts';
 
 /**
- * How the gateway handles an API. See "Request routing" in docs/gateway.md. For a group that is
- * migrating, `ClassicRouter` overrides the handling of commits and classic group requests.
+ * How the gateway stage handles an API. See "Request routing" in docs/gateway.md. The migration stage
+ * comes first, and may take commits and classic group requests for itself.
  */
-export type Handling =
+export type Handling = Coordination | Forwarding;
+
+type Coordination =
   /** Handled by Headgate alone. */
   | 'local'
   /** Validated locally for streams groups, then sent upstream. */
   | 'offsets'
-  /** Split between Headgate and the cluster. The responses are merged. */
-  | 'split'
+  /** Split between Headgate and the cluster by group. The responses are merged. */
+  | 'groups'
+  /** Split between Headgate and the cluster by config name. The responses are merged. */
+  | 'configs'
   /** Forwarded unless the group id conflicts with a streams group. */
   | 'guard'
-  /** Forwarded. Broker addresses in the response are replaced. */
+  /** Forwarded unchanged, unless the migration stage has found a member that Headgate hosts. */
+  | 'classic';
+
+type Forwarding =
+  /** Broker addresses in the response are replaced. */
   | 'rewrite'
-  /** Forwarded. Topic metadata is refreshed afterwards. */
+  /** The response is passed on while it is still arriving. */
+  | 'stream'
+  /** A request that would change `streams.version` is rejected instead. */
+  | 'features'
+  /** Topic metadata is refreshed afterwards. */
   | 'observe'
   /** Forwarded unchanged. */
   | 'opaque';
@@ -51,74 +64,90 @@ export const KEYS_WITHOUT_CODEC = {
   DeleteShareGroupOffsets: 92,
 } as const;
 
-type RoutedApi = ApiName | keyof typeof KEYS_WITHOUT_CODEC;
+/** The APIs that the gateway stage does not serve. The authentication stage serves SASL. */
+type UnroutedApi = 'SaslHandshake' | 'SaslAuthenticate' | 'GetTelemetrySubscriptions';
+type RoutedApi = Exclude<ApiName, UnroutedApi> | keyof typeof KEYS_WITHOUT_CODEC;
+export type ApiHandledAs<H extends Handling> = {
+  [N in RoutedApi]: (typeof HANDLING)[N] extends H ? N : never;
+}[RoutedApi];
 
-const APIS_BY_HANDLING: Readonly<Record<Handling, readonly RoutedApi[]>> = {
-  local: [
-    'ApiVersions',
-    'StreamsGroupHeartbeat',
-    'StreamsGroupDescribe',
-    'StreamsGroupTopologyDescriptionUpdate',
-  ],
-  offsets: ['OffsetCommit', 'OffsetFetch', 'TxnOffsetCommit', 'OffsetDelete'],
-  split: [
-    'DescribeGroups',
-    'ListGroups',
-    'DescribeConfigs',
-    'AlterConfigs',
-    'DeleteGroups',
-    'IncrementalAlterConfigs',
-    'ConsumerGroupDescribe',
-    'ListConfigResources',
-  ],
-  guard: ['JoinGroup', 'ConsumerGroupHeartbeat', 'ShareGroupHeartbeat'],
-  rewrite: [
-    'Produce',
-    'Metadata',
-    'FindCoordinator',
-    'DescribeCluster',
-    'ShareFetch',
-    'ShareAcknowledge',
-  ],
-  observe: ['CreateTopics', 'DeleteTopics', 'CreatePartitions'],
-  opaque: [
-    'Fetch',
-    'ListOffsets',
-    'Heartbeat',
-    'LeaveGroup',
-    'SyncGroup',
-    'DeleteRecords',
-    'InitProducerId',
-    'OffsetForLeaderEpoch',
-    'AddPartitionsToTxn',
-    'AddOffsetsToTxn',
-    'EndTxn',
-    'WriteTxnMarkers',
-    'DescribeAcls',
-    'CreateAcls',
-    'DeleteAcls',
-    'AlterReplicaLogDirs',
-    'DescribeLogDirs',
-    'ElectLeaders',
-    'AlterPartitionReassignments',
-    'ListPartitionReassignments',
-    'DescribeClientQuotas',
-    'AlterClientQuotas',
-    'DescribeUserScramCredentials',
-    'AlterUserScramCredentials',
-    'DescribeQuorum',
-    // A request that would change `streams.version` is rejected instead.
-    'UpdateFeatures',
-    'DescribeProducers',
-    'UnregisterBroker',
-    'DescribeTransactions',
-    'ListTransactions',
-    'DescribeTopicPartitions',
-    'ShareGroupDescribe',
-    'DescribeShareGroupOffsets',
-    'AlterShareGroupOffsets',
-    'DeleteShareGroupOffsets',
-  ],
+/** Only a group API may reach Headgate's state, because only those are authorized and relayed. */
+const HANDLING = {
+  ApiVersions: 'local',
+  StreamsGroupHeartbeat: 'local',
+  StreamsGroupDescribe: 'local',
+  StreamsGroupTopologyDescriptionUpdate: 'local',
+
+  OffsetCommit: 'offsets',
+  OffsetFetch: 'offsets',
+  TxnOffsetCommit: 'offsets',
+  OffsetDelete: 'offsets',
+
+  DescribeGroups: 'groups',
+  ConsumerGroupDescribe: 'groups',
+  ListGroups: 'groups',
+  DeleteGroups: 'groups',
+
+  DescribeConfigs: 'configs',
+  AlterConfigs: 'configs',
+  IncrementalAlterConfigs: 'configs',
+  ListConfigResources: 'configs',
+
+  JoinGroup: 'guard',
+  ConsumerGroupHeartbeat: 'guard',
+  ShareGroupHeartbeat: 'guard',
+
+  SyncGroup: 'classic',
+  Heartbeat: 'classic',
+  LeaveGroup: 'classic',
+
+  Produce: 'rewrite',
+  Metadata: 'rewrite',
+  FindCoordinator: 'rewrite',
+  DescribeCluster: 'rewrite',
+  ShareFetch: 'rewrite',
+  ShareAcknowledge: 'rewrite',
+
+  Fetch: 'stream',
+
+  UpdateFeatures: 'features',
+
+  CreateTopics: 'observe',
+  DeleteTopics: 'observe',
+  CreatePartitions: 'observe',
+
+  ListOffsets: 'opaque',
+  DeleteRecords: 'opaque',
+  InitProducerId: 'opaque',
+  OffsetForLeaderEpoch: 'opaque',
+  AddPartitionsToTxn: 'opaque',
+  AddOffsetsToTxn: 'opaque',
+  EndTxn: 'opaque',
+  WriteTxnMarkers: 'opaque',
+  DescribeAcls: 'opaque',
+  CreateAcls: 'opaque',
+  DeleteAcls: 'opaque',
+  AlterReplicaLogDirs: 'opaque',
+  DescribeLogDirs: 'opaque',
+  ElectLeaders: 'opaque',
+  AlterPartitionReassignments: 'opaque',
+  ListPartitionReassignments: 'opaque',
+  DescribeClientQuotas: 'opaque',
+  AlterClientQuotas: 'opaque',
+  DescribeUserScramCredentials: 'opaque',
+  AlterUserScramCredentials: 'opaque',
+  DescribeQuorum: 'opaque',
+  DescribeProducers: 'opaque',
+  UnregisterBroker: 'opaque',
+  DescribeTransactions: 'opaque',
+  ListTransactions: 'opaque',
+  DescribeTopicPartitions: 'opaque',
+  ShareGroupDescribe: 'opaque',
+  DescribeShareGroupOffsets: 'opaque',
+  AlterShareGroupOffsets: 'opaque',
+  DeleteShareGroupOffsets: 'opaque',
+} as const satisfies {
+  readonly [N in RoutedApi]: N extends GroupApi | 'ApiVersions' ? Coordination : Forwarding;
 };
 
 /** The highest versions to advertise, even if the codec and the broker support later ones. */
@@ -139,6 +168,7 @@ const FORWARDS_OLD_VERSIONS: readonly RoutedApi[] = [
   'OffsetFetch',
   'DescribeConfigs',
 ];
+const NEVER_DECODED: readonly Handling[] = ['classic', 'stream', 'observe', 'opaque'];
 const ANY_VERSION = 0x7fff;
 
 /**
@@ -146,20 +176,19 @@ const ANY_VERSION = 0x7fff;
  * telemetry, controller and vendor APIs.
  */
 export const routes: ReadonlyMap<number, Route> = new Map(
-  Object.entries(APIS_BY_HANDLING).flatMap(([handling, names]) =>
-    names.map((name) => buildRoute(name, handling as Handling)),
-  ),
+  (Object.keys(HANDLING) as RoutedApi[]).map(buildRoute),
 );
 
-function buildRoute(name: RoutedApi, handling: Handling): readonly [key: number, route: Route] {
+function buildRoute(name: RoutedApi): readonly [key: number, route: Route] {
+  const handling = HANDLING[name];
   const { key, minVersion, maxVersion } = hasCodec(name)
     ? apis[name]
     : { key: KEYS_WITHOUT_CODEC[name], minVersion: 0, maxVersion: ANY_VERSION };
-  const isDecoded = handling !== 'opaque' && handling !== 'observe';
+  const isDecoded = !NEVER_DECODED.includes(handling);
   const min = isDecoded && !FORWARDS_OLD_VERSIONS.includes(name) ? minVersion : 0;
   return [key, { handling, range: { min, max: VERSION_CAPS[name] ?? maxVersion } }];
 }
 
-function hasCodec(name: RoutedApi): name is ApiName {
+function hasCodec(name: RoutedApi): name is RoutedApi & ApiName {
   return name in apis;
 }

@@ -2,8 +2,9 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { type ApiName, apis, type RequestOf, type ResponseInput } from '../wire/apis.ts';
 import { collectErrorCodes } from '../wire/collect-error-codes.ts';
 import { encodeResponseFrame } from '../wire/headers.ts';
+import { decodeWithinLimits } from './decode-within-limits.ts';
 import { type Handler, type IncomingRequest, MalformedRequest } from './dispatch.ts';
-import { decodeWithinLimits, RequestLimitError } from './request-limits.ts';
+import { RequestLimitError } from './request-limits.ts';
 
 /**
  * Handles one API in terms of decoded messages.

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import type { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
-import { type GuardedApi, NEEDED_RIGHTS } from '../../src/gateway/security/needed-rights.ts';
 import type { HostPort } from '../../src/lib/host-port.ts';
+import { GROUP_APIS } from '../../src/server/api-traits.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/fake-kafka/fake-security.ts';
 import {
@@ -82,7 +82,7 @@ describe('instances with and without SASL', () => {
       const bob = await login('bob', withSasl);
       const requests = sampleRequests(groupId, 'in');
       const served: string[] = [];
-      for (const api of Object.keys(NEEDED_RIGHTS) as GuardedApi[]) {
+      for (const api of GROUP_APIS) {
         const version = bob.version(api, SAMPLE_VERSION_CAPS[api]);
         const errors = errorsOf(api, await bob.request(api, requests[api], { version }));
         if (!/^(\w+_AUTHORIZATION_FAILED,?)+$/.test(errors.join())) served.push(api);

@@ -1,10 +1,7 @@
 import { expect } from 'chai';
+import { decodeWithinLimits } from '../../src/server/decode-within-limits.ts';
 import { rejectRequest } from '../../src/server/reject-request.ts';
-import {
-  DEFAULT_REQUEST_LIMITS,
-  decodeWithinLimits,
-  RequestLimitError,
-} from '../../src/server/request-limits.ts';
+import { DEFAULT_REQUEST_LIMITS, RequestLimitError } from '../../src/server/request-limits.ts';
 import { type ApiName, apis, type RequestInput } from '../../src/wire/apis.ts';
 import { decodeRequestHeader, encodeRequestFrame } from '../../src/wire/headers.ts';
 import { Reader } from '../../src/wire/reader.ts';

@@ -1,8 +1,8 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock } from '../../../actors/ports.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
-import { reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import { replyWithError } from '../../server/reply-with-error.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
 import { apis, isFlexibleApi } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
@@ -73,7 +73,7 @@ export class GroupGuards {
     const error = await withTimeout(clock, CONVERSION_TIMEOUT_MS, conversion).catch(groupErrorCode);
     if (typeof error === 'number' || error === 'GROUP_DELETION_FAILED') {
       const errorCode = typeof error === 'number' ? error : ERROR_CODES.REBALANCE_IN_PROGRESS;
-      return { response: reply('JoinGroup', request, { errorCode, protocolName: '' }) };
+      return { response: replyWithError('JoinGroup', request, errorCode) };
     }
     if (error === 'NONE' || error === 'GROUP_ID_NOT_FOUND') return 'forward';
     return error === 'INCONSISTENT_GROUP_PROTOCOL' ? 'reject' : 'close';

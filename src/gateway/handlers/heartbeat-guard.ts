@@ -6,9 +6,10 @@ import { effectiveTopology } from '../../../machines/topology/resolve-topology.t
 import { requiredTopics } from '../../../machines/topology/topology.ts';
 import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
-import { decodeBody, reply } from '../../server/api-handler.ts';
+import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { holdConnection } from '../../server/hold-connection.ts';
+import { replyWithError } from '../../server/reply-with-error.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import type { RequestOf } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
@@ -100,7 +101,7 @@ export class HeartbeatGuard {
     return (request) => {
       const { groupId, memberId, memberEpoch } = readMemberFields(request);
       if (placeholders.isFenced(groupId)) {
-        return errorResponse(request, ...PLACEHOLDER_ERRORS.fenced);
+        return reject(request, PLACEHOLDER_ERRORS.fenced);
       }
       if (memberEpoch < JOIN_EPOCH) return local(request);
       if (memberEpoch > JOIN_EPOCH) {
@@ -131,7 +132,7 @@ export class HeartbeatGuard {
     if (code !== errorCode('GROUP_ID_NOT_FOUND')) return response;
     const mayRejoin = await this.deps.migrations.mayRejoin(groupId).catch(returnUpstreamError);
     if (mayRejoin === false) return response;
-    return errorResponse(request, ...(mayRejoin === true ? GROUP_IS_CLASSIC : WAITING));
+    return reject(request, mayRejoin === true ? GROUP_IS_CLASSIC : WAITING);
   }
 
   private defer(
@@ -148,7 +149,7 @@ export class HeartbeatGuard {
       if (outcome !== 'ready') {
         // Keep the member's session alive while it retries.
         if (!isJoin) coordinator().extendSession(groupId, memberId);
-        return errorResponse(request, ...outcome);
+        return reject(request, outcome);
       }
       const joinFields = isJoin && {
         waitedMs: placeholders.joinDurationMs(groupId),
@@ -239,13 +240,6 @@ function topicsOf(topology: Topology | null | undefined): readonly string[] {
   return topology ? requiredTopics(topology) : [];
 }
 
-function errorResponse(
-  request: IncomingRequest,
-  error: WireErrorName,
-  message: string | null,
-): HandlerResult {
-  return reply('StreamsGroupHeartbeat', request, {
-    errorCode: errorCode(error),
-    errorMessage: message,
-  });
+function reject(request: IncomingRequest, [error, message]: Rejection): HandlerResult {
+  return replyWithError('StreamsGroupHeartbeat', request, errorCode(error), message);
 }

@@ -5,6 +5,10 @@ import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
 import { undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import { apis, type RequestOf, type ResponseInput, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
+import {
+  OFFSET_FETCH_GROUP_ERROR_SINCE,
+  OFFSET_FETCH_GROUPS_SINCE,
+} from '../../wire/messages/offset-fetch.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
@@ -33,8 +37,6 @@ type ValidatedGroup = {
   readonly lockedPartitions: ReadonlySet<string>;
 };
 
-const GROUPS_SINCE = 8;
-const GROUP_ERROR_SINCE = 2;
 const NOT_AVAILABLE = ERROR_CODES.COORDINATOR_NOT_AVAILABLE;
 const UNSTABLE = ERROR_CODES.UNSTABLE_OFFSET_COMMIT;
 const NO_PARTITIONS: ReadonlySet<string> = new Set();
@@ -134,11 +136,13 @@ async function fetchUpstream(
     .request(
       request,
       'OffsetFetch',
-      apiVersion < GROUPS_SINCE ? { ...single, requireStable } : { groups, requireStable },
+      apiVersion < OFFSET_FETCH_GROUPS_SINCE
+        ? { ...single, requireStable }
+        : { groups, requireStable },
     )
     .catch(undefinedIfUnreachable);
   if (response === undefined) return new Map();
-  if (apiVersion >= GROUPS_SINCE) {
+  if (apiVersion >= OFFSET_FETCH_GROUPS_SINCE) {
     return new Map(response.groups.map((group) => [group.groupId, group]));
   }
   const topics = response.topics.map((topic) => ({ ...topic, topicId: ZERO_UUID }));
@@ -182,7 +186,7 @@ function groupErrorResponse(
   code: number,
   apiVersion: number,
 ): GroupResponse {
-  if (apiVersion >= GROUP_ERROR_SINCE) return { groupId, errorCode: code, topics: [] };
+  if (apiVersion >= OFFSET_FETCH_GROUP_ERROR_SINCE) return { groupId, errorCode: code, topics: [] };
   return {
     groupId,
     errorCode: code,
@@ -200,7 +204,7 @@ function groupErrorResponse(
 
 /** Normalizes the request to a list of groups. Older versions carry exactly one. */
 export function requestedGroups(body: Body, apiVersion: number): readonly Group[] {
-  if (apiVersion >= GROUPS_SINCE) return body.groups;
+  if (apiVersion >= OFFSET_FETCH_GROUPS_SINCE) return body.groups;
   const topics = body.topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null;
   return [{ groupId: body.groupId, ...NO_MEMBER, topics }];
 }
@@ -209,21 +213,10 @@ function buildResponse(
   groups: readonly GroupResponse[],
   apiVersion: number,
 ): ResponseInput<'OffsetFetch'> {
-  if (apiVersion >= GROUPS_SINCE) return { groups };
+  if (apiVersion >= OFFSET_FETCH_GROUPS_SINCE) return { groups };
   const [group] = groups;
   const topics = group?.topics ?? [];
-  return apiVersion < GROUP_ERROR_SINCE ? { topics } : { topics, errorCode: group?.errorCode };
-}
-
-/** Builds a response that has the same error for every group. */
-export function rejectOffsetFetch(
-  body: Body,
-  code: number,
-  apiVersion: number,
-): ResponseInput<'OffsetFetch'> {
-  const groups = requestedGroups(body, apiVersion);
-  return buildResponse(
-    groups.map((group) => groupErrorResponse(group, code, apiVersion)),
-    apiVersion,
-  );
+  return apiVersion < OFFSET_FETCH_GROUP_ERROR_SINCE
+    ? { topics }
+    : { topics, errorCode: group?.errorCode };
 }

@@ -1,8 +1,8 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
 import { CLASSIC_PROTOCOL_NAME } from '../../../machines/model/classic-metadata.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
+import { decodeWithinLimits } from '../../server/decode-within-limits.ts';
 import type { HandlerResult, IncomingConnection, IncomingRequest } from '../../server/dispatch.ts';
-import { decodeWithinLimits } from '../../server/request-limits.ts';
 import { apis, isFlexibleApi, type RequestOf, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { responseBody } from '../proxy/local-response.ts';

@@ -3,20 +3,14 @@ import type { Clock } from '../../../actors/ports.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import { replyWithError, retryLater } from '../../server/reply-with-error.ts';
 import { apis } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { responseBody, withBody } from '../proxy/local-response.ts';
 import { readGroupId } from '../proxy/request-prefix.ts';
-import {
-  GATED_APIS,
-  type GatedApi,
-  isCommit,
-  isDecodable,
-  replyWithCode,
-  retryLater,
-} from './gated-requests.ts';
+import { GATED_APIS, type GatedApi, isCommit, isDecodable } from './gated-requests.ts';
 import type { HandBack } from './hand-back.ts';
 import type { Migrations } from './migrations.ts';
 
@@ -76,7 +70,7 @@ export class ClassicRouter {
     // The authorization layer covers a request only if its streams group existed when it arrived.
     const isCovered = coordinator().view(groupId) !== undefined && !migrations.isMigrating(groupId);
     const denial = isCovered ? ERROR_CODES.NONE : await requireRead(request, groupId);
-    if (denial !== ERROR_CODES.NONE) return replyWithCode(api, request, denial);
+    if (denial !== ERROR_CODES.NONE) return replyWithError(api, request, denial);
     const deadlineMs = clock.monotonicMs() + HOLD_MAX_MS;
     while (clock.monotonicMs() < deadlineMs) {
       // Without its shard, a hosted member cannot be recognized. The cluster would reject its id.
@@ -89,7 +83,7 @@ export class ClassicRouter {
         releaseNext();
         return response;
       }
-      if (this.#isHostedHeartbeat(call)) return replyWithCode(api, request, ERROR_CODES.NONE);
+      if (this.#isHostedHeartbeat(call)) return replyWithError(api, request, ERROR_CODES.NONE);
       await withTimeout(clock, deadlineMs - clock.monotonicMs(), released);
     }
     return retryLater(api, request);
@@ -105,7 +99,7 @@ export class ClassicRouter {
     const state = coordinator().view(groupId)?.group.state ?? 'Empty';
     if (state === 'Empty' || isCommit(api)) return this.#send(call, 'ordinary');
     if (placeholders.isFenced(groupId))
-      return replyWithCode(api, request, ERROR_CODES.NOT_COORDINATOR);
+      return replyWithError(api, request, ERROR_CODES.NOT_COORDINATOR);
     return this.#send(call, 'local');
   }
 
@@ -121,7 +115,7 @@ export class ClassicRouter {
     if (sender === 'upstream') return this.#send(call, 'cluster');
     if (isCommit(api)) return this.#send(call, 'ordinary');
     if (sender === 'newcomer') return retryLater(api, request);
-    if (api !== 'JoinGroup') return replyWithCode(api, request, ERROR_CODES.REBALANCE_IN_PROGRESS);
+    if (api !== 'JoinGroup') return replyWithError(api, request, ERROR_CODES.REBALANCE_IN_PROGRESS);
     return this.#rejoinUpstream(call, handBack);
   }
 
@@ -133,7 +127,7 @@ export class ClassicRouter {
     const response = await this.#send({ ...call, request }, 'cluster');
     if (response === 'close') return response;
     const { errorCode, memberId: newId } = responseBody('JoinGroup', request, response);
-    const dropTasks = () => replyWithCode('JoinGroup', request, ERROR_CODES.UNKNOWN_MEMBER_ID);
+    const dropTasks = () => replyWithError('JoinGroup', request, ERROR_CODES.UNKNOWN_MEMBER_ID);
     // An earlier attempt of the same member may have replaced its id, which must not stop the client.
     if (errorCode === ERROR_CODES.FENCED_INSTANCE_ID && memberId !== '') return dropTasks();
     const issuesId = errorCode === ERROR_CODES.NONE || errorCode === ERROR_CODES.MEMBER_ID_REQUIRED;

@@ -1,5 +1,5 @@
+import { decodeWithinLimits } from '../../server/decode-within-limits.ts';
 import type { Handler } from '../../server/dispatch.ts';
-import { decodeWithinLimits } from '../../server/request-limits.ts';
 import { type Authorizer, isChecked } from '../../server/security/authorizer.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';

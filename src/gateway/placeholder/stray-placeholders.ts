@@ -1,8 +1,8 @@
 import type { Clock } from '../../../actors/ports.ts';
 import { CLASSIC_PROTOCOL_NAME } from '../../../machines/model/classic-metadata.ts';
 import { reply } from '../../server/api-handler.ts';
+import { decodeWithinLimits } from '../../server/decode-within-limits.ts';
 import type { HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
-import { decodeWithinLimits } from '../../server/request-limits.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import type { Forwarder } from '../proxy/forward.ts';

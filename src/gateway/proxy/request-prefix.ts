@@ -1,7 +1,8 @@
 import { errorMessage } from '../../../machines/lib/error-message.ts';
+import { groupTraitsByApiKey } from '../../server/api-traits.ts';
 import type { IncomingRequest, MemberFields } from '../../server/dispatch.ts';
 import { MalformedRequest } from '../../server/dispatch.ts';
-import { apis, isFlexibleApi } from '../../wire/apis.ts';
+import { isFlexibleApi } from '../../wire/apis.ts';
 import { Reader } from '../../wire/reader.ts';
 
 /**
@@ -17,14 +18,13 @@ export function readPrefix<T>(incoming: IncomingRequest, read: (reader: Reader) 
   }
 }
 
-/** Reads the group id of a request for one group. It is the first field, except in TxnOffsetCommit. */
+/** Reads the group id of a request for one group. */
 export function readGroupId(request: IncomingRequest): string {
   const { apiKey, apiVersion } = request;
   const isFlexible = isFlexibleApi(apiKey, apiVersion);
   return readPrefix(request, (reader) => {
     const readString = () => (isFlexible ? reader.compactStr() : reader.str());
-    // Skip the transactional id.
-    if (apiKey === apis.TxnOffsetCommit.key) readString();
+    if (groupTraitsByApiKey(apiKey)?.groupIds === 'second field') readString();
     return readString();
   });
 }

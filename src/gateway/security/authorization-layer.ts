@@ -2,22 +2,21 @@ import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import { invariant } from '../../../machines/model/errors.ts';
 import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
 import type { Right } from '../../security/authorize.ts';
-import { requiredRights } from '../../security/required-rights.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
+import { GROUP_APIS, type GroupApi, requiredRights } from '../../server/api-traits.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { holdConnection } from '../../server/hold-connection.ts';
+import { replyWithError } from '../../server/reply-with-error.ts';
 import { apis, type RequestInput, type RequestOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { respondLocally } from '../proxy/local-response.ts';
 import { readMemberFields } from '../proxy/request-prefix.ts';
+import { ACCESS_RULES } from './access-rules.ts';
 import {
   type ClusterAuthorizer,
   type FetchOutcome,
   UNDECIDED_REASONS,
 } from './cluster-authorizer.ts';
-import { DENIALS } from './denials.ts';
-import { type GuardedApi, NEEDED_RIGHTS } from './needed-rights.ts';
-import { REJECTIONS } from './rejections.ts';
 
 export type AuthorizationLayerDependencies = {
   readonly authorizer: ClusterAuthorizer;
@@ -31,20 +30,10 @@ export type AuthorizationLayerDependencies = {
  */
 export type AuthorizeGroup = (
   request: IncomingRequest,
-  api: GuardedApi,
+  api: GroupApi,
   groupId: string,
 ) => Promise<number>;
 
-/**
- * These requests need more rights if one of their groups is created during the probes. Their
- * handlers would deny a right that was not probed, so the rights are determined a second time.
- */
-const RECHECKED_APIS: readonly GuardedApi[] = [
-  'StreamsGroupDescribe',
-  'DescribeGroups',
-  'ConsumerGroupDescribe',
-  'DeleteGroups',
-];
 const NO_GROUPS: ReadonlySet<string> = new Set();
 
 /**
@@ -61,7 +50,7 @@ export class AuthorizationLayer {
 
   wrap(handlers: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
     const table = new Map(handlers);
-    for (const api of Object.keys(NEEDED_RIGHTS) as GuardedApi[]) {
+    for (const api of GROUP_APIS) {
       const { key } = apis[api];
       const handler = handlers.get(key);
       invariant(handler !== undefined, 'the gateway handles every guarded API');
@@ -96,7 +85,7 @@ export class AuthorizationLayer {
     };
   }
 
-  #guard<N extends GuardedApi>(api: N, handler: Handler): Handler {
+  #guard<N extends GroupApi>(api: N, handler: Handler): Handler {
     return async (request) => {
       // A version that is too old to decode is never answered locally.
       if (request.apiVersion < apis[api].minVersion) return handler(request);
@@ -107,7 +96,7 @@ export class AuthorizationLayer {
         const response =
           outcome === 'decided'
             ? this.#enforce(api, body, request, rights, handler)
-            : reject(api, body, request, retriableError(outcome), UNDECIDED_REASONS[outcome]);
+            : replyWithError(api, request, retriableError(outcome), UNDECIDED_REASONS[outcome]);
         const cache = this.#deps.authorizer.cacheOf(connection);
         if (cache.isOversized)
           connection.holdUntil(Promise.resolve(response).finally(() => cache.clear()));
@@ -121,7 +110,7 @@ export class AuthorizationLayer {
    * Probes the groups first. A broker logs every denied probe, so the rights that Kafka would not
    * check after it has denied a group are left out.
    */
-  async #fetchVerdicts<N extends GuardedApi>(api: N, body: RequestOf<N>, request: IncomingRequest) {
+  async #fetchVerdicts<N extends GroupApi>(api: N, body: RequestOf<N>, request: IncomingRequest) {
     const { authorizer } = this.#deps;
     const first = await this.#neededRights(api, body, request, NO_GROUPS);
     if (api === 'Heartbeat' && authorizer.admits(request, first))
@@ -131,7 +120,7 @@ export class AuthorizationLayer {
     if (outcome !== 'decided') return { rights: first, outcome };
     const denied = this.#denied(request, onGroups, 'filter').map(({ name }) => name);
     const rights =
-      denied.length > 0 || RECHECKED_APIS.includes(api)
+      denied.length > 0 || ACCESS_RULES[api].isRechecked
         ? await this.#neededRights(api, body, request, new Set(denied))
         : first;
     const probed = new Set(onGroups.map(({ name }) => name));
@@ -142,13 +131,13 @@ export class AuthorizationLayer {
     return { rights, outcome };
   }
 
-  #neededRights<N extends GuardedApi>(
+  #neededRights<N extends GroupApi>(
     api: N,
     body: RequestOf<N>,
     { apiVersion, connection }: IncomingRequest,
     deniedGroups: ReadonlySet<string>,
   ) {
-    return NEEDED_RIGHTS[api](body, {
+    return ACCESS_RULES[api].rights(body, {
       api,
       apiVersion,
       coordinator: this.#deps.coordinator(),
@@ -166,22 +155,22 @@ export class AuthorizationLayer {
       .filter((groupId) => this.#deps.coordinator().view(groupId) !== undefined);
   }
 
-  async #enforce<N extends GuardedApi>(
+  async #enforce<N extends GroupApi>(
     api: N,
     body: RequestOf<N>,
     request: IncomingRequest,
     rights: readonly Right[],
     handler: Handler,
   ): Promise<HandlerResult> {
-    const deny = DENIALS[api];
-    if (deny === undefined) return handler(request);
+    const { deny } = ACCESS_RULES[api];
+    if (deny === 'in the handler') return handler(request);
     const denied = this.#denied(request, rights);
     if (denied.length === 0) return handler(request);
     const response = await deny(body, denied, (allowed) =>
       respondLocally(handler, api, request, allowed as RequestInput<N>),
     );
     return typeof response === 'number'
-      ? reject(api, body, request, response, null)
+      ? replyWithError(api, request, response)
       : reply(api, request, response);
   }
 
@@ -197,7 +186,7 @@ export class AuthorizationLayer {
   }
 }
 
-function wantsOperations<N extends GuardedApi>(api: N, body: RequestOf<N>): boolean {
+function wantsOperations<N extends GroupApi>(api: N, body: RequestOf<N>): boolean {
   return (
     (api === 'StreamsGroupDescribe' || api === 'DescribeGroups') &&
     (body as RequestOf<'DescribeGroups'>).includeAuthorizedOperations
@@ -208,18 +197,4 @@ function retriableError(outcome: Exclude<FetchOutcome, 'decided'>): number {
   return outcome === 'misdirected'
     ? ERROR_CODES.NOT_COORDINATOR
     : ERROR_CODES.COORDINATOR_NOT_AVAILABLE;
-}
-
-function reject<N extends GuardedApi>(
-  api: N,
-  body: RequestOf<N>,
-  request: IncomingRequest,
-  errorCode: number,
-  errorMessage: string | null,
-): HandlerResult {
-  return reply(
-    api,
-    request,
-    REJECTIONS[api](body, { errorCode, errorMessage }, request.apiVersion),
-  );
 }

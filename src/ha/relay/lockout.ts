@@ -1,16 +1,16 @@
 import type { Clock } from '../../../actors/ports.ts';
 import { CLASSIC_PROTOCOL_NAME } from '../../../machines/model/classic-metadata.ts';
-import { GATED_APIS } from '../../gateway/migration/gated-requests.ts';
 import { INSTANCE_ID_PREFIX, PROTOCOL_TYPE } from '../../gateway/placeholder/protocols.ts';
 import type { Forwarder } from '../../gateway/proxy/forward.ts';
 import { readGroupId } from '../../gateway/proxy/request-prefix.ts';
 import type { HostPort } from '../../lib/host-port.ts';
 import { decodeBody } from '../../server/api-handler.ts';
+import { groupTraitsByApiKey } from '../../server/api-traits.ts';
 import type { HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { apis } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
+import { OFFSET_FETCH_GROUPS_SINCE } from '../../wire/messages/offset-fetch.ts';
 import type { PeerChannel } from '../peer/peer-channel.ts';
-import { OFFSET_FETCH_GROUPS_SINCE } from './split-apis.ts';
 
 export type LockoutDependencies = {
   /** Whether a broker responds, but Headgate cannot log in to it. */
@@ -27,12 +27,6 @@ export type LockoutDependencies = {
 };
 
 const { NONE, GROUP_AUTHORIZATION_FAILED, NOT_COORDINATOR } = ERROR_CODES;
-/** The requests that a plain consumer needs in order to keep consuming. */
-const CONSUMER_APIS: ReadonlySet<number> = new Set(
-  ([...GATED_APIS, 'OffsetFetch', 'ConsumerGroupHeartbeat', 'ShareGroupHeartbeat'] as const).map(
-    (name) => apis[name].key,
-  ),
-);
 /** The first version that reports instance ids. */
 const DESCRIBE_GROUPS_VERSION = 4;
 /** How long a group counts as the cluster's own before it is described again. */
@@ -106,7 +100,7 @@ export class Lockout {
     const { clock, sessionTimeoutMs } = this.#deps;
     const isLasting = (shard: number) =>
       (this.#outageStartMs(shard) ?? Infinity) <= clock.monotonicMs() - 2 * sessionTimeoutMs;
-    return this.#outages.size > 0 && CONSUMER_APIS.has(apiKey) && shards.every(isLasting);
+    return this.#outages.size > 0 && isConsumerApi(apiKey) && shards.every(isLasting);
   }
 
   /**
@@ -134,7 +128,7 @@ export class Lockout {
 
   async #route(request: IncomingRequest): Promise<HandlerResult> {
     const { forwarder, clock } = this.#deps;
-    if (CONSUMER_APIS.has(request.apiKey) && (await this.#namesPlainGroups(request))) {
+    if (isConsumerApi(request.apiKey) && (await this.#namesPlainGroups(request))) {
       return forwarder.forward(request);
     }
     return new Promise((resolve) => clock.after(DISCONNECT_DELAY_MS, () => resolve('close')));
@@ -185,6 +179,10 @@ export class Lockout {
       channel.close('The survey is complete');
     }
   }
+}
+
+function isConsumerApi(apiKey: number): boolean {
+  return groupTraitsByApiKey(apiKey)?.isConsumerApi === true;
 }
 
 function isStreamsJoin(request: IncomingRequest): boolean {

@@ -3,7 +3,7 @@ import type { Session } from '../../security/session.ts';
 import type { IncomingConnection, IncomingRequest } from '../../server/dispatch.ts';
 import type { PeerChannel, PeerHandlers } from '../peer/peer-channel.ts';
 import type { Result } from '../peer/protocol.ts';
-import { callTimeoutMs } from './group-apis.ts';
+import { callTimeoutMs } from './call-timeout.ts';
 import { OwnerCheck, TRIAL_CONNECTION_ID } from './owner-check.ts';
 import { describeClient, type UpstreamIdentity } from './remote-connection.ts';
 import { remoteLinkHandlers } from './remote-link.ts';

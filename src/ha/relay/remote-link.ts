@@ -21,7 +21,7 @@ import { Reader } from '../../wire/reader.ts';
 import type { PeerChannel, PeerHandlers } from '../peer/peer-channel.ts';
 import type { PeerError } from '../peer/peer-error.ts';
 import type { Params, Result } from '../peer/protocol.ts';
-import { callTimeoutMs } from './group-apis.ts';
+import { callTimeoutMs } from './call-timeout.ts';
 
 type LinkMethod = 'upstreamForward' | 'upstreamRequest' | 'upstreamVersions';
 

@@ -7,22 +7,29 @@ import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import type { RelayOutcome } from '../../observe/relay-metrics.ts';
 import { decodeBody } from '../../server/api-handler.ts';
+import {
+  GROUP_APIS,
+  type GroupApi,
+  groupTraitsByApiKey,
+  groupTraitsOf,
+} from '../../server/api-traits.ts';
 import type {
   Handler,
   HandlerResult,
   IncomingConnection,
   IncomingRequest,
 } from '../../server/dispatch.ts';
+import { retryLater } from '../../server/reply-with-error.ts';
 import { type ApiName, apis } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
 import type { PeerChannel } from '../peer/peer-channel.ts';
 import { PeerError } from '../peer/peer-error.ts';
-import { GROUP_APIS, type RetryResponse, waitsForRebalance } from './group-apis.ts';
+import { waitsForRebalance } from './call-timeout.ts';
 import type { Lockout } from './lockout.ts';
 import type { RelayedClients } from './relayed-clients.ts';
 import type { Owner, ShardOwners } from './shard-owners.ts';
-import { isListing, SPLIT_APIS, type Split, type SplitApi } from './split-apis.ts';
+import { isListing, type Split, type SplitApi, splitApiOf } from './split-apis.ts';
 
 export type RequestRelayDependencies = {
   readonly owners: ShardOwners;
@@ -36,43 +43,13 @@ export type RequestRelayDependencies = {
 
 /** A request for one group, with the local handler of its API. */
 type GroupRequest = {
+  readonly api: GroupApi;
   readonly request: IncomingRequest;
   readonly handler: Handler;
   readonly shards: readonly [number];
-  readonly retryResponse: RetryResponse;
 };
 
-/**
- * The APIs whose requests are sent again if their result is lost. A streams heartbeat qualifies
- * because the protocol tolerates a lost response. Any other request may have taken effect, so the
- * client's connection is closed, as it would be by a broker that fails.
- */
-const REPEATABLE_APIS: ReadonlySet<number> = new Set(
-  [
-    apis.StreamsGroupHeartbeat,
-    apis.StreamsGroupDescribe,
-    apis.ConsumerGroupDescribe,
-    apis.DescribeGroups,
-    apis.DescribeConfigs,
-    apis.ListGroups,
-    apis.ListConfigResources,
-    apis.OffsetFetch,
-    apis.Heartbeat,
-  ].map(({ key }) => key),
-);
-/** The APIs whose large requests occupy much more of the owner's heap than their frames do. */
-const EXPANDING_APIS: ReadonlyMap<number, ApiName> = new Map(
-  (
-    [
-      'StreamsGroupHeartbeat',
-      'StreamsGroupTopologyDescriptionUpdate',
-      'OffsetCommit',
-      'TxnOffsetCommit',
-      'OffsetFetch',
-      'OffsetDelete',
-    ] as const
-  ).map((name) => [apis[name].key, name]),
-);
+const NO_OWNER = 'The Headgate instance that coordinates this group is changing or unreachable';
 const SMALL_FRAME_BYTES = 4_096;
 /**
  * How long a relayed JoinGroup or SyncGroup delays the connection's later requests. A delay for the
@@ -101,28 +78,32 @@ export class RequestRelay {
 
   /** Returns a handler table that calls `handlers` only for the shards of this instance. */
   wrap(handlers: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
-    return new Map(
-      [...handlers].map(([apiKey, handler]) => [apiKey, this.#route(apiKey, handler)]),
-    );
+    const table = new Map(handlers);
+    for (const api of GROUP_APIS) {
+      const handler = handlers.get(apis[api].key);
+      if (handler !== undefined) table.set(apis[api].key, this.#route(api, handler));
+    }
+    return table;
   }
 
-  #route(apiKey: number, handler: Handler): Handler {
+  #route(api: GroupApi, handler: Handler): Handler {
     const { owners } = this.#deps;
-    const splitApi = SPLIT_APIS.get(apiKey);
-    const retryResponse = GROUP_APIS.get(apiKey);
-    if (splitApi === undefined && retryResponse === undefined) return handler;
+    const splitApi = splitApiOf(api);
+    const isAlwaysSplit =
+      splitApi !== undefined && groupTraitsOf(api).groupIds !== 'first field or list';
     return (request) => {
       this.#lastHeartbeats.delete(request.connection);
       if (splitApi !== undefined && request.apiVersion >= splitApi.sinceVersion) {
         return this.#split(splitApi, request, handler);
       }
-      if (retryResponse === undefined) return handler(request);
+      // A version that is too old to decode is forwarded unchanged.
+      if (isAlwaysSplit) return handler(request);
       const shard = shardOf(readGroupId(request), owners.allShards.length);
       const owner = owners.find(shard);
       if (owner === 'self') return handler(request);
-      reserveHeap(request);
-      const groupRequest: GroupRequest = { request, handler, shards: [shard], retryResponse };
-      return owner !== undefined && apiKey === apis.StreamsGroupHeartbeat.key
+      reserveHeap(api, request);
+      const groupRequest: GroupRequest = { api, request, handler, shards: [shard] };
+      return owner !== undefined && api === 'StreamsGroupHeartbeat'
         ? this.#pipeline(owner, groupRequest)
         : this.#inOrder(request, this.#sendToOwner(groupRequest));
     };
@@ -164,17 +145,13 @@ export class RequestRelay {
     return parts[0]?.value ?? this.#withoutOwner(groupRequest);
   }
 
-  #withoutOwner({
-    request,
-    shards,
-    retryResponse,
-  }: GroupRequest): HandlerResult | Promise<HandlerResult> {
+  #withoutOwner({ api, request, shards }: GroupRequest): HandlerResult | Promise<HandlerResult> {
     const { forwarder, lockout } = this.#deps;
+    const retry = () => retryLater(api, request, NO_OWNER);
     if (lockout?.isActive) return lockout.handle(request);
     this.#reportUnavailable(shards);
-    if (lockout?.mayBypass(request, shards))
-      return lockout.bypass(request, () => retryResponse(request));
-    if (request.apiKey !== apis.Heartbeat.key) return retryResponse(request);
+    if (lockout?.mayBypass(request, shards)) return lockout.bypass(request, retry);
+    if (api !== 'Heartbeat') return retry();
     // Keep the members of the cluster's own groups alive. Only a success is passed on, because the
     // cluster does not know the classic members that Headgate coordinates during a migration.
     const result = forwarder
@@ -182,7 +159,7 @@ export class RequestRelay {
       .then((response) =>
         responseBody('Heartbeat', request, response).errorCode === ERROR_CODES.NONE
           ? response
-          : retryResponse(request),
+          : retry(),
       );
     return forwarder.closeOnFailure(request, result);
   }
@@ -259,7 +236,7 @@ export class RequestRelay {
       );
       if (error.fault !== 'lost') return undefined;
       counts.lost += 1;
-      return REPEATABLE_APIS.has(request.apiKey) ? undefined : 'close';
+      return groupTraitsByApiKey(request.apiKey)?.isRepeatable ? undefined : 'close';
     }
   }
 
@@ -277,8 +254,7 @@ export class RequestRelay {
  * Decodes a large request only to count it against this instance's heap budget. The shard's owner
  * applies no such budget to relayed requests.
  */
-function reserveHeap(request: IncomingRequest): void {
-  const name =
-    request.frame.length > SMALL_FRAME_BYTES ? EXPANDING_APIS.get(request.apiKey) : undefined;
-  if (name !== undefined && request.apiVersion >= apis[name].minVersion) decodeBody(name, request);
+function reserveHeap(api: GroupApi, request: IncomingRequest): void {
+  const isLarge = request.frame.length > SMALL_FRAME_BYTES && groupTraitsOf(api).expandsOnOwner;
+  if (isLarge && request.apiVersion >= apis[api].minVersion) decodeBody(api, request);
 }

@@ -2,10 +2,16 @@
 
 import { byCodeUnits, shardOf } from '../../../machines/model/ids.ts';
 import { isLocalConfig } from '../../gateway/handlers/configs.ts';
+import {
+  type GroupApi,
+  type GroupApiWith,
+  groupTraitsByApiKey,
+  groupTraitsOf,
+} from '../../server/api-traits.ts';
 import { RESOURCE_TYPES } from '../../server/handlers/config-resources.ts';
-import { type ApiName, apis, type RequestOf, type ResponseOf } from '../../wire/apis.ts';
+import { apis, type RequestOf, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import { LOADING } from './group-apis.ts';
+import { OFFSET_FETCH_GROUPS_SINCE } from '../../wire/messages/offset-fetch.ts';
 import { type Gathered, NO_SHARD } from './shard-owners.ts';
 
 /** The plan for one request. */
@@ -13,15 +19,12 @@ export type Split = {
   readonly shards: readonly number[];
   /** Returns the request body for the owner of these shards. */
   bodyFor(shards: readonly number[]): object;
-  /**
-   * Returns the response body, or `close` if a shard is missing and the API's clients retry only
-   * after a disconnection, as is the case for the config APIs.
-   */
+  /** Returns the response body, or `close` if a shard is missing and that makes the client retry. */
   merge(responses: Gathered<object>): object | 'close';
 };
 
-export type SplitApi = {
-  readonly name: ApiName;
+export type SplitApi<N extends GroupApi = GroupApi> = {
+  readonly name: N;
   /** Earlier versions name a single group or are forwarded unchanged. */
   readonly sinceVersion: number;
   plan(body: object, allShards: readonly number[]): Split;
@@ -34,38 +37,51 @@ type ResultEntry = Exclude<Entry, string> & { readonly errorCode: number };
 
 /** Dynamic broker configs are stored with this shard. */
 const BROKER_CONFIG_SHARD = 0;
-export const OFFSET_FETCH_GROUPS_SINCE = 8;
 
-export const SPLIT_APIS: ReadonlyMap<number, SplitApi> = new Map(
-  [
-    batched('StreamsGroupDescribe', 'groupIds', 'groups', { denied: 'first' }),
-    batched('ConsumerGroupDescribe', 'groupIds', 'groups', { denied: 'first' }),
-    batched('DescribeGroups', 'groups', 'groups', { denied: 'first' }),
-    batched('DeleteGroups', 'groupsNames', 'results', { denied: 'last', distinct: true }),
-    { ...batched('OffsetFetch', 'groups', 'groups'), sinceVersion: OFFSET_FETCH_GROUPS_SINCE },
-    batched('DescribeConfigs', 'resources', 'results'),
-    batched('AlterConfigs', 'resources', 'responses'),
-    batched('IncrementalAlterConfigs', 'resources', 'responses', {
-      // An operator must be able to repair the brokers' own configs while no shard can load.
-      needsNoShard: ({ resources }) =>
-        resources.every(
-          (resource) =>
-            resource.resourceType !== RESOURCE_TYPES.group &&
-            !resource.configs.some(({ name }) => isLocalConfig(resource, name)),
-        ),
-    }),
-    listing('ListGroups', 'groups', LOADING),
-    listing('ListConfigResources', 'configResources', 'close'),
-  ].map((api) => [apis[api.name].key, api]),
-);
+const SPLIT_APIS: {
+  readonly [N in GroupApiWith<'list' | 'first field or list' | 'all'>]: SplitApi<N>;
+} = {
+  StreamsGroupDescribe: batched('StreamsGroupDescribe', 'groupIds', 'groups', { denied: 'first' }),
+  ConsumerGroupDescribe: batched('ConsumerGroupDescribe', 'groupIds', 'groups', {
+    denied: 'first',
+  }),
+  DescribeGroups: batched('DescribeGroups', 'groups', 'groups', { denied: 'first' }),
+  DeleteGroups: batched('DeleteGroups', 'groupsNames', 'results', {
+    denied: 'last',
+    distinct: true,
+  }),
+  OffsetFetch: {
+    ...batched('OffsetFetch', 'groups', 'groups'),
+    sinceVersion: OFFSET_FETCH_GROUPS_SINCE,
+  },
+  DescribeConfigs: batched('DescribeConfigs', 'resources', 'results'),
+  AlterConfigs: batched('AlterConfigs', 'resources', 'responses'),
+  IncrementalAlterConfigs: batched('IncrementalAlterConfigs', 'resources', 'responses', {
+    // An operator must be able to repair the brokers' own configs while no shard can load.
+    needsNoShard: ({ resources }) =>
+      resources.every(
+        (resource) =>
+          resource.resourceType !== RESOURCE_TYPES.group &&
+          !resource.configs.some(({ name }) => isLocalConfig(resource, name)),
+      ),
+  }),
+  ListGroups: listing('ListGroups', 'groups'),
+  ListConfigResources: listing('ListConfigResources', 'configResources'),
+};
+
+/** Returns undefined if every request of the API names a single group. */
+export function splitApiOf(api: GroupApi): SplitApi | undefined {
+  const splitApis: { readonly [N in GroupApi]?: SplitApi } = SPLIT_APIS;
+  return splitApis[api];
+}
 
 /** Whether the API lists all groups. Such a response omits an unloaded shard without an error. */
 export function isListing(apiKey: number): boolean {
-  return apiKey === apis.ListGroups.key || apiKey === apis.ListConfigResources.key;
+  return groupTraitsByApiKey(apiKey)?.groupIds === 'all';
 }
 
 /** Defines an API that has one result per requested entry. Results keep the request's order. */
-function batched<N extends ApiName>(
+function batched<N extends GroupApi>(
   name: N,
   requestField: keyof RequestOf<N> & string,
   responseField: keyof ResponseOf<N> & string,
@@ -75,7 +91,8 @@ function batched<N extends ApiName>(
     readonly distinct?: boolean;
     readonly needsNoShard?: (body: RequestOf<N>) => boolean;
   } = {},
-): SplitApi {
+): SplitApi<N> {
+  const retry = retryResponse(name);
   function plan(body: object, allShards: readonly number[]): Split {
     const requested = listIn<Entry>(body, requestField);
     const entries = options.distinct ? [...new Set(requested)] : requested;
@@ -88,11 +105,14 @@ function batched<N extends ApiName>(
       shards: options.needsNoShard?.(body as RequestOf<N>) ? [] : [...new Set(shards)],
       bodyFor: (owned) => ({ ...body, [requestField]: entriesIn(owned) }),
       merge({ parts, missing }) {
-        const unserved = entriesIn(missing);
-        if (unserved.some(isResource)) return 'close';
+        const unserved: ResultEntry[] = [];
+        for (const entry of entriesIn(missing)) {
+          if (retry === 'close') return 'close';
+          unserved.push({ groupId: keyOf(entry), ...retry });
+        }
         const results = inRequestOrder(entries, [
           ...parts.flatMap(({ value }) => listIn<ResultEntry>(value, responseField)),
-          ...unserved.map((entry) => ({ groupId: keyOf(entry), ...LOADING })),
+          ...unserved,
         ]);
         const rank = (result: ResultEntry) =>
           Number(isDenied(result) === (options.denied === 'last'));
@@ -109,11 +129,8 @@ function batched<N extends ApiName>(
  * cluster's groups, but an instance knows which of them to hide only for its own shards. The merged
  * list therefore takes each group from the owner of the group's shard.
  */
-function listing<N extends ApiName>(
-  name: N,
-  field: keyof ResponseOf<N> & string,
-  retry: object | 'close',
-): SplitApi {
+function listing<N extends GroupApi>(name: N, field: keyof ResponseOf<N> & string): SplitApi<N> {
+  const retry = retryResponse(name);
   const plan = (body: object, allShards: readonly number[]): Split => ({
     shards: allShards,
     bodyFor: () => body,
@@ -134,6 +151,11 @@ function listing<N extends ApiName>(
     },
   });
   return { name, sinceVersion: apis[name].minVersion, plan };
+}
+
+function retryResponse(api: GroupApi): { readonly errorCode: number } | 'close' {
+  const { retriableError } = groupTraitsOf(api);
+  return retriableError === 'close' ? 'close' : { errorCode: ERROR_CODES[retriableError] };
 }
 
 /** Sorts results by the position of their entries. A request may repeat an entry. */

@@ -8,7 +8,7 @@ import type { Topology } from '../../../machines/model/topology.ts';
 import { hasPatterns } from '../../../machines/topology/resolve-topology.ts';
 import { mentionedTopics } from '../../../machines/topology/topology.ts';
 import type { Right } from '../../security/authorize.ts';
-import { requiredRights } from '../../security/required-rights.ts';
+import { requiredRights } from '../api-traits.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { holdConnection } from '../hold-connection.ts';

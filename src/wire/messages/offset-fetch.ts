@@ -1,7 +1,11 @@
 import { array, bool, i16, i32, i64, message, str, struct, uuid } from '../schema.ts';
 
+/** From this version, the response has an error for the whole group. */
+export const OFFSET_FETCH_GROUP_ERROR_SINCE = 2;
+/** From this version, the request has a list of groups. */
+export const OFFSET_FETCH_GROUPS_SINCE = 8;
 /** The last OffsetFetch version that takes a single group. Every supported broker accepts it. */
-export const SINGLE_GROUP_FETCH_MAX = 7;
+export const SINGLE_GROUP_FETCH_MAX = OFFSET_FETCH_GROUPS_SINCE - 1;
 
 /** Schema of the OffsetFetch request (API key 9). */
 export const offsetFetchRequest = message(

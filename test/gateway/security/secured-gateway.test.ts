@@ -2,9 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { type RunningCoordinator, startCoordinator } from '../../../src/app/coordinator.ts';
 import { resolveConfig } from '../../../src/config/resolve.ts';
-import { type GuardedApi, NEEDED_RIGHTS } from '../../../src/gateway/security/needed-rights.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { reply } from '../../../src/server/api-handler.ts';
+import { GROUP_APIS } from '../../../src/server/api-traits.ts';
 import { RESOURCE_TYPES } from '../../../src/server/handlers/config-resources.ts';
 import { type ApiName, apis, type RequestInput } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
@@ -156,7 +156,7 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
 
   describe('authorization', () => {
     const requests = sampleRequests('g', 'in');
-    for (const api of Object.keys(NEEDED_RIGHTS) as GuardedApi[]) {
+    for (const api of GROUP_APIS) {
       it(`${api} gets a retriable error without a verdict, and is denied without rights`, async () => {
         const client = await connect('alice');
         security.forcedError = ERROR_CODES.ILLEGAL_SASL_STATE;

@@ -4,12 +4,10 @@ import type { ClientLink } from '../../../src/gateway/proxy/client-link.ts';
 import { Forwarder, type ForwarderDependencies } from '../../../src/gateway/proxy/forward.ts';
 import { responseBody, withBody } from '../../../src/gateway/proxy/local-response.ts';
 import { routes } from '../../../src/gateway/routing.ts';
-import { GROUP_APIS } from '../../../src/ha/relay/group-apis.ts';
 import { RelayedClients } from '../../../src/ha/relay/relayed-clients.ts';
 import { RemoteClients } from '../../../src/ha/relay/remote-clients.ts';
 import { RequestRelay } from '../../../src/ha/relay/request-relay.ts';
 import { OWNER_WAIT_MS, ShardOwners } from '../../../src/ha/relay/shard-owners.ts';
-import { SPLIT_APIS } from '../../../src/ha/relay/split-apis.ts';
 import { decodeBody, reply } from '../../../src/server/api-handler.ts';
 import {
   createDispatch,
@@ -116,19 +114,6 @@ function open(handler = succeed) {
 }
 
 describe('RequestRelay', () => {
-  it('covers every API that the gateway does not simply forward', () => {
-    const uncovered = [...routes]
-      .filter(
-        ([key, { handling }]) =>
-          !['opaque', 'observe', 'rewrite'].includes(handling) &&
-          !GROUP_APIS.has(key) &&
-          !SPLIT_APIS.has(key),
-      )
-      .map(([key]) => apiByKey(key)?.name)
-      .filter((name) => !name?.startsWith('Sasl'));
-    expect(uncovered).to.deep.equal(['ApiVersions']);
-  });
-
   it('gives every API a result that its clients retry while a shard has no owner', async () => {
     const { clock, outcome } = open();
     const single = { groupId: OWNERLESS };

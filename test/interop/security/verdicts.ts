@@ -2,7 +2,7 @@
 
 import { ClientConnection } from '../../../src/client/connection.ts';
 import { CLUSTER_RESOURCE } from '../../../src/security/authorize.ts';
-import type { ProtectedApi } from '../../../src/security/required-rights.ts';
+import type { ProtectedApi } from '../../../src/server/api-traits.ts';
 import type { Authorizer } from '../../../src/server/security/authorizer.ts';
 import { parseAcls } from '../../../src/server/security/standalone/acl-file.ts';
 import { AclTable } from '../../../src/server/security/standalone/acl-table.ts';

@@ -1,7 +1,7 @@
-import { replyWithCode } from '../../../src/gateway/migration/gated-requests.ts';
 import { readGroupId } from '../../../src/gateway/proxy/request-prefix.ts';
 import { decodeBody, reply } from '../../../src/server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../../src/server/dispatch.ts';
+import { replyWithError } from '../../../src/server/reply-with-error.ts';
 import { apiByKey } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { FakeBroker } from '../fake-kafka/fake-broker.ts';
@@ -41,7 +41,7 @@ export class Interruptions {
     }
     if (api !== 'JoinGroup' && api !== 'SyncGroup' && api !== 'LeaveGroup') return next(request);
     const groupId = readGroupId(request);
-    const failure = replyWithCode(api, request, UNAVAILABLE);
+    const failure = replyWithError(api, request, UNAVAILABLE);
     if (this.stopped.has(groupId)) return failure;
     const plan = this.#plans.get(groupId);
     if (plan !== undefined && ++plan.count === plan.step) {

@@ -1,5 +1,5 @@
 import type { MemberTopology } from '../../../src/client/member.ts';
-import type { ProtectedApi } from '../../../src/security/required-rights.ts';
+import type { ProtectedApi } from '../../../src/server/api-traits.ts';
 import { RESOURCE_TYPES } from '../../../src/server/handlers/config-resources.ts';
 import type { ApiName, RequestInput, ResponseInput, ResponseOf } from '../../../src/wire/apis.ts';
 import { collectErrorCodes } from '../../../src/wire/collect-error-codes.ts';

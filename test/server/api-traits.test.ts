@@ -1,10 +1,8 @@
 import { expect } from 'chai';
-import { routes } from '../../src/gateway/routing.ts';
-import { NEEDED_RIGHTS } from '../../src/gateway/security/needed-rights.ts';
-import { type ProtectedApi, REQUIRED_RIGHTS } from '../../src/security/required-rights.ts';
+import { type ProtectedApi, traitsOf } from '../../src/server/api-traits.ts';
 import type { Authorizer } from '../../src/server/security/authorizer.ts';
 import { createStandalone } from '../../src/server/standalone.ts';
-import { apiByKey } from '../../src/wire/apis.ts';
+import { apis } from '../../src/wire/apis.ts';
 import {
   errorsOf,
   SAMPLE_VERSION_CAPS,
@@ -18,21 +16,12 @@ import {
 } from '../support/server/open-coordinator.ts';
 import { standaloneDependencies } from '../support/server/standalone-dependencies.ts';
 
-const nameOf = (key: number) => apiByKey(key)?.name;
-
-describe('REQUIRED_RIGHTS', () => {
-  it('declares every API that a standalone coordinator answers', async () => {
+describe('the rights of each API', () => {
+  it('are declared for every API that a standalone coordinator answers', async () => {
     const { handlers } = createStandalone(await standaloneDependencies());
-    expect(Object.keys(REQUIRED_RIGHTS)).to.include.members([...handlers.keys()].map(nameOf));
-  });
-
-  it('has probes for every API that a gateway does not just forward', () => {
-    const answered = [...routes].filter(
-      ([, { handling }]) => !['opaque', 'observe', 'rewrite'].includes(handling),
-    );
-    expect(['ApiVersions', ...Object.keys(NEEDED_RIGHTS)]).to.include.members(
-      answered.map(([key]) => nameOf(key)),
-    );
+    const served = Object.values(apis).filter(({ key }) => handlers.has(key));
+    expect(served).to.have.length(handlers.size);
+    expect(served.filter(({ name }) => traitsOf(name).rights === 'cluster')).to.deep.equal([]);
   });
 
   describe('in the standalone handlers', () => {
@@ -67,7 +56,7 @@ describe('REQUIRED_RIGHTS', () => {
       // Transactions exist only behind a gateway.
       if (api === 'TxnOffsetCommit') continue;
       it(`${api} needs exactly the declared rights`, async () => {
-        const declared = Object.entries(REQUIRED_RIGHTS[api]).map((entry) => entry.join(' '));
+        const declared = Object.entries(traitsOf(api).rights).map((entry) => entry.join(' '));
         expect(await isAllowed(api, declared)).to.equal(true);
         expect(await isAllowed(api, [])).to.equal(false);
         const isOneEnough = ['ListGroups', 'CreateTopics', 'DeleteTopics'].includes(api);
