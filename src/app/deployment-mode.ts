@@ -23,7 +23,7 @@ import { systemClock } from '../lib/clock.ts';
 import type { HostPort } from '../lib/host-port.ts';
 import type { Metrics } from '../observe/metrics.ts';
 import type { SecurityRecorder } from '../security/security-recorder.ts';
-import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
+import type { ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import type { Listener } from '../server/listener.ts';
 import type { Authorizer } from '../server/security/authorizer.ts';
 import type { SaslBackend } from '../server/security/listener/sasl-backend.ts';
@@ -52,7 +52,6 @@ export type DeploymentMode = {
   readonly watcher: GroupWatcher;
   /** The node that the first listener represents. */
   readonly nodeId: ListenerInfo['nodeId'];
-  handlers(local: Standalone): ReadonlyMap<number, Handler>;
   versions(local: Standalone): (listener: ListenerInfo) => VersionTable;
   /** Resolves when clients can be served. */
   ready(): Promise<void>;
@@ -83,7 +82,6 @@ export function createStandaloneMode(dependencies: {
     readTopicConfigs: catalogueConfigReader(catalogue),
     watcher: { groupChanged() {} },
     nodeId,
-    handlers: ({ handlers }) => handlers,
     versions:
       ({ capabilities }) =>
       () =>
@@ -161,7 +159,6 @@ export function createGatewayMode(dependencies: {
     msSinceOutage: gateway.msSinceOutage,
     watcher: gateway.groupWatcher,
     nodeId: 'bootstrap',
-    handlers: ({ handlers }) => gateway.handlers(handlers),
     versions: () => (listener) => gateway.versions(listener),
     ready: () => gateway.ready({ failFast: upstream.failFast }),
     isReachable: () => gateway.isReachable(),

@@ -28,7 +28,8 @@ import { systemClock as clock } from '../lib/clock.ts';
 import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import type { Metrics } from '../observe/metrics.ts';
 import { groupTraitsByApiKey } from '../server/api-traits.ts';
-import { createDispatch, type Handler, type VersionTable } from '../server/dispatch.ts';
+import { createDispatch, type VersionTable } from '../server/dispatch.ts';
+import type { Stage } from '../server/pipeline.ts';
 import type { TlsContext } from '../server/security/listener/tls-context.ts';
 import type { HighAvailability } from './high-availability.ts';
 import type { ListenerSecurity } from './listener-security.ts';
@@ -130,13 +131,13 @@ export class Relay {
   }
 
   /**
-   * Serves `handlers` to the other instances. Returns the handlers for this instance's own clients,
-   * which relay a request if another instance owns its shard.
+   * Relays a request of this instance's own clients if another instance owns its shard, and serves the
+   * later stages to the other instances.
    */
-  wrapHandlers(handlers: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
+  readonly stage: Stage = (next, local) => {
     const { config, gateway, metrics, log } = this.#deps;
     const dispatch = createDispatch({
-      handlers,
+      handlers: next,
       versions: () => RELAYED_VERSIONS,
       limits: config.limits.request,
       errorCounter: metrics.server,
@@ -153,8 +154,8 @@ export class Relay {
       counts: this.#requestCounts,
       clock,
       log,
-    }).wrap(handlers);
-  }
+    }).stage(next, local);
+  };
 
   /**
    * Serves the admin API to the other instances, and returns the relay for the local admin port.

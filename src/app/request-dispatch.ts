@@ -9,8 +9,9 @@ import type { Config } from '../config/config.ts';
 import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
 import type { Metrics } from '../observe/metrics.ts';
 import { brokerConfigResources } from '../server/broker-config-resources.ts';
-import { createDispatch, type Dispatch, type Handler } from '../server/dispatch.ts';
+import { createDispatch, type Dispatch } from '../server/dispatch.ts';
 import { groupConfigResources } from '../server/group-config-resources.ts';
+import { composePipeline, type Stage } from '../server/pipeline.ts';
 import type { ConfigResources } from '../server/ports.ts';
 import type { Authorizer } from '../server/security/authorizer.ts';
 import type { VisiblePatterns } from '../server/security/visible-patterns.ts';
@@ -21,7 +22,7 @@ import type { ListenerSecurity } from './listener-security.ts';
 import type { Relay } from './relay.ts';
 import type { Storage } from './storage.ts';
 
-/** Builds the table of request handlers and the dispatcher that serves it. */
+/** Builds the request pipeline and the dispatcher that serves it. */
 export function createRequestDispatch(dependencies: {
   readonly config: Config;
   readonly storage: Storage;
@@ -60,9 +61,13 @@ export function createRequestDispatch(dependencies: {
     hasUpstream: config.upstream !== undefined,
     log,
   });
-  const handlers = mode.handlers(standalone);
   return createDispatch({
-    handlers: withAuthentication(relay?.wrapHandlers(handlers) ?? handlers, security, mode),
+    handlers: composePipeline({
+      authentication: authenticationStage(security, mode),
+      relay: relay?.stage,
+      ...mode.gateway?.stages,
+      local: () => standalone.handlers,
+    }),
     versions: mode.versions(standalone),
     log,
     limits: config.limits.request,
@@ -70,19 +75,14 @@ export function createRequestDispatch(dependencies: {
   });
 }
 
-/**
- * Wraps the handlers so that no unauthenticated request reaches them. This wrapper must be
- * outermost.
- */
-function withAuthentication(
-  handlers: ReadonlyMap<number, Handler>,
+function authenticationStage(
   { gate, usersBackend }: ListenerSecurity,
   mode: DeploymentMode,
-): ReadonlyMap<number, Handler> {
-  if (gate === undefined) return handlers;
+): Stage | undefined {
+  if (gate === undefined) return undefined;
   const backend = mode.saslBackend ?? usersBackend;
   invariant(backend !== undefined, 'SASL has a users file or an upstream cluster');
-  return gate.wrap(handlers, backend);
+  return gate.stage(backend);
 }
 
 /** Creates the broker and group resources behind DescribeConfigs and the AlterConfigs APIs. */

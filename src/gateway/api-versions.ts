@@ -16,14 +16,20 @@ export type GatewayApiVersionsDependencies = {
   readonly pool: UpstreamPool;
   readonly clusterMap: ClusterMap;
   readonly clock: Clock;
-  /** Versions of the APIs that the gateway handles entirely by itself. */
-  readonly localVersions: VersionTable;
+  /** If true, the SASL APIs are advertised. The authentication stage handles them. */
+  readonly usesSasl: boolean;
   /** Whether `group.coordinator.rebalance.protocols` includes `streams`. */
   readonly streamsEnabled: boolean;
 };
 
 /** All versions of these APIs are advertised, because their handlers adapt to older brokers. */
 const ALWAYS_ADVERTISED: readonly number[] = [apis.ListGroups.key, apis.ListConfigResources.key];
+const SASL_VERSIONS: VersionTable = new Map(
+  [apis.SaslHandshake, apis.SaslAuthenticate].map(({ key, minVersion: min, maxVersion: max }) => [
+    key,
+    { min, max },
+  ]),
+);
 /** A producer needs these API versions to use transactions V2 (KIP-890). */
 const TRANSACTIONS_V2_MIN_VERSIONS: ReadonlyMap<number, number> = new Map([
   [apis.Produce.key, 12],
@@ -198,11 +204,11 @@ export class GatewayApiVersions {
   }
 
   private advertisedVersions(upstream: BrokerVersions): VersionTable {
-    const table = new Map(this.deps.localVersions);
+    const table = new Map(this.deps.usesSasl ? SASL_VERSIONS : []);
     for (const [key, { handling, range }] of routes) {
       const upstreamRange = usableVersions(upstream, key);
-      if (ALWAYS_ADVERTISED.includes(key)) table.set(key, range);
-      else if (handling !== 'local' && upstreamRange !== undefined) {
+      if (handling === 'local' || ALWAYS_ADVERTISED.includes(key)) table.set(key, range);
+      else if (upstreamRange !== undefined) {
         const common = intersect(range, upstreamRange);
         if (common !== undefined) table.set(key, common);
       }

@@ -21,33 +21,24 @@ import { UpstreamTopics } from '../cluster/upstream-topics.ts';
 import type { HostPort } from '../lib/host-port.ts';
 import { KeyedLocks } from '../lib/keyed-locks.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
-import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
-import { allowAll } from '../server/security/authorizer.ts';
+import type { ListenerInfo, VersionTable } from '../server/dispatch.ts';
+import type { Stages } from '../server/pipeline.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import type { ClusterStore } from '../upstream/cluster-monitor.ts';
 import { createUpstream } from '../upstream/create-upstream.ts';
 import { type LagReader, lagReader } from '../upstream/group-lag.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
-import { apis } from '../wire/apis.ts';
-import { ERROR_CODES } from '../wire/errors.ts';
 import { GatewayApiVersions } from './api-versions.ts';
 import { type AddressBook, BrokerListeners, type OpenListener } from './broker-listeners.ts';
 import { type BrokerProblem, BrokerProblems } from './broker-problems.ts';
-import { ConfigHandlers } from './handlers/configs.ts';
-import { GroupAdminHandlers } from './handlers/group-admin.ts';
-import { GroupGuards } from './handlers/group-guards.ts';
+import { gatewayStage } from './gateway-stage.ts';
 import { HeartbeatGuard, type HeartbeatGuardDependencies } from './handlers/heartbeat-guard.ts';
-import { OffsetCommits } from './handlers/offset-commits.ts';
-import { offsetDeleteHandler } from './handlers/offset-deletes.ts';
-import { offsetFetchHandler } from './handlers/offset-fetches.ts';
-import { ClassicRouter } from './migration/classic-router.ts';
-import { describeWaiting } from './migration/describe-waiting.ts';
+import { migrationStage } from './migration/classic-router.ts';
 import { Migrations, type MigrationsDependencies } from './migration/migrations.ts';
 import { GroupExpiry } from './placeholder/group-expiry.ts';
 import type { GroupOwnership, PlaceholderStatus } from './placeholder/placeholder.ts';
 import { Placeholders } from './placeholder/placeholders.ts';
 import { Forwarder } from './proxy/forward.ts';
-import { routes } from './routing.ts';
 import {
   createGatewaySecurity,
   type GatewaySecurity,
@@ -114,12 +105,7 @@ export interface Gateway {
   readonly security: GatewaySecurity | undefined;
   readonly groupWatcher: GroupWatcher;
   readonly migrations: Migrations;
-  /**
-   * Builds the handlers of all advertised APIs, by API key.
-   *
-   * @param local The standalone handlers of the streams group, other group and config APIs.
-   */
-  handlers(local: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler>;
+  readonly stages: Pick<Stages, 'authorization' | 'migration' | 'gateway'>;
   /** Returns the versions that a listener advertises. Cheap enough to call for every request. */
   versions(listener: ListenerInfo): VersionTable;
   /**
@@ -148,19 +134,6 @@ export interface Gateway {
   close(): void;
 }
 
-/** APIs that the gateway handles by itself, in every version that the codec supports. */
-function localVersions(usesSasl: boolean): VersionTable {
-  return new Map(
-    [
-      apis.ApiVersions,
-      apis.StreamsGroupHeartbeat,
-      apis.StreamsGroupDescribe,
-      apis.StreamsGroupTopologyDescriptionUpdate,
-      ...(usesSasl ? [apis.SaslHandshake, apis.SaslAuthenticate] : []),
-    ].map(({ key, minVersion: min, maxVersion: max }) => [key, { min, max }]),
-  );
-}
-
 /** Creates a gateway. It performs no I/O until {@link Gateway.ready} is called. */
 export function createGateway(deps: GatewayDependencies): Gateway {
   const { coordinator, clock, log } = deps;
@@ -185,7 +158,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     pool,
     clusterMap,
     clock,
-    localVersions: localVersions(deps.security !== undefined && !deps.security.trustsOwnClients),
+    usesSasl: deps.security !== undefined && !deps.security.trustsOwnClients,
     streamsEnabled: deps.streamsEnabled,
   });
   const forwarder = new Forwarder({ pool, clusterMap, listeners, clock, log });
@@ -232,94 +205,23 @@ export function createGateway(deps: GatewayDependencies): Gateway {
   const migrations = new Migrations({ ...deps, upstream, placeholders });
   const groupExpiry = new GroupExpiry({ ...deps, upstream, placeholders });
   const brokerProblems = new BrokerProblems({ pool, clusterMap, listeners, clock, log });
-  const shardWatchers: ShardWatcher[] = [migrations, placeholders];
-
-  function handlers(local: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
-    const shared = {
-      authorizeGroup: security?.layer.authorizeGroup,
-      coordinator,
-      forwarder,
-      pool,
-      upstream,
-      listeners,
-      placeholders,
-      migrations,
-      topics,
-      log,
-    };
-    const offsets = { ...shared, locks: new KeyedLocks() };
-    const commits = new OffsetCommits(offsets);
-    const guards = new GroupGuards({ ...shared, clock, local });
-    const heartbeats = local.get(apis.StreamsGroupHeartbeat.key);
-    if (heartbeats === undefined) {
-      throw new Error('Missing local handler for StreamsGroupHeartbeat');
-    }
-    const guard = new HeartbeatGuard({
-      ...shared,
-      clock,
-      local: heartbeats,
-      isValidJoin: deps.isValidJoin,
-    });
-    shardWatchers.push(guard);
-    const table = new Map<number, Handler>();
-    for (const [key, { handling }] of routes) {
-      const localHandler = local.get(key);
-      if (handling === 'opaque' || handling === 'classic')
-        table.set(key, forwarder.opaqueHandler());
-      else if (handling === 'observe')
-        table.set(
-          key,
-          forwarder.observingHandler(() => topics.refresh()),
-        );
-      else if (handling === 'local' && localHandler !== undefined) table.set(key, localHandler);
-    }
-    const dedicatedHandlers: readonly (readonly [number, Handler])[] = [
-      [apis.ApiVersions.key, apiVersions.handler()],
-      [apis.UpdateFeatures.key, apiVersions.updateFeaturesHandler(forwarder.opaqueHandler())],
-      [apis.StreamsGroupHeartbeat.key, guard.handler()],
-      [apis.Metadata.key, forwarder.rewritingHandler('Metadata')],
-      [
-        apis.FindCoordinator.key,
-        forwarder.findCoordinatorHandler(
-          (id, client) =>
-            coordinator().view(id) !== undefined &&
-            (security?.authorizer.knowsGroup(client, id) ?? true),
-        ),
-      ],
-      [apis.DescribeCluster.key, forwarder.describeClusterHandler()],
-      [apis.Produce.key, forwarder.produceHandler()],
-      [apis.Fetch.key, forwarder.streamingHandler()],
-      [apis.ShareFetch.key, forwarder.rewritingHandler('ShareFetch')],
-      [apis.ShareAcknowledge.key, forwarder.rewritingHandler('ShareAcknowledge')],
-      [apis.OffsetCommit.key, commits.handler('OffsetCommit')],
-      [apis.TxnOffsetCommit.key, commits.handler('TxnOffsetCommit')],
-      [apis.OffsetFetch.key, offsetFetchHandler(offsets)],
-      [apis.OffsetDelete.key, offsetDeleteHandler(shared)],
-      ...guards.handlers(),
-      ...new GroupAdminHandlers({
-        ...shared,
-        local,
-        authorizer: security?.authorizer ?? allowAll,
-      }).handlers(),
-      ...new ConfigHandlers({ forwarder, local }).handlers(),
-    ];
-    for (const [key, handler] of dedicatedHandlers) table.set(key, handler);
-    const describe = local.get(apis.StreamsGroupDescribe.key);
-    if (describe !== undefined)
-      table.set(
-        apis.StreamsGroupDescribe.key,
-        describeWaiting(describe, migrations, security?.authorizer ?? allowAll),
-      );
-    const classic = new ClassicRouter({
-      ...shared,
-      clock,
-      local,
-      ordinary: table,
-      requireRead: async (request, groupId) =>
-        security?.layer.authorizeGroup(request, 'Heartbeat', groupId) ?? ERROR_CODES.NONE,
-    });
-    return new Map([...table, ...classic.handlers()]);
-  }
+  const handlerDeps = {
+    coordinator,
+    forwarder,
+    upstream,
+    listeners,
+    placeholders,
+    migrations,
+    topics,
+    apiVersions,
+    locks: new KeyedLocks(),
+    authorizer: security?.authorizer,
+    authorizeGroup: security?.layer.authorizeGroup,
+    clock,
+    log,
+  };
+  const heartbeatGuard = new HeartbeatGuard({ ...handlerDeps, isValidJoin: deps.isValidJoin });
+  const shardWatchers: readonly ShardWatcher[] = [migrations, placeholders, heartbeatGuard];
 
   return {
     upstream,
@@ -346,7 +248,11 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       },
     },
     security,
-    handlers: (local) => security?.layer.wrap(handlers(local)) ?? handlers(local),
+    stages: {
+      authorization: security?.layer.stage,
+      migration: migrationStage(handlerDeps),
+      gateway: gatewayStage({ ...handlerDeps, heartbeatGuard }),
+    },
     versions: (listener) => apiVersions.forListener(listener).versions,
     async ready({ failFast }) {
       await listeners.openStored();

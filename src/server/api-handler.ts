@@ -4,6 +4,7 @@ import { collectErrorCodes } from '../wire/collect-error-codes.ts';
 import { encodeResponseFrame } from '../wire/headers.ts';
 import { decodeWithinLimits } from './decode-within-limits.ts';
 import { type Handler, type IncomingRequest, MalformedRequest } from './dispatch.ts';
+import type { HandlerEntry } from './handler-table.ts';
 import { RequestLimitError } from './request-limits.ts';
 
 /**
@@ -16,6 +17,8 @@ export type ApiHandler<N extends ApiName> = (
   request: RequestOf<N>,
   incoming: IncomingRequest,
 ) => ResponseInput<N> | Promise<ResponseInput<N>>;
+
+export type ApiHandlers<Api extends ApiName> = { readonly [N in Api]: ApiHandler<N> };
 
 /** Decodes the body of a request. Throws {@link MalformedRequest} or {@link RequestLimitError}. */
 export function decodeBody<N extends ApiName>(name: N, incoming: IncomingRequest): RequestOf<N> {
@@ -43,14 +46,16 @@ export function reply<N extends ApiName>(
 }
 
 /** Wraps an {@link ApiHandler} in decoding and encoding, and returns its dispatch table entry. */
-export function bindHandler<N extends ApiName>(
-  name: N,
-  handle: ApiHandler<N>,
-): readonly [number, Handler] {
+export function bindHandler<N extends ApiName>(name: N, handle: ApiHandler<N>): HandlerEntry {
   const handler: Handler = (incoming) => {
     const body = handle(decodeBody(name, incoming), incoming);
     if (!(body instanceof Promise)) return reply(name, incoming, body);
     return body.then((response) => reply(name, incoming, response));
   };
   return [apis[name].key, handler];
+}
+
+/** Applies {@link bindHandler} to handlers by name. */
+export function bindHandlers<Api extends ApiName>(handlers: ApiHandlers<Api>): HandlerEntry[] {
+  return (Object.keys(handlers) as Api[]).map((name) => bindHandler(name, handlers[name]));
 }

@@ -1,10 +1,11 @@
 import { invariant } from '../../machines/model/errors.ts';
 import { apiByKey, apis } from '../wire/apis.ts';
 import type { VersionRange } from '../wire/versions.ts';
-import { bindHandler } from './api-handler.ts';
+import { bindHandlers } from './api-handler.ts';
+import type { ProtectedApi } from './api-traits.ts';
 import { apiVersionsHandler, type Capabilities } from './api-versions.ts';
-import type { Handler } from './dispatch.ts';
 import type { HandlerDependencies } from './handler-dependencies.ts';
+import type { HandlerTable } from './handler-table.ts';
 import { handleAlterConfigs, handleIncrementalAlterConfigs } from './handlers/alter-configs.ts';
 import { classicMemberHandlers } from './handlers/classic-members.ts';
 import { handleDescribe, handleTopologyDescription } from './handlers/describe.ts';
@@ -36,55 +37,65 @@ import {
   handleListPartitionReassignments,
 } from './handlers/topics.ts';
 
+/** Transactions exist only in an upstream cluster. */
+type LocalApi = Exclude<ProtectedApi, 'TxnOffsetCommit'> | 'DescribeCluster';
+
 export type Standalone = {
-  readonly handlers: ReadonlyMap<number, Handler>;
+  readonly handlers: HandlerTable;
   readonly capabilities: Capabilities;
 };
 
 /**
  * Builds the handler table for standalone mode, in which Headgate appears as a single broker with
  * its own topic catalogue. Record and transaction APIs need an upstream cluster and are not
- * advertised. Requests for other group types get an error response.
+ * advertised. Requests for other group types get an error response. A gateway uses the same table
+ * as its local stage.
  */
 export function createStandalone(dependencies: HandlerDependencies): Standalone {
   const heartbeatHandler = handleHeartbeat(dependencies);
   const heartbeats = dependencies.hasUpstream
     ? heartbeatHandler
     : withNoDataNotice(dependencies.log, heartbeatHandler);
-  const handlers = new Map<number, Handler>([
-    bindHandler('ListOffsets', handleListOffsets(dependencies)),
-    bindHandler('Metadata', handleMetadata(dependencies)),
-    bindHandler('OffsetCommit', handleOffsetCommit(dependencies)),
-    bindHandler('OffsetFetch', handleOffsetFetch(dependencies)),
-    bindHandler('FindCoordinator', handleFindCoordinator(dependencies)),
-    bindHandler('JoinGroup', handleJoinGroup(dependencies)),
-    bindHandler('Heartbeat', handleClassicHeartbeat(dependencies)),
-    bindHandler('LeaveGroup', handleLeaveGroup(dependencies)),
-    bindHandler('SyncGroup', handleSyncGroup(dependencies)),
-    bindHandler('DescribeGroups', handleDescribeGroups(dependencies)),
-    bindHandler('ListGroups', handleListGroups(dependencies)),
-    bindHandler('CreateTopics', handleCreateTopics(dependencies)),
-    bindHandler('DeleteTopics', handleDeleteTopics(dependencies)),
-    bindHandler('DescribeConfigs', handleDescribeConfigs(dependencies)),
-    bindHandler('AlterConfigs', handleAlterConfigs(dependencies)),
-    bindHandler('CreatePartitions', handleCreatePartitions(dependencies)),
-    bindHandler('DeleteGroups', handleDeleteGroups(dependencies)),
-    bindHandler('IncrementalAlterConfigs', handleIncrementalAlterConfigs(dependencies)),
-    bindHandler('ListPartitionReassignments', handleListPartitionReassignments(dependencies)),
-    bindHandler('OffsetDelete', handleOffsetDelete(dependencies)),
-    bindHandler('DescribeCluster', handleDescribeCluster(dependencies)),
-    bindHandler('ConsumerGroupHeartbeat', handleOtherHeartbeat(dependencies)),
-    bindHandler('ConsumerGroupDescribe', handleOtherDescribe(dependencies, 'consumer')),
-    bindHandler('ListConfigResources', handleListConfigResources(dependencies)),
-    bindHandler('DescribeTopicPartitions', handleDescribeTopicPartitions(dependencies)),
-    bindHandler('ShareGroupHeartbeat', handleOtherHeartbeat(dependencies)),
-    bindHandler('ShareGroupDescribe', handleOtherDescribe(dependencies, 'share')),
-    bindHandler('StreamsGroupHeartbeat', heartbeats),
-    bindHandler('StreamsGroupDescribe', handleDescribe(dependencies)),
-    bindHandler('StreamsGroupTopologyDescriptionUpdate', handleTopologyDescription(dependencies)),
-    // A gateway hosts classic members, so these replace the handlers above that reject them.
-    ...(dependencies.hasUpstream ? classicMemberHandlers(dependencies) : []),
-  ]);
+  // Only a gateway hosts classic members.
+  const classic = dependencies.hasUpstream
+    ? classicMemberHandlers(dependencies)
+    : {
+        JoinGroup: handleJoinGroup(dependencies),
+        Heartbeat: handleClassicHeartbeat(dependencies),
+        LeaveGroup: handleLeaveGroup(dependencies),
+        SyncGroup: handleSyncGroup(dependencies),
+      };
+  const handlers = new Map(
+    bindHandlers<LocalApi>({
+      ...classic,
+      ListOffsets: handleListOffsets(dependencies),
+      Metadata: handleMetadata(dependencies),
+      OffsetCommit: handleOffsetCommit(dependencies),
+      OffsetFetch: handleOffsetFetch(dependencies),
+      FindCoordinator: handleFindCoordinator(dependencies),
+      DescribeGroups: handleDescribeGroups(dependencies),
+      ListGroups: handleListGroups(dependencies),
+      CreateTopics: handleCreateTopics(dependencies),
+      DeleteTopics: handleDeleteTopics(dependencies),
+      DescribeConfigs: handleDescribeConfigs(dependencies),
+      AlterConfigs: handleAlterConfigs(dependencies),
+      CreatePartitions: handleCreatePartitions(dependencies),
+      DeleteGroups: handleDeleteGroups(dependencies),
+      IncrementalAlterConfigs: handleIncrementalAlterConfigs(dependencies),
+      ListPartitionReassignments: handleListPartitionReassignments(dependencies),
+      OffsetDelete: handleOffsetDelete(dependencies),
+      DescribeCluster: handleDescribeCluster(dependencies),
+      ConsumerGroupHeartbeat: handleOtherHeartbeat(dependencies),
+      ConsumerGroupDescribe: handleOtherDescribe(dependencies, 'consumer'),
+      ListConfigResources: handleListConfigResources(dependencies),
+      DescribeTopicPartitions: handleDescribeTopicPartitions(dependencies),
+      ShareGroupHeartbeat: handleOtherHeartbeat(dependencies),
+      ShareGroupDescribe: handleOtherDescribe(dependencies, 'share'),
+      StreamsGroupHeartbeat: heartbeats,
+      StreamsGroupDescribe: handleDescribe(dependencies),
+      StreamsGroupTopologyDescriptionUpdate: handleTopologyDescription(dependencies),
+    }),
+  );
   const saslKeys = dependencies.requiresSasl
     ? [apis.SaslHandshake.key, apis.SaslAuthenticate.key]
     : [];

@@ -1,6 +1,12 @@
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import {
+  type HandlerEntry,
+  type HandlerTable,
+  handlerEntries,
+  handlerOf,
+} from '../../server/handler-table.ts';
+import {
   type ApiName,
   apis,
   type RequestInput,
@@ -12,11 +18,11 @@ import { ERROR_CODES } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { respondLocally } from '../proxy/local-response.ts';
+import type { ApiHandledAs } from '../routing.ts';
 
 export type ConfigHandlersDependencies = {
   readonly forwarder: Forwarder;
-  /** The standalone handlers, by API key. */
-  readonly local: ReadonlyMap<number, Handler>;
+  readonly local: HandlerTable;
 };
 
 const BROKER_RESOURCE = 4;
@@ -69,35 +75,38 @@ export class ConfigHandlers {
     this.deps = deps;
   }
 
-  /** Returns the handlers by API key. */
-  handlers(): ReadonlyMap<number, Handler> {
-    return new Map([
-      this.route('DescribeConfigs', describesLocalConfig, (request, body) =>
+  handlers(): HandlerEntry[] {
+    return handlerEntries<ApiHandledAs<'configs'>>({
+      DescribeConfigs: this.route('DescribeConfigs', describesLocalConfig, (request, body) =>
         this.describe(request, body),
       ),
-      this.route('IncrementalAlterConfigs', altersLocalConfig, async (request, body) => ({
-        responses: await alterBoth(
-          body,
-          this.alterTargets('IncrementalAlterConfigs', request),
-          selectChanges,
-        ),
-      })),
-      this.route('AlterConfigs', replacesLocalConfigs, async (request, body) => ({
+      IncrementalAlterConfigs: this.route(
+        'IncrementalAlterConfigs',
+        altersLocalConfig,
+        async (request, body) => ({
+          responses: await alterBoth(
+            body,
+            this.alterTargets('IncrementalAlterConfigs', request),
+            selectChanges,
+          ),
+        }),
+      ),
+      AlterConfigs: this.route('AlterConfigs', replacesLocalConfigs, async (request, body) => ({
         responses: await replaceBoth(body, this.alterTargets('AlterConfigs', request)),
       })),
-      this.route(
+      ListConfigResources: this.route(
         'ListConfigResources',
         () => true,
         (request, body) => this.list(request, body),
       ),
-    ]);
+    });
   }
 
   private route<N extends ApiName>(
     name: N,
     hasLocalPart: (body: RequestOf<N>) => boolean,
     respond: (request: IncomingRequest, body: RequestOf<N>) => Promise<ResponseInput<N>>,
-  ): readonly [number, Handler] {
+  ): Handler {
     const { forwarder } = this.deps;
     const handle = async (request: IncomingRequest): Promise<HandlerResult> => {
       const { apiVersion, correlationId } = request;
@@ -112,13 +121,7 @@ export class ConfigHandlers {
       const throttleTimeMs = forwarder.throttleTimeMs(request);
       return encodeResponseFrame(name, apiVersion, correlationId, { ...response, throttleTimeMs });
     };
-    return [apis[name].key, (request) => forwarder.inOrder(request, () => handle(request))];
-  }
-
-  private localHandler(name: ApiName): Handler {
-    const handler = this.deps.local.get(apis[name].key);
-    if (handler === undefined) throw new Error(`Missing local handler for ${name}`);
-    return handler;
+    return (request) => forwarder.inOrder(request, () => handle(request));
   }
 
   private alterTargets<N extends AlterApi>(
@@ -130,7 +133,8 @@ export class ConfigHandlers {
     const asRequest = (body: AlterBody<ChangeOf<N>>) => body as RequestInput<N>;
     return {
       local: async (body) =>
-        (await respondLocally(this.localHandler(name), name, request, asRequest(body))).responses,
+        (await respondLocally(handlerOf(this.deps.local, name), name, request, asRequest(body)))
+          .responses,
       upstream: async (body) => (await forwarder.request(request, name, asRequest(body))).responses,
     };
   }
@@ -153,7 +157,7 @@ export class ConfigHandlers {
     // Describe the local configs first, so that a request that exceeds Headgate's limits is
     // rejected before it reaches the cluster.
     const { results: localResults } = await respondLocally(
-      this.localHandler(name),
+      handlerOf(this.deps.local, name),
       name,
       request,
       local,
@@ -189,7 +193,7 @@ export class ConfigHandlers {
     const wantsGroups =
       apiVersion >= RESOURCE_TYPES_SINCE && (wantsAll || resourceTypes.includes(GROUP_RESOURCE));
     const localResult = wantsGroups
-      ? await respondLocally(this.localHandler(name), name, request, {
+      ? await respondLocally(handlerOf(this.deps.local, name), name, request, {
           resourceTypes: [GROUP_RESOURCE],
         })
       : { errorCode: ERROR_CODES.NONE, configResources: [] };

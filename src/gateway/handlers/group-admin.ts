@@ -2,6 +2,12 @@ import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import {
+  type HandlerEntry,
+  type HandlerTable,
+  handlerEntries,
+  handlerOf,
+} from '../../server/handler-table.ts';
 import { type Authorizer, isChecked } from '../../server/security/authorizer.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
 import type {
@@ -20,6 +26,7 @@ import type { Placeholders } from '../placeholder/placeholders.ts';
 import { describeUpstreamGroup } from '../placeholder/upstream-group.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { respondLocally } from '../proxy/local-response.ts';
+import type { ApiHandledAs } from '../routing.ts';
 
 export type GroupAdminDependencies = {
   readonly coordinator: () => GroupCoordinator;
@@ -28,8 +35,7 @@ export type GroupAdminDependencies = {
   readonly listeners: BrokerListeners;
   readonly placeholders: Placeholders;
   readonly authorizer: Authorizer;
-  /** The standalone handlers, by API key. */
-  readonly local: ReadonlyMap<number, Handler>;
+  readonly local: HandlerTable;
 };
 
 /** Describes how to split a batched API: the list to divide and the result list to merge. */
@@ -59,24 +65,23 @@ export class GroupAdminHandlers {
     this.deps = deps;
   }
 
-  /** Returns the handlers by API key. */
-  handlers(): ReadonlyMap<number, Handler> {
+  handlers(): HandlerEntry[] {
     const isStreamsGroup = (groupId: string) => this.isStreamsGroup(groupId);
     const byGroup = { isLocal: isStreamsGroup };
-    return new Map([
-      this.splitRoute('DescribeGroups', {
+    return handlerEntries<ApiHandledAs<'groups'>>({
+      DescribeGroups: this.splitRoute('DescribeGroups', {
         requestField: 'groups',
         responseField: 'groups',
         ...byGroup,
       }),
-      this.splitRoute('ConsumerGroupDescribe', {
+      ConsumerGroupDescribe: this.splitRoute('ConsumerGroupDescribe', {
         requestField: 'groupIds',
         responseField: 'groups',
         ...byGroup,
       }),
-      this.route('ListGroups', (request, body) => this.listGroups(request, body)),
-      this.route('DeleteGroups', (request, body) => this.deleteGroups(request, body)),
-    ]);
+      ListGroups: this.route('ListGroups', (request, body) => this.listGroups(request, body)),
+      DeleteGroups: this.route('DeleteGroups', (request, body) => this.deleteGroups(request, body)),
+    });
   }
 
   /**
@@ -88,19 +93,13 @@ export class GroupAdminHandlers {
     return error !== 'NONE' || state !== undefined;
   }
 
-  private localHandler(name: ApiName): Handler {
-    const handler = this.deps.local.get(apis[name].key);
-    if (handler === undefined) throw new Error(`Missing local handler for ${name}`);
-    return handler;
-  }
-
   private splitRoute<
     N extends ApiName,
     Q extends keyof RequestOf<N> & string,
     A extends keyof ResponseOf<N> & string,
-  >(name: N, split: Split<N, Q, A>): readonly [number, Handler] {
+  >(name: N, split: Split<N, Q, A>): Handler {
     const { forwarder } = this.deps;
-    const local = this.localHandler(name);
+    const local = handlerOf(this.deps.local, name);
     const handle = async (
       request: IncomingRequest,
       releaseNext: () => void,
@@ -131,16 +130,13 @@ export class GroupAdminHandlers {
       const merged = { ...upstreamResponse, [split.responseField]: results } as ResponseInput<N>;
       return encodeResponseFrame(name, apiVersion, correlationId, merged);
     };
-    return [
-      apis[name].key,
-      (request) => forwarder.inOrder(request, (releaseNext) => handle(request, releaseNext)),
-    ];
+    return (request) => forwarder.inOrder(request, (releaseNext) => handle(request, releaseNext));
   }
 
   private route<N extends ApiName>(
     name: N,
     respond: (request: IncomingRequest, body: RequestOf<N>) => Promise<ResponseInput<N>>,
-  ): readonly [number, Handler] {
+  ): Handler {
     const handle = async (request: IncomingRequest): Promise<HandlerResult> => {
       const { apiVersion, correlationId } = request;
       const body = decodeBody(name, request);
@@ -148,10 +144,7 @@ export class GroupAdminHandlers {
       const throttleTimeMs = this.deps.forwarder.throttleTimeMs(request);
       return encodeResponseFrame(name, apiVersion, correlationId, { ...response, throttleTimeMs });
     };
-    return [
-      apis[name].key,
-      (request) => this.deps.forwarder.inOrder(request, () => handle(request)),
-    ];
+    return (request) => this.deps.forwarder.inOrder(request, () => handle(request));
   }
 
   /**
@@ -201,7 +194,7 @@ export class GroupAdminHandlers {
         : !isChecked(authorizer, connection);
     if (seesAll) {
       const all = await respondLocally(
-        this.localHandler('ListGroups'),
+        handlerOf(this.deps.local, 'ListGroups'),
         'ListGroups',
         request,
         body,
@@ -288,7 +281,7 @@ export class GroupAdminHandlers {
     // For a client with its own upstream identity, Headgate needs no DELETE right.
     const deletesAsClient = isChecked(authorizer, request.connection);
     const deleteLocally = async () =>
-      respondLocally(this.localHandler('DeleteGroups'), 'DeleteGroups', request, {
+      respondLocally(handlerOf(this.deps.local, 'DeleteGroups'), 'DeleteGroups', request, {
         groupsNames: [groupId],
       });
     const { state } = await coordinator().streamsGroup(groupId);

@@ -2,9 +2,15 @@ import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock } from '../../../actors/ports.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import {
+  type HandlerEntry,
+  type HandlerTable,
+  handlerEntries,
+  handlerOf,
+} from '../../server/handler-table.ts';
 import { replyWithError } from '../../server/reply-with-error.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
-import { apis, isFlexibleApi } from '../../wire/apis.ts';
+import { isFlexibleApi } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import type { Reader } from '../../wire/reader.ts';
 import { groupErrorCode } from '../placeholder/failure.ts';
@@ -12,6 +18,7 @@ import type { Placeholders } from '../placeholder/placeholders.ts';
 import { StrayPlaceholders } from '../placeholder/stray-placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { readGroupId, readPrefix } from '../proxy/request-prefix.ts';
+import type { ApiHandledAs } from '../routing.ts';
 
 export type GroupGuardDependencies = {
   readonly coordinator: () => GroupCoordinator;
@@ -19,8 +26,8 @@ export type GroupGuardDependencies = {
   readonly placeholders: Placeholders;
   readonly upstream: Pick<UpstreamClient, 'withCoordinator'>;
   readonly clock: Clock;
-  /** The standalone handlers by API key, which build the error responses. */
-  readonly local: ReadonlyMap<number, Handler>;
+  /** The local handlers build the error responses. */
+  readonly local: HandlerTable;
 };
 
 /** `close` disconnects the client so that it retries when the group's state is known. */
@@ -49,14 +56,14 @@ export class GroupGuards {
     this.strays = new StrayPlaceholders(deps);
   }
 
-  /** Returns the handlers by API key. */
-  handlers(): ReadonlyMap<number, Handler> {
-    const { JoinGroup, ConsumerGroupHeartbeat, ShareGroupHeartbeat } = apis;
-    return new Map([
-      this.guard(JoinGroup.key, (request, groupId) => this.convertToClassic(request, groupId)),
-      this.guard(ConsumerGroupHeartbeat.key, () => 'reject'),
-      this.guard(ShareGroupHeartbeat.key, () => 'reject'),
-    ]);
+  handlers(): HandlerEntry[] {
+    return handlerEntries<ApiHandledAs<'guard'>>({
+      JoinGroup: this.guard('JoinGroup', (request, groupId) =>
+        this.convertToClassic(request, groupId),
+      ),
+      ConsumerGroupHeartbeat: this.guard('ConsumerGroupHeartbeat', () => 'reject'),
+      ShareGroupHeartbeat: this.guard('ShareGroupHeartbeat', () => 'reject'),
+    });
   }
 
   /**
@@ -81,13 +88,12 @@ export class GroupGuards {
 
   /** Builds a handler. `onEmptyGroup` chooses the action if the streams group has no members. */
   private guard(
-    key: number,
+    api: ApiHandledAs<'guard'>,
     onEmptyGroup: (request: IncomingRequest, groupId: string) => GuardAction | Promise<GuardAction>,
-  ): readonly [number, Handler] {
+  ): Handler {
     const { coordinator, forwarder } = this.deps;
-    const reject = this.deps.local.get(key);
-    if (reject === undefined) throw new Error(`Missing local handler for API key ${key}`);
-    const handler: Handler = (request) =>
+    const reject = handlerOf(this.deps.local, api);
+    return (request) =>
       forwarder.inOrder(request, async (releaseNext) => {
         const groupId = readGroupId(request);
         const { error, state } = await coordinator().streamsGroup(groupId);
@@ -105,11 +111,8 @@ export class GroupGuards {
         if (action === 'reject') return reject(request);
         const forwarded = forwarder.forward(request);
         releaseNext();
-        return key === apis.JoinGroup.key
-          ? this.strays.watchJoin(request, groupId, forwarded)
-          : forwarded;
+        return api === 'JoinGroup' ? this.strays.watchJoin(request, groupId, forwarded) : forwarded;
       });
-    return [key, handler];
   }
 }
 

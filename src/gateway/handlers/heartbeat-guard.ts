@@ -34,9 +34,7 @@ export type HeartbeatGuardDependencies = {
   >;
   readonly topics: UpstreamTopics;
   readonly clock: Clock;
-  /** The standalone StreamsGroupHeartbeat handler. */
-  readonly local: Handler;
-  /** False if `local` will reject the join whatever the state of its group. */
+  /** False if the local handler will reject the join whatever the state of its group. */
   readonly isValidJoin: (join: RequestOf<'StreamsGroupHeartbeat'>) => boolean;
 };
 
@@ -96,8 +94,9 @@ export class HeartbeatGuard {
     for (const groupId of groupIds) this.groupsWithMetadata.delete(groupId);
   }
 
-  handler(): Handler {
-    const { coordinator, placeholders, migrations, local } = this.deps;
+  /** Guards the local StreamsGroupHeartbeat handler. */
+  handler(local: Handler): Handler {
+    const { coordinator, placeholders, migrations } = this.deps;
     return (request) => {
       const { groupId, memberId, memberEpoch } = readMemberFields(request);
       if (placeholders.isFenced(groupId)) {
@@ -109,10 +108,10 @@ export class HeartbeatGuard {
         const mayBeGone = state === 'Empty' || migrations.isMigrating(groupId);
         const response = this.groupsWithMetadata.has(groupId)
           ? local(request)
-          : this.defer(request, groupId, memberId);
+          : this.defer(local, request, groupId, memberId);
         return mayBeGone ? this.answerFormerMember(request, groupId, response) : response;
       }
-      return this.defer(request, groupId, undefined).finally(() =>
+      return this.defer(local, request, groupId, undefined).finally(() =>
         migrations.removePredecessors(groupId, memberId),
       );
     };
@@ -136,12 +135,13 @@ export class HeartbeatGuard {
   }
 
   private defer(
+    local: Handler,
     request: IncomingRequest,
     groupId: string,
     /** Undefined for a join. */
     memberId: string | undefined,
   ): Promise<HandlerResult> {
-    const { coordinator, placeholders, migrations, clock, local } = this.deps;
+    const { coordinator, placeholders, migrations, clock } = this.deps;
     const isJoin = memberId === undefined;
     return holdConnection(request.connection, async (releaseNext) => {
       const ready = isJoin ? this.prepareJoin(request, groupId) : this.loadStoredTopics(groupId);

@@ -3,6 +3,8 @@ import type { Clock } from '../../../actors/ports.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import { type HandlerEntry, type HandlerTable, handlerOf } from '../../server/handler-table.ts';
+import type { Stage } from '../../server/pipeline.ts';
 import { replyWithError, retryLater } from '../../server/reply-with-error.ts';
 import { apis } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
@@ -10,24 +12,27 @@ import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { responseBody, withBody } from '../proxy/local-response.ts';
 import { readGroupId } from '../proxy/request-prefix.ts';
+import type { AuthorizeGroup } from '../security/authorization-layer.ts';
 import { GATED_APIS, type GatedApi, isCommit, isDecodable } from './gated-requests.ts';
 import type { HandBack } from './hand-back.ts';
 import type { Migrations } from './migrations.ts';
 
-export type ClassicRouterDependencies = {
+export type MigrationStageDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly migrations: Migrations;
   readonly forwarder: Forwarder;
   readonly clock: Clock;
-  /** The handlers that serve the classic members of a streams group. */
-  readonly local: ReadonlyMap<number, Handler>;
-  /** The gateway's handlers for a group that is not migrating. */
-  readonly ordinary: ReadonlyMap<number, Handler>;
-  /** Resolves to the error code that a client without READ on the group must get. */
-  readonly requireRead: (request: IncomingRequest, groupId: string) => Promise<number>;
+  /** Undefined unless clients authenticate with SASL. */
+  readonly authorizeGroup?: AuthorizeGroup | undefined;
   readonly placeholders: Pick<Placeholders, 'isFenced'>;
 };
 
+type Handlers = {
+  /** The gateway's handlers for a group that is not migrating. */
+  readonly ordinary: HandlerTable;
+  /** The handlers that serve the classic members of a streams group. */
+  readonly local: HandlerTable;
+};
 type Call = { readonly api: GatedApi; readonly groupId: string; readonly request: IncomingRequest };
 type Response = ReturnType<Handler>;
 
@@ -39,21 +44,22 @@ const HOLD_MAX_MS = 8_000;
  * either the upstream cluster or the group's shard. While a migration is switching between the two,
  * the request waits.
  */
-export class ClassicRouter {
-  readonly #deps: ClassicRouterDependencies;
+export function migrationStage(deps: MigrationStageDependencies): Stage {
+  return (ordinary, local) => new ClassicRouter({ ...deps, ordinary, local }).handlers();
+}
 
-  constructor(deps: ClassicRouterDependencies) {
+class ClassicRouter {
+  readonly #deps: MigrationStageDependencies & Handlers;
+
+  constructor(deps: MigrationStageDependencies & Handlers) {
     this.#deps = deps;
   }
 
-  /** Returns the handlers by API key. */
-  handlers(): ReadonlyMap<number, Handler> {
-    return new Map(
-      GATED_APIS.map((api): [number, Handler] => [
-        apis[api].key,
-        (request) => this.#route({ api, request, groupId: readGroupId(request) }),
-      ]),
-    );
+  handlers(): HandlerEntry[] {
+    return GATED_APIS.map((api) => [
+      apis[api].key,
+      (request) => this.#route({ api, request, groupId: readGroupId(request) }),
+    ]);
   }
 
   #route(call: Call): Response {
@@ -65,12 +71,12 @@ export class ClassicRouter {
   }
 
   async #routeWhenReady(call: Call, releaseNext: () => void): Promise<HandlerResult> {
-    const { coordinator, migrations, clock, requireRead } = this.#deps;
+    const { coordinator, migrations, clock, authorizeGroup } = this.#deps;
     const { api, groupId, request } = call;
     // The authorization layer covers a request only if its streams group existed when it arrived.
     const isCovered = coordinator().view(groupId) !== undefined && !migrations.isMigrating(groupId);
-    const denial = isCovered ? ERROR_CODES.NONE : await requireRead(request, groupId);
-    if (denial !== ERROR_CODES.NONE) return replyWithError(api, request, denial);
+    const denial = isCovered ? undefined : await authorizeGroup?.(request, 'Heartbeat', groupId);
+    if (denial) return replyWithError(api, request, denial);
     const deadlineMs = clock.monotonicMs() + HOLD_MAX_MS;
     while (clock.monotonicMs() < deadlineMs) {
       // Without its shard, a hosted member cannot be recognized. The cluster would reject its id.
@@ -149,8 +155,7 @@ export class ClassicRouter {
   #send({ api, groupId, request }: Call, target: 'ordinary' | 'local' | 'cluster'): Response {
     const { forwarder, migrations } = this.#deps;
     const handler =
-      target === 'cluster' ? forwarder.opaqueHandler() : this.#deps[target].get(request.apiKey);
-    if (handler === undefined) throw new Error(`Missing ${target} handler for ${api}`);
+      target === 'cluster' ? forwarder.opaqueHandler() : handlerOf(this.#deps[target], api);
     const response = isCommit(api)
       ? migrations.observer.observeCommit(api, groupId, request, handler(request))
       : migrations.observer.observe(

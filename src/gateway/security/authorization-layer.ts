@@ -1,11 +1,12 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import { invariant } from '../../../machines/model/errors.ts';
 import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
 import type { Right } from '../../security/authorize.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import { GROUP_APIS, type GroupApi, requiredRights } from '../../server/api-traits.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import { handlerOf } from '../../server/handler-table.ts';
 import { holdConnection } from '../../server/hold-connection.ts';
+import type { Stage } from '../../server/pipeline.ts';
 import { replyWithError } from '../../server/reply-with-error.ts';
 import { apis, type RequestInput, type RequestOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
@@ -48,22 +49,19 @@ export class AuthorizationLayer {
     this.#deps = deps;
   }
 
-  wrap(handlers: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
-    const table = new Map(handlers);
-    for (const api of GROUP_APIS) {
-      const { key } = apis[api];
-      const handler = handlers.get(key);
-      invariant(handler !== undefined, 'the gateway handles every guarded API');
+  readonly stage: Stage = (next) =>
+    GROUP_APIS.map((api) => {
+      const { authorizer } = this.#deps;
+      const handler = handlerOf(next, api);
       const guarded =
         api === 'StreamsGroupHeartbeat'
           ? this.#guardHeartbeats(handler)
           : this.#guard(api, handler);
-      table.set(key, (request) =>
-        this.#deps.authorizer.checks(request.connection) ? guarded(request) : handler(request),
-      );
-    }
-    return table;
-  }
+      return [
+        apis[api].key,
+        (request) => (authorizer.checks(request.connection) ? guarded(request) : handler(request)),
+      ];
+    });
 
   readonly authorizeGroup: AuthorizeGroup = async (request, api, groupId) => {
     const rights = requiredRights(api, 'GROUP', [groupId]);

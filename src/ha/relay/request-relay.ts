@@ -19,6 +19,8 @@ import type {
   IncomingConnection,
   IncomingRequest,
 } from '../../server/dispatch.ts';
+import { handlerOf } from '../../server/handler-table.ts';
+import type { Stage } from '../../server/pipeline.ts';
 import { retryLater } from '../../server/reply-with-error.ts';
 import { type ApiName, apis } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
@@ -76,15 +78,9 @@ export class RequestRelay {
     this.#warnings = rateLimitedWarnings(deps.log, deps.clock);
   }
 
-  /** Returns a handler table that calls `handlers` only for the shards of this instance. */
-  wrap(handlers: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
-    const table = new Map(handlers);
-    for (const api of GROUP_APIS) {
-      const handler = handlers.get(apis[api].key);
-      if (handler !== undefined) table.set(apis[api].key, this.#route(api, handler));
-    }
-    return table;
-  }
+  /** Calls the later stages only for the shards of this instance. */
+  readonly stage: Stage = (next) =>
+    GROUP_APIS.map((api) => [apis[api].key, this.#route(api, handlerOf(next, api))]);
 
   #route(api: GroupApi, handler: Handler): Handler {
     const { owners } = this.#deps;

@@ -15,8 +15,8 @@ import { encodeAssignment } from '../../wire/classic-streams/assignment.ts';
 import { decodeSubscription } from '../../wire/classic-streams/subscription.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import { WireError } from '../../wire/wire-error.ts';
-import { type ApiHandler, bindHandler } from '../api-handler.ts';
-import type { Handler, IncomingRequest } from '../dispatch.ts';
+import type { ApiHandler, ApiHandlers } from '../api-handler.ts';
+import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { hideMatches, withTopicVerdict } from './classic-topic-rights.ts';
 import { lendRights } from './hidden-topics.ts';
@@ -52,14 +52,15 @@ const FATAL_JOIN_ERRORS: ReadonlySet<WireErrorName> = new Set([
   'TOPIC_AUTHORIZATION_FAILED',
 ] as const);
 
-/** Returns the dispatch table entries for JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
-export function classicMemberHandlers(dependencies: Dependencies): (readonly [number, Handler])[] {
-  return [
-    bindHandler('JoinGroup', handleJoin(dependencies)),
-    bindHandler('SyncGroup', handleSync(dependencies)),
-    bindHandler('Heartbeat', handleHeartbeat(dependencies)),
-    bindHandler('LeaveGroup', handleLeave(dependencies)),
-  ];
+export function classicMemberHandlers(
+  dependencies: Dependencies,
+): ApiHandlers<'JoinGroup' | 'SyncGroup' | 'Heartbeat' | 'LeaveGroup'> {
+  return {
+    JoinGroup: handleJoin(dependencies),
+    SyncGroup: handleSync(dependencies),
+    Heartbeat: handleHeartbeat(dependencies),
+    LeaveGroup: handleLeave(dependencies),
+  };
 }
 
 /** The response names no leader, so no client runs its own assignor. */

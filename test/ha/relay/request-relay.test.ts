@@ -15,6 +15,7 @@ import {
   type IncomingRequest,
 } from '../../../src/server/dispatch.ts';
 import { RESOURCE_TYPES } from '../../../src/server/handlers/config-resources.ts';
+import { composePipeline } from '../../../src/server/pipeline.ts';
 import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
 import { type ApiName, apiByKey, apis, type RequestInput } from '../../../src/wire/apis.ts';
 import { collectErrorCodes } from '../../../src/wire/collect-error-codes.ts';
@@ -71,7 +72,8 @@ function open(handler = succeed) {
     isServing: (shard) => shard === 0,
     clock,
   });
-  const table = new RequestRelay({ owners, clients, forwarder, counts, clock, log }).wrap(handlers);
+  const relay = new RequestRelay({ owners, clients, forwarder, counts, clock, log });
+  const table = composePipeline({ relay: relay.stage, local: () => handlers });
 
   async function send<N extends ApiName>(
     name: N,

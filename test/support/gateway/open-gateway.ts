@@ -12,6 +12,7 @@ import {
 } from '../../../src/gateway/gateway.ts';
 import { createDispatch, type ListenerInfo } from '../../../src/server/dispatch.ts';
 import { type Listener, openListener } from '../../../src/server/listener.ts';
+import { composePipeline } from '../../../src/server/pipeline.ts';
 import { createStandalone } from '../../../src/server/standalone.ts';
 import type { StoredAddress } from '../../../src/store/stored-addresses.ts';
 import { GROUP_SETTINGS } from '../machines/in-memory-coordinator.ts';
@@ -231,7 +232,7 @@ export async function openGateway(
   const running = new RunningGateway(gateway, groups, log, clock);
   const local = createStandalone({ ...deps, topics: gateway.topics });
   const dispatch = createDispatch({
-    handlers: gateway.handlers(local.handlers),
+    handlers: composePipeline({ ...gateway.stages, local: () => local.handlers }),
     versions: (listener) => gateway.versions(listener),
     log,
   });

@@ -16,7 +16,7 @@ import type { RequestOf } from '../../../src/wire/apis.ts';
 import { Harness } from '../actors/harness.ts';
 import { assignDirectly } from '../assignors/assignment.ts';
 import { RecordingLogger } from '../recording-logger.ts';
-import { gatewayHandlers } from './gateway-handlers.ts';
+import { gatewayStages } from './gateway-handlers.ts';
 import { KafkaLink } from './kafka-link.ts';
 import {
   GROUP_IDS,
@@ -125,10 +125,12 @@ export class SimulatedInstance {
     followClaims(stateLog, shards());
     shards().watch({ shardLoaded: (shard, groupIds) => this.#shardLoaded(shard, groupIds) });
     this.forwarder = this.#createForwarder();
-    const handlers = [...gatewayHandlers(this)].map(
-      ([apiKey, handler]) => [apiKey, this.#reportToThread(handler)] as const,
-    );
-    this.relay = new SimulatedRelay(world, this, new Map(handlers));
+    this.relay = new SimulatedRelay(world, this, {
+      ...gatewayStages(this),
+      // Nothing is authorized, so this stage only observes the requests that reach their owner.
+      authorization: (next) =>
+        Array.from(next, ([key, handler]) => [key, this.#reportToThread(handler)]),
+    });
   }
 
   start(settingsDigest = ''): Promise<void> {

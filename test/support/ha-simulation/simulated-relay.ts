@@ -7,7 +7,9 @@ import { RelayedClients } from '../../../src/ha/relay/relayed-clients.ts';
 import { RemoteClients } from '../../../src/ha/relay/remote-clients.ts';
 import { RequestRelay } from '../../../src/ha/relay/request-relay.ts';
 import { ShardOwners } from '../../../src/ha/relay/shard-owners.ts';
-import { createDispatch, type Dispatch, type Handler } from '../../../src/server/dispatch.ts';
+import { createDispatch, type Dispatch } from '../../../src/server/dispatch.ts';
+import type { HandlerTable } from '../../../src/server/handler-table.ts';
+import { composePipeline, type Stage, type Stages } from '../../../src/server/pipeline.ts';
 import { LOST } from './kafka-link.ts';
 import { INSTANCE_SESSION_MS, REQUEST_TIMEOUT_MS, SHARD_COUNT } from './parameters.ts';
 import type { SimulatedInstance } from './simulated-instance.ts';
@@ -33,11 +35,11 @@ export class SimulatedRelay {
   silenceMaxMs = INSTANCE_SESSION_MS;
   readonly #world: World;
   readonly #instance: SimulatedInstance;
-  readonly #served: PeerHandlers;
+  readonly #served: PeerHandlers = {};
   readonly #accepted = new Set<PeerChannel>();
   #isListening = true;
 
-  constructor(world: World, instance: SimulatedInstance, handlers: ReadonlyMap<number, Handler>) {
+  constructor(world: World, instance: SimulatedInstance, stages: Stages) {
     this.#world = world;
     this.#instance = instance;
     const { process: clock, log, forwarder, ownership: directory } = instance;
@@ -56,12 +58,16 @@ export class SimulatedRelay {
       isServing: (shard) => instance.harness.shards.all[shard]?.state === 'active',
       clock,
     });
-    const dispatchTo = (table: ReadonlyMap<number, Handler>) =>
+    const dispatchTo = (table: HandlerTable) =>
       createDispatch({ handlers: table, versions: () => VERSION_TABLE, log });
     const common = { owners: this.owners, forwarder };
-    this.#served = new RemoteClients({ ...common, dispatch: dispatchTo(handlers) }).handlers();
     const relay = new RequestRelay({ ...common, clients, counts, clock, log });
-    this.dispatch = dispatchTo(relay.wrap(handlers));
+    const relayStage: Stage = (next, local) => {
+      const remote = new RemoteClients({ ...common, dispatch: dispatchTo(next) });
+      Object.assign(this.#served, remote.handlers());
+      return relay.stage(next, local);
+    };
+    this.dispatch = dispatchTo(composePipeline({ ...stages, relay: relayStage }));
   }
 
   /** Hands the shards over, and then drains the channels. */

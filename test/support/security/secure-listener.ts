@@ -3,6 +3,7 @@ import type { Session } from '../../../src/security/session.ts';
 import { bindHandler } from '../../../src/server/api-handler.ts';
 import { Capacity } from '../../../src/server/capacity.ts';
 import { openListener } from '../../../src/server/listener.ts';
+import { composePipeline } from '../../../src/server/pipeline.ts';
 import { AuthenticationGate } from '../../../src/server/security/listener/authentication-gate.ts';
 import type { SaslBackend } from '../../../src/server/security/listener/sasl-backend.ts';
 import {
@@ -57,7 +58,9 @@ export async function openSecureListener(options: {
     host: '127.0.0.1',
     port: 0,
     info: (bound) => ({ nodeId: 1, ...bound }),
-    dispatch: serving(backend ? gate.wrap(handlers, backend) : handlers)(log),
+    dispatch: serving(
+      composePipeline({ authentication: backend && gate.stage(backend), local: () => handlers }),
+    )(log),
     limits: { ...TEST_LIMITS, connectionsMax },
     gate: backend && gate,
     tls: tls && new TlsAcceptor({ ...shared, ...tls }),

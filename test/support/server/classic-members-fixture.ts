@@ -4,6 +4,7 @@ import { NOT_MEASURED } from '../../../machines/model/changelog-sizes.ts';
 import type { ClassicSubscription } from '../../../machines/model/classic-metadata.ts';
 import type { CommitRequest, HeartbeatRequest } from '../../../machines/state/commands.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
+import { bindHandlers } from '../../../src/server/api-handler.ts';
 import { classicMemberHandlers } from '../../../src/server/handlers/classic-members.ts';
 import { type Authorizer, allowAll } from '../../../src/server/security/authorizer.ts';
 import type { VisiblePatterns } from '../../../src/server/security/visible-patterns.ts';
@@ -127,12 +128,14 @@ export class ClassicMembersFixture {
     const { router: coordinator, log } = this.harness;
     const { key } = apis[name];
     const handler = new Map(
-      classicMemberHandlers({
-        coordinator,
-        log,
-        authorizer: this.authorizer,
-        visiblePatterns: this.visiblePatterns,
-      }),
+      bindHandlers(
+        classicMemberHandlers({
+          coordinator,
+          log,
+          authorizer: this.authorizer,
+          visiblePatterns: this.visiblePatterns,
+        }),
+      ),
     ).get(key);
     const frame = encodeRequestFrame(
       name,

@@ -12,6 +12,8 @@ import type {
   IncomingConnection,
   IncomingRequest,
 } from '../../dispatch.ts';
+import { type HandlerEntry, handlerEntries } from '../../handler-table.ts';
+import type { Stage } from '../../pipeline.ts';
 import type { SaslBackend, SaslExchange, SaslStep } from './sasl-backend.ts';
 
 export type GateOptions = {
@@ -59,19 +61,25 @@ export class AuthenticationGate {
   }
 
   /** Guards every handler, and adds the handlers of SaslHandshake and SaslAuthenticate. */
-  wrap(handlers: ReadonlyMap<number, Handler>, backend: SaslBackend): ReadonlyMap<number, Handler> {
+  stage(backend: SaslBackend): Stage {
     const gateOf = ({ connection }: IncomingRequest) => {
       const gate = this.#connections.get(connection);
       invariant(gate !== undefined, 'the listener registers every connection');
       return gate;
     };
-    const table = new Map<number, Handler>();
-    for (const [key, handler] of handlers) {
-      table.set(key, (request) => gateOf(request).pass(request, handler));
-    }
-    table.set(apis.SaslHandshake.key, (request) => gateOf(request).handshake(request, backend));
-    table.set(apis.SaslAuthenticate.key, (request) => gateOf(request).authenticate(request));
-    return table;
+    return (next) => [
+      ...Array.from(
+        next,
+        ([key, handler]): HandlerEntry => [
+          key,
+          (request) => gateOf(request).pass(request, handler),
+        ],
+      ),
+      ...handlerEntries({
+        SaslHandshake: (request) => gateOf(request).handshake(request, backend),
+        SaslAuthenticate: (request) => gateOf(request).authenticate(request),
+      }),
+    ];
   }
 }
 
