@@ -33,7 +33,7 @@ import { type AddressBook, BrokerListeners, type OpenListener } from './broker-l
 import { type BrokerProblem, BrokerProblems } from './broker-problems.ts';
 import { gatewayStage } from './gateway-stage.ts';
 import { HeartbeatGuard, type HeartbeatGuardDependencies } from './handlers/heartbeat-guard.ts';
-import { migrationStage } from './migration/classic-router.ts';
+import { migrationStage } from './migration/migration-stage.ts';
 import { Migrations, type MigrationsDependencies } from './migration/migrations.ts';
 import { GroupExpiry } from './placeholder/group-expiry.ts';
 import type { GroupOwnership, PlaceholderStatus } from './placeholder/placeholder.ts';

@@ -16,7 +16,7 @@ import type { RequestOf } from '../../../src/wire/apis.ts';
 import { Harness } from '../actors/harness.ts';
 import { assignDirectly } from '../assignors/assignment.ts';
 import { RecordingLogger } from '../recording-logger.ts';
-import { gatewayStages } from './gateway-handlers.ts';
+import { gatewayStages } from './gateway-stages.ts';
 import { KafkaLink } from './kafka-link.ts';
 import {
   GROUP_IDS,

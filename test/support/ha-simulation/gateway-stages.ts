@@ -2,7 +2,7 @@ import type { UpstreamTopics } from '../../../src/cluster/upstream-topics.ts';
 import type { BrokerListeners } from '../../../src/gateway/broker-listeners.ts';
 import { gatewayStage } from '../../../src/gateway/gateway-stage.ts';
 import { HeartbeatGuard } from '../../../src/gateway/handlers/heartbeat-guard.ts';
-import { migrationStage } from '../../../src/gateway/migration/classic-router.ts';
+import { migrationStage } from '../../../src/gateway/migration/migration-stage.ts';
 import type { Handler } from '../../../src/server/dispatch.ts';
 import type { HandlerDependencies } from '../../../src/server/handler-dependencies.ts';
 import type { Stages } from '../../../src/server/pipeline.ts';
