@@ -86,7 +86,11 @@ function handleJoin(dependencies: Dependencies): ApiHandler<'JoinGroup'> {
     };
     if (!mayRead(dependencies, incoming, groupId)) return reject('GROUP_AUTHORIZATION_FAILED');
     const subscription = readSubscription(request);
-    if (subscription instanceof ApiError) return fail(subscription);
+    if (subscription instanceof ApiError) {
+      // Any classic client may replace an empty group, once it has dropped its old member id.
+      const isEmpty = dependencies.coordinator.view(groupId)?.group.state === 'Empty';
+      return isEmpty && request.memberId !== '' ? reject('UNKNOWN_MEMBER_ID') : fail(subscription);
+    }
     return withTopicVerdict(dependencies, incoming, { groupId }, async (verdict) => {
       if (verdict === 'undecided') return reject('COORDINATOR_LOAD_IN_PROGRESS');
       if (verdict === 'denied')
