@@ -146,15 +146,17 @@ async function start(
       ? createStandaloneMode({ catalogue, nodeId: storage.identity.nodeId, log })
       : createGatewayMode({
           config,
-          upstream: config.upstream,
+          upstreamConfig: config.upstream,
           settings,
-          addresses: storage.addresses,
+          addressBook: storage.addresses,
           clusterStore: storage.cluster,
           storeId: storage.storeId,
           recorder: security.recorder,
           ownership: ha?.groups,
           openListener: (listen, nodeId) => listeners.open(listen, nodeId),
           coordinator: () => requireStarted(lateBound.router, 'router'),
+          clock: systemClock,
+          random: Math.random,
           log,
         });
   closers.push(async () => mode.close());
@@ -201,7 +203,7 @@ async function start(
     settings,
     memory,
     mode,
-    router,
+    coordinator: router,
     descriptions,
     patterns,
     visiblePatterns,
@@ -209,7 +211,7 @@ async function start(
     authorizer,
     relay,
     security,
-    metrics,
+    errorCounter: metrics.server,
     log,
   });
   const listener = await listeners.open(config.listen, mode.nodeId);

@@ -1,38 +1,25 @@
-import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type {
   ChangelogsPort,
   GroupWatcher,
   Log,
-  SettingsPort,
   TopicCreatorPort,
   TopicsPort,
 } from '../../actors/ports.ts';
-import { validateHeartbeat } from '../../machines/heartbeat/validate.ts';
-import { ApiError } from '../../machines/model/errors.ts';
-import type { HeartbeatRequest } from '../../machines/state/commands.ts';
-import { validateTopicNames } from '../../machines/topology/topology.ts';
 import type { Catalogue } from '../cluster/catalogue.ts';
 import { createInCatalogue } from '../cluster/create-in-catalogue.ts';
 import type { TopicConfigReader } from '../cluster/internal-topic-check.ts';
 import { catalogueConfigReader } from '../cluster/topic-config-resources.ts';
-import { TopicCreator } from '../cluster/topic-creator.ts';
-import type { Config, UpstreamConfig } from '../config/config.ts';
-import { createGateway, type Gateway } from '../gateway/gateway.ts';
-import type { GroupOwnership } from '../gateway/placeholder/placeholder.ts';
+import { CREATE_TOPICS_TIMEOUT_MS, TopicCreator } from '../cluster/topic-creator.ts';
+import { createGateway, type Gateway, type GatewayDependencies } from '../gateway/gateway.ts';
 import { systemClock } from '../lib/clock.ts';
 import type { HostPort } from '../lib/host-port.ts';
 import type { Metrics } from '../observe/metrics.ts';
-import type { SecurityRecorder } from '../security/security-recorder.ts';
 import type { ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import type { Listener } from '../server/listener.ts';
 import type { Authorizer } from '../server/security/authorizer.ts';
 import type { SaslBackend } from '../server/security/listener/sasl-backend.ts';
 import type { Standalone } from '../server/standalone.ts';
-import type { StoredAddresses } from '../store/stored-addresses.ts';
-import type { ClusterStore } from '../upstream/cluster-monitor.ts';
 import type { LagReader } from '../upstream/group-lag.ts';
-
-const CREATE_TOPICS_TIMEOUT_MS = 30_000;
 
 /** The components that differ between a standalone coordinator and a gateway. */
 export type DeploymentMode = {
@@ -94,47 +81,14 @@ export function createStandaloneMode(dependencies: {
 }
 
 /** In gateway mode, Headgate coordinates streams groups and forwards other requests upstream. */
-export function createGatewayMode(dependencies: {
-  config: Config;
-  upstream: UpstreamConfig;
-  settings: SettingsPort;
-  addresses: StoredAddresses;
-  clusterStore: ClusterStore;
-  storeId: string;
-  recorder: SecurityRecorder;
-  ownership: GroupOwnership | undefined;
-  openListener: (listen: HostPort, nodeId: number) => Promise<Listener>;
-  coordinator: () => GroupCoordinator;
-  log: Log;
-}): DeploymentMode {
-  const { config, upstream, openListener } = dependencies;
+export function createGatewayMode(
+  dependencies: Omit<GatewayDependencies, 'openListener'> & {
+    readonly openListener: (listen: HostPort, nodeId: number) => Promise<Listener>;
+  },
+): DeploymentMode {
+  const { config, upstreamConfig, openListener } = dependencies;
   const gateway = createGateway({
-    bootstrap: upstream.bootstrapServers,
-    upstreamSecurity: upstream.security,
-    addresses: upstream.gatewayAddresses,
-    bootstrapPort: config.listen.port,
-    portBase: upstream.portBase,
-    metadataPollMs: upstream.metadataPollMs,
-    topicListPollMs: upstream.topicListPollMs,
-    createTimeoutMs: CREATE_TOPICS_TIMEOUT_MS,
-    streamsEnabled: config.streamsEnabled,
-    migrationPolicy: config.behaviour.migrationPolicy,
-    settings: dependencies.settings,
-    isValidJoin: (join) => isValidJoin(join, config),
-    shardCount: config.shards.count,
-    placeholderSessionTimeoutMs: upstream.placeholderSessionTimeoutMs,
-    retentionCheckMs: config.shards.retentionCheckIntervalMs,
-    coordinator: dependencies.coordinator,
-    storeId: dependencies.storeId,
-    ownership: dependencies.ownership,
-    // Without SASL, an instance still authorizes the clients of other instances that use it.
-    security: (config.security.sasl ?? dependencies.ownership) && {
-      ...upstream.authorization,
-      recorder: dependencies.recorder,
-      trustsOwnClients: config.security.sasl === undefined,
-    },
-    addressBook: dependencies.addresses,
-    clusterStore: dependencies.clusterStore,
+    ...dependencies,
     openListener: async ({ nodeId, host, port }) => {
       const { info, port: boundPort } = await openListener(
         { host: host ?? config.listen.host, port },
@@ -142,9 +96,6 @@ export function createGatewayMode(dependencies: {
       );
       return { host: info.host, port: info.port, boundPort };
     },
-    clock: systemClock,
-    log: dependencies.log,
-    random: () => Math.random(),
   });
   return {
     topics: gateway.topics,
@@ -160,7 +111,7 @@ export function createGatewayMode(dependencies: {
     watcher: gateway.groupWatcher,
     nodeId: 'bootstrap',
     versions: () => (listener) => gateway.versions(listener),
-    ready: () => gateway.ready({ failFast: upstream.failFast }),
+    ready: () => gateway.ready({ failFast: upstreamConfig.failFast }),
     isReachable: () => gateway.isReachable(),
     registerMetrics: (metrics) => {
       metrics.watchPlaceholders(() => gateway.placeholders());
@@ -169,15 +120,4 @@ export function createGatewayMode(dependencies: {
     },
     close: () => gateway.close(),
   };
-}
-
-function isValidJoin(join: HeartbeatRequest, { streamsEnabled, behaviour }: Config): boolean {
-  try {
-    validateHeartbeat(join, behaviour);
-    if (join.topology !== null) validateTopicNames(join.topology);
-    return streamsEnabled;
-  } catch (error) {
-    if (error instanceof ApiError) return false;
-    throw error;
-  }
 }

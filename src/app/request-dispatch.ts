@@ -1,15 +1,13 @@
+import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { MemoryBudget } from '../../actors/memory-budget.ts';
-import type { Log } from '../../actors/ports.ts';
-import type { Router } from '../../actors/router.ts';
+import type { Log, PatternsPort } from '../../actors/ports.ts';
 import { invariant } from '../../machines/model/errors.ts';
 import type { Catalogue } from '../cluster/catalogue.ts';
 import { TopicConfigResources } from '../cluster/topic-config-resources.ts';
-import type { TopicPatterns } from '../cluster/topic-patterns.ts';
 import type { Config } from '../config/config.ts';
 import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
-import type { Metrics } from '../observe/metrics.ts';
 import { brokerConfigResources } from '../server/broker-config-resources.ts';
-import { createDispatch, type Dispatch } from '../server/dispatch.ts';
+import { createDispatch, type Dispatch, type ErrorCounter } from '../server/dispatch.ts';
 import { groupConfigResources } from '../server/group-config-resources.ts';
 import { composePipeline, type Stage } from '../server/pipeline.ts';
 import type { ConfigResources } from '../server/ports.ts';
@@ -25,27 +23,27 @@ import type { Storage } from './storage.ts';
 /** Builds the request pipeline and the dispatcher that serves it. */
 export function createRequestDispatch(dependencies: {
   readonly config: Config;
-  readonly storage: Storage;
+  readonly storage: Pick<Storage, 'overrides' | 'identity'>;
   readonly settings: EffectiveGroupSettings;
   readonly memory: MemoryBudget;
   readonly mode: DeploymentMode;
-  readonly router: Router;
+  readonly coordinator: GroupCoordinator;
   readonly descriptions: TopologyDescriptions | undefined;
-  readonly patterns: TopicPatterns;
+  readonly patterns: PatternsPort;
   readonly visiblePatterns: VisiblePatterns | undefined;
   readonly catalogue: Catalogue;
   readonly authorizer: Authorizer;
   readonly relay: Relay | undefined;
-  readonly security: ListenerSecurity;
-  readonly metrics: Metrics;
+  readonly security: Pick<ListenerSecurity, 'gate' | 'usersBackend'>;
+  readonly errorCounter: ErrorCounter;
   readonly log: Log;
 }): Dispatch {
-  const { config, storage, settings, mode, router, descriptions } = dependencies;
-  const { patterns, catalogue, relay, security, metrics, log } = dependencies;
+  const { config, storage, settings, mode, coordinator, descriptions } = dependencies;
+  const { patterns, catalogue, relay, security, errorCounter, log } = dependencies;
   const { authorizer, visiblePatterns } = dependencies;
   const configs = createConfigResources(config, storage, settings, dependencies.memory);
   const standalone = createStandalone({
-    coordinator: router,
+    coordinator,
     descriptions,
     topics: mode.topics,
     patterns,
@@ -71,12 +69,12 @@ export function createRequestDispatch(dependencies: {
     versions: mode.versions(standalone),
     log,
     limits: config.limits.request,
-    errorCounter: metrics.server,
+    errorCounter,
   });
 }
 
 function authenticationStage(
-  { gate, usersBackend }: ListenerSecurity,
+  { gate, usersBackend }: Pick<ListenerSecurity, 'gate' | 'usersBackend'>,
   mode: DeploymentMode,
 ): Stage | undefined {
   if (gate === undefined) return undefined;
@@ -88,7 +86,7 @@ function authenticationStage(
 /** Creates the broker and group resources behind DescribeConfigs and the AlterConfigs APIs. */
 function createConfigResources(
   config: Config,
-  storage: Storage,
+  storage: Pick<Storage, 'overrides' | 'identity'>,
   settings: EffectiveGroupSettings,
   memory: MemoryBudget,
 ): { broker: ConfigResources; group: ConfigResources } {

@@ -5,6 +5,9 @@ import type { CreatableTopic } from '../../machines/model/topology.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import type { WireErrorName } from '../wire/errors.ts';
 
+/** How long to wait for the controller to create topics. */
+export const CREATE_TOPICS_TIMEOUT_MS = 30_000;
+
 /** The result of creating one topic. */
 export type CreateOutcome = {
   readonly name: string;

@@ -3,6 +3,7 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { truncateList } from '../../machines/lib/truncate-list.ts';
 import type { ErrorName } from '../../machines/model/errors.ts';
 import type { TopicsView } from '../../machines/model/topics.ts';
+import type { UpstreamConfig } from '../config/config.ts';
 import { sleep } from '../lib/clock.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
@@ -28,9 +29,7 @@ export type UpstreamTopicsDependencies = {
   readonly fetchAllTopics: FetchAllTopics;
   readonly clock: Clock;
   readonly log: Log;
-  readonly pollMs: number;
-  /** The interval between listings of all topics (`upstream.topic.list.poll.ms`). */
-  readonly listPollMs: number;
+  readonly upstreamConfig: Pick<UpstreamConfig, 'metadataPollMs' | 'topicListPollMs'>;
   /** Returns a number from 0 to 1, for jitter. */
   readonly random: () => number;
   /** Returns the topics that current topologies need. Called before each poll. */
@@ -72,8 +71,9 @@ export class UpstreamTopics implements TopicsPort {
   constructor(deps: UpstreamTopicsDependencies) {
     this.deps = deps;
     this.warnings = rateLimitedWarnings(deps.log, deps.clock);
-    this.cache = new TopicMetadataCache(Math.min(CONFIRMATION_DELAY_MS, deps.pollMs));
-    this.topicList = new TopicListCache(deps.listPollMs);
+    const { metadataPollMs, topicListPollMs } = deps.upstreamConfig;
+    this.cache = new TopicMetadataCache(Math.min(CONFIRMATION_DELAY_MS, metadataPollMs));
+    this.topicList = new TopicListCache(topicListPollMs);
   }
 
   view(): TopicsView {
@@ -177,7 +177,7 @@ export class UpstreamTopics implements TopicsPort {
   /** Starts polling. */
   start(): void {
     this.isStopped = false;
-    this.schedulePoll(this.deps.pollMs);
+    this.schedulePoll(this.deps.upstreamConfig.metadataPollMs);
   }
 
   stop(): void {
@@ -241,7 +241,8 @@ export class UpstreamTopics implements TopicsPort {
   }
 
   private nextDelayMs(): number {
-    const { pollMs, random } = this.deps;
+    const { upstreamConfig, random } = this.deps;
+    const pollMs = upstreamConfig.metadataPollMs;
     const fastDelayMs = FAST_POLL_DELAYS_MS[this.fastPollIndex] ?? Number.POSITIVE_INFINITY;
     this.fastPollIndex += 1;
     if (this.cache.unconfirmedSource !== undefined) {

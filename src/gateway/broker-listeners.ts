@@ -1,5 +1,6 @@
 import type { Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
+import type { UpstreamConfig } from '../config/config.ts';
 import type { HostPort } from '../lib/host-port.ts';
 import type { StoredAddress } from '../store/stored-addresses.ts';
 import type { GatewayListeners, ListenFailure } from '../upstream/cluster-monitor.ts';
@@ -31,12 +32,9 @@ export type ChooseAddress = (nodeId: number, aliveIds: readonly number[]) => Hos
 export type BrokerListenersDependencies = {
   /** Returns the ids of the live brokers, in ascending order. */
   readonly aliveIds: () => readonly number[];
-  /** `gateway.addresses`, by node id. */
-  readonly addresses: ReadonlyMap<number, HostPort>;
+  readonly upstreamConfig: Pick<UpstreamConfig, 'gatewayAddresses' | 'portBase'>;
   /** The configured bootstrap port. If it is 0, broker listeners also use ephemeral ports. */
   readonly bootstrapPort: number;
-  /** `gateway.port.base`. */
-  readonly portBase?: number | undefined;
   readonly addressBook: AddressBook;
   readonly openListener: OpenListener;
   readonly log: Log;
@@ -122,7 +120,7 @@ export class BrokerListeners implements GatewayListeners {
     await this.load();
     // Port numbers must not depend on the order of brokers in a response. Configured addresses come
     // first, so that an unlisted broker cannot take one of them after a restart.
-    const rank = (nodeId: number) => Number(!this.deps.addresses.has(nodeId));
+    const rank = (nodeId: number) => Number(!this.deps.upstreamConfig.gatewayAddresses.has(nodeId));
     for (const nodeId of missing.sort((a, b) => rank(a) - rank(b) || a - b)) {
       await this.open(nodeId);
     }
@@ -151,7 +149,8 @@ export class BrokerListeners implements GatewayListeners {
   }
 
   private async listen(nodeId: number): Promise<HostPort> {
-    const { addresses, addressBook, bootstrapPort, portBase, openListener, log } = this.deps;
+    const { upstreamConfig, addressBook, bootstrapPort, openListener, log } = this.deps;
+    const { gatewayAddresses: addresses, portBase } = upstreamConfig;
     if (this.gatewayAddresses.size + this.opening.size >= NODES_MAX) {
       throw new Error(`The limit is ${NODES_MAX} listeners, including those of removed brokers.`);
     }

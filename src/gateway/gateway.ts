@@ -15,12 +15,12 @@ import { fetchTopicConfigs } from '../client/fetch-topic-configs.ts';
 import { upstreamTopicCreator } from '../cluster/create-topics.ts';
 import { allTopicsFetcher, topicFetcher } from '../cluster/fetch-metadata.ts';
 import type { TopicConfigReader } from '../cluster/internal-topic-check.ts';
-import { TopicCreator } from '../cluster/topic-creator.ts';
+import { CREATE_TOPICS_TIMEOUT_MS, TopicCreator } from '../cluster/topic-creator.ts';
 import { UpstreamChangelogs } from '../cluster/upstream-changelogs.ts';
 import { UpstreamTopics } from '../cluster/upstream-topics.ts';
-import type { HostPort } from '../lib/host-port.ts';
+import type { Config, UpstreamConfig } from '../config/config.ts';
 import { KeyedLocks } from '../lib/keyed-locks.ts';
-import type { ClientSecurity } from '../security/client/client-security.ts';
+import type { SecurityRecorder } from '../security/security-recorder.ts';
 import type { ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import type { Stages } from '../server/pipeline.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
@@ -32,36 +32,19 @@ import { GatewayApiVersions } from './api-versions.ts';
 import { type AddressBook, BrokerListeners, type OpenListener } from './broker-listeners.ts';
 import { type BrokerProblem, BrokerProblems } from './broker-problems.ts';
 import { gatewayStage } from './gateway-stage.ts';
-import { HeartbeatGuard, type HeartbeatGuardDependencies } from './handlers/heartbeat-guard.ts';
+import { HeartbeatGuard } from './handlers/heartbeat-guard.ts';
 import { migrationStage } from './migration/migration-stage.ts';
 import { Migrations, type MigrationsDependencies } from './migration/migrations.ts';
 import { GroupExpiry } from './placeholder/group-expiry.ts';
 import type { GroupOwnership, PlaceholderStatus } from './placeholder/placeholder.ts';
 import { Placeholders } from './placeholder/placeholders.ts';
 import { Forwarder } from './proxy/forward.ts';
-import {
-  createGatewaySecurity,
-  type GatewaySecurity,
-  type GatewaySecurityOptions,
-} from './security/gateway-security.ts';
+import { createGatewaySecurity, type GatewaySecurity } from './security/gateway-security.ts';
 
-export type GatewayDependencies = Pick<MigrationsDependencies, 'migrationPolicy' | 'settings'> & {
-  /** `upstream.bootstrap.servers`. */
-  readonly bootstrap: readonly HostPort[];
-  readonly upstreamSecurity?: ClientSecurity;
-  /** `gateway.addresses`, by node id. */
-  readonly addresses: ReadonlyMap<number, HostPort>;
-  /** The configured port of the bootstrap listener; 0 selects an ephemeral port. */
-  readonly bootstrapPort: number;
-  /** `gateway.port.base`. */
-  readonly portBase?: number | undefined;
-  /** `upstream.metadata.poll.ms`. */
-  readonly metadataPollMs: number;
-  /** `upstream.topic.list.poll.ms`. */
-  readonly topicListPollMs: number;
-  /** How long to wait for the controller to create topics. */
-  readonly createTimeoutMs: number;
-  readonly shardCount: number;
+export type GatewayDependencies = Pick<MigrationsDependencies, 'settings'> & {
+  readonly config: Pick<Config, 'behaviour' | 'listen' | 'security' | 'shards' | 'streamsEnabled'>;
+  /** Every component receives this whole, and picks the settings that it uses. */
+  readonly upstreamConfig: UpstreamConfig;
   /**
    * Identifies this gateway across restarts. It marks the gateway's placeholders, which are the
    * members that it keeps in upstream groups in order to commit offsets.
@@ -69,17 +52,9 @@ export type GatewayDependencies = Pick<MigrationsDependencies, 'migrationPolicy'
   readonly storeId: string;
   /** Absent if this process is the only instance. */
   readonly ownership?: GroupOwnership | undefined;
-  /** `gateway.placeholder.session.timeout.ms`. */
-  readonly placeholderSessionTimeoutMs?: number | undefined;
-  /** `offsets.retention.check.interval.ms`. */
-  readonly retentionCheckMs: number;
-  /** Whether `group.coordinator.rebalance.protocols` includes `streams`. */
-  readonly streamsEnabled: boolean;
-  readonly isValidJoin: HeartbeatGuardDependencies['isValidJoin'];
   /** A getter, because the coordinator is constructed after the gateway. */
   readonly coordinator: () => GroupCoordinator;
-  /** Undefined unless clients of this or another instance can authenticate with SASL. */
-  readonly security?: GatewaySecurityOptions | undefined;
+  readonly recorder: Pick<SecurityRecorder, 'denied'>;
   readonly addressBook: AddressBook;
   readonly clusterStore: ClusterStore;
   readonly openListener: OpenListener;
@@ -136,9 +111,22 @@ export interface Gateway {
 
 /** Creates a gateway. It performs no I/O until {@link Gateway.ready} is called. */
 export function createGateway(deps: GatewayDependencies): Gateway {
-  const { coordinator, clock, log } = deps;
+  const { config, upstreamConfig, coordinator, ownership, clock, log } = deps;
+  const { streamsEnabled } = config;
+  const usesSasl = config.security.sasl !== undefined;
+  const common = {
+    upstreamConfig,
+    coordinator,
+    ownership,
+    shardCount: config.shards.count,
+    clock,
+    log,
+  };
   const listeners: BrokerListeners = new BrokerListeners({
-    ...deps,
+    ...common,
+    bootstrapPort: config.listen.port,
+    addressBook: deps.addressBook,
+    openListener: deps.openListener,
     aliveIds: () => clusterMap.aliveIds,
   });
   const {
@@ -147,69 +135,63 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     client: upstream,
     monitor,
   } = createUpstream({
-    bootstrap: deps.bootstrap,
-    security: deps.upstreamSecurity,
+    ...common,
+    bootstrap: upstreamConfig.bootstrapServers,
+    security: upstreamConfig.security,
     store: deps.clusterStore,
     listeners,
-    clock,
-    log,
   });
-  const apiVersions = new GatewayApiVersions({
-    pool,
-    clusterMap,
-    clock,
-    usesSasl: deps.security !== undefined && !deps.security.trustsOwnClients,
-    streamsEnabled: deps.streamsEnabled,
-  });
-  const forwarder = new Forwarder({ pool, clusterMap, listeners, clock, log });
+  const connected = { ...common, pool, clusterMap, listeners, upstream };
+  const apiVersions = new GatewayApiVersions({ ...connected, usesSasl, streamsEnabled });
+  const forwarder = new Forwarder(connected);
   const topics = new UpstreamTopics({
+    ...common,
     fetchTopics: topicFetcher(upstream, clusterMap),
     fetchAllTopics: allTopicsFetcher(upstream, clusterMap),
-    clock,
-    log,
-    pollMs: deps.metadataPollMs,
-    listPollMs: deps.topicListPollMs,
     random: deps.random,
     namesInUse: () => namesInUse(coordinator()),
   });
   const topicCreator = new TopicCreator({
+    ...common,
     createTopics: upstreamTopicCreator(upstream, () => topics.refresh()),
     exists: (name) => topics.view().topic(name) !== undefined,
-    clock,
-    log,
-    timeoutMs: deps.createTimeoutMs,
+    timeoutMs: CREATE_TOPICS_TIMEOUT_MS,
   });
+  // Without SASL, an instance still authorizes the clients of other instances that use it.
   const security =
-    deps.security &&
-    createGatewaySecurity({
-      ...deps.security,
-      forwarder,
-      coordinator,
-      shared: topicCreator,
-      onFinished: () => topics.refresh(),
-      clock,
-      log,
-    });
-  const changelogs = new UpstreamChangelogs({ upstream, clock, log });
+    usesSasl || ownership !== undefined
+      ? createGatewaySecurity({
+          ...common,
+          ...upstreamConfig.authorization,
+          recorder: deps.recorder,
+          trustsOwnClients: !usesSasl,
+          forwarder,
+          shared: topicCreator,
+          onFinished: () => topics.refresh(),
+        })
+      : undefined;
+  const changelogs = new UpstreamChangelogs(connected);
   const placeholders = new Placeholders({
-    upstream,
-    clock,
-    log,
-    shardCount: deps.shardCount,
+    ...connected,
     storeId: deps.storeId,
-    ownership: deps.ownership,
-    sessionTimeoutMs: deps.placeholderSessionTimeoutMs,
     stateOf: (groupId) => coordinator().view(groupId)?.group.state,
     topicsOf: (groupId) => topicsOf(coordinator(), groupId),
   });
-  const migrations = new Migrations({ ...deps, upstream, placeholders });
-  const groupExpiry = new GroupExpiry({ ...deps, upstream, placeholders });
-  const brokerProblems = new BrokerProblems({ pool, clusterMap, listeners, clock, log });
+  const migrations = new Migrations({
+    ...connected,
+    placeholders,
+    migrationPolicy: config.behaviour.migrationPolicy,
+    settings: deps.settings,
+  });
+  const groupExpiry = new GroupExpiry({
+    ...connected,
+    placeholders,
+    retentionCheckMs: config.shards.retentionCheckIntervalMs,
+  });
+  const brokerProblems = new BrokerProblems(connected);
   const handlerDeps = {
-    coordinator,
+    ...connected,
     forwarder,
-    upstream,
-    listeners,
     placeholders,
     migrations,
     topics,
@@ -217,10 +199,8 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     locks: new KeyedLocks(),
     authorizer: security?.authorizer,
     authorizeGroup: security?.layer.authorizeGroup,
-    clock,
-    log,
   };
-  const heartbeatGuard = new HeartbeatGuard({ ...handlerDeps, isValidJoin: deps.isValidJoin });
+  const heartbeatGuard = new HeartbeatGuard({ ...handlerDeps, config });
   const shardWatchers: readonly ShardWatcher[] = [migrations, placeholders, heartbeatGuard];
 
   return {
@@ -261,7 +241,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       brokerProblems.report();
       topics.start();
       groupExpiry.start();
-      void monitor.run(deps.metadataPollMs, () => {
+      void monitor.run(upstreamConfig.metadataPollMs, () => {
         if (monitor.isReachable) brokerProblems.report();
         placeholders.sweep(coordinator().groupIds());
         migrations.sweep();

@@ -56,8 +56,7 @@ function setUp(options: { pollMs?: number; random?: number } = {}) {
     },
     clock,
     log: new RecordingLogger(),
-    pollMs: options.pollMs ?? 5_000,
-    listPollMs: 30_000,
+    upstreamConfig: { metadataPollMs: options.pollMs ?? 5_000, topicListPollMs: 30_000 },
     random: () => options.random ?? 0.5,
     namesInUse: () => state.inUse,
   });

@@ -15,7 +15,7 @@ function setUp(options: {
   const opened: string[] = [];
   let free = 40_000;
   const { clusterMap: map, listeners } = knownBrokers({
-    addresses: options.addresses ?? new Map(),
+    upstreamConfig: { gatewayAddresses: options.addresses ?? new Map(), portBase: undefined },
     bootstrapPort: options.bootstrapPort ?? 9092,
     addressBook: {
       load: async () => options.stored ?? [],

@@ -3,7 +3,7 @@ import { type ApiName, apis } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { versionsWithoutStreams } from '../support/fake-kafka/fake-broker.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
-import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
+import { JOIN, openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { advancing, waitFor } from '../support/wait-for.ts';
@@ -43,7 +43,7 @@ describe('A gateway in front of old brokers', () => {
   async function join() {
     await running.gateway.ready({ failFast: true });
     const client = await running.client(1);
-    await client.call('StreamsGroupHeartbeat', 1, { groupId: 'g', memberId: 'm', memberEpoch: 0 });
+    await client.call('StreamsGroupHeartbeat', 1, JOIN);
     running.groups.states.set('g', 'Stable');
     running.gateway.groupWatcher.groupChanged('g', 'Stable');
     return client;

@@ -3,7 +3,12 @@ import type { Topology } from '../../machines/model/topology.ts';
 import type { UpstreamError } from '../../src/upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
-import { openGateway, ScriptedGroups, StoredAddresses } from '../support/gateway/open-gateway.ts';
+import {
+  JOIN,
+  openGateway,
+  ScriptedGroups,
+  StoredAddresses,
+} from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { advancing, waitFor } from '../support/wait-for.ts';
@@ -84,11 +89,9 @@ describe('createGateway()', () => {
     const { port } = cluster.broker(1);
     const deadBroker = await cluster.add(clock, 2);
     await deadBroker.stop();
-    const bootstrap = [
-      { host: '127.0.0.1', port: deadBroker.port },
-      { host: '127.0.0.1', port },
-    ];
-    const running = await openGateway(cluster, clock, { bootstrap });
+    const bootstrap = `127.0.0.1:${deadBroker.port},127.0.0.1:${port}`;
+    const settings = { 'upstream.bootstrap.servers': bootstrap };
+    const running = await openGateway(cluster, clock, { settings });
     expect(running.gateway.isReachable()).to.equal(true);
     await running.stop();
   });
@@ -122,7 +125,7 @@ describe('createGateway()', () => {
     const running = await openGateway(cluster, clock);
     cluster.broker(1).on('JoinGroup', () => new Promise(() => undefined));
     const client = await running.client(1);
-    const response = client.call('StreamsGroupHeartbeat', 1, { ...HEARTBEAT, memberEpoch: 0 });
+    const response = client.call('StreamsGroupHeartbeat', 1, JOIN);
     await waitFor(
       'the JoinGroup request',
       () => cluster.broker(1).requests('JoinGroup').length === 1,

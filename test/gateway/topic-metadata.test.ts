@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import type { FakeBroker } from '../support/fake-kafka/fake-broker.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
-import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
+import { JOIN, openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
 import { STATELESS } from '../support/machines/topology-samples.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { advancing, waitFor } from '../support/wait-for.ts';
@@ -18,7 +18,7 @@ describe("the gateway's topic metadata", () => {
   let failedLookups: number;
 
   async function join() {
-    const body = { groupId: 'g', memberId: 'm', memberEpoch: 0, topology: STATELESS };
+    const body = { ...JOIN, topology: STATELESS };
     return (await running.client(1)).call('StreamsGroupHeartbeat', 1, body);
   }
 

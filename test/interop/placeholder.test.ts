@@ -2,8 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
 import type { ResponseOf } from '../../src/wire/apis.ts';
-import type { RunningGateway } from '../support/gateway/open-gateway.ts';
-import { openGateway } from '../support/gateway/open-gateway.ts';
+import { JOIN, openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import type { RealBroker } from '../support/oracle.ts';
 import { oracleSkipReason, startKafka } from '../support/oracle.ts';
@@ -18,7 +17,6 @@ import { waitFor } from '../support/wait-for.ts';
 
 const TICK_MS = 20;
 const BROKER_WAIT = { timeoutMs: 110_000, pause: () => sleep(100) };
-const JOIN = { groupId: 'g', memberId: 'm', memberEpoch: 0 };
 const MEMBER = { groupId: 'g', memberId: 'm', generationIdOrMemberEpoch: 3 };
 /**
  * Errors from a new cluster that is still creating its topics: UNKNOWN_TOPIC_OR_PARTITION,

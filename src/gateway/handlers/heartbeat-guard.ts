@@ -1,10 +1,13 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock } from '../../../actors/ports.ts';
+import { validateHeartbeat } from '../../../machines/heartbeat/validate.ts';
+import { ApiError } from '../../../machines/model/errors.ts';
 import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import { effectiveTopology } from '../../../machines/topology/resolve-topology.ts';
-import { requiredTopics } from '../../../machines/topology/topology.ts';
+import { requiredTopics, validateTopicNames } from '../../../machines/topology/topology.ts';
 import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
+import type { Config } from '../../config/config.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
@@ -34,8 +37,7 @@ export type HeartbeatGuardDependencies = {
   >;
   readonly topics: UpstreamTopics;
   readonly clock: Clock;
-  /** False if the local handler will reject the join whatever the state of its group. */
-  readonly isValidJoin: (join: RequestOf<'StreamsGroupHeartbeat'>) => boolean;
+  readonly config: Pick<Config, 'behaviour' | 'streamsEnabled'>;
 };
 
 type Rejection = readonly [error: WireErrorName, message: string | null];
@@ -164,7 +166,7 @@ export class HeartbeatGuard {
   private async prepareJoin(request: IncomingRequest, groupId: string): Promise<Outcome> {
     const join = decodeBody('StreamsGroupHeartbeat', request);
     // Let the local handler reject an invalid join, without creating a group upstream.
-    if (!this.deps.isValidJoin(join)) return 'ready';
+    if (!isValidJoin(join, this.deps.config)) return 'ready';
     const topics = await this.refreshTopics(groupId, topicsOf(join.topology));
     if (topics === WAITING) return WAITING;
     if (topics === 'ready') {
@@ -228,6 +230,21 @@ export class HeartbeatGuard {
     if (this.groupsWithMetadata.size >= GROUPS_MAX) this.groupsWithMetadata.clear();
     this.groupsWithMetadata.add(groupId);
     return 'ready';
+  }
+}
+
+/** False if the local handler will reject the join whatever the state of its group. */
+function isValidJoin(
+  join: RequestOf<'StreamsGroupHeartbeat'>,
+  { streamsEnabled, behaviour }: HeartbeatGuardDependencies['config'],
+): boolean {
+  try {
+    validateHeartbeat(join, behaviour);
+    if (join.topology !== null) validateTopicNames(join.topology);
+    return streamsEnabled;
+  } catch (error) {
+    if (error instanceof ApiError) return false;
+    throw error;
   }
 }
 

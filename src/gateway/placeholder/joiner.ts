@@ -1,6 +1,7 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
 import { type BackOff, backOffMs } from '../../../machines/lib/back-off.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
+import type { UpstreamConfig } from '../../config/config.ts';
 import { sleep } from '../../lib/clock.ts';
 import { COORDINATOR_ERRORS, type UpstreamClient } from '../../upstream/client.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
@@ -24,8 +25,7 @@ export type PlaceholderJoinerDependencies = {
   readonly storeId: string;
   /** Returns the topics of a group's topology. Only a migrated group needs them. */
   readonly topicsOf?: (groupId: string) => readonly string[];
-  /** `gateway.placeholder.session.timeout.ms`. */
-  readonly sessionTimeoutMs?: number | undefined;
+  readonly upstreamConfig?: Pick<UpstreamConfig, 'placeholderSessionTimeoutMs'>;
 };
 
 type Attempt = { readonly outcome: JoinOutcome; readonly isFinal: boolean };
@@ -66,8 +66,8 @@ export class PlaceholderJoiner {
 
   constructor(deps: PlaceholderJoinerDependencies) {
     this.deps = deps;
-    this.sessionTimeoutsMs =
-      deps.sessionTimeoutMs === undefined ? SESSION_TIMEOUTS_MS : [deps.sessionTimeoutMs];
+    const fixedMs = deps.upstreamConfig?.placeholderSessionTimeoutMs;
+    this.sessionTimeoutsMs = fixedMs === undefined ? SESSION_TIMEOUTS_MS : [fixedMs];
   }
 
   /** Joins the group, waiting first if the concurrency limit is reached. Never rejects. */

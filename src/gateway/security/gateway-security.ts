@@ -8,11 +8,6 @@ import { saslPassThrough } from './sasl-pass-through.ts';
 type Dependencies = ClusterAuthorizerDependencies &
   Omit<MemberTopicCreatorDependencies, 'authorizer'> & { readonly forwarder: Forwarder };
 
-export type GatewaySecurityOptions = Pick<
-  Dependencies,
-  'cacheMs' | 'isApacheKafka' | 'trustsOwnClients' | 'recorder'
->;
-
 /** The components with which a gateway leaves authentication and authorization to the cluster. */
 export type GatewaySecurity = {
   readonly saslBackend: SaslBackend;

@@ -3,7 +3,7 @@ import { apis } from '../../../src/wire/apis.ts';
 import { ERROR_CODES, errorName } from '../../../src/wire/errors.ts';
 import { versionsWithoutStreams } from '../../support/fake-kafka/fake-broker.ts';
 import { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
-import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
+import { JOIN, openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
 import { advancing, waitFor } from '../../support/wait-for.ts';
@@ -44,7 +44,7 @@ describe('Gateway group and topic administration', () => {
 
   /** Creates a non-empty streams group and an upstream classic group. */
   async function createGroups(): Promise<void> {
-    await client.call('StreamsGroupHeartbeat', 1, { groupId: 'g', memberId: 'm', memberEpoch: 0 });
+    await client.call('StreamsGroupHeartbeat', 1, JOIN);
     running.groups.states.set('g', 'Stable');
     running.gateway.groupWatcher.groupChanged('g', 'Stable');
     cluster.group('other').protocolType = 'consumer';

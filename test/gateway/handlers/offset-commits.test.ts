@@ -3,7 +3,7 @@ import type { ApiName } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
-import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
+import { JOIN, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
 import { decodeResponseFrame, type WireClient } from '../../support/server/wire-client.ts';
 import { waitFor } from '../../support/wait-for.ts';
@@ -26,7 +26,7 @@ describe('Gateway offset commits', () => {
     fixture = await GatewayFixture.start();
     ({ clock, cluster, running } = fixture);
     client = await running.client(1);
-    await client.call('StreamsGroupHeartbeat', 1, { groupId: 'g', memberId: 'm', memberEpoch: 0 });
+    await client.call('StreamsGroupHeartbeat', 1, JOIN);
     fixture.setGroupState('Stable');
   });
 

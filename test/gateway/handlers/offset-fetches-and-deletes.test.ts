@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
-import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
+import { JOIN, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { commitRequest, partitionErrors } from '../commits.ts';
@@ -17,7 +17,7 @@ describe('Gateway offset fetches and deletions', () => {
     fixture = await GatewayFixture.start();
     ({ cluster, running } = fixture);
     client = await running.client(1);
-    await client.call('StreamsGroupHeartbeat', 1, { groupId: 'g', memberId: 'm', memberEpoch: 0 });
+    await client.call('StreamsGroupHeartbeat', 1, JOIN);
     fixture.setGroupState('Stable');
   });
 

@@ -84,14 +84,14 @@ describe('Placeholder lifecycle', () => {
     fixture.setGroupState('Stable');
     await takeOver();
     expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NOT_COORDINATOR);
-    expect((await fixture.heartbeat({ ...fixture.join, memberEpoch: 2 })).errorCode).to.equal(
-      ERROR_CODES.NOT_COORDINATOR,
-    );
+    expect(
+      (await fixture.heartbeat({ ...fixture.join, memberEpoch: 2, topology: null })).errorCode,
+    ).to.equal(ERROR_CODES.NOT_COORDINATOR);
     // The group stays fenced for as long as it has members, even after the back-off.
     await clock.advance(3_600_000);
-    expect((await fixture.heartbeat({ ...fixture.join, memberEpoch: 2 })).errorCode).to.equal(
-      ERROR_CODES.NOT_COORDINATOR,
-    );
+    expect(
+      (await fixture.heartbeat({ ...fixture.join, memberEpoch: 2, topology: null })).errorCode,
+    ).to.equal(ERROR_CODES.NOT_COORDINATOR);
     expect(cluster.broker(1).requests('JoinGroup')).to.have.length(1);
     expect(running.gateway.placeholders()).to.deep.equal(new Map([['fenced', 1]]));
   });
@@ -194,6 +194,7 @@ describe('Placeholder lifecycle', () => {
     const heartbeat = await client.call('StreamsGroupHeartbeat', 1, {
       ...fixture.join,
       memberEpoch: 2,
+      topology: null,
     });
     expect(heartbeat.errorCode).to.equal(ERROR_CODES.NONE);
     await cluster.broker(1).restart();

@@ -207,7 +207,11 @@ describe('Placeholders', () => {
     client.write(
       Buffer.concat([
         client.request('StreamsGroupHeartbeat', 1, fixture.join),
-        client.request('StreamsGroupHeartbeat', 1, { ...fixture.join, memberEpoch: -1 }),
+        client.request('StreamsGroupHeartbeat', 1, {
+          ...fixture.join,
+          memberEpoch: -1,
+          topology: null,
+        }),
       ]),
     );
     await waitFor(

@@ -1,6 +1,8 @@
 import { expect } from 'chai';
+import { PLAINTEXT } from '../../../src/security/client/client-security.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
+import { SASL_GATEWAY_SETTINGS } from '../../support/fake-kafka/fake-security.ts';
 import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { FakeConnection, incoming } from '../../support/server/incoming.ts';
@@ -14,8 +16,8 @@ describe('a secured gateway whose broker fails', () => {
   beforeEach(async () => {
     clock = new ManualClock();
     cluster = await FakeCluster.open(clock);
-    const security = { cacheMs: 30_000, isApacheKafka: false, recorder: { denied() {} } };
-    running = await openGateway(cluster, clock, { security, metadataPollMs: 100_000 });
+    const settings = { ...SASL_GATEWAY_SETTINGS, 'upstream.metadata.poll.ms': '100000' };
+    running = await openGateway(cluster, clock, { settings, upstreamSecurity: PLAINTEXT });
   });
   afterEach(async () => {
     await running.stop();

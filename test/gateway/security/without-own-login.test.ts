@@ -3,6 +3,7 @@ import { type ClientSecurity, PLAINTEXT } from '../../../src/security/client/cli
 import { createClientSecurity } from '../../../src/security/client/create-security.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
+import { SASL_GATEWAY_SETTINGS } from '../../support/fake-kafka/fake-security.ts';
 import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
@@ -52,9 +53,8 @@ describe('a gateway whose token has expired while the token endpoint fails', () 
     cluster = await FakeCluster.open(clock);
     acceptLogins(1);
     running = await openGateway(cluster, clock, {
-      security: { cacheMs: 30_000, isApacheKafka: false, recorder: { denied() {} } },
+      settings: { ...SASL_GATEWAY_SETTINGS, 'upstream.metadata.poll.ms': '100000' },
       upstreamSecurity: ownSecurity(),
-      metadataPollMs: 100_000,
     });
     state = 'failing';
     await clock.advance(TOKEN_SECONDS * 1_000);

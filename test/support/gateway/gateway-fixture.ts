@@ -1,6 +1,6 @@
 import { FakeCluster } from '../fake-kafka/fake-cluster.ts';
 import { ManualClock } from '../manual-clock.ts';
-import { openGateway, type RunningGateway } from './open-gateway.ts';
+import { JOIN, openGateway, type RunningGateway } from './open-gateway.ts';
 
 /** A gateway in front of a fake cluster, with a manual clock. */
 export class GatewayFixture {
@@ -9,7 +9,7 @@ export class GatewayFixture {
   /** The instance id of group `g`'s placeholder: hash 103 modulo 50 shards is 3. */
   readonly instanceId = 'headgate-shard-3';
   /** The heartbeat of a member that joins group `g`. */
-  readonly join = { groupId: 'g', memberId: 'm', memberEpoch: 0 };
+  readonly join = JOIN;
   #running: RunningGateway;
 
   private constructor(clock: ManualClock, cluster: FakeCluster, running: RunningGateway) {

@@ -12,7 +12,7 @@ export function knownBrokers(overrides: Partial<BrokerListenersDependencies> = {
   const log = new RecordingLogger();
   const listeners: BrokerListeners = new BrokerListeners({
     aliveIds: () => clusterMap.aliveIds,
-    addresses: new Map(),
+    upstreamConfig: { gatewayAddresses: new Map(), portBase: undefined },
     bootstrapPort: 9092,
     addressBook: { load: async () => [], save: async () => {} },
     openListener: async ({ port }) => ({ host: 'gateway', port }),

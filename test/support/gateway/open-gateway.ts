@@ -1,27 +1,43 @@
+import { randomBytes } from 'node:crypto';
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
+import { MemoryBudget } from '../../../actors/memory-budget.ts';
 import { newTransientState } from '../../../machines/model/empty.ts';
-import type { ErrorName } from '../../../machines/model/errors.ts';
+import { type ErrorName, invariant } from '../../../machines/model/errors.ts';
 import type { Group, GroupState } from '../../../machines/model/group.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import type { CommitRequest, CommitResponse } from '../../../machines/state/commands.ts';
+import { createGatewayMode } from '../../../src/app/deployment-mode.ts';
+import { EffectiveGroupSettings } from '../../../src/app/group-settings.ts';
+import { createRequestDispatch } from '../../../src/app/request-dispatch.ts';
+import { Catalogue } from '../../../src/cluster/catalogue.ts';
 import type { AddressBook } from '../../../src/gateway/broker-listeners.ts';
-import {
-  createGateway,
-  type Gateway,
-  type GatewayDependencies,
-} from '../../../src/gateway/gateway.ts';
-import { createDispatch, type ListenerInfo } from '../../../src/server/dispatch.ts';
+import type { Gateway } from '../../../src/gateway/gateway.ts';
+import type { HostPort } from '../../../src/lib/host-port.ts';
+import type { ClientSecurity } from '../../../src/security/client/client-security.ts';
+import type { Dispatch, ListenerInfo } from '../../../src/server/dispatch.ts';
 import { type Listener, openListener } from '../../../src/server/listener.ts';
-import { composePipeline } from '../../../src/server/pipeline.ts';
-import { createStandalone } from '../../../src/server/standalone.ts';
+import { allowAll } from '../../../src/server/security/authorizer.ts';
+import { ConfigOverrides } from '../../../src/store/config-overrides.ts';
+import { MemoryKeyValues } from '../../../src/store/memory-key-values.ts';
 import type { StoredAddress } from '../../../src/store/stored-addresses.ts';
-import { GROUP_SETTINGS } from '../machines/in-memory-coordinator.ts';
 import type { ManualClock } from '../manual-clock.ts';
 import { RecordingLogger } from '../recording-logger.ts';
-import { IDLE_RESPONSE } from '../server/fake-group-coordinator.ts';
+import { fakeGroupCoordinator, IDLE_RESPONSE } from '../server/fake-group-coordinator.ts';
+import { testConfig } from '../server/in-process-server.ts';
 import { TEST_LIMITS } from '../server/open-server.ts';
-import { standaloneDependencies } from '../server/standalone-dependencies.ts';
 import { WireClient } from '../server/wire-client.ts';
+
+/** The smallest valid heartbeat of a member that joins group `g`. It needs no topics. */
+export const JOIN = {
+  groupId: 'g',
+  memberId: 'm',
+  memberEpoch: 0,
+  rebalanceTimeoutMs: 300_000,
+  topology: { subtopologies: [] },
+  activeTasks: [],
+  standbyTasks: [],
+  warmupTasks: [],
+};
 
 /** A fake coordinator whose group states and validation results are set by the test. */
 export class ScriptedGroups {
@@ -166,37 +182,38 @@ export class RunningGateway {
   }
 }
 
-export type OpenGatewayOptions = Partial<
-  Pick<
-    GatewayDependencies,
-    | 'addresses'
-    | 'addressBook'
-    | 'metadataPollMs'
-    | 'topicListPollMs'
-    | 'bootstrap'
-    | 'security'
-    | 'upstreamSecurity'
-  >
-> & {
+export type OpenGatewayOptions = {
+  readonly settings?: Readonly<Record<string, string>>;
+  /** Replaces the gateway's own login. */
+  readonly upstreamSecurity?: ClientSecurity;
+  readonly addressBook?: AddressBook;
   readonly groups?: ScriptedGroups;
   /** Do not wait for upstream. */
   readonly notReady?: boolean;
 };
 
+/**
+ * Assembles a gateway as `startCoordinator` does, but with a manual clock and scripted groups in place
+ * of the shards. SASL settings enable authorization only, so that clients need not log in.
+ */
 export async function openGateway(
   cluster: { readonly brokers: readonly { readonly port: number }[] },
   clock: ManualClock,
   options: OpenGatewayOptions = {},
 ): Promise<RunningGateway> {
-  const groups = options.groups ?? new ScriptedGroups();
-  const deps = await standaloneDependencies(groups.coordinatorMethods(), {
-    representsAllBrokers: true,
-  });
+  const { groups = new ScriptedGroups(), addressBook = new StoredAddresses() } = options;
+  const bootstrap = `127.0.0.1:${cluster.brokers[0]?.port}`;
+  const config = testConfig({ 'upstream.bootstrap.servers': bootstrap, ...options.settings });
+  invariant(config.upstream !== undefined, 'the settings name a cluster');
+  const { coordinator } = fakeGroupCoordinator(groups.coordinatorMethods());
   const log = new RecordingLogger();
-  const listen = async (nodeId: ListenerInfo['nodeId'], host: string, port: number) => {
+  const keyValues = new MemoryKeyValues();
+  const overrides = await ConfigOverrides.open(keyValues);
+  const identity = { clusterId: 'cluster-1', nodeId: 1, mode: 'gateway' } as const;
+  const settings = new EffectiveGroupSettings({ config, overrides, nodeId: identity.nodeId, log });
+  const listen = async (address: HostPort, nodeId: ListenerInfo['nodeId']) => {
     const listener = await openListener({
-      host,
-      port,
+      ...address,
       info: (bound) => ({ nodeId, ...bound }),
       dispatch: { handle: (frame, connection) => dispatch.handle(frame, connection) },
       limits: TEST_LIMITS,
@@ -204,39 +221,45 @@ export async function openGateway(
       log,
     });
     running.listeners.set(nodeId, listener);
-    return { host: listener.info.host, port: listener.info.port };
+    return listener;
   };
-  const gateway = createGateway({
-    bootstrap: cluster.brokers.slice(0, 1).map(({ port }) => ({ host: '127.0.0.1', port })),
-    addresses: new Map(),
-    bootstrapPort: 0,
-    metadataPollMs: 5_000,
-    topicListPollMs: 30_000,
-    createTimeoutMs: 30_000,
-    streamsEnabled: true,
-    migrationPolicy: 'bidirectional',
-    settings: { group: () => GROUP_SETTINGS },
-    isValidJoin: () => true,
-    shardCount: 50,
+  const mode = createGatewayMode({
+    config,
+    upstreamConfig: {
+      ...config.upstream,
+      security: options.upstreamSecurity ?? config.upstream.security,
+    },
+    settings,
     storeId: 'store',
-    retentionCheckMs: 600_000,
-    coordinator: () => deps.coordinator,
-    addressBook: new StoredAddresses(),
+    coordinator: () => coordinator,
+    recorder: { denied() {} },
+    addressBook,
     clusterStore: { load: async () => undefined, save: async () => undefined },
-    openListener: ({ nodeId, host, port }) => listen(nodeId, host ?? '127.0.0.1', port),
+    openListener: listen,
     clock,
     log,
     random: () => 0.5,
-    ...options,
   });
-  const running = new RunningGateway(gateway, groups, log, clock);
-  const local = createStandalone({ ...deps, topics: gateway.topics });
-  const dispatch = createDispatch({
-    handlers: composePipeline({ ...gateway.stages, local: () => local.handlers }),
-    versions: (listener) => gateway.versions(listener),
+  invariant(mode.gateway !== undefined, 'the gateway mode has a gateway');
+  const running: RunningGateway = new RunningGateway(mode.gateway, groups, log, clock);
+  const dispatch: Dispatch = createRequestDispatch({
+    config,
+    storage: { overrides, identity },
+    settings,
+    memory: new MemoryBudget(config.limits.groupStateBytesMax, clock, log),
+    mode,
+    coordinator,
+    descriptions: undefined,
+    patterns: { search: async () => ({ kind: 'failed', reason: 'pattern search is not stubbed' }) },
+    visiblePatterns: undefined,
+    catalogue: await Catalogue.open({ keyValues, random: randomBytes, defaultPartitionCount: 1 }),
+    authorizer: mode.authorizer ?? allowAll,
+    relay: undefined,
+    security: { gate: undefined, usersBackend: undefined },
+    errorCounter: { recordError() {} },
     log,
   });
-  await listen('bootstrap', '127.0.0.1', 0);
-  if (options.notReady !== true) await gateway.ready({ failFast: true });
+  await listen(config.listen, mode.nodeId);
+  if (options.notReady !== true) await mode.gateway.ready({ failFast: true });
   return running;
 }

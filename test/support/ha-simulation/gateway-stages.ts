@@ -27,14 +27,14 @@ const notSimulated: Handler = ({ apiKey }) => {
 /** Builds the real stages of a gateway, with the dependencies of the group and offset APIs only. */
 export function gatewayStages(instance: SimulatedInstance): Stages {
   const { harness, forwarder, placeholders, migrations, locks, log } = instance;
+  const config = { behaviour: harness.routerOptions.behaviour, streamsEnabled: true };
   const localDeps: Partial<HandlerDependencies> = {
+    ...config,
     coordinator: harness.router,
     topics: harness.topics,
     patterns: harness.patterns,
-    behaviour: harness.routerOptions.behaviour,
     identity: { clusterId: 'simulated', nodeId: 1 },
     authorizer: allowAll,
-    streamsEnabled: true,
     hasUpstream: true,
     log,
   };
@@ -52,7 +52,7 @@ export function gatewayStages(instance: SimulatedInstance): Stages {
     locks,
     log,
   };
-  const heartbeatGuard = new HeartbeatGuard({ ...deps, isValidJoin: () => true });
+  const heartbeatGuard = new HeartbeatGuard({ ...deps, config });
   harness.shards.watch(heartbeatGuard);
   return {
     migration: migrationStage(deps),

@@ -30,13 +30,11 @@ export async function standaloneDependencies(
     readonly topics?: Readonly<Record<string, number>>;
     readonly settings?: Readonly<Record<string, string>>;
     readonly profile?: Profile;
-    /** Treats every broker id as this node, as a gateway does. */
-    readonly representsAllBrokers?: boolean;
     /** Pass the store from an earlier call to simulate a restart. */
     readonly keyValues?: MemoryKeyValues;
   } = {},
 ): Promise<TestDependencies> {
-  const { topics = {}, settings = {}, profile = 'kip', representsAllBrokers = false } = options;
+  const { topics = {}, settings = {}, profile = 'kip' } = options;
   const { keyValues = new MemoryKeyValues() } = options;
   let ids = 0;
   const random = (count: number) => {
@@ -54,7 +52,7 @@ export async function standaloneDependencies(
     overrides,
     config,
     nodeId: 1,
-    representsAllBrokers,
+    representsAllBrokers: false,
   });
   const behaviour = resolveBehaviour(profile);
   const log = new RecordingLogger();
