@@ -1,11 +1,10 @@
 import { expect } from 'chai';
-import { type RunningCoordinator, startCoordinator } from '../../../src/app/coordinator.ts';
+import type { RunningCoordinator } from '../../../src/app/coordinator.ts';
 import { ClientConnection } from '../../../src/client/connection.ts';
 import { ScriptedMember } from '../../../src/client/member.ts';
-import { resolveConfig } from '../../../src/config/resolve.ts';
 import { formatHostPort } from '../../../src/lib/host-port.ts';
 import { FakeIo } from '../../support/fake-io.ts';
-import { RecordingLogger } from '../../support/recording-logger.ts';
+import { startInProcess } from '../../support/server/in-process-server.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
 describe('headgate groups against a coordinator', () => {
@@ -14,18 +13,13 @@ describe('headgate groups against a coordinator', () => {
   let io: FakeIo;
 
   before(async () => {
-    const { config } = resolveConfig({
-      flags: {
-        store: 'memory',
-        port: '0',
-        'admin.port': '0',
-        'assignor.threads': '1',
-        'assignor.answer.wait.ms': '10000',
-        'group.streams.initial.rebalance.delay.ms': '0',
-        'group.streams.assignment.interval.ms': '0',
-      },
+    running = await startInProcess({
+      store: 'memory',
+      'assignor.threads': '1',
+      'assignor.answer.wait.ms': '10000',
+      'group.streams.initial.rebalance.delay.ms': '0',
+      'group.streams.assignment.interval.ms': '0',
     });
-    running = await startCoordinator(config, { log: new RecordingLogger() });
     const opened = await ClientConnection.open(running.address, { clientId: 'app' });
     connection = opened;
     await opened.request('CreateTopics', {

@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
-import { type RunningCoordinator, startCoordinator } from '../../../src/app/coordinator.ts';
-import { resolveConfig } from '../../../src/config/resolve.ts';
+import type { RunningCoordinator } from '../../../src/app/coordinator.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { reply } from '../../../src/server/api-handler.ts';
 import { GROUP_APIS } from '../../../src/server/api-traits.ts';
@@ -19,6 +18,7 @@ import {
   SAMPLE_VERSION_CAPS,
   sampleRequests,
 } from '../../support/security/sample-requests.ts';
+import { startInProcess } from '../../support/server/in-process-server.ts';
 import { WireClient } from '../../support/server/wire-client.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
@@ -58,17 +58,16 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
         max: apis.OffsetCommit.maxVersion,
       });
     security = new FakeSecurity(cluster);
-    const { config } = resolveConfig({
-      flags: {
+    gateway = await startInProcess(
+      {
         ...SASL_GATEWAY_SETTINGS,
-        port: '0',
         'admin.port': 'off',
         store: 'memory',
         'assignor.threads': '1',
         'upstream.bootstrap.servers': `127.0.0.1:${cluster.broker(1).port}`,
       },
-    });
-    gateway = await startCoordinator(config, { log, processMetrics: false });
+      { log, processMetrics: false },
+    );
     await call(await connect('owner'), HEARTBEAT, joinRequest('g', 'first', READS_IN));
   });
   afterEach(() => {

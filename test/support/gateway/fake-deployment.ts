@@ -1,20 +1,20 @@
 import { shardOf } from '../../../machines/model/ids.ts';
 import type { InstancesResponse } from '../../../src/admin/api/types.ts';
-import { type RunningCoordinator, startCoordinator } from '../../../src/app/coordinator.ts';
 import { ClientConnection } from '../../../src/client/connection.ts';
 import { expectAccepted, ScriptedMember } from '../../../src/client/member.ts';
-import { resolveConfig } from '../../../src/config/resolve.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import type { HostPort } from '../../../src/lib/host-port.ts';
 import type { ClientSecurity } from '../../../src/security/client/client-security.ts';
 import { FakeCluster } from '../fake-kafka/fake-cluster.ts';
 import { RecordingLogger } from '../recording-logger.ts';
+import {
+  type InProcessServer,
+  type Settings,
+  startInProcess,
+} from '../server/in-process-server.ts';
 import { waitFor } from '../wait-for.ts';
 
-type Settings = Readonly<Record<string, string>>;
-
-export type TestInstance = RunningCoordinator & {
-  readonly adminUrl: string;
+export type TestInstance = InProcessServer & {
   /** Returns the JSON body of an admin route. */
   get<T>(path: string): Promise<T>;
 };
@@ -43,15 +43,13 @@ export class FakeDeployment {
   }
 
   async start(settings: Settings = {}): Promise<TestInstance> {
-    const { config } = resolveConfig({
-      flags: { port: '0', 'admin.port': '0', ...this.settings, ...settings },
-    });
-    const running = await startCoordinator(config, { log: this.log, processMetrics: false });
-    const adminUrl = `http://127.0.0.1:${running.adminAddress?.port}`;
+    const running = await startInProcess(
+      { ...this.settings, ...settings },
+      { log: this.log, processMetrics: false },
+    );
     const instance: TestInstance = {
       ...running,
-      adminUrl,
-      get: async <T>(path: string) => (await (await fetch(adminUrl + path)).json()) as T,
+      get: async <T>(path: string) => (await (await fetch(running.adminUrl + path)).json()) as T,
       stop: () => {
         this.#instances.delete(instance);
         return running.stop();

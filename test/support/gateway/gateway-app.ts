@@ -1,29 +1,23 @@
-import { startCoordinator } from '../../../src/app/coordinator.ts';
-import { resolveConfig } from '../../../src/config/resolve.ts';
 import type { FakeCluster } from '../fake-kafka/fake-cluster.ts';
-import { RecordingLogger } from '../recording-logger.ts';
+import { type Settings, startInProcess } from '../server/in-process-server.ts';
 import { WireClient } from '../server/wire-client.ts';
 
 /** Runs `work` with a client of a complete in-process gateway that is built from `settings`. */
 export async function withGatewayApp<T>(
   cluster: FakeCluster,
-  settings: Readonly<Record<string, string>>,
+  settings: Settings,
   work: (client: WireClient) => Promise<T>,
 ): Promise<T> {
-  const { config } = resolveConfig({
-    flags: {
-      port: '0',
-      'admin.port': 'off',
-      store: 'memory',
-      'assignor.threads': '1',
-      'upstream.bootstrap.servers': `127.0.0.1:${cluster.broker(1).port}`,
-      'upstream.fail.fast': 'true',
-      ...settings,
-    },
+  const running = await startInProcess({
+    'admin.port': 'off',
+    store: 'memory',
+    'assignor.threads': '1',
+    'upstream.bootstrap.servers': `127.0.0.1:${cluster.broker(1).port}`,
+    'upstream.fail.fast': 'true',
+    ...settings,
   });
-  const running = await startCoordinator(config, { log: new RecordingLogger() });
   try {
-    const client = await WireClient.connect(config.listen.port || running.address.port);
+    const client = await WireClient.connect(Number(settings['port']) || running.address.port);
     return await work(client).finally(() => client.destroy());
   } finally {
     await running.stop();

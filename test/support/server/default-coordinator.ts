@@ -1,11 +1,10 @@
 import { expect } from 'chai';
-import { startCoordinator } from '../../../src/app/coordinator.ts';
-import { ClientConnection } from '../../../src/client/connection.ts';
-import { resolveConfig } from '../../../src/config/resolve.ts';
+import type { ClientConnection } from '../../../src/client/connection.ts';
 import { formatHostPort } from '../../../src/lib/host-port.ts';
 import { FakeIo } from '../fake-io.ts';
-import { RecordingLogger } from '../recording-logger.ts';
+import type { RecordingLogger } from '../recording-logger.ts';
 import { inTemporaryFolder } from '../temporary-folder.ts';
+import { type Settings, startInProcess } from './in-process-server.ts';
 
 const TOPIC_RESOURCE = 2;
 const SET = 0;
@@ -21,15 +20,11 @@ type DefaultCoordinator = {
 
 /** Runs `work` against an in-process coordinator with default settings, on free ports. */
 export function withDefaultCoordinator(
-  settings: Readonly<Record<string, string>>,
+  settings: Settings,
   work: (coordinator: DefaultCoordinator) => Promise<void>,
 ): Promise<void> {
   return inTemporaryFolder(async (folder) => {
-    const { config } = resolveConfig({
-      flags: { port: '0', 'admin.port': '0', 'data.dir': folder, ...settings },
-    });
-    const log = new RecordingLogger();
-    const running = await startCoordinator(config, { log });
+    const running = await startInProcess({ 'data.dir': folder, ...settings });
     const admin = `127.0.0.1:${running.adminAddress?.port}`;
     const groups = async (...args: string[]) => {
       const io = new FakeIo();
@@ -37,14 +32,9 @@ export function withDefaultCoordinator(
       return io.output;
     };
     try {
-      const connection = await ClientConnection.open(running.address, { clientId: 'test' });
-      await work({
-        bootstrap: formatHostPort(running.address),
-        admin,
-        connection,
-        log,
-        groups,
-      }).finally(() => connection.close());
+      const connection = await running.connect('test');
+      const bootstrap = formatHostPort(running.address);
+      await work({ bootstrap, admin, connection, log: running.log, groups });
     } finally {
       await running.stop();
     }

@@ -1,7 +1,7 @@
-import { type RunningCoordinator, startCoordinator } from '../../../src/app/coordinator.ts';
-import { ClientConnection } from '../../../src/client/connection.ts';
-import { resolveConfig } from '../../../src/config/resolve.ts';
-import { RecordingLogger } from '../recording-logger.ts';
+import type { RunningCoordinator } from '../../../src/app/coordinator.ts';
+import type { ClientConnection } from '../../../src/client/connection.ts';
+import type { RecordingLogger } from '../recording-logger.ts';
+import { type ServerDependencies, type Settings, startInProcess } from './in-process-server.ts';
 
 /** An in-process standalone coordinator and a client connected to it. */
 export type OpenCoordinator = {
@@ -24,13 +24,11 @@ export async function closeCoordinators(): Promise<void> {
 /** Starts a coordinator on free ports, without rebalance delays unless `settings` adds them. */
 export async function openCoordinator(
   folder: string,
-  settings: Readonly<Record<string, string>> = {},
-  dependencies: Omit<Parameters<typeof startCoordinator>[1], 'log'> = {},
+  settings: Settings = {},
+  dependencies: ServerDependencies = {},
 ): Promise<OpenCoordinator> {
-  const { config } = resolveConfig({
-    flags: {
-      port: '0',
-      'admin.port': '0',
+  const running = await startInProcess(
+    {
       'data.dir': folder,
       'assignor.threads': '1',
       'assignor.answer.wait.ms': '5000',
@@ -38,20 +36,16 @@ export async function openCoordinator(
       'group.streams.assignment.interval.ms': '0',
       ...settings,
     },
-  });
-  const log = new RecordingLogger();
-  const running = await startCoordinator(config, { log, ...dependencies });
-  const connection = await ClientConnection.open(running.address, { clientId: 'scripted' });
-  const { host, port } = running.adminAddress ?? { host: '', port: 0 };
+    dependencies,
+  );
   const opened: OpenCoordinator = {
     running,
-    connection,
-    log,
-    get: async (path) => (await fetch(`http://${host}:${port}${path}`)).text(),
-    async close() {
+    connection: await running.connect('scripted'),
+    log: running.log,
+    get: async (path) => (await fetch(running.adminUrl + path)).text(),
+    close() {
       open.delete(opened);
-      connection.close();
-      await running.stop();
+      return running.stop();
     },
   };
   open.add(opened);

@@ -2,14 +2,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { type RunningCoordinator, startCoordinator } from '../../../../src/app/coordinator.ts';
+import type { RunningCoordinator } from '../../../../src/app/coordinator.ts';
 import { throwIfError } from '../../../../src/client/client-error.ts';
-import { resolveConfig } from '../../../../src/config/resolve.ts';
 import { joinGroup } from '../../../../src/library/client.ts';
 import { ERROR_CODES } from '../../../../src/wire/errors.ts';
 import { FakeIo } from '../../../support/fake-io.ts';
-import { RecordingLogger } from '../../../support/recording-logger.ts';
 import { rejectionOf } from '../../../support/rejection-of.ts';
+import { startInProcess } from '../../../support/server/in-process-server.ts';
 
 const ACLS = `
 allow User:* Read group literal read-only
@@ -25,16 +24,15 @@ describe('the messages for a missing ACL', () => {
     folder = mkdtempSync(join(tmpdir(), 'headgate-denials-'));
     const file = join(folder, 'acls.txt');
     writeFileSync(file, ACLS);
-    const { config } = resolveConfig({
-      flags: {
-        port: '0',
+    server = await startInProcess(
+      {
         'admin.port': 'off',
         store: 'memory',
         'assignor.threads': '1',
         'acl.file': file,
       },
-    });
-    server = await startCoordinator(config, { log: new RecordingLogger(), processMetrics: false });
+      { processMetrics: false },
+    );
     bootstrap = `127.0.0.1:${server.address.port}`;
   });
   after(async () => {
