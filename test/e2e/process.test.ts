@@ -4,8 +4,9 @@ import { AdminClient } from '../../src/client/admin.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
 import type { HostPort } from '../../src/lib/host-port.ts';
+import { decodeResponseFrame } from '../../src/wire/headers.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
-import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
+import { WireClient } from '../support/server/wire-client.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 

@@ -2,8 +2,9 @@ import { expect } from 'chai';
 import { apiVersionsHandler, type Capabilities } from '../../src/server/api-versions.ts';
 import { createDispatch, type ListenerInfo } from '../../src/server/dispatch.ts';
 import { errorName } from '../../src/wire/errors.ts';
+import { decodeResponseFrame } from '../../src/wire/headers.ts';
 import { type OpenServer, openServer } from '../support/server/open-server.ts';
-import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
+import { WireClient } from '../support/server/wire-client.ts';
 
 const CAPABILITIES: Capabilities = {
   versions: new Map([

@@ -4,10 +4,11 @@ import type { DescribedGroup } from '../../machines/state/commands.ts';
 import { createDispatch } from '../../src/server/dispatch.ts';
 import { createStandalone } from '../../src/server/standalone.ts';
 import { type ApiName, apiByKey, apis } from '../../src/wire/apis.ts';
+import { decodeResponseFrame } from '../../src/wire/headers.ts';
 import { IDLE_RESPONSE } from '../support/server/fake-group-coordinator.ts';
 import { type OpenServer, openServer } from '../support/server/open-server.ts';
 import { standaloneDependencies } from '../support/server/standalone-dependencies.ts';
-import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
+import { WireClient } from '../support/server/wire-client.ts';
 
 const DESCRIBED: DescribedGroup = {
   error: 'NONE',

@@ -1,11 +1,12 @@
 import { expect } from 'chai';
 import type { ApiName } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { decodeResponseFrame } from '../../../src/wire/headers.ts';
 import type { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import { JOIN, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
-import { decodeResponseFrame, type WireClient } from '../../support/server/wire-client.ts';
+import type { WireClient } from '../../support/server/wire-client.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { commitRequest, MEMBER, partitionErrors } from '../commits.ts';
 

@@ -5,7 +5,7 @@ import type { Dispatch, HandlerResult } from '../../../src/server/dispatch.ts';
 import { UpstreamConnection } from '../../../src/upstream/connection.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { encodeResponseFrame } from '../../../src/wire/headers.ts';
+import { decodeResponseFrame, encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { SEGMENT_BYTES } from '../../../src/wire/socket/frame-reader.ts';
 import type { FakeBroker } from '../../support/fake-kafka/fake-broker.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
@@ -18,7 +18,7 @@ import {
   serveRecords,
 } from '../../support/gateway/record-traffic.ts';
 import { openServer } from '../../support/server/open-server.ts';
-import { decodeResponseFrame, type WireClient } from '../../support/server/wire-client.ts';
+import type { WireClient } from '../../support/server/wire-client.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { commitRequest, partitionErrors } from '../commits.ts';
 

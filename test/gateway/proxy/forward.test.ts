@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import { type ApiName, apis, decodeRequest, type RequestInput } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { encodeRequestFrame } from '../../../src/wire/headers.ts';
+import { decodeResponseFrame, encodeRequestFrame } from '../../../src/wire/headers.ts';
 import { Reader } from '../../../src/wire/reader.ts';
 import { FakeCluster, UPSTREAM_HOST } from '../../support/fake-kafka/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { decodeResponseFrame, type WireClient } from '../../support/server/wire-client.ts';
+import type { WireClient } from '../../support/server/wire-client.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
 const HEARTBEAT = { groupId: 'g', memberId: 'm', memberEpoch: 1 };

@@ -12,11 +12,10 @@ import {
   handleListGroups,
 } from '../../../src/server/handlers/groups.ts';
 import type { Authorizer } from '../../../src/server/security/authorizer.ts';
-import { encodeResponseFrame } from '../../../src/wire/headers.ts';
+import { decodeResponseFrame, encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { sampleDescription } from '../../description/samples.ts';
 import { incoming } from '../../support/server/incoming.ts';
 import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
-import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
 const denying = (...denied: readonly string[]): Authorizer => ({
   allows: (_, operation, type, name) => !denied.includes(`${operation} ${type} ${name}`),

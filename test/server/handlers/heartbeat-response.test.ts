@@ -2,9 +2,8 @@ import { expect } from 'chai';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { toWireResponse } from '../../../src/server/handlers/heartbeat.ts';
-import { encodeResponseFrame } from '../../../src/wire/headers.ts';
+import { decodeResponseFrame, encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { IDLE_RESPONSE } from '../../support/server/fake-group-coordinator.ts';
-import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
 const FULL: HeartbeatResponse = {
   ...IDLE_RESPONSE,

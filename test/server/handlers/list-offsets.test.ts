@@ -1,10 +1,9 @@
 import { expect } from 'chai';
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import { handleListOffsets } from '../../../src/server/handlers/list-offsets.ts';
-import { encodeResponseFrame } from '../../../src/wire/headers.ts';
+import { decodeResponseFrame, encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { incoming } from '../../support/server/incoming.ts';
 import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
-import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
 const TOPICS = { topics: { in: 3, out: 1 } };
 

@@ -4,11 +4,10 @@ import { handleOffsetCommit } from '../../../src/server/handlers/offset-commit.t
 import { handleOffsetDelete } from '../../../src/server/handlers/offset-delete.ts';
 import { handleOffsetFetch } from '../../../src/server/handlers/offset-fetch.ts';
 import type { Authorizer } from '../../../src/server/security/authorizer.ts';
-import { encodeResponseFrame } from '../../../src/wire/headers.ts';
+import { decodeResponseFrame, encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { ZERO_UUID } from '../../../src/wire/reader.ts';
 import { incoming } from '../../support/server/incoming.ts';
 import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
-import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
 const denying = (...denied: readonly string[]): Authorizer => ({
   allows: (_, operation, type, name) => !denied.includes(`${operation} ${type} ${name}`),

@@ -11,10 +11,13 @@ import { createStandalone } from '../../../src/server/standalone.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import { errorName } from '../../../src/wire/errors.ts';
-import { decodeRequestHeader, encodeRequestFrame } from '../../../src/wire/headers.ts';
+import {
+  decodeRequestHeader,
+  decodeResponseFrame,
+  encodeRequestFrame,
+} from '../../../src/wire/headers.ts';
 import { incoming } from '../../support/server/incoming.ts';
 import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
-import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
 /** The state of the streams group `g`, or `absent` if there is none. */
 type ExistingGroup = Extract<GroupState, 'Stable' | 'Empty'> | 'absent';

@@ -14,9 +14,13 @@ import {
 import { decodeConsumerSubscription } from '../../../src/wire/classic-streams/consumer-protocol.ts';
 import { encodeSubscription } from '../../../src/wire/classic-streams/subscription.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { decodeRequestHeader, encodeRequestFrame } from '../../../src/wire/headers.ts';
+import {
+  decodeRequestHeader,
+  decodeResponseFrame,
+  encodeRequestFrame,
+} from '../../../src/wire/headers.ts';
 import { Reader } from '../../../src/wire/reader.ts';
-import { decodeResponseFrame, type WireClient } from '../server/wire-client.ts';
+import type { WireClient } from '../server/wire-client.ts';
 import type { AuditedApi, GroupAudit } from './group-audit.ts';
 
 export const TOPIC = 'in';

@@ -1,9 +1,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import type { ApiName, RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
-import { apis, decodeResponse } from '../../../src/wire/apis.ts';
-import { decodeResponseHeader, encodeRequestFrame } from '../../../src/wire/headers.ts';
-import { Reader } from '../../../src/wire/reader.ts';
+import { decodeResponseFrame, encodeRequestFrame } from '../../../src/wire/headers.ts';
 import { FrameSplitter } from '../../../src/wire/socket/frame-splitter.ts';
 
 /** A TCP client that can send arbitrary bytes and collects the response frames. */
@@ -89,13 +87,4 @@ export class WireClient {
     this.waiters = [];
     for (const resolve of waiting) resolve();
   }
-}
-
-export function decodeResponseFrame<N extends ApiName>(
-  name: N,
-  version: number,
-  frame: Buffer,
-): ResponseOf<N> {
-  const { bodyOffset } = decodeResponseHeader(frame, apis[name].key, version);
-  return decodeResponse(name, version, new Reader(frame, bodyOffset));
 }
