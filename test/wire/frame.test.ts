@@ -52,6 +52,13 @@ describe('FrameSplitter', () => {
     expect(received[0]?.equals(payload)).to.equal(true);
   });
 
+  it('does not copy a frame that lies within one chunk', () => {
+    const stream = framed(Buffer.from('abc'));
+    const [frame] = new FrameSplitter().push(stream);
+    stream.write('x', 4);
+    expect(frame?.toString()).to.equal('xbc');
+  });
+
   it('returns an empty frame without waiting for more data', () => {
     expect(new FrameSplitter().push(lengthPrefix(0))).to.deep.equal([Buffer.alloc(0)]);
   });
