@@ -1,19 +1,28 @@
 import { randomBytes } from 'node:crypto';
 import { expect } from 'chai';
-import { lengthPrefix, REQUEST_BYTES_MAX } from '../../../src/wire/frame.ts';
+import { lengthPrefix, REQUEST_BYTES_MAX, validateFrameLength } from '../../../src/wire/frame.ts';
 import { BufferPool } from '../../../src/wire/socket/buffer-pool.ts';
 import {
   type Delivery,
   FrameReader,
   SEGMENT_BYTES,
 } from '../../../src/wire/socket/frame-reader.ts';
-import { FrameSplitter } from '../../../src/wire/socket/frame-splitter.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 
 const MIB = 1 << 20;
 
 function streamOf(frames: readonly Buffer[]): Buffer {
   return Buffer.concat(frames.flatMap((frame) => [lengthPrefix(frame.length), frame]));
+}
+
+/** A reference parser, which needs the whole stream at once. */
+function framesOf(stream: Buffer, bytesMax: number): Buffer[] {
+  if (stream.length < 4) return [];
+  const length = stream.readInt32BE(0);
+  validateFrameLength(length, bytesMax);
+  const end = 4 + length;
+  if (end > stream.length) return [];
+  return [stream.subarray(4, end), ...framesOf(stream.subarray(end), bytesMax)];
 }
 
 function openReader(delivery: Delivery, pool = new BufferPool(), bytesMax = REQUEST_BYTES_MAX) {
@@ -77,7 +86,7 @@ describe('FrameReader', () => {
     }
   }
 
-  it('reads a corrupted stream byte by byte as it does in one chunk', () => {
+  it('agrees with a reference parser on corrupted streams', () => {
     const random = new SeededRandom(2);
     const outcome = (read: () => Buffer[]) => {
       try {
@@ -94,7 +103,7 @@ describe('FrameReader', () => {
         for (const byte of stream) subject.inPlace(Buffer.of(byte));
         return subject.frames();
       });
-      expect(actual).to.equal(outcome(() => new FrameSplitter(100).push(stream)));
+      expect(actual).to.equal(outcome(() => framesOf(stream, 100)));
     }
   });
 
