@@ -2,7 +2,7 @@ import type { MemberIdentity, MemberRef } from '../../machines/explain/events.ts
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
-import { ProcessNames, STREAM_THREAD } from './process-names.ts';
+import { addCount, ProcessNames, STREAM_THREAD } from './process-names.ts';
 
 const UUID = /([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
 /** A UUID in Kafka's base64 form or standard form. */
@@ -71,9 +71,7 @@ export class MemberNames {
     else this.#baseNames.delete(member.memberId);
     if (member.processId !== undefined)
       this.#processes.count(member.processId, member, name, delta);
-    const count = (this.#counts.get(name) ?? 0) + delta;
-    if (count === 0) this.#counts.delete(name);
-    else this.#counts.set(name, count);
+    addCount(this.#counts, name, delta);
   }
 }
 

@@ -5,8 +5,13 @@ export const STREAM_THREAD = /-StreamThread-(\d+)-consumer$/;
 const UUID = /^[0-9a-f-]{36}$/;
 const ID_PREFIX_LENGTH = 8;
 
-/** `parts` has one element for each member: its name without the thread number. */
-type Process = { readonly parts: readonly string[]; readonly name: string | undefined };
+type Counts = Map<string, number>;
+
+/**
+ * `parts` counts the members' names without their thread numbers. `stems` also omits the numbers that
+ * other clients give their members, as in `worker-1` and `worker-2`.
+ */
+type Process = { readonly parts: Counts; readonly stems: Counts };
 
 /**
  * Names each process after what its members' names have in common. Processes with the same name are
@@ -15,7 +20,7 @@ type Process = { readonly parts: readonly string[]; readonly name: string | unde
 export class ProcessNames {
   readonly #processes = new Map<string, Process>();
   /** The number of processes with each name. */
-  readonly #counts = new Map<string, number>();
+  readonly #counts: Counts = new Map();
 
   has(processId: string): boolean {
     return this.#processes.has(processId);
@@ -23,7 +28,7 @@ export class ProcessNames {
 
   /** Returns a process's display name. A process without one is shown by the start of its id. */
   nameOf(processId: string): string {
-    const name = this.#processes.get(processId)?.name;
+    const name = commonName(this.#processes.get(processId));
     const shortId = UUID.test(processId) ? processId.slice(0, ID_PREFIX_LENGTH) : processId;
     if (name === undefined) return shortId;
     return this.#counts.get(name) === 1 ? name : `${name}#${shortId}`;
@@ -39,29 +44,27 @@ export class ProcessNames {
     // Only Kafka Streams appends a thread number to the configured instance id.
     const isStaticThread = instanceId !== null && STREAM_THREAD.test(clientId);
     const part = memberName.replace(isStaticThread ? /-\d+$/ : /-t\d+$/, '');
-    const entry = this.#processes.get(processId) ?? { parts: [], name: undefined };
-    const parts =
-      delta === 1 ? [...entry.parts, part] : entry.parts.toSpliced(entry.parts.indexOf(part), 1);
-    const name = commonName(parts);
-    this.#countName(entry.name, -1);
-    this.#countName(name, 1);
-    if (parts.length === 0) this.#processes.delete(processId);
-    else this.#processes.set(processId, { parts, name });
-  }
-
-  #countName(name: string | undefined, delta: 1 | -1): void {
-    if (name === undefined) return;
-    const count = (this.#counts.get(name) ?? 0) + delta;
-    if (count === 0) this.#counts.delete(name);
-    else this.#counts.set(name, count);
+    const entry = this.#processes.get(processId) ?? { parts: new Map(), stems: new Map() };
+    addCount(this.#counts, commonName(entry), -1);
+    addCount(entry.parts, part, delta);
+    addCount(entry.stems, part.replace(/-\d+$/, ''), delta);
+    addCount(this.#counts, commonName(entry), 1);
+    if (entry.parts.size === 0) this.#processes.delete(processId);
+    else this.#processes.set(processId, entry);
   }
 }
 
-/** Other clients number their members themselves, as in `worker-1` and `worker-2`. */
-function commonName(parts: readonly string[]): string | undefined {
-  const [first = ''] = parts;
-  if (parts.every((part) => part === first)) return first || undefined;
-  const stemOf = (part: string) => part.replace(/-\d+$/, '');
-  const stem = stemOf(first);
-  return stem !== '' && parts.every((part) => stemOf(part) === stem) ? stem : undefined;
+function commonName(entry: Process | undefined): string | undefined {
+  const names = entry?.parts.size === 1 ? entry.parts : entry?.stems;
+  if (names?.size !== 1) return undefined;
+  const [name] = names.keys();
+  return name || undefined;
+}
+
+/** Keeps only the names that are in use. */
+export function addCount(counts: Counts, name: string | undefined, delta: 1 | -1): void {
+  if (name === undefined) return;
+  const count = (counts.get(name) ?? 0) + delta;
+  if (count === 0) counts.delete(name);
+  else counts.set(name, count);
 }

@@ -49,6 +49,13 @@ describe('process names', () => {
     expect(namesAfter([P2, 'app'])).to.deep.equal(['3f2a9c1b', 'app']);
   });
 
+  it('names a process with 10,000 numbered members in linear time', function () {
+    // This takes milliseconds, but many seconds if each member is compared with all the others.
+    this.timeout(2_000);
+    const threads = Array.from({ length: 10_000 }, (_, n): Thread => [P1, `worker-${n}`]);
+    expect(new MemberNames().update(membersOf(...threads)).processes.nameOf(P1)).to.equal('worker');
+  });
+
   it('is the same in the journal and the console, and selects entries', async () => {
     const group = await RecordedGroup.start();
     await group.join(1, { processId: P1, instanceId: 'pod-0-1' });
