@@ -1,4 +1,4 @@
-import { type Actor, createActor, type InspectionEvent, waitFor } from 'xstate';
+import { type Actor, createActor, type InspectionEvent, isMachineSnapshot, waitFor } from 'xstate';
 import {
   type LoadFailure,
   type LoadResult,
@@ -115,12 +115,18 @@ export class ShardLifecycle {
       this.#execute({ type });
   }
 
-  #record(event: InspectionEvent): void {
-    if (event.type !== '@xstate.microstep') return;
-    for (const { from, to, event: cause } of event._transitions.map(readTransition)) {
-      const recorded = { atMs: this.#env.clock.nowMs(), from, to, cause };
-      this.#history = [...this.#history, recorded].slice(-HISTORY_MAX);
-    }
+  /** XState reports a microstep before it commits the snapshot, so `#state` is still the source. */
+  #record(step: InspectionEvent): void {
+    if (step.type !== '@xstate.microstep' || !isMachineSnapshot(step.snapshot)) return;
+    const { value } = step.snapshot;
+    const taken = shardMachine.states[this.#state]?.transitions
+      .get(step.event.type)
+      ?.map(readTransition)
+      .find(({ to }) => to === value);
+    if (taken === undefined) return;
+    const { from, to, event: cause } = taken;
+    const recorded = { atMs: this.#env.clock.nowMs(), from, to, cause };
+    this.#history = [...this.#history, recorded].slice(-HISTORY_MAX);
   }
 
   #logFailure({ cause, failures, retryInMs }: LoadFailure): void {
