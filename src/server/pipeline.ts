@@ -10,7 +10,7 @@ const STAGE_ORDER = [
   'authentication',
   // With `store=kafka`: sends a group's request to the owner of its shard, where it enters the next stage.
   'relay',
-  // In a gateway whose clients can use SASL: asks the cluster for the client's rights.
+  // In a gateway whose clients, or those of another instance, can use SASL: asks the cluster for the client's rights.
   'authorization',
   // In a gateway: sends a classic group request or a commit to its sender's current coordinator.
   'migration',
