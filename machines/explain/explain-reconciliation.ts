@@ -1,8 +1,9 @@
 import type { Holders } from '../model/group.ts';
 import { byCodeUnits, JOIN_EPOCH } from '../model/ids.ts';
+import type { LineFacts } from '../model/line-facts.ts';
 import type { Member } from '../model/member.ts';
 import { forEachTask, subtractTasks, taskKey, unionTasks } from '../model/task-list.ts';
-import type { TaskList, TasksByRole } from '../model/tasks.ts';
+import type { Role, TaskList, TasksByRole } from '../model/tasks.ts';
 import { ROLES } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { explainTasks } from './explain-tasks.ts';
@@ -21,30 +22,36 @@ export function explainReconciliation(
   const remainsStable =
     before.memberEpoch !== JOIN_EPOCH && before.state === 'stable' && after.state === 'stable';
   if (remainsStable && after.assigned === before.assigned) return;
-  for (const role of ROLES) {
-    const gained = subtractTasks<TaskList[number]>(after.assigned[role], before.assigned[role]);
-    if (gained.length > 0) {
-      explainTasks(
-        builder,
-        'assigned',
-        gained,
-        (list) => `Member ${memberId} was assigned ${ROLE_PREFIX[role]}${list}`,
-      );
+  const explainByRole = (
+    kind: LineFacts['kind'],
+    tasksOf: (role: Role) => TaskList,
+    sentence: (list: string) => string,
+  ) => {
+    for (const role of ROLES) {
+      const tasks = tasksOf(role);
+      if (tasks.length > 0)
+        explainTasks(builder, kind, tasks, (list) => sentence(ROLE_PREFIX[role] + list));
     }
-  }
+  };
+  explainByRole(
+    'assigned',
+    (role) => subtractTasks<TaskList[number]>(after.assigned[role], before.assigned[role]),
+    (list) => `Member ${memberId} was assigned ${list}`,
+  );
   if (after.state === 'unrevokedTasks') {
-    const pending = allTasks(after.pendingRevocation);
-    explainTasks(
-      builder,
+    explainByRole(
       'note',
-      pending,
+      (role) => after.pendingRevocation[role],
       (list) => `Member ${memberId} must revoke ${list} within ${after.rebalanceTimeoutMs} ms`,
     );
     return;
   }
   if (before.state === 'unrevokedTasks') {
-    const revoked = allTasks(before.pendingRevocation);
-    explainTasks(builder, 'revoked', revoked, (list) => `Member ${memberId} revoked ${list}`);
+    explainByRole(
+      'revoked',
+      (role) => before.pendingRevocation[role],
+      (list) => `Member ${memberId} revoked ${list}`,
+    );
   }
   const hasChanged = before.state !== after.state || before.memberEpoch !== after.memberEpoch;
   if (!hasChanged) return;
