@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import type { IncomingHttpHeaders } from 'node:http';
 import { HttpError } from './http-error.ts';
 import type { HttpResponse, Route, RouteRequest } from './route.ts';
 import { THIS_INSTANCE } from './scope.ts';
@@ -44,10 +45,30 @@ export const consoleAssetRoutes: readonly Route[] = [
   },
 ];
 
+/** The location is relative, so that it works under a proxy's prefix. */
+export const CONSOLE_REDIRECT: HttpResponse = {
+  status: 302,
+  contentType: 'text/plain',
+  body: '',
+  headers: { location: 'console/' },
+};
+
+/** Whether a request asks for HTML and not for JSON. */
+export function isFromBrowser({ accept = '', 'user-agent': agent }: IncomingHttpHeaders): boolean {
+  // Java's HttpURLConnection asks for HTML by default.
+  if (agent?.startsWith('Java/')) return false;
+  const types = accept
+    .toLowerCase()
+    .split(',')
+    .filter((range) => !/;\s*q=0(\.0*)?\s*$/.test(range))
+    .map((range) => range.split(';')[0]?.trim());
+  return types.includes('text/html') && !types.includes('application/json');
+}
+
 /** The page uses relative URLs, so that it works under a proxy's prefix. They need the final slash. */
 async function handlePage({ url }: RouteRequest): Promise<HttpResponse> {
   if (url.split('?')[0]?.endsWith('/')) return readAsset('index.html');
-  return { status: 302, contentType: 'text/plain', body: '', headers: { location: 'console/' } };
+  return CONSOLE_REDIRECT;
 }
 
 async function readAsset(name: string): Promise<HttpResponse> {

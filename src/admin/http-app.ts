@@ -8,6 +8,7 @@ import { isLoopback } from '../config/security-checks.ts';
 import { clientHost } from '../lib/client-host.ts';
 import { systemClock } from '../lib/clock.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
+import { CONSOLE_REDIRECT, isFromBrowser } from './console-assets.ts';
 import { checkHost } from './host-check.ts';
 import { HttpError } from './http-error.ts';
 import { monitoringRoutes } from './instance-routes.ts';
@@ -63,6 +64,7 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
   for (const route of routesFor(portKind, options.apiRoutes, options.tokens !== undefined)) {
     // Probes and scrapers use arbitrary host names, and their routes reveal no group data.
     const isPrivate = !monitoringRoutes.includes(route);
+    const leadsToConsole = portKind === 'admin' && route.path.length === 0;
     app.route({
       url: `/${route.path.join('/')}`,
       method: route.body ? 'POST' : ['GET', 'HEAD'],
@@ -70,6 +72,9 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
       onRequest: async (request, reply) => {
         if (checksHost && isPrivate) checkHost(request.hostname, [listen.host, ...allowedHosts]);
         if (route.isPublic) return;
+        // A browser has no token yet. The console asks for it.
+        if (leadsToConsole && isFromBrowser(request.headers))
+          return send(reply, CONSOLE_REDIRECT, log);
         // The token is checked against the path that the handler gets, not the router's parameters.
         const groupId = route.acceptsGroupToken
           ? parseTarget(request.url).path[route.path.indexOf(':groupId')]
@@ -77,6 +82,7 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
         checkToken(request, reply, groupId, options);
         authorized.set(reply.raw, groupId);
         reply.raw.once('close', () => authorized.delete(reply.raw));
+        return undefined;
       },
       handler: async ({ url, body }, reply) =>
         send(reply, await handleWithTimeout(route, parseRequest(route, url, body), options), log),
