@@ -2,7 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { JournalResponse } from '../../src/admin/views.ts';
-import { formatJournal } from '../../src/cli/groups/why.ts';
+import { formatJournal } from '../../src/cli/output/journal.ts';
 import { type Figures, seconds } from './measurement.ts';
 import type { Testbed } from './testbed.ts';
 

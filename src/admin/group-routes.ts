@@ -2,12 +2,18 @@
 
 import type { JournalEntry } from '../../actors/ports.ts';
 import { containsWord } from '../history/contains-word.ts';
+import {
+  formatCursor,
+  JOURNAL_START,
+  parseCursor,
+  readAfterCursor,
+} from '../history/journal-cursor.ts';
 import { searchJournal } from '../history/search.ts';
 import { VERSION } from '../lib/version.ts';
 import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
 import type { AdminDependencies } from './dependencies.ts';
 import { HttpError } from './http-error.ts';
-import { GROUPS_LIMIT, limit, text } from './parameters.ts';
+import { GROUPS_LIMIT, limit, parsed, text } from './parameters.ts';
 import { compilePattern } from './pattern.ts';
 import {
   defineRoute,
@@ -35,6 +41,11 @@ const JOURNAL_QUERY = {
   member: text('A member name, member id, instance id, client id, process id or host'),
   word: text('A whole word that entries must contain, such as a task id'),
   match: text('An RE2 pattern that entries must match'),
+  after: parsed(
+    'The cursor of an earlier response; the entries that follow it are searched, up to the limit',
+    'the cursor of an earlier response',
+    parseCursor,
+  ),
   limit: limit(100, 1_000),
 };
 
@@ -109,18 +120,26 @@ async function handleJournal(
   { groupId, query }: RouteRequest<typeof JOURNAL_QUERY>,
   dependencies: AdminDependencies,
 ): Promise<HttpResponse> {
-  const { task, member, word = '', match, limit } = query;
+  const { task, member, word = '', match, after, limit } = query;
+  const { journal } = dependencies;
   const matches = await compilePattern(match);
   const filter = { task, member };
   const hasFilter = task !== undefined || member !== undefined;
   const readLimit = match === undefined && word === '' && !hasFilter ? limit : JOURNAL_SEARCHED_MAX;
-  const entries = await dependencies.journal.read(groupId, { limit: readLimit });
+  const entries = await (after === undefined
+    ? journal.read(groupId, { limit: readLimit })
+    : readAfterCursor(journal, groupId, after, limit));
+  // A member that has left is identified by its join or removal, which may be on another page.
+  const context =
+    after !== undefined && member !== undefined && entries.length > 0
+      ? await journal.read(groupId, { limit: JOURNAL_SEARCHED_MAX })
+      : [];
   const group = dependencies.coordinator.view(groupId)?.group;
-  const matching = searchJournal(entries, filter, group).filter((entry) =>
+  const matching = searchJournal(entries, filter, group, context).filter((entry) =>
     searchableTexts(entry).some((text) => containsWord(text, word) && matches(text)),
   );
-  const pruned = await dependencies.journal.pruned(groupId);
-  if (entries.length === 0 && pruned === undefined && group === undefined) {
+  const pruned = await journal.pruned(groupId);
+  if (entries.length === 0 && (after ?? pruned ?? group) === undefined) {
     throw new HttpError(404, `Cannot find group "${groupId}" or any journal entries for it`);
   }
   const response: JournalResponse = {
@@ -128,6 +147,8 @@ async function handleJournal(
     entries: matching.slice(-limit),
     ...(hasFilter && { filter }),
     ...(pruned && { pruned }),
+    cursor: formatCursor(entries.at(-1) ?? after ?? JOURNAL_START),
+    ...(after !== undefined && entries.length === limit && { hasMore: true }),
   };
   return json(response);
 }

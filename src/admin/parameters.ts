@@ -72,6 +72,23 @@ export function choice<const T extends string>(
   };
 }
 
+/** A string that `read` converts. It returns undefined for an invalid one. */
+export function parsed<T>(
+  description: string,
+  expected: string,
+  read: (value: string) => T | undefined,
+): Parameter<T | undefined> {
+  return {
+    description,
+    schema: { type: 'string' },
+    parse(name, value) {
+      const result = value === null ? undefined : read(value);
+      if (value === null || result !== undefined) return result;
+      throw invalid(name, value, expected);
+    },
+  };
+}
+
 export function withDefault<T>(
   parameter: Parameter<T | undefined>,
   defaultValue: NoInfer<T>,
@@ -89,9 +106,9 @@ export function required<T>(parameter: Parameter<T | undefined>): Parameter<T> {
     ...parameter,
     isRequired: true,
     parse(name, value) {
-      const parsed = parameter.parse(name, value || null);
-      if (parsed === undefined) throw new HttpError(400, `Missing query parameter "${name}"`);
-      return parsed;
+      const result = parameter.parse(name, value || null);
+      if (result === undefined) throw new HttpError(400, `Missing query parameter "${name}"`);
+      return result;
     },
   };
 }

@@ -160,6 +160,10 @@ export type JournalResponse = {
   readonly filter?: JournalFilter;
   /** Present if entries were pruned or dropped: how many, and the time of the latest. */
   readonly pruned?: { readonly count: number; readonly latestAtMs: number };
+  /** The value of `after` that continues this response. Earlier releases omit it. */
+  readonly cursor?: string;
+  /** Present if a request with `after` stopped at its limit. */
+  readonly hasMore?: true;
 };
 
 /** The response of `/health/ready`. */

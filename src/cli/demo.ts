@@ -5,6 +5,7 @@ import { expectAccepted, ScriptedMember } from '../client/member.ts';
 import { resolveConfig } from '../config/resolve.ts';
 import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
+import { describeTopology } from './demo/descriptions.ts';
 import { heartbeatOrRejoin } from './demo/heartbeat-or-rejoin.ts';
 import {
   STATEFUL_GROUP,
@@ -12,8 +13,10 @@ import {
   StatefulGroup,
   TICK_MS,
 } from './demo/stateful-group.ts';
-import { fetchJournal, formatJournal } from './groups/why.ts';
+import { fetchJournal } from './groups/fetch-journal.ts';
+import { formatJournal } from './output/journal.ts';
 import { formatTable } from './output/table.ts';
+import { pause } from './pause.ts';
 import { stopSignal } from './stop-signal.ts';
 
 const CLIENT_ID = 'headgate-demo';
@@ -61,7 +64,12 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
       const scenario = await runScenario(connection, { address, adminAddress }, io);
       if (keep !== true) return;
       const signal = stopSignal(io);
-      const stateful = await withAdmin(address, (admin) => StatefulGroup.start(connection, admin));
+      await describeTopology(connection, { groupId: GROUP, memberId: 'gamma' }, [
+        { from: SOURCE_TOPIC, processors: { 'drop-bots': [], 'place-order': [] } },
+      ]);
+      const stateful = await withAdmin(address, (admin) =>
+        StatefulGroup.start(connection, admin, adminAddress),
+      );
       io.out(formatSuggestions({ address, adminAddress }, scenario.movedTask));
       await keepAlive(scenario.members, stateful, signal, io);
     } finally {
@@ -120,23 +128,11 @@ async function keepAlive(
   }
 }
 
-/** Resolves after the delay, or earlier if the signal aborts. */
-function pause(ms: number, signal: AbortSignal, { after }: CommandIo): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve();
-    const cancel = after(ms, () => end());
-    const end = () => {
-      cancel();
-      signal.removeEventListener('abort', end);
-      resolve();
-    };
-    signal.addEventListener('abort', end);
-  });
-}
-
 /** @param task A task that moved between members, so that its journal is worth reading. */
 function formatSuggestions({ address, adminAddress }: Addresses, task: string): string {
   const admin = `--admin ${formatHostPort(adminAddress)}`;
+  const consoleUrl = `http://${formatHostPort(adminAddress)}/console/`;
+  const view = (name: string) => `${consoleUrl}#/groups/${STATEFUL_GROUP}/${name}`;
   const lines = [
     '',
     'The group keeps running until you press Ctrl-C. Try these in another terminal:',
@@ -144,8 +140,12 @@ function formatSuggestions({ address, adminAddress }: Addresses, task: string): 
     `  headgate groups why ${GROUP} --task ${task} ${admin}`,
     `  headgate assign --group ${GROUP} --add-member ${admin}`,
     '',
-    `A stateful group, "${STATEFUL_GROUP}", now keeps scaling, crashing and warming up.`,
-    `Watch it in the console: http://${formatHostPort(adminAddress)}/console/`,
+    `A stateful group, "${STATEFUL_GROUP}", now keeps scaling, warming up, draining and crashing.`,
+    `Watch it in the console: ${consoleUrl}`,
+    `  Overview, for the progress of a drain:  ${view('overview')}`,
+    `  Tasks, for why a task moved:            ${view('tasks')}`,
+    `  Topology, for the processors:           ${view('topology')}`,
+    `  State machines, to replay a rebalance:  ${view('machines')}`,
     '',
   ];
   return lines.map((line) => `${line}\n`).join('');

@@ -16,15 +16,17 @@ export type JournalFilter = {
  * Returns the journal entries that concern the filter's member and task.
  *
  * @param group The live group, which identifies members whose join is no longer in `entries`.
+ * @param context Further entries that serve only to identify members.
  */
 export function searchJournal(
   entries: readonly JournalEntry[],
   { task, member }: JournalFilter,
   group: Group | undefined,
+  context: readonly JournalEntry[] = [],
 ): readonly JournalEntry[] {
   let matching = entries;
   if (member !== undefined) {
-    const memberIds = resolveMember(member, entries, group);
+    const memberIds = resolveMember(member, [...context, ...entries], group);
     matching = entries.filter((entry) => mentions(entry, member, memberIds));
   }
   return task === undefined

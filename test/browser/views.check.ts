@@ -71,6 +71,17 @@ describe('console views', () => {
     await expectCount(rows(page, 'Tasks'), 6);
   });
 
+  it('starts the history of a task with its last move', async () => {
+    await twoMembers();
+    await open('tasks');
+    await page.evaluate('location.hash += "?task=0_11"');
+    const panel = page.getByLabel('Task details');
+    await see(panel, /Last move.*took .*moved from orders-1 to orders-2 because orders-2 joined/s);
+    await expectAccessible(page, 'task-moves');
+    await panel.getByText('All steps').click();
+    await panel.getByText('released task').waitFor();
+  });
+
   it('leads from a rebalance to its changes and to an earlier assignment', async () => {
     await (await twoMembers()).grow('orders-3');
     await open('rebalances');

@@ -6,7 +6,7 @@ import { FakeIo } from '../support/fake-io.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 describe('headgate demo --keep', () => {
-  it('scales, warms up and crashes a stateful group at the printed address', async () => {
+  it('describes, scales, warms up, drains and crashes a stateful group at the printed address', async () => {
     const io = new FakeIo();
     const running = runCommand(['demo', '--keep'], { ...io, startCoordinator });
     try {
@@ -25,11 +25,21 @@ describe('headgate demo --keep', () => {
           return undefined;
         });
       await tickUntil(/^Stable: 4 members run 24 tasks/);
+      for (const [group, processor] of [
+        ['orders', 'bots'],
+        ['payments', 'validate'],
+      ]) {
+        const topology = await fetch(`${origin}/api/topology?group=${group}`);
+        expect(await topology.text()).to.include(processor);
+      }
+      expect(io.output).to.include(`${origin}/console/#/groups/payments/machines\n`);
       await tickUntil(/warming up on payments-3.* records behind/);
       await tickUntil(/^Stable: 6 members run 24 tasks/);
       const { rebalances } = await get<RebalancesResponse>('rebalances');
       expect(rebalances.at(-1)?.movedTasks).to.be.at.least(4);
-      await tickUntil(/payments-1-t\d and payments-1-t\d have sent no heartbeat/);
+      await tickUntil(/payments-1 is draining/);
+      await tickUntil(/payments-1 is safe to stop/);
+      await tickUntil(/payments-2-t\d and payments-2-t\d have sent no heartbeat/);
     } finally {
       io.requestStop();
       expect(await running).to.equal(0);

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { formatJournal } from '../../src/cli/groups/why.ts';
+import { formatJournal } from '../../src/cli/output/journal.ts';
 import { formatTable } from '../../src/cli/output/table.ts';
 import { escapeText } from '../../src/lib/escape.ts';
 import { fc } from '../support/fast-check.ts';

@@ -188,6 +188,19 @@ export type TaskHistoryResponse = {
     readonly kind: 'planned' | 'warmup' | 'assigned' | 'released' | 'moved' | 'note';
     readonly text: string;
   }[];
+  /** The completed moves, oldest first. An owner of an earlier release omits this and `laterStep`. */
+  readonly moves?: readonly {
+    readonly atMs: number;
+    readonly from: { readonly memberId: string; readonly name: string };
+    readonly to: { readonly memberId: string; readonly name: string };
+    readonly cause: string | null;
+    readonly durationMs: number | null;
+    readonly unownedMs: number | null;
+    readonly text: string;
+    readonly timing: string | null;
+  }[];
+  /** The active task's latest step after its last move. */
+  readonly laterStep?: TaskHistoryResponse['events'][number] | null;
 };
 
 /** `GET /api/rebalances?group=`. Both lists start with the oldest item. */

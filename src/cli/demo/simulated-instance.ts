@@ -23,6 +23,7 @@ type Thread = { readonly member: ScriptedMember; applyingTicks: number };
 /** An application instance that processes no records, but reports state as if it restored some. */
 export class SimulatedInstance {
   readonly name: string;
+  readonly processId: string = randomUUID();
   readonly #threads: readonly Thread[];
   readonly #statefulIds: ReadonlySet<string | undefined>;
   /** The changelog position of each stateful task that the instance holds. */
@@ -32,7 +33,7 @@ export class SimulatedInstance {
     this.name = name;
     const options = {
       ...application,
-      processId: randomUUID(),
+      processId: this.processId,
       rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS,
     };
     this.#threads = Array.from({ length: THREADS }, (_, index) => ({

@@ -1,6 +1,10 @@
+import type { DrainBody, DrainResponse } from '../../admin/api/types.ts';
 import type { AdminClient } from '../../client/admin.ts';
 import type { ClientConnection } from '../../client/connection.ts';
 import type { MemberTopology } from '../../client/member.ts';
+import type { HostPort } from '../../lib/host-port.ts';
+import { requestAdmin } from '../fetch-admin.ts';
+import { describeTopology, type Pipeline } from './descriptions.ts';
 import { SimulatedInstance } from './simulated-instance.ts';
 
 export const STATEFUL_GROUP = 'payments';
@@ -11,6 +15,7 @@ const REPORT_INTERVAL_MS = 5_000;
 const REST_TICKS = 10;
 const SOURCE_TOPIC = 'transactions';
 const REPARTITION_TOPIC = `${STATEFUL_GROUP}-by-account-repartition`;
+const OUTPUT_TOPIC = 'account-balances';
 const PARTITIONS = 12;
 
 /** The coordinator settings that permit {@link GROUP_CONFIGS}. */
@@ -50,34 +55,47 @@ const TOPOLOGY: MemberTopology = {
   ],
 };
 
+const PIPELINES: readonly Pipeline[] = [
+  { from: SOURCE_TOPIC, processors: { validate: [], 'key-by-account': [] }, to: REPARTITION_TOPIC },
+  { from: REPARTITION_TOPIC, processors: { 'update-balance': ['balances'] }, to: OUTPUT_TOPIC },
+];
+
 /** The steps repeat, and keep the group at two or three instances. */
-const STEPS = ['start', 'crash', 'start', 'stop'] as const;
+const STEPS = ['start', 'drain', 'awaitDrain', 'stop', 'start', 'crash'] as const;
 
 /**
- * The stateful group of `headgate demo --keep`. It repeatedly scales out, loses an instance,
- * replaces that instance and scales in.
+ * The stateful group of `headgate demo --keep`. It repeatedly scales out, drains and stops an
+ * instance, scales out again and loses an instance.
  */
 export class StatefulGroup {
   readonly #connection: ClientConnection;
+  readonly #adminAddress: HostPort;
   /** Oldest first. */
   readonly #instances: SimulatedInstance[] = [];
   #started = 0;
   #steps = 0;
   #ticksToNextStep = REST_TICKS;
 
-  private constructor(connection: ClientConnection) {
+  private constructor(connection: ClientConnection, adminAddress: HostPort) {
+    this.#adminAddress = adminAddress;
     this.#connection = connection;
   }
 
-  static async start(connection: ClientConnection, admin: AdminClient): Promise<StatefulGroup> {
+  static async start(
+    connection: ClientConnection,
+    admin: AdminClient,
+    adminAddress: HostPort,
+  ): Promise<StatefulGroup> {
     await admin.createTopic(SOURCE_TOPIC, PARTITIONS);
+    await admin.createTopic(OUTPUT_TOPIC, PARTITIONS);
     await admin.alterGroupConfigs(
       STATEFUL_GROUP,
       new Map(Object.entries(GROUP_CONFIGS).map(([name, value]) => [name, String(value)])),
     );
-    const group = new StatefulGroup(connection);
+    const group = new StatefulGroup(connection, adminAddress);
+    const memberId = `${await group.#startInstance()}-t1`;
     await group.#startInstance();
-    await group.#startInstance();
+    await describeTopology(connection, { groupId: STATEFUL_GROUP, memberId }, PIPELINES);
     return group;
   }
 
@@ -91,17 +109,35 @@ export class StatefulGroup {
     return this.#step();
   }
 
-  async #step(): Promise<string> {
+  async #step(): Promise<string | undefined> {
     const step = STEPS[this.#steps++ % STEPS.length];
     if (step === 'start')
       return `${await this.#startInstance()} starts, and warms up its tasks before it takes them over.`;
-    const oldest = this.#instances.shift() as SimulatedInstance;
+    const oldest = this.#instances[0] as SimulatedInstance;
+    if (step === 'drain') {
+      await this.#drain(oldest);
+      return `${oldest.name} is drained: its tasks move before it stops. See the Overview.`;
+    }
+    if (step === 'awaitDrain') {
+      if (await this.#drain(oldest)) return `${oldest.name} is safe to stop.`;
+      this.#steps--;
+      return undefined;
+    }
+    this.#instances.shift();
     if (step === 'crash') {
       this.#ticksToNextStep += SESSION_TIMEOUT_MS / TICK_MS;
       return `${oldest.name} crashes. Standbys take over when its session expires in ${SESSION_TIMEOUT_MS / 1_000} s.`;
     }
     await oldest.leave();
     return `${oldest.name} shuts down and leaves the group.`;
+  }
+
+  /** Starts or renews a drain, and returns whether the instance is safe to stop. */
+  async #drain({ processId }: SimulatedInstance): Promise<boolean> {
+    const request: DrainBody = { processIds: [processId] };
+    const path = `/groups/${STATEFUL_GROUP}/drain`;
+    const { body } = await requestAdmin(this.#adminAddress, path, request);
+    return (body as Partial<DrainResponse> | undefined)?.safe === true;
   }
 
   async #startInstance(): Promise<string> {

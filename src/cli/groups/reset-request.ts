@@ -6,6 +6,7 @@ import { partitionKey } from '../../client/partitions.ts';
 import { decodeText } from '../../lib/decode-text.ts';
 import { describeReadError } from '../../lib/file-errors.ts';
 import { CommandError, EXIT_USAGE } from '../command-io.ts';
+import { parseIsoDuration, parseIsoTime } from '../parse-time.ts';
 
 export type ResetFlags = {
   readonly allInputTopics?: true;
@@ -91,15 +92,9 @@ function parseInt64(name: string, text: string, min: bigint): bigint {
   throw invalid(name, text, `an integer from ${min} to ${OFFSET_MAX}`);
 }
 
-/** As in Kafka's tools, a time without a zone is in UTC. */
 function parseDatetime(text: string): number {
-  const pattern =
-    /^(\d{4}-\d\d-\d\d)(T\d\d:\d\d:\d\d(?:\.\d{1,3})?)(?:Z|([+-]\d\d)(?::?(\d\d))?)?$/;
-  const [, date, time, zoneHours = '+00', zoneMinutes = '00'] = pattern.exec(text) ?? [];
-  const timeMs = Date.parse(`${date}${time}${zoneHours}:${zoneMinutes}`);
-  // Date.parse rolls a day such as February 30 over into the next month.
-  if (date !== undefined && !Number.isNaN(timeMs) && new Date(date).toISOString().startsWith(date))
-    return timeMs;
+  const timeMs = parseIsoTime(text);
+  if (timeMs !== undefined) return timeMs;
   throw invalid(
     '--to-datetime',
     text,
@@ -108,14 +103,9 @@ function parseDatetime(text: string): number {
 }
 
 function parseDuration(text: string): number {
-  const match = /^P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$/i.exec(
-    text,
-  );
-  if (match === null) throw invalid('--by-duration', text, 'PnDTnHnMnS, such as PT30M or P1DT12H');
-  const unitsMs = [86_400_000, 3_600_000, 60_000, 1_000];
-  return Math.round(
-    unitsMs.reduce((sum, unitMs, index) => sum + unitMs * Number(match[index + 1] ?? 0), 0),
-  );
+  const durationMs = parseIsoDuration(text);
+  if (durationMs !== undefined) return durationMs;
+  throw invalid('--by-duration', text, 'PnDTnHnMnS, such as PT30M or P1DT12H');
 }
 
 /** Reads the CSV format of `--export`. Kafka's tools put some topic names in quotes. */

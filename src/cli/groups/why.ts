@@ -3,22 +3,35 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import type { JournalEntry } from '../../../actors/ports.ts';
 import type { JournalResponse } from '../../admin/views.ts';
-import { entryLines } from '../../history/entry-text.ts';
-import { type JournalFilter, searchJournal } from '../../history/search.ts';
-import { taskHistory } from '../../history/task-history.ts';
+import { type TaskMoves, taskMoves } from '../../history/task-moves.ts';
 import { escapeLine } from '../../lib/escape.ts';
 import type { HostPort } from '../../lib/host-port.ts';
+import { unlessAborted } from '../../lib/unless-aborted.ts';
 import { commandConfigOption } from '../command-config.ts';
-import type { CommandIo } from '../command-io.ts';
-import { fetchAdmin } from '../fetch-admin.ts';
+import { CommandError, type CommandIo, EXIT_USAGE } from '../command-io.ts';
 import { adminOption, bootstrapOption, parsePositiveInteger } from '../flags.ts';
-import { formatQuality } from '../output/quality.ts';
+import { formatJournal, formatMoves, formatPruned, formatTime } from '../output/journal.ts';
 import { formatJson } from '../output/table.ts';
+import { parsePastTime } from '../parse-time.ts';
+import { stopSignal } from '../stop-signal.ts';
 import { type ClientFlags, withAdminClient } from './client-command.ts';
+import {
+  fetchJournal,
+  followJournal,
+  JOURNAL_LIMIT_MAX,
+  type JournalSource,
+} from './fetch-journal.ts';
 
 const DEFAULT_JOURNAL_LIMIT = 100;
 
-export type WhyOptions = JournalFilter & { readonly admin: HostPort; readonly limit: number };
+type WhyOptions = JournalSource & {
+  readonly limit?: number;
+  /** In milliseconds since the epoch. */
+  readonly since?: number;
+  readonly steps?: true;
+  readonly follow?: true;
+  readonly json?: true;
+};
 
 export function addWhyCommand(groups: Command, io: CommandIo): void {
   groups
@@ -29,28 +42,122 @@ export function addWhyCommand(groups: Command, io: CommandIo): void {
       bootstrapOption('Kafka address of a coordinator whose admin API is on the default port'),
     )
     .addOption(commandConfigOption())
-    .option('--task <task>', 'show only entries about this task, such as 0_2', parseTaskId)
+    .option('--task <task>', 'show the moves of this task, such as 0_2, latest first', parseTaskId)
+    .option('--steps', 'with --task, also show every entry about the task')
     .option(
       '--member <member>',
       'show only entries about this member: a name, member id, instance id, client id, process id or host',
     )
     .option(
-      '--limit <number>',
-      'number of most recent matching entries to show',
-      parsePositiveInteger,
-      DEFAULT_JOURNAL_LIMIT,
+      '--since <time>',
+      'show only what happened in this duration, such as 1h30m, or since this time (UTC unless it has a zone)',
+      parseSince,
     )
-    .option('--json', 'print JSON instead of text')
-    .action(
-      async (group: string, { json, ...options }: WhyOptions & ClientFlags, command: Command) => {
-        const admin = await findAdmin(options, command);
-        const response = await fetchJournal(group, { ...options, admin });
-        if (json === true) io.out(formatJson(response));
-        else if (response.entries.length > 0) io.out(formatJournal(response.entries, options.task));
-        else io.err(`${noEntriesMessage(group, options)}\n`);
-        if (json !== true && response.pruned !== undefined) io.err(formatPruned(response.pruned));
-      },
+    .option(
+      '--limit <number>',
+      `number of most recent matching entries or moves to show (default: ${DEFAULT_JOURNAL_LIMIT}, with --since ${JOURNAL_LIMIT_MAX})`,
+      parsePositiveInteger,
+    )
+    .option('--follow', 'keep printing new entries until interrupted')
+    .option('--json', 'print JSON instead of text; with --follow, one entry per line')
+    .action(async (group: string, flags: WhyOptions & ClientFlags, command: Command) => {
+      if (flags.steps && flags.task === undefined)
+        throw new CommandError('--steps requires --task', { exitCode: EXIT_USAGE });
+      const options = { ...flags, admin: await findAdmin(flags, command) };
+      if (flags.follow) await follow(group, options, io);
+      else await printLatest(group, options, io);
+    });
+}
+
+async function follow(group: string, options: WhyOptions, io: CommandIo): Promise<void> {
+  const signal = stopSignal(io);
+  try {
+    const first = await unlessAborted(printLatest(group, options, io), signal);
+    for await (const entries of followJournal(first, options, signal, io))
+      printEntries(entries.filter(isSince(options)), options, io);
+  } catch (error) {
+    if (error !== signal.reason) throw error;
+  }
+}
+
+/** Prints what the journal already has, and returns the server's response. */
+async function printLatest(
+  group: string,
+  options: WhyOptions,
+  io: CommandIo,
+): Promise<JournalResponse> {
+  const { task, since, steps, json } = options;
+  const { limit = since === undefined ? DEFAULT_JOURNAL_LIMIT : JOURNAL_LIMIT_MAX } = options;
+  const showsMoves = task !== undefined && !json;
+  const fetched = showsMoves ? Math.max(limit, JOURNAL_LIMIT_MAX) : limit;
+  const response = await fetchJournal(group, { ...options, limit: fetched });
+  const { cursor, ...body } = response;
+  const matching = response.entries.filter(isSince(options));
+  const entries = matching.slice(-limit);
+  if (json && !options.follow) io.out(formatJson({ ...body, entries }));
+  else if (entries.length === 0) {
+    if (!json) io.err(`${escapeLine(noEntriesMessage(group, options))}\n`);
+  } else if (showsMoves) {
+    const { moves, laterStep } = await findMoves(response, task, options);
+    const summary = formatMoves({ moves: moves.slice(-limit), laterStep });
+    if (summary === '') io.err('These entries record no completed move of the task.\n');
+    else io.out(steps ? `${summary}\nSteps:\n` : `${summary}\nAdd --steps to see every step.\n`);
+    if (steps || summary === '') printEntries(entries, options, io);
+  } else printEntries(entries, options, io);
+  if (matching.length === JOURNAL_LIMIT_MAX && (showsMoves || options.limit === undefined))
+    io.err(`Only the latest ${JOURNAL_LIMIT_MAX} matching entries were read.\n`);
+  if (
+    !json &&
+    response.pruned !== undefined &&
+    isSince(options)({ atMs: response.pruned.latestAtMs })
+  )
+    io.err(formatPruned(response.pruned));
+  return response;
+}
+
+/** Returns the moves that pass the filters. Their durations can depend on entries that do not. */
+async function findMoves(
+  { groupId, entries }: JournalResponse,
+  task: string,
+  options: WhyOptions,
+): Promise<TaskMoves> {
+  const { admin, member } = options;
+  const unfiltered =
+    member === undefined
+      ? { entries }
+      : await fetchJournal(groupId, { admin, task, limit: JOURNAL_LIMIT_MAX });
+  const all = taskMoves(unfiltered.entries, task);
+  const moves = taskMoves(entries, task)
+    .moves.filter(isSince(options))
+    .map(
+      (move) =>
+        all.moves.find(({ atMs, text }) => atMs === move.atMs && text === move.text) ?? move,
     );
+  // A member's last move need not be the task's last move.
+  const lastMove = all.moves.at(-1);
+  return { moves, laterStep: moves.at(-1) === lastMove ? all.laterStep : null };
+}
+
+function printEntries(
+  entries: readonly JournalEntry[],
+  { json, task }: WhyOptions,
+  io: CommandIo,
+): void {
+  if (entries.length === 0) return;
+  if (json) io.out(entries.map((entry) => `${JSON.stringify(entry)}\n`).join(''));
+  else io.out(formatJournal(entries, task));
+}
+
+function isSince({ since = 0 }: WhyOptions): (item: { readonly atMs: number }) => boolean {
+  return ({ atMs }) => atMs >= since;
+}
+
+function parseSince(text: string): number {
+  const timeMs = parsePastTime(text, Date.now());
+  if (timeMs !== undefined) return timeMs;
+  throw new InvalidArgumentError(
+    'Expected a duration such as 90s, 10m, 1h30m or 2d, or a time such as 2026-01-31T08:00:00Z.',
+  );
 }
 
 /** A subtopology id can be any string, so only the partition suffix is checked. */
@@ -60,14 +167,14 @@ function parseTaskId(text: string): string {
   return text;
 }
 
-function noEntriesMessage(group: string, { task, member }: JournalFilter): string {
+function noEntriesMessage(group: string, { task, member, since }: WhyOptions): string {
   const filters = [
     ...(task === undefined ? [] : [`task ${task}`]),
     ...(member === undefined ? [] : [`member "${member}"`]),
   ].join(' and ');
-  return filters === ''
-    ? `The journal of group "${group}" has no entries`
-    : `The journal of group "${group}" has no entries about ${filters}`;
+  const about = filters === '' ? '' : ` about ${filters}`;
+  const period = since === undefined ? '' : ` since ${formatTime(since)}`;
+  return `The journal of group "${group}" has no entries${about}${period}`;
 }
 
 /**
@@ -83,70 +190,4 @@ async function findAdmin(
   const address =
     command.getOptionValueSource('admin') === 'default' ? { ...admin, host: first.host } : admin;
   return withAdminClient({ bootstrap, admin: address, security }, async () => address);
-}
-
-/** Fetches a group's latest matching journal entries, oldest first. */
-export async function fetchJournal(
-  groupId: string,
-  { admin, task, member, limit }: WhyOptions,
-): Promise<JournalResponse> {
-  const query = new URLSearchParams({ limit: String(limit) });
-  if (task !== undefined) query.set('task', task);
-  if (member !== undefined) query.set('member', member);
-  const path = `/groups/${encodeURIComponent(groupId)}/journal?${query}`;
-  const response = await fetchAdmin<JournalResponse>(admin, path);
-  const word = task ?? member;
-  if (word === undefined || response.filter !== undefined) return response;
-  // An older server ignores `task` and `member`, so use its word search and filter the result here.
-  const wordMatches = await fetchAdmin<JournalResponse>(
-    admin,
-    `${path}&${new URLSearchParams({ word })}`,
-  );
-  return {
-    ...wordMatches,
-    entries: searchJournal(wordMatches.entries, { task, member }, undefined),
-  };
-}
-
-/** Formats each entry as a heading followed by its indented explanation. */
-export function formatJournal(entries: readonly JournalEntry[], task?: string): string {
-  return entries.map((entry) => formatEntry(entry, task)).join('');
-}
-
-/** Describes the event that caused an entry. */
-function formatCause(cause: string, member: string | null): string {
-  if (member === null) return cause === 'target ready' ? 'target assignment ready' : cause;
-  if (cause === 'target ready') return `target assignment ready (triggered by ${member})`;
-  if (cause === 'migration') return `removal of ${member} during a migration`;
-  if (cause === 'session expired') return `session timeout of ${member}`;
-  if (cause === 'process restarted') return `restart of ${member}`;
-  if (cause === 'rebalance timed out') return `rebalance timeout of ${member}`;
-  if (cause === 'join' || cause === 'leave') return `${cause} request from ${member}`;
-  return `${cause} from ${member}`;
-}
-
-function formatEntry(entry: JournalEntry, task: string | undefined): string {
-  const { atMs, cause, memberId, state, groupEpoch, assignmentEpoch, names, report } = entry;
-  const member = names?.find((named) => named.memberId === memberId)?.name ?? memberId;
-  const time = formatTime(atMs);
-  const target = assignmentEpoch === groupEpoch ? '' : `, assignment epoch ${assignmentEpoch}`;
-  const epochs =
-    entry.protocol === 'classic'
-      ? `classic generation ${groupEpoch}`
-      : `group epoch ${groupEpoch}${target}`;
-  const heading = `${time}  ${escapeLine(formatCause(cause, member))}: state ${state}, ${epochs}\n`;
-  const quality =
-    task === undefined && report !== undefined ? [`Quality: ${formatQuality(report.figures)}`] : [];
-  const lines =
-    task === undefined ? entryLines(entry) : taskHistory([entry], task).map(({ text }) => text);
-  return heading + [...lines, ...quality].map((line) => `    ${escapeLine(line)}\n`).join('');
-}
-
-function formatPruned({ count, latestAtMs }: NonNullable<JournalResponse['pruned']>): string {
-  const entries = count === 1 ? '1 entry was' : `${count} entries were`;
-  return `The history up to ${formatTime(latestAtMs)} is incomplete: ${entries} pruned (journal.retention.ms, journal.max.bytes) or dropped under load.\n`;
-}
-
-function formatTime(atMs: number): string {
-  return new Date(atMs).toISOString().replace('T', ' ').replace('Z', ' UTC');
 }

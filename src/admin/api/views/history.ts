@@ -2,7 +2,8 @@ import type { JournalEntry } from '../../../../actors/ports.ts';
 import { reconstructAssignment, retainedEpochs } from '../../../history/assignment-at.ts';
 import { classicTimeline } from '../../../history/classic/timeline.ts';
 import { rebalanceTimeline } from '../../../history/rebalances.ts';
-import { taskHistory } from '../../../history/task-history.ts';
+import { narrowToTask, taskHistory } from '../../../history/task-history.ts';
+import { taskMoves } from '../../../history/task-moves.ts';
 import { mapInSteps, type TimeSlicer } from '../../../lib/time-slicer.ts';
 import type { SequencedEntry } from '../../../store/journal/journal-reader.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
@@ -67,10 +68,10 @@ export class HistoryViews {
 
   async task(groupId: string, task: string): Promise<TaskHistoryResponse> {
     const entries = this.#requireKnown(groupId, await this.#read(groupId));
-    const events = await this.#slicer.run(
-      mapInSteps(entries, (entry) => taskHistory([entry], task)),
-    );
-    return { task, events: events.flat() };
+    const narrowed = (
+      await this.#slicer.run(mapInSteps(entries, (entry) => narrowToTask(entry, task) ?? []))
+    ).flat();
+    return { task, events: taskHistory(narrowed, task), ...taskMoves(narrowed, task) };
   }
 
   async assignment(groupId: string, epoch: number): Promise<AssignmentResponse> {
