@@ -16,21 +16,25 @@ export function GroupTable({
       title: 'Group',
       class: 'prose',
       sortKey: ({ groupId }) => groupId,
-      cell: ({ groupId, headline }) => (
+      cell: (group) => (
         <>
-          <a href={groupHref(groupId)}>
-            <strong>
-              <Id>{groupId}</Id>
-            </strong>
-          </a>
+          <div class="group-name">
+            <a href={groupHref(group.groupId)}>
+              <strong>
+                <Id>{group.groupId}</Id>
+              </strong>
+            </a>
+            <StateBadge group={group} />
+          </div>
           <p class="detail">
-            <Text>{headline}</Text>
+            <Text>{group.headline}</Text>
           </p>
         </>
       ),
     },
     {
       title: 'State',
+      class: 'wide-only',
       sortKey: ({ state }) => state,
       cell: (group) => <StateBadge group={group} />,
     },
