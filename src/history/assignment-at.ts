@@ -65,6 +65,15 @@ export function* reconstructAssignment(
     first,
     entries.findLastIndex((entry) => isStepOf(entry, epoch)),
   );
+  return { epoch, ...(yield* rewind(entries, group, last)) };
+}
+
+/** Returns the members and their tasks after `entries[last]`, by undoing the later entries. */
+export function* rewind(
+  entries: readonly JournalEntry[],
+  group: Group | undefined,
+  last: number,
+): Generator<void, Omit<PastAssignment, 'epoch'>> {
   const holders = yield* liveHolders(group);
   let isExact = entries.at(-1)?.groupEpoch === (group?.groupEpoch ?? 0);
   for (let index = entries.length - 1; index > last; index--) {
@@ -84,7 +93,7 @@ export function* reconstructAssignment(
     });
     yield;
   }
-  return { epoch, isExact, members: members.sort((a, b) => naturalOrder(a.name, b.name)) };
+  return { isExact, members: members.sort((a, b) => naturalOrder(a.name, b.name)) };
 }
 
 /**

@@ -88,7 +88,10 @@ describe('console views', () => {
     await expectCount(rows(page, 'Rebalances').filter({ hasText: 'Completed' }), 3);
     await expectCount(page.getByLabel('Rebalances over time').getByTitle('joined'), 3);
     await expectAccessible(page, 'rebalances');
-    await rows(page, 'Rebalances').filter({ hasText: 'orders-2 joined' }).getByRole('link').click();
+    await rows(page, 'Rebalances')
+      .filter({ hasText: 'orders-2 joined' })
+      .getByRole('link', { name: 'Epoch' })
+      .click();
     await expectCount(rows(page, 'Changes'), 6);
     await expectCount(rows(page, 'Changes').filter({ hasText: /orders-1.*orders-2/ }), 6);
     await expectAccessible(page, 'epoch-comparison');
@@ -107,7 +110,7 @@ describe('console views', () => {
     await expectCount(page.locator('.recent.to_Dead'), 0);
     await group.join('orders-3');
     await see(current, 'Reconciling');
-    await see(rows(page, 'Transitions').nth(1), 'orders-3 joined the group');
+    await see(page.getByRole('list', { name: 'Events' }), 'orders-3 joined the group');
     await expectAccessible(page, 'group-machine');
     await link(page, 'Member').click();
     await see(current, 'unreleasedTasks');

@@ -26,6 +26,7 @@ import type { GroupListResponse, WhatIfRequest } from './types.ts';
 import { classicGroupList, classicGroupView, classicRevision } from './views/classic-groups.ts';
 import { GroupViews } from './views/groups.ts';
 import { HistoryViews } from './views/history.ts';
+import { MACHINE_EVENTS_QUERY } from './views/machine-events.ts';
 import { machinesView } from './views/machines.ts';
 import { membersView } from './views/members.ts';
 import { tasksView } from './views/tasks.ts';
@@ -194,6 +195,12 @@ export class ConsoleApi {
         description: 'current states and recent transitions of the state machines',
         build: async (id) =>
           machinesView(view(id).group, shardFor(id, shards), await this.#history.entries(id)),
+      }),
+      this.#groupRoute({
+        name: 'machine-events',
+        description: 'events of the state machines, and the group after one of them',
+        query: MACHINE_EVENTS_QUERY,
+        build: (id, query) => this.#history.machineEvents(id, query),
       }),
       this.#groupRoute({
         name: 'topology',

@@ -18,6 +18,8 @@ import type { MemberProtocol, MemberState } from '../../../machines/model/member
 import type { InterimReason, WarmupStatus } from '../../../machines/model/refinement.ts';
 import type { Role } from '../../../machines/model/tasks.ts';
 import type { ClassicRebalance } from '../../history/classic/timeline.ts';
+import type { MachineEvent, StateChange } from '../../history/machine-events.ts';
+import type { Moment, MomentMember } from '../../history/moment.ts';
 
 /** `info` is normal progress, `warning` is overdue or degraded, and `error` needs an operator. */
 export type Severity = 'ok' | 'info' | 'warning' | 'error';
@@ -240,6 +242,27 @@ export type LiveMachine = {
 
 /** `GET /api/machines?group=` */
 export type MachinesResponse = { readonly machines: readonly LiveMachine[] };
+
+export type { MachineEvent, Moment, MomentMember, StateChange };
+
+/** `GET /api/machine-events?group=` */
+export type MachineEventsResponse = {
+  /** The matching events around the selected one, or else the latest. Oldest first. */
+  readonly events: readonly MachineEvent[];
+  /** The numbers of matching events before and after `events`. */
+  readonly earlier: number;
+  readonly later: number;
+  /** The sequence of the oldest matching event. */
+  readonly firstSequence: number | null;
+  /** The group after the selected event, or else now. Null if the event is not retained. */
+  readonly moment: Moment | null;
+  /** The current members and those that the journal names, without two equal names. */
+  readonly members: readonly MemberRef[];
+  /** Entries up to this time were pruned or dropped, or precede the 10,000 that are read. */
+  readonly incompleteUntilMs: number | null;
+  /** The time of the latest entry that an earlier release wrote. */
+  readonly earlierReleaseUntilMs: number | null;
+};
 
 /** `GET /api/topology?group=` */
 export type TopologyResponse = {

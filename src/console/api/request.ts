@@ -13,6 +13,7 @@ export type Responses = {
   rebalances: Api.RebalancesResponse;
   assignment: Api.AssignmentResponse;
   machines: Api.MachinesResponse;
+  'machine-events': Api.MachineEventsResponse;
   topology: Api.TopologyResponse;
   'classic-groups': Api.ClassicGroupListResponse;
   'classic-group': Api.ClassicGroupResponse;

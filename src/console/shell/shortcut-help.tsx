@@ -6,7 +6,10 @@ const SHORTCUTS = {
   '1–7': 'Switch between the views of a group',
   '/': 'Search the current view',
   p: 'Pause or resume live updates',
-  Esc: 'Close a panel',
+  j: 'Select the next event of a state machine',
+  k: 'Select the previous event',
+  r: 'Start or stop the replay of events',
+  Esc: 'Close a panel, or clear the selected event',
   '?': 'Show this list',
 };
 

@@ -1,4 +1,3 @@
-import type { JournalEntry } from '../../../../actors/ports.ts';
 import { reconstructAssignment, retainedEpochs } from '../../../history/assignment-at.ts';
 import { classicTimeline } from '../../../history/classic/timeline.ts';
 import { rebalanceTimeline } from '../../../history/rebalances.ts';
@@ -12,9 +11,11 @@ import { RecentCache } from '../recent-cache.ts';
 import type {
   AssignmentResponse,
   ClassicRebalancesResponse,
+  MachineEventsResponse,
   RebalancesResponse,
   TaskHistoryResponse,
 } from '../types.ts';
+import { type MachineEventsQuery, machineEventsView } from './machine-events.ts';
 
 const ENTRIES_MAX = 10_000;
 const CACHED_GROUPS_MAX = 8;
@@ -35,7 +36,7 @@ export class HistoryViews {
   }
 
   /** Returns a streams group's latest journal entries, which outlive the group. */
-  async entries(groupId: string): Promise<readonly JournalEntry[]> {
+  async entries(groupId: string): Promise<readonly SequencedEntry[]> {
     const entries = await this.#read(groupId);
     return this.#requireKnown(
       groupId,
@@ -85,11 +86,27 @@ export class HistoryViews {
     );
   }
 
+  async machineEvents(groupId: string, query: MachineEventsQuery): Promise<MachineEventsResponse> {
+    const { coordinator, journal, clock } = this.#dependencies;
+    // The group is read first, because undoing an entry that it has yet to reflect changes nothing.
+    const group = coordinator.view(groupId)?.group;
+    const all = this.#requireKnown(groupId, await this.#read(groupId));
+    const entries = all.filter(({ protocol }) => protocol !== 'classic');
+    const gapsMs = [
+      (await journal.pruned(groupId))?.latestAtMs,
+      all.length >= ENTRIES_MAX ? all[0]?.atMs : undefined,
+    ].filter((atMs) => atMs !== undefined);
+    const incompleteUntilMs = gapsMs.length === 0 ? null : Math.max(...gapsMs);
+    return this.#slicer.run(
+      machineEventsView({ group, entries, incompleteUntilMs, nowMs: clock.nowMs() }, query),
+    );
+  }
+
   close(): void {
     this.#cancelExpiry?.();
   }
 
-  #read(groupId: string): Promise<readonly JournalEntry[]> {
+  #read(groupId: string): Promise<readonly SequencedEntry[]> {
     this.#cancelExpiry?.();
     this.#cancelExpiry = this.#dependencies.clock.after(CACHE_IDLE_MS, () => this.#cache.clear());
     return this.#cache.update(groupId, async (cached) =>
@@ -97,7 +114,7 @@ export class HistoryViews {
     );
   }
 
-  #requireKnown(groupId: string, entries: readonly JournalEntry[]): readonly JournalEntry[] {
+  #requireKnown(groupId: string, entries: readonly SequencedEntry[]): readonly SequencedEntry[] {
     if (entries.length > 0 || this.#dependencies.coordinator.view(groupId) !== undefined)
       return entries;
     throw new HttpError(404, `Cannot find group "${groupId}" or any journal entries for it`);

@@ -2,9 +2,10 @@ import type { JournalEntry } from '../../../../actors/ports.ts';
 import { type Chart, charts } from '../../../../machines/charts/index.ts';
 import { phaseOf } from '../../../../machines/membership/migration-phase.ts';
 import type { Group } from '../../../../machines/model/group.ts';
-import { readChartModel } from '../../../charts/chart-model.ts';
+import { type ChartModel, readChartModel } from '../../../charts/chart-model.ts';
 import { renderChart } from '../../../charts/render-chart.ts';
 import { recentTransitions } from '../../../history/transitions.ts';
+import { memberStateLabel } from '../../../lib/member-state-labels.ts';
 import type { InspectedShard } from '../../dependencies.ts';
 import { counted } from '../diagnosis/finding.ts';
 import { RecentCache } from '../recent-cache.ts';
@@ -54,8 +55,19 @@ async function draw(
   name: LiveMachine['name'],
 ): Promise<Pick<LiveMachine, 'name' | 'title' | 'svg'>> {
   const chart = charts.find((candidate) => candidate.name === name) as Chart;
-  const svg = await drawings.get(name, () => renderChart(readChartModel(chart), 'svg'));
+  const svg = await drawings.get(name, () => renderChart(labelledModel(chart), 'svg'));
   return { name, title: chart.title, svg };
+}
+
+/** Adds the console's word for a member state, where it differs from the machine's name. */
+function labelledModel(chart: Chart): ChartModel {
+  const model = readChartModel(chart);
+  if (chart.name !== 'member') return model;
+  const states = model.states.map((state) => {
+    const label = memberStateLabel(state.name);
+    return label.toLowerCase() === state.name ? state : { ...state, note: label };
+  });
+  return { ...model, states };
 }
 
 function memberStates({ members }: Group): LiveMachine['current'] {

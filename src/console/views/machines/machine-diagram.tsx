@@ -1,33 +1,43 @@
-import type { LiveMachine } from '../../../admin/api/types.ts';
+import type { LiveMachine, StateChange } from '../../../admin/api/types.ts';
 import { Diagram } from '../../components/diagram.tsx';
 import { Id } from '../../components/text.tsx';
+import { stateName, type Timeline } from './timeline.ts';
 
-const HIGHLIGHTED_TRANSITIONS = 3;
+type Props = { readonly machine: LiveMachine; readonly timeline: Timeline };
 
-export function MachineDiagram({
-  machine: { title, svg, current, transitions },
-}: {
-  readonly machine: LiveMachine;
-}) {
-  const recent = transitions.slice(-HIGHLIGHTED_TRANSITIONS);
-
-  function classify(name: string, { classList }: Element): string | undefined {
-    if (current.some(({ state }) => state === name)) return 'current';
-    const isRecent = recent.some(
-      ({ from, to }) => classList.contains(`from_${from}`) && classList.contains(`to_${to}`),
-    );
-    return isRecent ? 'recent' : undefined;
+export function MachineDiagram({ machine, timeline: { states, arrows, shown } }: Props) {
+  function classify(name: string, element: Element): string | undefined {
+    if (states.some(({ state }) => state === name)) return 'current';
+    return arrows.some((change) => isArrowOf(change, name, element)) ? 'recent' : undefined;
   }
 
   const legend = (
     <>
-      {current.map(({ state, label }) => (
+      {states.map(({ state, label }) => (
         <span key={state} class="badge info">
-          <Id>{`${state}: ${label}`}</Id>
+          <Id>{`${stateName(machine.name, state)}: ${label}`}</Id>
         </span>
       ))}
-      {recent.length > 0 && <span class="key warning">Latest transitions</span>}
+      {arrows.length > 0 && (
+        <span class="key warning">{shown ? 'Selected event' : 'Latest transitions'}</span>
+      )}
     </>
   );
-  return <Diagram label={title} svg={svg} classify={classify} legend={legend} />;
+  return <Diagram label={machine.title} svg={machine.svg} classify={classify} legend={legend} />;
+}
+
+function isArrowOf(
+  { machine, from, to, removal }: StateChange,
+  name: string,
+  { classList }: Element,
+): boolean {
+  if (removal !== undefined) {
+    // A rebalance timeout has its own arrow. Every other removal can also leave the state `stable`.
+    const isCommon = classList.contains('from_stable');
+    return classList.contains(`to_${to}`) && isCommon === (removal !== 'rebalanceTimeout');
+  }
+  // A new group passes through its initial state within the decision that creates it.
+  const source = from ?? (machine === 'group' ? 'Empty' : null);
+  if (source === null) return name === `start->${to}`;
+  return classList.contains(`from_${source}`) && classList.contains(`to_${to}`);
 }

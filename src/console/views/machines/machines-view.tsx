@@ -1,11 +1,17 @@
-import { useResource } from '../../api/use-resource.ts';
+import { useRef } from 'preact/hooks';
+import type { LiveMachine, MachineEventsResponse } from '../../../admin/api/types.ts';
+import { type Resource, useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
 import { Loaded } from '../../components/loaded.tsx';
 import { Segments } from '../../components/segments.tsx';
 import { useRoute } from '../../lib/route.ts';
 import type { ViewProps } from '../view-props.ts';
+import { EventFilters } from './event-filters.tsx';
+import { EventList, HistoryNotices } from './event-list.tsx';
 import { MachineDiagram } from './machine-diagram.tsx';
-import { TransitionList } from './transition-list.tsx';
+import { MomentDetails } from './moment-details.tsx';
+import { ReplayControls } from './replay-controls.tsx';
+import { journalTimeline, shardTimeline } from './timeline.ts';
 
 const MACHINES = { group: 'Group', member: 'Member', shard: 'Shard', migration: 'Migration' };
 
@@ -15,26 +21,78 @@ export function MachinesView({ group: { groupId } }: ViewProps) {
   const shown = data?.machines.find(({ name }) => name === selected) ?? data?.machines[0];
   return (
     <Loaded resource={{ data: shown, error }}>
-      {(machine) => (
-        <>
-          <Card
-            title={machine.title}
-            actions={
-              <Segments
-                label="State machine"
-                parameter="machine"
-                selected={machine.name}
-                options={MACHINES}
-              />
-            }
-          >
-            <MachineDiagram key={machine.name} machine={machine} />
-          </Card>
-          <Card title="Recent transitions">
-            <TransitionList transitions={machine.transitions} />
-          </Card>
-        </>
-      )}
+      {(machine) => <Inspector key={groupId} groupId={groupId} machine={machine} />}
     </Loaded>
   );
+}
+
+function Inspector({
+  groupId,
+  machine,
+}: {
+  readonly groupId: string;
+  readonly machine: LiveMachine;
+}) {
+  const { parameters } = useRoute();
+  const { event, member, rebalance, only } = parameters;
+  const { name, title } = machine;
+  const isShard = name === 'shard';
+  const resource = useResource('machine-events', {
+    group: groupId,
+    event,
+    member,
+    rebalance,
+    machine: name === 'migration' || (only && !isShard) ? name : undefined,
+  });
+  const data = useSteadyResponse(resource, `${event} ${member}`);
+  const isLoading = resource.data === undefined && resource.error === undefined;
+  const timeline = isShard
+    ? shardTimeline(machine, parameters)
+    : journalTimeline(machine, data, parameters);
+  return (
+    <div class="split">
+      <Card
+        title={title}
+        actions={
+          <Segments label="State machine" parameter="machine" selected={name} options={MACHINES} />
+        }
+      >
+        <MachineDiagram key={name} machine={machine} timeline={timeline} />
+      </Card>
+      <div class="inspector" aria-busy={isLoading || undefined}>
+        <Card title="Events" actions={<ReplayControls timeline={timeline} isLoading={isLoading} />}>
+          {!isShard && (
+            <EventFilters groupId={groupId} machine={name} members={data?.members ?? []} />
+          )}
+          <Loaded resource={isShard ? { data: null } : { data, error: resource.error }}>
+            {(response: MachineEventsResponse | null) => (
+              <>
+                {response && <HistoryNotices history={response} />}
+                <EventList timeline={timeline} />
+              </>
+            )}
+          </Loaded>
+        </Card>
+        <MomentDetails timeline={timeline} moment={isShard ? undefined : data?.moment} />
+      </div>
+    </div>
+  );
+}
+
+/**
+ * Keeps the last response while the next one loads, so that stepping does not blank the view. A past
+ * moment cannot change, so an exact one is kept even if a refresh races with a change to the group.
+ */
+function useSteadyResponse(
+  { data }: Resource<MachineEventsResponse>,
+  selection: string,
+): MachineEventsResponse | undefined {
+  const last = useRef<{ selection: string; data: MachineEventsResponse } | undefined>(undefined);
+  if (data !== undefined) {
+    const known = last.current?.selection === selection ? last.current.data.moment : null;
+    const isBetter =
+      known?.event && known.accuracy === 'exact' && data.moment?.accuracy !== 'exact';
+    last.current = { selection, data: isBetter ? { ...data, moment: known } : data };
+  }
+  return last.current?.data;
 }

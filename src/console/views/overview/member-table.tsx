@@ -1,19 +1,13 @@
 import type { MemberRow } from '../../../admin/api/types.ts';
+import { memberStateLabel } from '../../../lib/member-state-labels.ts';
 import { countColumn } from '../../components/count-column.ts';
+import { MemberStateBadge } from '../../components/member-state-badge.tsx';
 import { useSearch } from '../../components/search.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { Id } from '../../components/text.tsx';
 import { searchTerms } from '../../lib/member-search.ts';
 import { ROLE_LABELS, ROLES } from '../../lib/roles.ts';
 import { groupHref } from '../../lib/route.ts';
-
-const STATES: Readonly<Record<MemberRow['state'], { label: string; tone: string }>> = {
-  stable: { label: 'Stable', tone: 'ok' },
-  unrevokedTasks: { label: 'Revoking', tone: 'warning' },
-  unreleasedTasks: { label: 'Waiting for tasks', tone: 'info' },
-  away: { label: 'Temporarily left', tone: 'warning' },
-  unknown: { label: 'Unknown', tone: 'error' },
-};
 
 const PROTOCOL_COLUMN: Column<MemberRow> = {
   title: 'Protocol',
@@ -45,10 +39,10 @@ export function MemberTable({ groupId, members }: Props) {
     ...(members.some(({ protocol }) => protocol === 'classic') ? [PROTOCOL_COLUMN] : []),
     {
       title: 'State',
-      sortKey: ({ state }) => STATES[state].label,
+      sortKey: ({ state }) => memberStateLabel(state),
       cell: ({ state, draining }) => (
         <div class="chips">
-          <span class={`badge ${STATES[state].tone}`}>{STATES[state].label}</span>
+          <MemberStateBadge state={state} />
           {draining && <span class="badge info">Draining</span>}
         </div>
       ),

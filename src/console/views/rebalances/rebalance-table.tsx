@@ -75,10 +75,18 @@ export function RebalanceTable({ groupId, history: { rebalances, epochs } }: Pro
     );
   }
 
+  const replayLink = ({ startedAtMs }: Rebalance) => (
+    <a href={groupHref(groupId, 'machines', { rebalance: startedAtMs })}>Inspect</a>
+  );
+
   return (
     <Table
       label="Rebalances"
-      columns={[...REBALANCE_COLUMNS, { title: 'Changes', class: 'narrow', cell: epochLink }]}
+      columns={[
+        ...REBALANCE_COLUMNS,
+        { title: 'Changes', class: 'narrow', cell: epochLink },
+        { title: 'Events', class: 'narrow', cell: replayLink },
+      ]}
       rows={rows.toReversed()}
       rowKey={({ startedAtMs, firstEpoch }) => `${startedAtMs} ${firstEpoch}`}
       empty={

@@ -1,0 +1,14 @@
+/** What the console calls each state of a member. `away` is not a state of the member machine. */
+export const MEMBER_STATE_LABELS = {
+  stable: 'Stable',
+  unrevokedTasks: 'Revoking',
+  unreleasedTasks: 'Waiting for tasks',
+  away: 'Temporarily left',
+  unknown: 'Unknown',
+  removed: 'Removed',
+} as const;
+
+/** Returns the label of a state, or the name of a state that only a later release knows. */
+export function memberStateLabel(state: string): string {
+  return (MEMBER_STATE_LABELS as Readonly<Record<string, string>>)[state] ?? state;
+}

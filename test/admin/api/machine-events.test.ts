@@ -1,0 +1,187 @@
+import { expect } from 'chai';
+import type { JournalEntry } from '../../../actors/ports.ts';
+import { taskKeys } from '../../../machines/model/task-list.ts';
+import { HistoryViews } from '../../../src/admin/api/views/history.ts';
+import type { MachineEventsQuery } from '../../../src/admin/api/views/machine-events.ts';
+import { heldTasks } from '../../../src/history/group-history.ts';
+import { rebalanceTimeline } from '../../../src/history/rebalances.ts';
+import { TimeSlicer } from '../../../src/lib/time-slicer.ts';
+import type { Pruned } from '../../../src/store/journal/pruned-entries.ts';
+import { RecordedGroup, twoMembers } from '../../history/recorded-group.ts';
+
+const ID = (n: number) => `id${n}`.padEnd(22, 'x');
+const NO_FILTER = { event: undefined, member: undefined, rebalance: undefined, machine: undefined };
+
+function inspect(
+  { harness, entries: recorded }: RecordedGroup,
+  query: Partial<MachineEventsQuery> = {},
+  { entries = recorded, pruned }: { entries?: readonly JournalEntry[]; pruned?: Pruned } = {},
+) {
+  const journal = {
+    read: async () => entries.map((entry, sequence) => ({ ...entry, sequence })),
+    pruned: async () => pruned,
+  };
+  const slicer = new TimeSlicer({ monotonicMs: () => 0, soon: (run) => void setImmediate(run) });
+  const views = new HistoryViews(
+    { journal, coordinator: harness.router, clock: harness.clock },
+    slicer,
+  );
+  return views.machineEvents('g', { ...NO_FILTER, ...query }).finally(() => views.close());
+}
+
+describe('the events of the state machines', () => {
+  it('lists the steps of one rebalance, and those of one member or machine', async () => {
+    const group = await RecordedGroup.start();
+    await group.join(1);
+    await group.run(2);
+    await group.join(2);
+    await group.run(3);
+    await group.stop(2);
+    const rebalance = rebalanceTimeline(group.entries, 0)[1]?.startedAtMs;
+    const steps = async (query: Partial<MachineEventsQuery>) =>
+      (await inspect(group, query)).events.map(({ text, changes }) => [
+        text,
+        ...changes.map(({ from, to }) => `${from} -> ${to}`),
+      ]);
+    expect(await steps({ rebalance })).to.deep.equal([
+      ['orders-2-t1 joined the group', 'Stable -> Assigning', 'null -> stable'],
+      [
+        'the target assignment of epoch 3 was computed',
+        'Assigning -> Reconciling',
+        'stable -> unreleasedTasks',
+      ],
+      ['orders-1-t1 was asked to revoke tasks', 'stable -> unrevokedTasks'],
+      ['orders-1-t1 released 3 tasks', 'unrevokedTasks -> stable'],
+      [
+        'orders-2-t1 was the last member to reach its assignment',
+        'Reconciling -> Stable',
+        'unreleasedTasks -> stable',
+      ],
+    ]);
+    expect(await steps({ member: ID(1), machine: 'group' })).to.deep.equal([
+      ['orders-1-t1 joined the group', 'null -> Assigning', 'null -> stable'],
+      ['the target assignment of epoch 2 was computed', 'Assigning -> Stable'],
+    ]);
+    expect((await steps({ member: ID(2) })).at(-1)).to.deep.equal([
+      'orders-2-t1 left the group',
+      'Stable -> Assigning',
+      'stable -> removed',
+    ]);
+  });
+
+  it('shows each member as it was after every event, while members join and leave', async () => {
+    const group = await RecordedGroup.start({ numWarmupReplicas: 2, numStandbyReplicas: 1 });
+    const observed = new Map<number, typeof group.live>();
+    const observe = () => observed.set(group.entries.length - 1, group.live);
+    for (let n = 1; n <= 5; n++) {
+      await (n === 4 ? group.stop(1) : group.join(n));
+      observe();
+      for (let second = 0; second < n; second++) {
+        await group.harness.clock.advance(1000);
+        for (const [id, member] of group.members) {
+          await group.send(id, member.offsetReport(0));
+          observe();
+        }
+      }
+    }
+    const seen = new Set<string>();
+    for (const { sequence: event } of (await inspect(group)).events) {
+      const past = observed.get(event);
+      for (const member of past?.members.values() ?? []) {
+        const { moment } = await inspect(group, { event, member: member.memberId });
+        const held = (role: 'active' | 'standby' | 'warmup') =>
+          taskKeys(heldTasks(member, role), 99);
+        expect(moment).to.deep.include({
+          state: past?.state,
+          groupEpoch: past?.groupEpoch,
+          accuracy: 'exact',
+          memberStates: [{ state: member.state, count: 1 }],
+        });
+        expect(moment?.members[0]?.held).to.deep.equal({
+          active: held('active'),
+          standby: held('standby'),
+          warmup: held('warmup'),
+        });
+        seen.add(member.state);
+      }
+    }
+    expect([...seen]).to.have.members(['stable', 'unrevokedTasks', 'unreleasedTasks']);
+  });
+
+  it('shows a member as absent before it joins, and as removed after it leaves', async () => {
+    const group = await twoMembers();
+    await group.stop(2);
+    await group.join(2);
+    const { firstSequence, moment, members } = await inspect(group, { member: ID(2) });
+    expect(moment?.memberStates).to.deep.equal([{ state: 'removed', count: 1 }]);
+    expect(members.map(({ name }) => name)).to.have.members([
+      'orders-1-t1',
+      'orders-2-t1',
+      'orders-2-t1#id2xxx',
+    ]);
+    const before = await inspect(group, { member: ID(2), event: 0 });
+    expect(firstSequence).to.be.above(0);
+    expect(before.moment).to.deep.include({ memberStates: [], members: [] });
+  });
+
+  it('lists 200 events around the selection', async () => {
+    const group = await twoMembers();
+    const entries = Array.from({ length: 500 }, () => group.entries[0] as JournalEntry);
+    const windowOf = async (event?: number) => {
+      const { earlier, events, later } = await inspect(group, { event }, { entries });
+      return [earlier, events.length, later];
+    };
+    expect([await windowOf(), await windowOf(3), await windowOf(250)]).to.deep.equal([
+      [300, 200, 0],
+      [0, 200, 300],
+      [150, 200, 150],
+    ]);
+  });
+
+  it('reports pruned entries, a missing event and a gap', async () => {
+    const group = await twoMembers();
+    expect(await inspect(group)).to.include({
+      incompleteUntilMs: null,
+      earlierReleaseUntilMs: null,
+    });
+    const pruned = { count: 3, latestAtMs: 17 };
+    expect(await inspect(group, { event: 99 }, { pruned })).to.include({
+      incompleteUntilMs: 17,
+      moment: null,
+    });
+    const entries = group.entries.filter(
+      ({ events }) => !events?.some(({ type }) => type === 'tasksMoved'),
+    );
+    expect((await inspect(group, { event: 0 }, { entries })).moment?.accuracy).to.equal(
+      'approximate',
+    );
+  });
+
+  it('calls a moment approximate while the entry of a target is pending', async () => {
+    const group = await twoMembers();
+    const target = group.entries.findLastIndex(({ events }) =>
+      events?.some(({ type }) => type === 'targetPlanned'),
+    );
+    const entries = group.entries.slice(0, target);
+    expect((await inspect(group, { event: target - 1 }, { entries })).moment?.accuracy).to.equal(
+      'approximate',
+    );
+  });
+
+  it('shows only the states of the group for entries without events', async () => {
+    const group = await twoMembers();
+    const entries = group.entries.map(({ events, names, lines, ...entry }) => entry);
+    const { events, earlierReleaseUntilMs } = await inspect(group, {}, { entries });
+    expect(earlierReleaseUntilMs).to.equal(entries.at(-1)?.atMs);
+    expect(events.at(-1)?.changes).to.deep.equal([
+      { machine: 'group', member: null, from: 'Reconciling', to: 'Stable' },
+    ]);
+    const { moment } = await inspect(group, { event: events.at(-1)?.sequence }, { entries });
+    expect(moment).to.deep.include({
+      state: 'Stable',
+      accuracy: 'unknown',
+      memberStates: [],
+      members: [],
+    });
+  });
+});

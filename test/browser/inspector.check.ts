@@ -1,0 +1,155 @@
+import { expect } from 'chai';
+import type { Page } from 'playwright-core';
+import { createTopics } from '../support/server/open-coordinator.ts';
+import { waitFor } from '../support/wait-for.ts';
+import { expectAccessible, expectCount, link, rows, see, withPage } from './browser.ts';
+import { withServer } from './console-server.ts';
+
+describe('state machine inspector', () => {
+  let page: Page;
+  withPage((opened) => {
+    page = opened;
+  });
+  const server = withServer();
+  const open = (view: string) => page.goto(server.url(`/#/groups/orders/${view}`));
+  const events = () => page.getByRole('list', { name: 'Events' }).getByRole('button');
+  const selected = () => events().and(page.locator('[aria-current=true]'));
+  const moment = () => page.getByLabel('Selected moment');
+  const current = () => page.locator('.node.current');
+  const button = (name: string) => page.getByRole('button', { name, exact: true });
+  const boxOf = async (selector: string) =>
+    (await page.locator(selector).boundingBox()) ?? expect.fail(`${selector} is not visible`);
+
+  it('steps through a past rebalance, and keeps the selection during live updates', async () => {
+    const group = await server.group('orders').grow('orders-1', 'orders-2', 'orders-3');
+    await open('rebalances');
+    await link(rows(page, 'Rebalances').filter({ hasText: 'orders-2 joined' }), 'Inspect').click();
+    await events().filter({ hasText: 'orders-2 joined' }).click();
+    await expectCount(events().filter({ hasText: 'orders-3' }), 0);
+    await see(current(), 'Assigning');
+    await expectCount(page.locator('.recent.from_Stable.to_Assigning'), 1);
+    await expectCount(page.locator('.recent'), 1);
+    await page.keyboard.press('ArrowDown');
+    await see(current(), 'Reconciling');
+    await page.keyboard.press('k');
+    await see(current(), 'Assigning');
+    await events().filter({ hasText: 'orders-1 released 6 tasks' }).click();
+    await expectCount(moment().getByTitle('Released'), 6);
+    await expectCount(moment().getByTitle('Held'), 6);
+    await see(page, 'group epoch 3 · assignment epoch 3');
+    await expectAccessible(page, 'inspector');
+    const [chart, panel] = [await boxOf('.diagram'), await boxOf('.inspector')];
+    expect(panel.x).to.be.above(chart.x + chart.width);
+    expect(Math.max(panel.y + panel.height, chart.y + chart.height)).to.be.at.most(860);
+
+    await page.getByLabel('Rebalance', { exact: true }).selectOption('');
+    await events().filter({ hasText: 'orders-1 released 6 tasks' }).click();
+    await expectCount(page.locator('[aria-busy]'), 0);
+    const before = [await selected().boundingBox(), await moment().textContent()];
+    await group.grow('orders-4');
+    await expectCount(events().filter({ hasText: 'orders-4 joined' }), 1);
+    expect([await selected().boundingBox(), await moment().textContent()]).to.deep.equal(before);
+    await page.reload();
+    await see(selected(), 'orders-1 released 6 tasks');
+    await page.keyboard.press('Escape');
+    await see(current(), 'Stable');
+  });
+
+  it('plays the events of one member, and stops at the last', async () => {
+    const group = await server.group('orders').grow('orders-1');
+    await group.join('orders-2');
+    await group.members[0]?.heartbeat();
+    await group.members[1]?.heartbeat();
+    await open('machines?machine=member');
+    await expectCount(current(), 2);
+    await page.getByLabel('Member', { exact: true }).selectOption('orders-1');
+    await expectCount(current(), 1);
+    await see(current(), '(Revoking)');
+    await see(page, 'Revoking (unrevokedTasks): orders-1');
+    await group.settle();
+    await group.members[0]?.leave();
+    await page.getByLabel('Only changes of the member state').check();
+    await expectCount(events(), 4);
+    await button('Play').click();
+    for (const state of ['stable', 'unrevokedTasks', 'stable', 'removed'])
+      await see(current(), state);
+    await button('Play').waitFor();
+    await see(selected(), 'orders-1 left the group');
+    await expectCount(page.locator('.recent.to_removed'), 1);
+    await button('Previous event').click();
+    await expectCount(page.locator('.recent.from_unrevokedTasks.to_stable'), 1);
+    await expectAccessible(page, 'inspector-member');
+    await link(page, 'Shard').click();
+    await events().first().click();
+    await see(current(), 'loading');
+  });
+
+  it('says what the journal lacks', async () => {
+    await server.group('orders').grow('orders-1');
+    await page.route(/api\/machine-events/, async (route) => {
+      const json = await (await route.fetch()).json();
+      await route.fulfill({ json: { ...json, incompleteUntilMs: 1, earlierReleaseUntilMs: 2 } });
+    });
+    await open('machines?event=999999');
+    await see(moment(), 'The journal does not have this event');
+    await see(page, /entries were pruned.*An earlier release wrote/);
+    await expectCount(current(), 0);
+    await expectAccessible(page, 'inspector-pruned');
+    await page.unrouteAll({ behavior: 'wait' });
+    await open('machines?event=x');
+    await see(page.getByRole('alert'), 'Invalid event "x"');
+  });
+
+  it('fits a phone, and shows member names as text', async () => {
+    const markup = `<img src=x onerror="alert(1)">'/?#&%2F`;
+    await server.group('orders').grow('x'.repeat(1_000), `${markup}\n\u202e`);
+    await page.setViewportSize({ width: 390, height: 844 });
+    await page.goto(server.url());
+    const badge = await boxOf('.group-name > .badge');
+    expect(badge.x + badge.width).to.be.below(390);
+    await expectAccessible(page, 'groups-phone');
+    await open('machines?machine=member');
+    for (const [index, id] of [`${markup}\n\u202e`, 'x'.repeat(1_000)].entries()) {
+      await page.getByLabel('Member', { exact: true }).selectOption({ value: id });
+      await expectCount(page.locator('[aria-busy]'), 0);
+      await events().last().click();
+      await see(moment(), index === 0 ? `${markup}\\u000a\\u202e` : id);
+      await expectAccessible(page, `inspector-phone-${index}`);
+      expect(await page.locator('main').textContent()).to.not.contain('\u202e');
+      expect(await page.evaluate('document.documentElement.scrollWidth')).to.equal(390);
+    }
+    await expectCount(page.locator('main img'), 0);
+    const [chart, panel] = [await boxOf('.diagram'), await boxOf('.inspector')];
+    expect(panel.y).to.be.above(chart.y + chart.height);
+    const tab = await boxOf('.tabs > :last-child');
+    expect(tab.x + tab.width).to.be.at.most(390);
+  });
+
+  it('pages through the events of 96 members with 576 tasks', async () => {
+    await createTopics(server.connection(), { wide: 576 });
+    const group = await server.group('orders', { topics: ['wide'] }).grow('m-0');
+    await Promise.all(Array.from({ length: 95 }, (_, index) => group.join(`m-${index + 1}`)));
+    // Every new member waits for tasks before m-0 releases them, which makes over 200 events.
+    const heartbeats = () =>
+      Promise.all(group.members.slice(1).map((member) => member.heartbeat()));
+    await waitFor('the last target assignment', async () => {
+      await heartbeats();
+      const { groups } = await server
+        .connection()
+        .request('ListGroups', { statesFilter: ['Reconciling'] });
+      return groups[0];
+    });
+    await heartbeats();
+    await group.settle();
+    await open('machines?machine=member');
+    await expectCount(events(), 200);
+    await page.getByRole('button', { name: /earlier events?$/ }).click();
+    await expectCount(selected(), 1);
+    await page.getByLabel('Member', { exact: true }).selectOption('m-0');
+    await events().filter({ hasText: 'm-0 released' }).first().click();
+    await page.getByLabel('Member', { exact: true }).selectOption('');
+    await see(moment(), '564 more');
+    await see(page, /Waiting for tasks \(unreleasedTasks\): \d+ members/);
+    await expectAccessible(page, 'inspector-large');
+  });
+});
