@@ -28,7 +28,8 @@ export function selectProcesses(
     const subject = `${LABELS[kind]} "${value}"`;
     if (matches[0] === undefined) {
       const known = [...configured.keys()].sort().map((name) => `"${name}"`);
-      const hint = known.length === 0 ? 'No member has one' : `It has ${truncateList(known)}`;
+      const none = kind === 'host' ? 'No member sets application.server' : 'No member has one';
+      const hint = known.length === 0 ? none : `It has ${truncateList(known)}`;
       const message = `Group "${group.groupId}" has no process with ${subject}. ${hint}.`;
       return { kind: 'refused', reason: 'unknownProcess', message };
     }

@@ -65,7 +65,7 @@ describe('selectProcesses()', () => {
     });
     expect(select('instanceId', 'worker')).to.include({ reason: 'unknownProcess' });
     expect(select('host', 'x', [newMember('m')])).to.include({
-      message: 'Group "g" has no process with host "x". No member has one.',
+      message: 'Group "g" has no process with host "x". No member sets application.server.',
     });
   });
 });
