@@ -185,7 +185,8 @@ const WAIT_TEXT: Readonly<Record<WarmupStatus, Phrase>> = {
   measuring: ({ owner }) => `until the changelog size shows whether ${owner} needs a warm-up`,
   unheard: ({ owner }) => `until ${owner} sends its first heartbeat since the group was loaded`,
   ownerGone: () => 'until the next target is computed: the target owner has left the group',
-  handover: ({ owner }) => `until ${owner}, which has caught up, can continue without a pause`,
+  handover: ({ owner }) =>
+    `until ${owner}, which needs no more warm-up, can continue without a pause`,
   replanning: ({ holder }) => `instead of waiting for the restoration on ${holder}`,
 };
 

@@ -189,7 +189,9 @@ function freeze(builder: DecisionBuilder, refinement: Refinement): Refinement {
   for (const move of moves) {
     if (move.kind !== 'staged') continue;
     const { warming, owner = '' } = move;
-    if (warming === 'measuring') awaitingSizes.add(owner);
+    // The size is also measured while the owner has not been heard, as after a load.
+    if (warming === 'measuring' || (warming === 'unheard' && changelogSizes !== undefined))
+      awaitingSizes.add(owner);
     else if (warming === 'handover') takingOver.add(owner);
     else if (warming === 'warmup' || warming === 'standby') catchingUp.add(owner);
     else if (warming === 'replanning') needsNewTarget = true;

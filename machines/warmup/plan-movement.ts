@@ -87,12 +87,26 @@ export function planMovement(
  *
  * @param size Undefined if changelogs cannot be measured.
  */
-export function adjustForSize(original: MovementPlan, size: TaskSize | undefined): MovementPlan {
+export function adjustForSize(
+  planner: Planner,
+  movement: number,
+  {
+    original,
+    before,
+  }: { readonly original: MovementPlan; readonly before: WarmupWait | undefined },
+  size: TaskSize | undefined,
+): MovementPlan {
   if (!dependsOnSize(original)) return original;
   const { lag, wait, expiresAtMs, claim, standbyHost, interim } = original;
-  if (size === 'small') return plan('small', { lag, wait, expiresAtMs });
+  if (size === 'small') {
+    const canRun = interim?.reason === 'replica' || planner.reports.isHolderRunning(movement);
+    const staged = canRun && wait === undefined ? awaitOwner(planner, movement, before) : undefined;
+    if (staged?.outcome === 'staged') return withInterim(staged, interim);
+    return plan('small', { lag, wait: wait ?? staged?.wait, expiresAtMs });
+  }
   if (size !== 'unmeasured' || claim !== 'new' || standbyHost !== NONE) return original;
-  return withInterim(MEASURING, interim);
+  // A repeated measurement must not restart the wait for the target owner.
+  return withInterim(before ? plan('staged', { ...MEASURING, wait: before }) : MEASURING, interim);
 }
 
 /** Whether the task waits for a restoration that it would skip if it were small. */
@@ -127,15 +141,29 @@ function planWithinProcess(
   }
   const targetOwner = index.targetOwners[movement] ?? NONE;
   if (index.holders[movement] === targetOwner) return STAYS;
-  const { processId, isAttentive } = ownerOf(planner, movement);
   const replicas = replicasOn(index, movement, processOf(index, targetOwner));
   const lag = reports.minLagOf(movement, replicas);
-  if (!isRunning || !limits.rules.tracksLag || isAttentive) return plan('sameProcess', { lag });
+  const staged = isRunning ? awaitOwner(planner, movement, before) : undefined;
+  return staged?.outcome === 'staged' ? staged : plan('sameProcess', { lag, wait: staged?.wait });
+}
+
+/**
+ * Keeps a task that needs no restoration running until its target owner is on the handover interval.
+ * Returns undefined if there is nothing to wait for, and a plan that is not staged after the deadline.
+ */
+function awaitOwner(
+  planner: Planner,
+  movement: number,
+  before: WarmupWait | undefined,
+): MovementPlan | undefined {
+  const { limits } = planner;
+  const { processId, isAttentive } = ownerOf(planner, movement);
+  if (!limits.rules.tracksLag || isAttentive) return undefined;
   const progress = { lag: 0n, restoringLag: 0n, sample: undefined, acceptableRecoveryLag: 0n };
   const wait = updateWait(before, processId, progress, limits.nowMs);
   const expiresAtMs = handoverDeadlineMs(wait.sinceMs, limits);
   return expiresAtMs <= limits.nowMs
-    ? plan('sameProcess', { lag, wait })
+    ? plan('waited', { wait })
     : plan('staged', { warming: 'handover', wait, expiresAtMs });
 }
 

@@ -84,7 +84,19 @@ function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
   const isWithinInterval = (sinceMs: number | undefined) =>
     sinceMs !== undefined && setup.assignmentInterval && nowMs - sinceMs < INTERVAL_MS;
   out.push(flags(coordinator.sourceExists, coordinator.initialDelayArmed, group === undefined));
-  out.push(flags(coordinator.isMeasuring, coordinator.changelogSizes?.byTopic.size === 0));
+  const { intermediate } = transient;
+  const haveSizesArrived =
+    intermediate !== undefined &&
+    intermediate.assignmentEpoch === group?.assignmentEpoch &&
+    intermediate.awaitingSizes.size > 0 &&
+    intermediate.changelogSizes !== coordinator.changelogSizes;
+  out.push(
+    flags(
+      coordinator.isMeasuring,
+      coordinator.changelogSizes?.byTopic.size === 0,
+      haveSizesArrived,
+    ),
+  );
   if (group !== undefined) {
     const { groupEpoch, assignmentEpoch } = group;
     if (setup.faults.deletion) out.push(groupEpoch, assignmentEpoch);

@@ -3,6 +3,7 @@ import { NOT_MEASURED } from '../../../machines/model/changelog-sizes.ts';
 import { GroupFixture } from '../../support/machines/group-fixture.ts';
 import { writeTasks } from '../../support/machines/task-notation.ts';
 import { subtopology, topicInfo, topology } from '../../support/machines/topology-samples.ts';
+import { refineOrThrow, refinerInput } from '../../support/warmup/refiner.ts';
 
 const CHANGELOGS = ['left', 'right'];
 const CLIENT = { clientId: 'client-B', clientHost: '/127.0.0.1', apiVersion: 1 };
@@ -122,5 +123,37 @@ describe('moves of measured tasks', () => {
     for (const name of ['A', 'A', 'B']) fixture.heartbeat(name, 'told');
     expect(fixture.heartbeat('C')?.heartbeatIntervalMs).to.equal(1000);
     expect(warming()).to.deep.equal(['C']);
+  });
+});
+
+describe('a small task whose target owner is on the regular heartbeat interval', () => {
+  const rules = { tracksLag: true, prefersBestCopy: true, keepsStandbys: true };
+  const subtopologies = [{ subtopologyId: '0', taskCount: 1, stateful: true }];
+  const running = { has: '0:[0]||' };
+  const standby = { has: '|0:[0]|', reports: '0_0:10/10' };
+
+  function refineAt(nowMs: number, A: object, size: 'small' | 'unmeasured', options = {}) {
+    const { isAttentive = false, ...previous }: { isAttentive?: boolean } = options;
+    const members = { A, B: { target: '0:[0]|', isAttentive } };
+    const input = { subtopologies, rules, nowMs, heartbeatIntervalMs: 5_000, sizeOf: () => size };
+    const { slices, waits } = refineOrThrow(refinerInput(members, { ...input, ...previous }));
+    return { runner: slices.get('A')?.active.length === 1 ? 'A' : 'B', waits };
+  }
+
+  for (const [place, A] of [
+    ['its holder', running],
+    ['a caught-up standby', standby],
+  ] as const) {
+    it(`runs on ${place} until the owner is on the handover interval`, () => {
+      expect(refineAt(0, A, 'small').runner).to.equal('A');
+      expect(refineAt(0, A, 'small', { isAttentive: true }).runner).to.equal('B');
+    });
+  }
+
+  it('moves after two heartbeat intervals, even if it is measured again meanwhile', () => {
+    const first = refineAt(0, running, 'small');
+    const { waits } = refineAt(8_000, running, 'unmeasured', { waits: first.waits });
+    expect(refineAt(9_999, running, 'small', { waits }).runner).to.equal('A');
+    expect(refineAt(10_000, running, 'small', { waits }).runner).to.equal('B');
   });
 });

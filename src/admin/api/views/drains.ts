@@ -70,7 +70,7 @@ function reasonOf({ status, destination, lag }: DrainTask, names: MemberNames): 
     case 'standby':
       return `waiting for the standby on the process of ${owner} (${behind})`;
     case 'handover':
-      return `about to move to ${owner}, which has caught up`;
+      return `about to move to ${owner}, which needs no more warm-up`;
     case 'replanning':
       return 'waiting for a new target';
     case 'kept':
