@@ -11,7 +11,9 @@ type Counts = Map<string, number>;
  * `parts` counts the members' names without their thread numbers. `stems` also omits the numbers that
  * other clients give their members, as in `worker-1` and `worker-2`.
  */
-type Process = { readonly parts: Counts; readonly stems: Counts };
+type MixedProcess = { readonly parts: Counts; readonly stems: Counts };
+/** The members of most processes have the same part, and two maps would be a tenth of a member. */
+type Process = { readonly part: string; readonly members: number } | MixedProcess;
 
 /**
  * Names each process after what its members' names have in common. Processes with the same name are
@@ -44,25 +46,41 @@ export class ProcessNames {
     // Only Kafka Streams appends a thread number to the configured instance id.
     const isStaticThread = instanceId !== null && STREAM_THREAD.test(clientId);
     const part = memberName.replace(isStaticThread ? /-\d+$/ : /-t\d+$/, '');
-    const entry = this.#processes.get(processId) ?? { parts: new Map(), stems: new Map() };
-    addCount(this.#counts, commonName(entry), -1);
-    addCount(entry.parts, part, delta);
-    addCount(entry.stems, part.replace(/-\d+$/, ''), delta);
-    addCount(this.#counts, commonName(entry), 1);
-    if (entry.parts.size === 0) this.#processes.delete(processId);
-    else this.#processes.set(processId, entry);
+    const before = this.#processes.get(processId);
+    addCount(this.#counts, commonName(before), -1);
+    const after = withPart(before, part, delta);
+    addCount(this.#counts, commonName(after), 1);
+    if (after === undefined) this.#processes.delete(processId);
+    else this.#processes.set(processId, after);
   }
 }
 
+/** Returns undefined if the process has no members left. */
+function withPart(before: Process | undefined, part: string, delta: 1 | -1): Process | undefined {
+  if (before === undefined) return { part, members: delta };
+  if ('parts' in before) return addPart(before, part, delta);
+  if (before.part === part)
+    return before.members + delta === 0 ? undefined : { part, members: before.members + delta };
+  const mixed = { parts: new Map(), stems: new Map() };
+  addPart(mixed, before.part, before.members);
+  return addPart(mixed, part, delta);
+}
+
+function addPart(entry: MixedProcess, part: string, delta: number): MixedProcess | undefined {
+  addCount(entry.parts, part, delta);
+  addCount(entry.stems, part.replace(/-\d+$/, ''), delta);
+  return entry.parts.size === 0 ? undefined : entry;
+}
+
 function commonName(entry: Process | undefined): string | undefined {
-  const names = entry?.parts.size === 1 ? entry.parts : entry?.stems;
-  if (names?.size !== 1) return undefined;
-  const [name] = names.keys();
+  if (entry === undefined || 'part' in entry) return entry?.part || undefined;
+  const names = entry.parts.size === 1 ? entry.parts : entry.stems;
+  const [name] = names.size === 1 ? names.keys() : [];
   return name || undefined;
 }
 
 /** Keeps only the names that are in use. */
-export function addCount(counts: Counts, name: string | undefined, delta: 1 | -1): void {
+export function addCount(counts: Counts, name: string | undefined, delta: number): void {
   if (name === undefined) return;
   const count = (counts.get(name) ?? 0) + delta;
   if (count === 0) counts.delete(name);
