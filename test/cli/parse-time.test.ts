@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { formatTime } from '../../src/cli/output/journal.ts';
 import { parsePastTime } from '../../src/cli/parse-time.ts';
+import { fc } from '../support/fast-check.ts';
 
 const NOW_MS = Date.parse('2026-01-31T08:00:00Z');
 
