@@ -77,6 +77,12 @@ describe('headgate groups drain', () => {
   it('does not wait for the replacements of standbys with --active-only', async () => {
     // With two tasks, the last process to join has only standbys.
     await start({ 'group.streams.num.standby.replicas': '1' }, { taskCount: 2 });
+    await waitFor('the standbys to move to orders-3', async () => {
+      const [first = 0, second = 0, third = 0] = [1, 2, 3].map((n) =>
+        application.standbyCount(`orders-${n}`),
+      );
+      return (third > 0 && first + second + third === 2) || undefined;
+    });
     for (const name of ['orders-1', 'orders-2']) application.lags.set(name, 500_000n);
     expect(await drain('--client-id orders-3 --active-only')).to.deep.equal({
       code: 0,

@@ -82,6 +82,11 @@ export class DrainApplication {
     return tasks.reduce((sum, { partitions }) => sum + partitions.length, 0);
   }
 
+  standbyCount(name: string): number {
+    const tasks = this.#running.get(name)?.member.owned.standbyTasks ?? [];
+    return tasks.reduce((sum, { partitions }) => sum + partitions.length, 0);
+  }
+
   async balanced(): Promise<void> {
     await waitFor('a balanced group', async () => {
       const counts = [...this.#running.keys()].map((name) => this.activeCount(name));
