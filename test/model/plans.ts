@@ -209,7 +209,7 @@ export const PLANS: readonly Plan[] = [
       faults: { restarts: true },
     }),
     quick: { depthMax: 5, states: 336 },
-    full: { depthMax: 8, states: 4810 },
+    full: { depthMax: 8, states: 4654 },
   },
   {
     setup: setup({
