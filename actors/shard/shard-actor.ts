@@ -384,7 +384,7 @@ export class ShardActor implements Schedulable {
   #handleQuery(query: AnyQuery): void {
     try {
       if (query.isolation === 'committed') {
-        query.reply(query.read(this.#log.committed));
+        query.reply(query.read(this.#log.committedFor(query.groupId)));
         return;
       }
       const value = query.read(this.#log.entries);

@@ -83,6 +83,18 @@ export class ShardLog {
     return this.#groups.committed;
   }
 
+  /**
+   * Returns the groups to read for a query of committed state. A group without a pending write is read
+   * as applied, so that another group's write does not hide its members' latest reports.
+   */
+  committedFor(groupId: string | undefined): GroupEntries {
+    const isDurable =
+      groupId !== undefined &&
+      this.#openWrite?.touched.has(groupId) !== true &&
+      this.#groups.lastWriteTo(groupId) === undefined;
+    return isDurable ? this.entries : this.committed;
+  }
+
   get isFull(): boolean {
     return this.#groups.inFlight.length >= WRITES_IN_FLIGHT_MAX;
   }
