@@ -85,9 +85,7 @@ export function placementCases(gateway: () => { bootstrap: string; admin: string
     expectNoRestoration(a);
     const journal = await journalSince(sinceMs);
     expect(journal).to.match(/from b-t1 to a-t1: the process of the previous owner is draining/);
-    expect(journal).to.match(
-      /moved from b-t1 to a-t1 because a drain of process b was requested/,
-    );
+    expect(journal).to.match(/moved from b-t1 to a-t1 because a drain of process b was requested/);
   });
 
   it('gives a restarted instance its tasks back without a restoration', async () => {
