@@ -83,17 +83,18 @@ export function planMovement(
 
 /**
  * Adjusts a staged task's plan for the size of its changelogs. A small task is granted without a
- * warm-up. If the size has not been measured yet, a new warm-up is postponed until it has.
+ * warm-up, once its target owner can take it over promptly. If the size has not been measured yet, a
+ * new warm-up is postponed until it has.
  *
+ * @param original The plan that disregards the size.
+ * @param before The wait that the previous refinement recorded for this task.
  * @param size Undefined if changelogs cannot be measured.
  */
 export function adjustForSize(
   planner: Planner,
   movement: number,
-  {
-    original,
-    before,
-  }: { readonly original: MovementPlan; readonly before: WarmupWait | undefined },
+  original: MovementPlan,
+  before: WarmupWait | undefined,
   size: TaskSize | undefined,
 ): MovementPlan {
   if (!dependsOnSize(original)) return original;

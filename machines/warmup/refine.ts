@@ -128,7 +128,7 @@ export function refine(input: RefinerInput): RefinerResult | undefined {
     const plan = planMovement(planner, movement, wait);
     const size = dependsOnSize(plan) ? sizeOf?.(subtopologyId, partition) : undefined;
     lacksSize ||= size === 'unmeasured';
-    plans[movement] = adjustForSize(planner, movement, { original: plan, before: wait }, size);
+    plans[movement] = adjustForSize(planner, movement, plan, wait, size);
   });
   const { allocated, nextInLine } = allocateSlots(index, reports, plans, input.warmupsMax);
   const runners = findRunners(index, plans);

@@ -12,7 +12,7 @@ type Counts = Map<string, number>;
  * other clients give their members, as in `worker-1` and `worker-2`.
  */
 type MixedProcess = { readonly parts: Counts; readonly stems: Counts };
-/** The members of most processes have the same part, and two maps would be a tenth of a member. */
+/** Most processes have only one name part, so they avoid the memory cost of the two maps. */
 type Process = { readonly part: string; readonly members: number } | MixedProcess;
 
 /**
