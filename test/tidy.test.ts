@@ -73,6 +73,7 @@ const SRC_ORDER = [
   'server',
   'store',
   'cluster',
+  'lag',
   'observe',
   'description',
   'gateway',

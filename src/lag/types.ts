@@ -1,0 +1,107 @@
+/**
+ * What the lag sampler knows about a group. These types are also admin API responses, and the
+ * console imports them, so this module contains only types.
+ *
+ * Null always means unknown, never zero. Rates are in records per second and are never negative.
+ */
+
+/** The lag of a partition or task, or the total of several tasks. */
+export type Lag = {
+  /** Log end offsets less committed offsets. A partition without a commit counts from its start. */
+  readonly records: number | null;
+  readonly inputRate: number | null;
+  readonly processingRate: number | null;
+  /** The estimated age of the oldest unprocessed record. */
+  readonly behindMs: number | null;
+  /** Zero if there is nothing to process. Null while the lag does not shrink. */
+  readonly catchUpMs: number | null;
+  /** When a committed offset was last seen to change. */
+  readonly committedAtMs: number | null;
+  /** Why `records` is null, as a clause that names the topic or broker. */
+  readonly unknownReason: string | null;
+};
+
+export type PartitionLag = {
+  readonly topic: string;
+  readonly partition: number;
+  /** Null if the group has not committed an offset, or if the offset is unknown. */
+  readonly committedOffset: number | null;
+  readonly endOffset: number | null;
+  readonly records: number | null;
+  readonly unknownReason: string | null;
+};
+
+/**
+ * - `idle`: no record is waiting. Transaction markers and compacted records do not count.
+ * - `keepingUp`: the lag is no more than the input between two commits.
+ * - `catchingUp`, `fallingBehind`: the task commits, and a larger lag shrinks or keeps growing.
+ * - `stalled`: records have waited for a commit for too long.
+ * - `neverCommitted`: the only waiting records are old ones in partitions without a commit, as with
+ *   `auto.offset.reset=latest`.
+ */
+export type Progress =
+  | 'unknown'
+  | 'idle'
+  | 'keepingUp'
+  | 'catchingUp'
+  | 'fallingBehind'
+  | 'stalled'
+  | 'neverCommitted';
+
+export type TaskLag = Lag & {
+  readonly task: string;
+  readonly subtopologyId: string;
+  readonly progress: Progress;
+  /** When `progress` began. For `stalled`, this is when the oldest waiting record was first seen. */
+  readonly progressSinceMs: number;
+  /** The task's source and repartition partitions. */
+  readonly partitions: readonly PartitionLag[];
+};
+
+/** The latest sample of a group. */
+export type LagSample = Lag & {
+  readonly measuredAtMs: number;
+  /** Whether the lag has grown in the last few minutes. */
+  readonly isGrowing: boolean;
+  readonly uncommittedPartitions: number;
+  readonly tasks: readonly TaskLag[];
+};
+
+/** A replica's lag is in changelog records, as its member last reported it. */
+export type ReplicaLag = {
+  readonly role: 'standby' | 'warmup';
+  readonly memberId: string;
+  readonly name: string;
+  readonly records: number | null;
+};
+
+export type TaskLagRow = TaskLag & {
+  readonly owner: { readonly memberId: string; readonly name: string } | null;
+  readonly replicas: readonly ReplicaLag[];
+};
+
+/**
+ * `GET /api/lag?group=&member=&subtopology=&task=&limit=`. The filters select the tasks that
+ * `total`, `tasks` and `history` cover. Each list starts with the largest lag.
+ */
+export type LagResponse = {
+  readonly nowMs: number;
+  /** Null until the first sample, and in standalone mode. `total.unknownReason` then says why. */
+  readonly measuredAtMs: number | null;
+  readonly total: Lag;
+  readonly uncommittedPartitions: number;
+  /** The number of selected tasks, regardless of `limit`. */
+  readonly taskCount: number;
+  readonly tasks: readonly TaskLagRow[];
+  readonly members: readonly (Lag & {
+    readonly memberId: string;
+    readonly name: string;
+    readonly tasks: number;
+  })[];
+  readonly subtopologies: readonly (Lag & {
+    readonly subtopologyId: string;
+    readonly tasks: number;
+  })[];
+  /** One point per minute for up to an hour, oldest first. */
+  readonly history: readonly { readonly atMs: number; readonly records: number | null }[];
+};
