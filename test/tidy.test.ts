@@ -125,6 +125,7 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
   'src/console/': [
     'src/admin/api/types.ts',
     'src/lib/escape.ts',
+    'src/lib/format.ts',
     'src/lib/member-state-labels.ts',
     'src/topology-view/render/labels.ts',
     'machines/explain/events.ts',

@@ -1,0 +1,23 @@
+/** Number and duration formats that the console and the command line share. */
+
+const NUMBER = new Intl.NumberFormat('en-US');
+
+export function formatNumber(value: number): string {
+  return NUMBER.format(value);
+}
+
+export function formatCount(count: number, singular: string, plural = `${singular}s`): string {
+  return `${formatNumber(count)} ${count === 1 ? singular : plural}`;
+}
+
+/** Formats a duration in at most two units, with a resolution of one second. */
+export function formatAge(ms: number): string {
+  const seconds = Math.max(0, Math.floor(ms / 1_000));
+  const minutes = Math.floor(seconds / 60);
+  const hours = Math.floor(minutes / 60);
+  if (minutes === 0) return `${seconds} s`;
+  if (hours === 0) return `${minutes} min ${seconds % 60} s`;
+  return hours < 24
+    ? `${hours} h ${minutes % 60} min`
+    : `${Math.floor(hours / 24)} d ${hours % 24} h`;
+}
