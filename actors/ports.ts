@@ -201,6 +201,8 @@ export type DecisionCause =
   | 'delete'
   | 'migration'
   | 'drain'
+  | 'load balancing'
+  | 'rebalance requested'
   | 'classic join'
   // The remaining causes occur only in the entries of classic groups.
   | 'observation started'

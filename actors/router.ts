@@ -14,6 +14,7 @@ import {
   validateFetch,
   validateOffsetDelete,
 } from '../machines/admin/offsets.ts';
+import { decideRebalance, type RebalanceOutcome } from '../machines/admin/rebalance.ts';
 import { problemOf } from '../machines/assignment/assignment-run.ts';
 import { decideExtendSession } from '../machines/heartbeat/extend-session.ts';
 import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
@@ -223,6 +224,16 @@ export class Router implements GroupCoordinator {
       }),
       errorResponse: (error) => error,
     });
+  }
+
+  /** Runs the group's assignor again. Resolves once the new group epoch is durable. */
+  async rebalance(groupId: string): Promise<RebalanceOutcome> {
+    const outcome = await this.decide(groupId, 'rebalance requested', (entry, context) =>
+      decideRebalance(entry, groupId, context),
+    );
+    if (!(outcome instanceof ApiError)) return outcome;
+    const message = `Group "${groupId}" is unavailable (${outcome.error}). Try again.`;
+    return { kind: 'unavailable', message };
   }
 
   /** Makes a decision in the group's shard. Resolves to its response once that is durable. */

@@ -175,6 +175,7 @@ export function idleContext(partitions: number): DecisionContext {
     settings: {
       sessionTimeoutMs: 45_000,
       disconnectTimeoutMs: 10_000,
+      loadWindowMs: 0,
       heartbeatIntervalMs: 5_000,
       numStandbyReplicas: 0,
       numWarmupReplicas: 2,

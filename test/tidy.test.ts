@@ -57,6 +57,7 @@ const MACHINE_FOLDERS = [
   'warmup',
   'membership',
   'drain',
+  'balancing',
   'admin',
   'heartbeat',
   'migration',

@@ -82,7 +82,10 @@ public class Host {
             case "topic" -> admin().createTopics(List.of(new NewTopic(name, partitions, (short) 1).configs(config))).all().get();
             case "seed" -> seed(name, partitions);
             case "groupConfig" -> configureGroup(command.get("bootstrap").asText(), name, config);
-            case "trickle" -> trickles.put(name, trickle(command.get("perTick"), command.get("tickMs").asInt()));
+            case "trickle" -> {
+                Future<?> previous = trickles.put(name, trickle(command.get("perTick"), command.get("tickMs").asInt()));
+                if (previous != null) previous.cancel(false);
+            }
             case "stopTrickle" -> trickles.remove(name).cancel(false);
             case "observe" -> new Thread(() -> observe(partitions)).start();
             case "throttle" -> restoreRates.put(name, command.get("rate").asInt());

@@ -90,15 +90,9 @@ function formBatches(cases: readonly Case[], run: Run): Batch[] {
 async function startBatch({ id, inputs, applications }: Batch, { testbed }: Run) {
   log(`Starting ${id}: ${applications.map((application) => application.id).join(' ')}`);
   const partitions = TASKS / inputs.length;
-  const hotTasks = applications[0]?.case.plan.hotTasks ?? [];
-  const perTick: Record<string, number[]> = {};
-  for (const [index, name] of inputs.entries()) {
+  for (const name of inputs)
     await testbed.host().call('topic', { name, partitions, config: APPEND_TIME });
-    perTick[name] = Array.from({ length: partitions }, (_, partition) =>
-      hotTasks.includes(index * partitions + partition) ? HOT_FACTOR : 1,
-    );
-  }
-  await testbed.host().call('trickle', { name: id, perTick, tickMs: TICK_MS });
+  await setInput({ id, inputs }, [], testbed);
   const setUps: Promise<void>[] = [];
   for (const application of applications) {
     if (testbed.isInterrupted) break;
@@ -109,8 +103,25 @@ async function startBatch({ id, inputs, applications }: Batch, { testbed }: Run)
   return setUps;
 }
 
+/** Starts the batch's input, or replaces its rates. */
+function setInput(
+  { id, inputs }: Pick<Batch, 'id' | 'inputs'>,
+  hotTasks: readonly number[],
+  testbed: Testbed,
+): Promise<void> {
+  const partitions = TASKS / inputs.length;
+  const perTick = inputs.map((name, index) => [
+    name,
+    Array.from({ length: partitions }, (_, partition) =>
+      hotTasks.includes(index * partitions + partition) ? HOT_FACTOR : 1,
+    ),
+  ]);
+  const args = { name: id, perTick: Object.fromEntries(perTick), tickMs: TICK_MS };
+  return testbed.host().call('trickle', args);
+}
+
 async function measureBatch(
-  { id, applications }: Batch,
+  { id, inputs, applications }: Batch,
   setUps: readonly Promise<void>[],
   { testbed, options }: Run,
   measure: (application: Application) => Promise<void>,
@@ -120,6 +131,8 @@ async function measureBatch(
   await spareCpu(testbed, 60_000);
   if (testbed.isInterrupted) return;
   log(`Measuring ${id}`);
+  const hotTasks = applications[0]?.case.plan.hotTasks;
+  if (hotTasks !== undefined) await setInput({ id, inputs }, hotTasks, testbed);
   await Promise.all(
     applications.map(async (application, index) => {
       // Victims are killed together.

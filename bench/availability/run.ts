@@ -96,7 +96,8 @@ function describeResult(result: CaseResult): string {
     `${result.pauseTaskS} task-s paused, longest ${result.longestPauseS} s, ` +
     `${restored.active + restored.replica} restored, ` +
     (balancedS === null ? `not balanced after ${observedS} s` : `balanced after ${balancedS} s`);
-  return `${group} ${scenario}:${arm}: ${error ?? figures}`;
+  const load = `, ${result.moves} moves, busiest instance at ${result.maxOverMeanRate} times the mean after ${observedS} s`;
+  return `${group} ${scenario}:${arm}: ${error ?? figures + (scenario === 'skew' ? load : '')}`;
 }
 
 async function main(): Promise<number> {

@@ -15,13 +15,15 @@ export type Scenario = {
   readonly standbys?: number;
   /** This instance runs in a separate JVM, so that it can be killed. */
   readonly victim?: string;
-  /** These of the 12 tasks get ten times the input. */
+  /** These of the 12 tasks get ten times the input once the measurement starts. */
   readonly hotTasks?: readonly number[];
   act(steps: Steps): unknown;
 };
 
 const DOWN_S = 10;
 const READY_S = 15;
+/** With a 30 s load window, there is time for two swaps and then two windows without a move. */
+const SKEW_S = 180;
 const THREE = ['a', 'b', 'c'];
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -61,5 +63,5 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       steps.killVictim();
     },
   },
-  skew: { instances: THREE, hotTasks: [0, 1, 6], act: (steps) => steps.wait(120) },
+  skew: { instances: THREE, hotTasks: [0, 1, 6], act: (steps) => steps.wait(SKEW_S) },
 };

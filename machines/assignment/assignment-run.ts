@@ -8,6 +8,7 @@ import type { GroupTransientState } from '../model/transient-state.ts';
 import type { AssignmentRun, DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { drainingProcesses, membersOutside } from '../state/draining.ts';
+import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
 import { assignorInUse } from './assignor-in-use.ts';
 import { isReconciledTo } from './reconcile.ts';
 
@@ -88,6 +89,18 @@ export function startRun(
   });
   builder.addEffect({ type: 'startRun', run });
   return run.run;
+}
+
+/** Bumps the group epoch and starts the assignor. If it cannot run yet, a heartbeat starts it. */
+export function reassign(builder: DecisionBuilder, reason: string): void {
+  bumpGroupEpoch(builder, [reason]);
+  const { group, transient, context } = builder;
+  const { configured, refreshDue } = transient;
+  if (configured === undefined || configured.problem !== undefined || refreshDue) return;
+  if (delayOf(group, transient, context.settings, context.nowMs) !== undefined) return;
+  const stored = group.lastAssignmentConfigs;
+  const settings = withStoredConfigs(context.settings, stored, context.behaviour);
+  startRun(builder, configured, settings, undefined);
 }
 
 /** Lets the assignor encode its input ahead of a delayed run. */

@@ -31,7 +31,13 @@ export function installEmptyTarget(builder: DecisionBuilder): void {
   for (const memberId of group.members.keys()) {
     addChange(changes, memberId, group.targets.get(memberId), NO_TASKS_BY_ROLE);
   }
-  install(builder, group.groupEpoch, newTarget(group, changes.sort(byMember)));
+  installChanges(builder, changes);
+}
+
+/** Installs a target for the current group epoch that no assignor has computed. */
+export function installChanges(builder: DecisionBuilder, changes: readonly TargetChange[]): void {
+  const { group } = builder;
+  install(builder, group.groupEpoch, newTarget(group, changes.toSorted(byMember)));
 }
 
 /**

@@ -10,10 +10,12 @@ import {
   ACCEPTABLE_RECOVERY_LAG,
   ASSIGNMENT_INTERVAL,
   ASSIGNOR_NAME,
+  checkLoadWindow,
   configBounds,
   DISCONNECT_TIMEOUT,
   HEARTBEAT_INTERVAL,
   INITIAL_REBALANCE_DELAY,
+  LOAD_WINDOW,
   NUM_STANDBY_REPLICAS,
   NUM_WARMUP_REPLICAS,
   type NumericGroupConfig,
@@ -69,9 +71,21 @@ export function resolveGroupSettings(
       resolveNumber(INITIAL_REBALANCE_DELAY, broker.initialRebalanceDelayMs),
     ),
     assignmentIntervalMs: Number(resolveNumber(ASSIGNMENT_INTERVAL, broker.assignmentIntervalMs)),
+    loadWindowMs: resolveLoadWindow(overrides, warn),
     rackAwareAssignmentTags: resolveTags(broker, overrides, warn),
     ...resolveAssignor(broker, overrides, warn),
   };
+}
+
+function resolveLoadWindow(
+  overrides: ReadonlyMap<string, string>,
+  warn: (text: string) => void,
+): number {
+  const value = overrides.get(LOAD_WINDOW) ?? '0';
+  const expected = checkLoadWindow(value);
+  if (expected === undefined) return Number(value);
+  warn(`${LOAD_WINDOW} is "${value}", expected ${expected}: 0 is used`);
+  return 0;
 }
 
 function resolveTags(

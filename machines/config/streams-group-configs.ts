@@ -8,6 +8,7 @@ import {
   checkInteger,
   checkOneOf,
   type GroupConfig,
+  parseInteger,
 } from './group-config.ts';
 
 export const SESSION_TIMEOUT = 'streams.session.timeout.ms';
@@ -22,6 +23,10 @@ export const NUM_WARMUP_REPLICAS = 'streams.num.warmup.replicas';
 export const RACK_AWARE_TAGS = 'streams.rack.aware.assignment.tags';
 export const ACCEPTABLE_RECOVERY_LAG = 'streams.acceptable.recovery.lag';
 export const ASSIGNOR_NAME = 'streams.assignor.name';
+export const LOAD_WINDOW = 'streams.load.window.ms';
+
+/** A shorter window would follow bursts, and is more likely a value in seconds. */
+const LOAD_WINDOW_MS_MIN = 10_000;
 
 export type NumericGroupConfig =
   | typeof SESSION_TIMEOUT
@@ -110,7 +115,21 @@ export const streamsGroupConfigs: readonly GroupConfig[] = [
     check: (value, broker) => checkOneOf(value, broker.assignors),
     listedOnlyWhenSet: false,
   },
+  {
+    name: LOAD_WINDOW,
+    type: 'int',
+    brokerConfig: LOAD_WINDOW,
+    brokerValue: () => '0',
+    check: checkLoadWindow,
+    listedOnlyWhenSet: true,
+  },
 ];
+
+export function checkLoadWindow(value: string): string | undefined {
+  if (parseInteger(value) === 0n) return undefined;
+  const expected = checkInteger(value, 'int', { min: LOAD_WINDOW_MS_MIN });
+  return expected && `0 (no balancing by load) or ${expected}`;
+}
 
 function intConfig(
   name: NumericGroupConfig,

@@ -1,6 +1,6 @@
 /** The decisions that start a drain and undo it. */
 
-import { delayOf, startRun } from '../assignment/assignment-run.ts';
+import { reassign } from '../assignment/assignment-run.ts';
 import { truncateList } from '../lib/truncate-list.ts';
 import { hasClassicMembers, isFrozen } from '../membership/migration-phase.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
@@ -11,7 +11,6 @@ import { byCodeUnits } from '../model/ids.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { hasReceiver, markedProcesses } from '../state/draining.ts';
-import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
 import { unmarkProcesses } from './marks.ts';
 import { drainProgress, isStateful, membersByProcess } from './progress.ts';
 import { selectProcesses } from './select-processes.ts';
@@ -135,18 +134,6 @@ function refuse(
 ): DrainRefusal {
   const message = `Cannot drain a process of group "${group.groupId}": ${text}.`;
   return { kind: 'refused', reason, message };
-}
-
-/** Bumps the group epoch and starts the assignor. If it cannot run yet, a heartbeat starts it. */
-function reassign(builder: DecisionBuilder, reason: string): void {
-  bumpGroupEpoch(builder, [reason]);
-  const { group, transient, context } = builder;
-  const { configured, refreshDue } = transient;
-  if (configured === undefined || configured.problem !== undefined || refreshDue) return;
-  if (delayOf(group, transient, context.settings, context.nowMs) !== undefined) return;
-  const stored = group.lastAssignmentConfigs;
-  const settings = withStoredConfigs(context.settings, stored, context.behaviour);
-  startRun(builder, configured, settings, undefined);
 }
 
 function processesText(processIds: readonly string[]): string {

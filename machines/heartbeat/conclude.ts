@@ -100,7 +100,7 @@ export function concludeHeartbeat(
   const expectsTasks =
     expectsTasksSoon(builder, memberId) ||
     (tracksLag && delay === 'interval') ||
-    // The member is draining, and waits for the others to hear of the epoch.
+    // The member keeps its tasks until their receivers have heard of the epoch.
     (after.state === 'stable' && after.memberEpoch < builder.group.assignmentEpoch);
   const isHandingOver = isInHandover(after, statuses, delay, expectsTasks);
   const isAwaited = isRestoring(builder, memberId);

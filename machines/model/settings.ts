@@ -10,6 +10,8 @@ export type GroupSettings = {
   readonly taskOffsetIntervalMs: number;
   readonly initialRebalanceDelayMs: number;
   readonly assignmentIntervalMs: number;
+  /** How long a skew must last before tasks are swapped. 0 disables balancing by load. */
+  readonly loadWindowMs: number;
   /** In order of priority. */
   readonly rackAwareAssignmentTags: readonly string[];
   /** The selected assignor, or the first registered one. `assignorInUse` makes the final choice. */

@@ -89,9 +89,9 @@ export function taskOffsetIntervalOf(
 }
 
 /**
- * Whether a draining member must keep its active tasks until the other members have heard of the
- * epoch. Those that receive a task then wait for it on the handover interval. Otherwise a task could
- * stand still for a whole heartbeat interval. A member that stays silent delays the drain no longer.
+ * Whether a member must keep its active tasks until their receivers have heard of the epoch, in a
+ * drain or a swap. The receivers then wait on the handover interval. Otherwise a task could stand
+ * still for a whole heartbeat interval. A member that stays silent delays the move no longer.
  */
 export function mustAwaitReceivers(
   builder: DecisionBuilder,
@@ -99,15 +99,26 @@ export function mustAwaitReceivers(
   target: TasksByRole,
 ): boolean {
   const { group, context } = builder;
-  if (group.drainMarks.size === 0 || !context.behaviour.placement.tracksLag) return false;
+  // A swap of stateless tasks changes the targets of exactly two members.
+  const isSwap = context.settings.loadWindowMs > 0 && group.offTarget.size === 2;
+  if ((group.drainMarks.size === 0 && !isSwap) || !context.behaviour.placement.tracksLag)
+    return false;
   const isBehind = ({ state, memberEpoch }: Member): boolean =>
     state === 'stable' && memberEpoch > JOIN_EPOCH && memberEpoch < group.assignmentEpoch;
   const draining = drainingProcesses(group, context.behaviour);
-  if (!draining.has(member.processId) || !isBehind(member)) return false;
+  const isDraining = draining.has(member.processId);
+  if ((!isDraining && !isSwap) || !isBehind(member)) return false;
   if (subtractTasks(member.assigned.active, target.active).length === 0) return false;
   const waitedMs = context.nowMs - (frozenAssignment(builder)?.frozenAtMs ?? Number.NaN);
   const waitMaxMs = context.settings.heartbeatIntervalMs + RESTORING_HEARTBEAT_INTERVAL_MS;
   if (!(waitedMs >= 0 && waitedMs < waitMaxMs)) return false;
+  if (!isDraining) {
+    // Each is the other's receiver, so the second to hear of the epoch goes ahead.
+    const partnerId = [...group.offTarget.keys()].find((id) => id !== member.memberId) ?? '';
+    const partner = group.members.get(partnerId);
+    if (partner === undefined || draining.has(partner.processId)) return false;
+    return isBehind(partner) && !builder.transientOf(partnerId).onShortInterval;
+  }
   for (const other of group.members.values()) {
     if (isBehind(other) && !draining.has(other.processId)) return true;
   }

@@ -7,6 +7,7 @@ import type {
   TopicCreatorPort,
 } from '../../actors/ports.ts';
 import type { ShardActor } from '../../actors/shard/shard-actor.ts';
+import type { RebalanceOutcome } from '../../machines/admin/rebalance.ts';
 import { shardOf } from '../../machines/model/ids.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
 import type { DescriptionReader } from '../description/history.ts';
@@ -28,6 +29,7 @@ export type AdminDependencies = {
   readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'problem' | 'shards'>;
   readonly shards: readonly InspectedShard[];
   readonly drains: DrainCoordinator;
+  readonly rebalance: (groupId: string) => Promise<RebalanceOutcome>;
   readonly settings: SettingsPort;
   readonly behaviour: Behaviour;
   readonly drainExpiryMs: number;

@@ -7,6 +7,7 @@ import { groupRoutes } from './group-routes.ts';
 import { instanceRoutes, monitoringRoutes } from './instance-routes.ts';
 import { migrationRoutes } from './migration-routes.ts';
 import { describeApi } from './openapi.ts';
+import { rebalanceRoute } from './rebalance-route.ts';
 import { json, type Route } from './route.ts';
 import { THIS_INSTANCE } from './scope.ts';
 import { topologyRoutes } from './topology-routes.ts';
@@ -18,6 +19,7 @@ const routes: readonly Route[] = [
   ...topologyRoutes,
   ...migrationRoutes,
   ...drainRoutes,
+  rebalanceRoute,
   ...chartRoutes,
   ...consoleAssetRoutes,
 ];

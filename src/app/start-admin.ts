@@ -93,6 +93,7 @@ function toDependencies(config: Config, components: Components): Omit<AdminDepen
     coordinator: router,
     shards: components.shards.all,
     drains: router.drains,
+    rebalance: (groupId) => router.rebalance(groupId),
     settings,
     behaviour: config.behaviour,
     drainExpiryMs: config.values['drain.expiry.ms'],

@@ -27,6 +27,7 @@ import {
   showOffsets,
 } from './groups/groups.ts';
 import { addMigrationCommand } from './groups/migration.ts';
+import { addRebalanceCommand } from './groups/rebalance.ts';
 import { addResetOffsetsCommand } from './groups/reset-offsets.ts';
 import { addTokenCommand } from './groups/token.ts';
 import { addTopologyCommand } from './groups/topology.ts';
@@ -172,6 +173,7 @@ function addGroups(program: Command, io: CommandIo): void {
   addTopologyCommand(groups, io);
   addMigrationCommand(groups, io);
   addDrainCommand(groups, io);
+  addRebalanceCommand(groups, io);
   addTokenCommand(groups, io);
 }
 

@@ -1,4 +1,8 @@
-import { ASSIGNOR_NAME, streamsGroupConfigs } from '../../machines/config/streams-group-configs.ts';
+import {
+  ASSIGNOR_NAME,
+  LOAD_WINDOW,
+  streamsGroupConfigs,
+} from '../../machines/config/streams-group-configs.ts';
 import { type SettingName, sections } from './definitions.ts';
 import { resolveConfig } from './resolve.ts';
 import type { Setting } from './setting.ts';
@@ -75,6 +79,7 @@ const INVALID_VALUE = ',';
 
 /** Additions to the generated descriptions of valid values. */
 const VALID_VALUE_NOTES: Readonly<Record<string, string>> = {
+  [LOAD_WINDOW]: '; the default is 0. See [Balancing by load](assignors.md#balancing-by-load).',
   [ASSIGNOR_NAME]:
     ', or a name from `assignors.modules`; see [Assignors](assignors.md) for the default and how to choose',
 };
@@ -84,7 +89,7 @@ function renderGroupSettings(): string {
   const lines = streamsGroupConfigs.map(({ name, brokerConfig, check: describeExpected }) => {
     const allowed =
       (describeExpected(INVALID_VALUE, group) ?? '') + (VALID_VALUE_NOTES[name] ?? '');
-    return `| \`${name}\` | \`${brokerConfig}\` | ${allowed} |`;
+    return `| \`${name}\` | ${brokerConfig === name ? '' : `\`${brokerConfig}\``} | ${allowed} |`;
   });
   return [GROUPS_INTRODUCTION, ...lines, ''].join('\n');
 }

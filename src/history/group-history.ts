@@ -127,7 +127,7 @@ export class GroupHistory {
       before &&
       after &&
       after.assignmentEpoch > before.assignmentEpoch &&
-      !isWarmupStep(change)
+      !isWarmupStep(entry.cause, change)
     ) {
       const cause = this.#moves.plan(before, after);
       if (canRunTasks(after)) events.push({ type: 'targetPlanned', cause });

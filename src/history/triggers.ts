@@ -61,9 +61,11 @@ export function describeRemoval(
 
 /**
  * Whether the epoch was bumped only to advance warm-ups. Any other bump requires a new target
- * assignment, so it cannot leave the group in the state Reconciling or Stable.
+ * assignment, so it cannot leave the group in the state Reconciling or Stable, unless it is a swap,
+ * which brings its target with it.
  */
-export function isWarmupStep({ after, epochReasons }: GroupChange): boolean {
+export function isWarmupStep(cause: DecisionCause, { after, epochReasons }: GroupChange): boolean {
+  if (cause === 'load balancing') return false;
   return (
     epochReasons !== undefined && (after?.state === 'Reconciling' || after?.state === 'Stable')
   );
@@ -90,7 +92,8 @@ export function findTrigger(entry: JournalEntry, change: GroupChange): Trigger |
     );
   });
   if (joined === undefined || removed?.reason === 'replaced') {
-    const kind = entry.cause === 'drain' ? 'drain' : isWarmupStep(change) ? 'warmup' : 'changed';
+    const { cause } = entry;
+    const kind = cause === 'drain' ? 'drain' : isWarmupStep(cause, change) ? 'warmup' : 'changed';
     return { kind, memberId: null, text: clauses.join(' and ') };
   }
   // The first reason is the join itself. If the join created the group, omit the remaining reasons,

@@ -14,6 +14,7 @@ describe('describeGroupConfigs()', () => {
     'streams.acceptable.recovery.lag',
     'streams.assignor.offload.enable',
     'streams.disconnect.timeout.ms',
+    'streams.load.window.ms',
     'streams.num.warmup.replicas',
     'streams.task.offset.interval.ms',
   ];
@@ -33,9 +34,9 @@ describe('describeGroupConfigs()', () => {
     });
   }
 
-  it('lists all configs by name, but omits five unset ones in the kafka profile', () => {
+  it('lists all configs by name, but omits six unset ones in the kafka profile', () => {
     const all = [...groupConfigs.keys()].sort();
-    expect(all.filter((name) => name.startsWith('streams.'))).to.have.length(12);
+    expect(all.filter((name) => name.startsWith('streams.'))).to.have.length(13);
     const namesOf = (...[overrides, names, behaviour]: Parameters<typeof describeConfigs>) =>
       describeConfigs(overrides, names, behaviour).map((row) => row.name);
     expect(namesOf({}, null)).to.deep.equal(all);

@@ -170,6 +170,7 @@ describe('resolveGroupSettings()', () => {
   const defaults = {
     sessionTimeoutMs: 45_000,
     disconnectTimeoutMs: 10_000,
+    loadWindowMs: 0,
     heartbeatIntervalMs: 5_000,
     numStandbyReplicas: 0,
     numWarmupReplicas: 2,
@@ -190,6 +191,7 @@ describe('resolveGroupSettings()', () => {
     const overrides = {
       'streams.session.timeout.ms': '50000',
       'streams.disconnect.timeout.ms': '-1',
+      'streams.load.window.ms': ' +30000',
       'streams.heartbeat.interval.ms': '6000',
       'streams.num.standby.replicas': '2',
       'streams.num.warmup.replicas': '20',
@@ -206,6 +208,7 @@ describe('resolveGroupSettings()', () => {
       settings: {
         sessionTimeoutMs: 50_000,
         disconnectTimeoutMs: -1,
+        loadWindowMs: 30_000,
         heartbeatIntervalMs: 6_000,
         numStandbyReplicas: 2,
         numWarmupReplicas: 20,

@@ -55,6 +55,7 @@ const unnormalized: readonly string[] = [
   'streams.acceptable.recovery.lag',
   'streams.assignor.offload.enable',
   'streams.disconnect.timeout.ms',
+  'streams.load.window.ms',
   'streams.num.warmup.replicas',
   'streams.task.offset.interval.ms',
 ];
@@ -72,6 +73,17 @@ const EXPECTED_CONFIGS: ReadonlyMap<string, Row> = new Map([
   numericConfig('streams.task.offset.interval.ms', 60_000, ['15000', INT_MAX]),
   numericConfig('streams.num.warmup.replicas', 2, ['0', '20']),
   numericConfig('streams.acceptable.recovery.lag', 10_000, ['0', LONG_MAX], 'long'),
+  [
+    'streams.load.window.ms',
+    {
+      type: 'int',
+      defaultValue: '0',
+      good: ['0', '10000', INT_MAX],
+      bad: ['-1', '600', '9999', '2147483648', '10m', ''],
+      allowed: `0 (no balancing by load) or a whole number from 10000 to ${INT_MAX}`,
+      brokerConfig: 'streams.load.window.ms',
+    },
+  ],
   [
     'streams.assignor.offload.enable',
     {

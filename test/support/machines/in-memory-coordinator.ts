@@ -57,6 +57,7 @@ export const GROUP_SETTINGS: GroupSettings = {
   taskOffsetIntervalMs: 60_000,
   initialRebalanceDelayMs: 0,
   assignmentIntervalMs: 0,
+  loadWindowMs: 0,
   rackAwareAssignmentTags: [],
   assignorName: 'sticky',
   assignorSelected: false,

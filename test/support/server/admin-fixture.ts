@@ -188,6 +188,7 @@ export class AdminFixture {
       } as InspectedShard;
     }),
     drains: NO_DRAINS,
+    rebalance: unused,
     journal: {
       read: async (groupId, { limit }) => {
         if (this.failure !== undefined) throw this.failure;
