@@ -103,6 +103,11 @@ export class AdminClient {
     return (await this.#cluster.anyBroker()).supports('Fetch');
   }
 
+  /** False for a broker without the Streams Rebalance Protocol. */
+  async hasStreamsGroups(): Promise<boolean> {
+    return (await this.#cluster.anyBroker()).hasStreamsGroups;
+  }
+
   /** Reads the effective values of the topic configs named in `wanted`. */
   async topicConfigs(wanted: ConfigsByTopic): Promise<FetchedTopicConfigs> {
     return fetchTopicConfigs(wanted, (request) =>

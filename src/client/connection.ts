@@ -33,6 +33,9 @@ const REQUEST_TIMEOUT_MS = 30_000;
 const IN_FLIGHT_MAX = 1_000;
 const RESPONSE_BYTES_MAX = 100 * 1_024 * 1_024;
 
+export const NO_STREAMS_GROUPS =
+  "the server does not support streams groups. Use the address of the Headgate gateway, not a broker's.";
+
 /** A client's connection to one broker. Its methods fail with {@link ClientError}. */
 export class ClientConnection extends Transport {
   readonly #options: ConnectionOptions;
@@ -66,6 +69,10 @@ export class ClientConnection extends Transport {
     return connection;
   }
 
+  get hasStreamsGroups(): boolean {
+    return this.supports('StreamsGroupHeartbeat') || this.supports('StreamsGroupDescribe');
+  }
+
   supports(name: ApiName): boolean {
     return this.#versions.has(apis[name].key);
   }
@@ -77,7 +84,9 @@ export class ClientConnection extends Transport {
    */
   version(name: ApiName, cap?: number): number {
     return chooseVersion(this.#versions, name, cap, (reason) => {
-      const message = `Cannot send ${name} to ${formatHostPort(this.address)}: ${reason}`;
+      const problem =
+        name.startsWith('Streams') && !this.hasStreamsGroups ? NO_STREAMS_GROUPS : reason;
+      const message = `Cannot send ${name} to ${formatHostPort(this.address)}: ${problem}`;
       return new ClientError('protocol', message);
     });
   }

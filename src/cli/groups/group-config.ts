@@ -1,5 +1,8 @@
+import { DISCONNECT_TIMEOUT } from '../../../machines/config/streams-group-configs.ts';
+import { defaultAssignorFor } from '../../../machines/model/assignors.ts';
 import type { AdminClient } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
+import { NO_STREAMS_GROUPS } from '../../client/connection.ts';
 import { nearestName } from '../../config/nearest-name.ts';
 import { escapeLine } from '../../lib/escape.ts';
 import { CommandError, EXIT_USAGE } from '../command-io.ts';
@@ -28,6 +31,11 @@ const TOPOLOGY_DEFAULT: Source = {
   label: 'default for this topology',
 };
 
+const UNDECIDED_DEFAULT: Source = {
+  json: 'default',
+  label: `default (${defaultAssignorFor(true)} for a stateful topology)`,
+};
+
 export type GroupConfigFlags = {
   /** Unparsed `key=value` arguments. */
   readonly set: readonly string[];
@@ -45,10 +53,12 @@ export async function configureGroup(
   { changes, json, io }: OutputOptions & { readonly changes: ConfigChanges },
 ): Promise<void> {
   const unset = [...changes.keys()].filter((name) => changes.get(name) === null);
-  validateSettingNames(
-    unset,
-    new Set((await client.groupConfigs(groupId)).map(({ name }) => name)),
-  );
+  const hasStreamsGroups = await client.hasStreamsGroups();
+  const known = await client.groupConfigs(groupId).catch((error: unknown) => {
+    if (hasStreamsGroups) throw error;
+    throw new CommandError(`Cannot show the group's settings: ${NO_STREAMS_GROUPS}`);
+  });
+  validateSettingNames(unset, new Set(known.map(({ name }) => name)));
   if (changes.size > 0) await client.alterGroupConfigs(groupId, changes);
   const configs = (await client.groupConfigs(groupId))
     .filter(({ name }) => name.startsWith(STREAMS_PREFIX))
@@ -57,13 +67,13 @@ export async function configureGroup(
       value,
       source: SOURCES.get(source) ?? { json: String(source), label: String(source) },
     }));
-  const { assignor, isMissing } = await inspectGroup(client, groupId);
-  if (isMissing) {
+  const group = await inspectGroup(client, groupId);
+  if (group.isMissing) {
     io.err(
       `Streams group "${escapeLine(groupId)}" does not exist yet. These settings apply when it is created.\n`,
     );
   }
-  const entries = withAssignorInUse(configs, assignor);
+  const entries = withAssignorInUse(configs, group);
   if (json) io.out(formatJson(entries.map((entry) => ({ ...entry, source: entry.source.json }))));
   else {
     const lines = entries.map(({ name, value, source }) => [name, value || '-', source.label]);
@@ -77,19 +87,24 @@ type ConfigEntry = {
   readonly source: Source;
 };
 
+type InspectedGroup = {
+  readonly assignor: string | null;
+  readonly hasTopology: boolean;
+  readonly isMissing: boolean;
+};
+
 /**
  * Returns whether the group is missing, and which assignor will compute its next assignment. The
  * assignor is null if the group cannot be described.
  */
-async function inspectGroup(
-  client: AdminClient,
-  groupId: string,
-): Promise<{ readonly assignor: string | null; readonly isMissing: boolean }> {
+async function inspectGroup(client: AdminClient, groupId: string): Promise<InspectedGroup> {
   try {
-    return { assignor: (await client.describe(groupId)).group.assignorName, isMissing: false };
+    const { assignorName, topology } = (await client.describe(groupId)).group;
+    const hasTopology = (topology?.subtopologies ?? []).length > 0;
+    return { assignor: assignorName, hasTopology, isMissing: false };
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    return { assignor: null, isMissing: error.error === 'GROUP_ID_NOT_FOUND' };
+    return { assignor: null, hasTopology: false, isMissing: error.error === 'GROUP_ID_NOT_FOUND' };
   }
 }
 
@@ -99,11 +114,18 @@ async function inspectGroup(
  */
 function withAssignorInUse(
   configs: readonly ConfigEntry[],
-  inUse: string | null,
+  { assignor: inUse, hasTopology }: InspectedGroup,
 ): readonly ConfigEntry[] {
+  // Only the profile in which the topology selects the default lists this setting when it is unset.
+  const dependsOnTopology = configs.some(
+    ({ name, source }) => name === DISCONNECT_TIMEOUT && source.json === 'default',
+  );
   return configs.map((config) => {
     const { name, value, source } = config;
-    if (name !== ASSIGNOR_NAME || inUse === null || inUse === value) return config;
+    if (name !== ASSIGNOR_NAME) return config;
+    if (!hasTopology && dependsOnTopology && source.json === 'default')
+      return { ...config, source: UNDECIDED_DEFAULT };
+    if (inUse === null || inUse === value) return config;
     if (source.json === 'default') return { name, value: inUse, source: TOPOLOGY_DEFAULT };
     return {
       ...config,

@@ -20,6 +20,7 @@ import type {
   TopicPartition,
 } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
+import { NO_STREAMS_GROUPS } from '../../client/connection.ts';
 import {
   checkInternalTopics,
   type InternalTopicCheck,
@@ -52,6 +53,7 @@ export async function listGroups(
   { all, json, io }: OutputOptions & { readonly all: boolean },
 ): Promise<void> {
   const groups = await client.listGroups(all ? [] : ['streams']);
+  if (!all && !(await client.hasStreamsGroups())) io.err(`Warning: ${NO_STREAMS_GROUPS}\n`);
   if (json) {
     io.out(formatJson(groups));
     return;

@@ -150,7 +150,7 @@ describe('headgate groups against a coordinator', () => {
     ]).to.deep.equal([
       ['streams.assignor.name', 'highly_available', 'default for this topology'],
       ['streams.assignor.name', 'sticky', 'default'],
-      ['streams.assignor.name', 'sticky', 'default'],
+      ['streams.assignor.name', 'sticky', 'default (highly_available for a stateful topology)'],
     ]);
   });
 
