@@ -7,6 +7,7 @@ import type {
   ProcessSelector,
 } from '../../machines/model/drain.ts';
 import { ROLES } from '../../machines/model/tasks.ts';
+import { markedProcesses } from '../../machines/state/draining.ts';
 import { TimeSlicer } from '../lib/time-slicer.ts';
 import type { DrainBody, DrainResponse, DrainWait, ProcessDrain } from './api/types.ts';
 import { drainView } from './api/views/drains.ts';
@@ -126,8 +127,18 @@ async function handleUndrain(
 ): Promise<HttpResponse> {
   const { groupId } = request;
   const selectors = selectorsOf(request);
+  const before = dependencies.coordinator.view(groupId)?.group;
   const outcome = await dependencies.drains.undo({ groupId, selectors });
-  return json(await toResponse(groupId, outcome, dependencies));
+  const response = await toResponse(groupId, outcome, dependencies);
+  const marked = before && markedProcesses(before);
+  const processes = response.processes.map((process) => {
+    if (process.state !== 'notDraining') return process;
+    const summary = marked?.has(process.processId)
+      ? 'is no longer draining, and can get tasks again'
+      : 'was not draining, so nothing has changed';
+    return { ...process, summary };
+  });
+  return json({ ...response, processes });
 }
 
 function selectorsOf({ body }: RouteRequest): readonly ProcessSelector[] {

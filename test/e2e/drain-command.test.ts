@@ -139,7 +139,12 @@ describe('the drain routes and commands', () => {
     expect(JSON.parse(out).processes[0]).to.include({ name: 'orders-2', state: 'draining' });
     expect(await run('drain orders --client-id orders-2 --undo')).to.deep.equal({
       code: 0,
-      out: 'orders-2 is not draining.\n',
+      out: 'orders-2 is no longer draining, and can get tasks again.\n',
+      err: '',
+    });
+    expect(await run('drain orders --client-id orders-2 --undo')).to.deep.equal({
+      code: 0,
+      out: 'orders-2 was not draining, so nothing has changed.\n',
       err: '',
     });
     const undone = await waiting.exit();

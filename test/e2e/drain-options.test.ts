@@ -70,7 +70,7 @@ describe('headgate groups drain', () => {
     await waitFor('all tasks', async () => application.activeCount('orders-1') === 6 || undefined);
     expect(await drain('--host orders-2.test:8080 --undo')).to.deep.equal({
       code: 0,
-      out: 'i-orders-2 is not draining.\n',
+      out: 'i-orders-2 is no longer draining, and can get tasks again.\n',
     });
   });
 
