@@ -5,6 +5,7 @@
  * docs/gateway.md). That time, the request's `waitedMs`, counts towards the delay.
  */
 
+import { INITIAL_REBALANCE_DELAY } from '../config/streams-group-configs.ts';
 import type { HeartbeatRequest, Status } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 
@@ -29,7 +30,13 @@ export function startInitialDelay(
   const delayMs = deduct(initialRebalanceDelayMs, waitedMs, REMAINING_DELAY_MIN_MS);
   builder.updateTransient({ inInitialDelay: true });
   builder.addEffect({ type: 'armInitialDelay', delayMs });
-  builder.explain(`The first assignment is delayed by ${delayMs} ms to let more members join`);
+  const shortened =
+    delayMs < initialRebalanceDelayMs
+      ? `: ${INITIAL_REBALANCE_DELAY} is ${initialRebalanceDelayMs}, and the join has already waited ${Math.round(waitedMs)} ms for the cluster`
+      : '';
+  builder.explain(
+    `The first assignment is delayed by ${Math.round(delayMs)} ms to let more members join${shortened}`,
+  );
 }
 
 /**

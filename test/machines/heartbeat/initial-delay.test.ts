@@ -35,6 +35,23 @@ describe('the initial delay after a wait for the placeholder', () => {
     });
   }
 
+  it('explains why the delay is shorter than its setting', () => {
+    const explanation = (waitedMs: number) => {
+      const fixture = delayedGroup(3_000);
+      const request = { ...fixture.member('A').join(), waitedMs };
+      const { because } = fixture.coordinator.heartbeat(request, {
+        clientId: 'c',
+        clientHost: '/',
+        apiVersion: 1,
+      });
+      return because.find((line) => line.includes('delayed'));
+    };
+    expect([0, 3_100].map(explanation)).to.deep.equal([
+      'The first assignment is delayed by 3000 ms to let more members join',
+      'The first assignment is delayed by 500 ms to let more members join: streams.initial.rebalance.delay.ms is 3000, and the join has already waited 3100 ms for the cluster',
+    ]);
+  });
+
   it('keeps the heartbeat interval while source topics are missing', () => {
     const fixture = delayedGroup(3_000);
     const { topology } = fixture.member('A').join();
