@@ -20,8 +20,8 @@ import { countTasks, hasTask, taskKeys } from '../model/task-list.ts';
 import { NO_TASKS, type TaskList } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { explainTasks } from './explain-tasks.ts';
-import { findMoves, type MoveGroup, type ReasonLookup } from './moves.ts';
-import { reasonText } from './reason-text.ts';
+import { findMoves, type ReasonLookup } from './moves.ts';
+import { isUnowned, type ReasonContext, reasonText } from './reason-text.ts';
 import { type OwnedMoveGroup, splitByOwner } from './split-by-owner.ts';
 
 /** The maximum number of move lines per target. Further moves are only counted. */
@@ -84,7 +84,9 @@ export function* explainMoves(
   const moves = yield* findMoves(changes, reasonLookupFor(builder, run), limits);
   const { taskCount } = moves;
   const owned = taskCount === 0 ? [] : yield* splitByOwner(moves.groups, builder.group);
-  const groups = owned.map((moveGroup) => withDrainReason(moveGroup, builder.group, run));
+  const groups = owned.map((moveGroup) =>
+    withTransit(withDrainReason(moveGroup, builder.group, run), builder.group),
+  );
   const lines = groups.map(
     (moveGroup): JournalLine => ({
       kind: plannedKind(moveGroup.role),
@@ -164,9 +166,20 @@ function withDrainReason(
   return { ...moveGroup, reason: { ...reason, leaving: 'draining' } };
 }
 
+type ExplainedMoveGroup = OwnedMoveGroup & Pick<ReasonContext, 'transit'>;
+
+/** A task that is between two owners has none in the assignor's input. */
+function withTransit(moveGroup: OwnedMoveGroup, { members }: Group): ExplainedMoveGroup {
+  const { owner, from } = moveGroup;
+  if (owner !== undefined) return { ...moveGroup, transit: 'held' };
+  return from !== undefined && members.has(from)
+    ? { ...moveGroup, transit: { to: from } }
+    : moveGroup;
+}
+
 /** Returns the text before and after the task ids. */
 function movePhrase(
-  moveGroup: OwnedMoveGroup,
+  moveGroup: ExplainedMoveGroup,
   isSingular: boolean,
   run: AnalyzedRun | undefined,
 ): readonly [string, string] {
@@ -179,13 +192,13 @@ function movePhrase(
   if (reason === 'held' || owner === to) return [rolePrefix, `${planned} to stay with ${to}`];
   if (owner === undefined) return [rolePrefix, `${planned} for ${to}${suffix}`];
   // A task that no member was assigned changes its planned owner, but does not move.
-  if (reason?.leaving === 'unowned' || reason?.leaving === 'unheard')
+  if (moveGroup.transit !== 'held' && isUnowned(reason))
     return [rolePrefix, `${planned} for ${to} instead of ${owner}${suffix}`];
   return [rolePrefix, `${planned} to move from ${owner} to ${to}${suffix}`];
 }
 
 function reasonSuffix(
-  { role, to, reason }: MoveGroup,
+  { role, to, reason, transit }: ExplainedMoveGroup,
   isSingular: boolean,
   run: AnalyzedRun | undefined,
 ): string {
@@ -193,12 +206,12 @@ function reasonSuffix(
   if (typeof reason !== 'object' || run === undefined) return '';
   const { tasks, statefulTasks, sharers } = run.analysis.quality;
   const shares = { statefulShare: statefulTasks / sharers, activeShare: tasks / sharers };
-  return `: ${reasonText(reason, { assignor: run.assignor, to, isSingular, ...shares })}`;
+  return `: ${reasonText(reason, { assignor: run.assignor, to, isSingular, transit, ...shares })}`;
 }
 
 function buildReport(
   run: AnalyzedRun,
-  groups: readonly OwnedMoveGroup[],
+  groups: readonly ExplainedMoveGroup[],
   taskCount: number,
 ): TargetReport {
   const moves: MovedTasks[] = [];

@@ -14,6 +14,8 @@ export type ReasonContext = {
   readonly isSingular: boolean;
   /** Whether the previous owner is known to have left the group. */
   readonly hasLeft?: boolean;
+  /** Whether a member still holds the task, or else the member that it was last planned for. */
+  readonly transit?: 'held' | { readonly to: string } | undefined;
 };
 
 type Phrases<K extends string> = Readonly<Record<K, (context: ReasonContext) => string>>;
@@ -24,10 +26,22 @@ type Phrases<K extends string> = Readonly<Record<K, (context: ReasonContext) => 
  * The "previous owner" is the member that had the task assigned. During a rebalance, this can
  * differ from its owner in the previous target.
  */
-export function reasonText({ leaving, landing }: MoveReason, context: ReasonContext): string {
-  const departure = DEPARTURE_TEXT[leaving](context);
+export function reasonText(reason: MoveReason, context: ReasonContext): string {
+  const { leaving, landing } = reason;
+  const departure = (isUnowned(reason) && transitText(context)) || DEPARTURE_TEXT[leaving](context);
   if (leaving === 'assignor' && landing === 'assignor') return departure;
   return `${departure}; ${PLACEMENT_TEXT[landing](context)}`;
+}
+
+/** Whether the task had no owner in the assignor's input. */
+export function isUnowned(reason: MoveReason | undefined): boolean {
+  return reason?.leaving === 'unowned' || reason?.leaving === 'unheard';
+}
+
+function transitText({ transit, isSingular }: ReasonContext): string | undefined {
+  if (transit === undefined) return undefined;
+  if (transit === 'held') return `${isSingular ? 'it was' : 'they were'} already moving`;
+  return `${isSingular ? 'it was still on its' : 'they were still on their'} way to ${transit.to}`;
 }
 
 const DEPARTURE_TEXT: Phrases<MoveReason['leaving']> = {

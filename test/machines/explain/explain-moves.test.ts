@@ -229,6 +229,27 @@ describe('explainMoves() with an assignment analysis', () => {
     ]);
   });
 
+  it('does not call a task ownerless if a drain changes the target of its move', () => {
+    const changes = [change('B', active(0), none), change('C', none, active(0))];
+    const revoking = {
+      ...newMember('A'),
+      pendingRevocation: { ...none, active: withEpoch(active(0).active, 2) },
+    };
+    for (const leaving of ['unowned', 'unheard'] as const) {
+      const reason: MoveReason = { leaving, landing: 'belowShare' };
+      const moving = {
+        ...runOf({ forActives: () => () => reason, forStandbys: () => () => undefined }),
+        draining: new Set(['other']),
+      };
+      expect(explain(changes, moving, revoking).lines).to.deep.equal([
+        '0_0 is planned to move from A to C: it was already moving; C was below its quota',
+      ]);
+      expect(explain(changes, moving, newMember('B')).lines).to.deep.equal([
+        '0_0 is planned for C instead of B: it was still on its way to B; C was below its quota',
+      ]);
+    }
+  });
+
   it('reports the first 200 moved tasks and counts the rest', () => {
     const { report } = explain([change('A', none, active(...upTo(230)))], run);
     expect(report?.moves.map(({ tasks }) => tasks.length)).to.deep.equal([1, 199]);
