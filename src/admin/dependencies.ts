@@ -15,6 +15,7 @@ import type { MigrationAdmin } from '../gateway/migration/status.ts';
 import type { ClassicHistory } from '../history/classic/classic-history.ts';
 import type { HistoryRecorder } from '../history/recorder.ts';
 import type { HostPort } from '../lib/host-port.ts';
+import type { ConfigResources } from '../server/ports.ts';
 import type { JournalReader } from '../store/journal/journal-reader.ts';
 import type { TopicLookup } from '../topology-view/view.ts';
 import type { LagReader } from '../upstream/group-lag.ts';
@@ -31,6 +32,7 @@ export type AdminDependencies = {
   readonly drains: DrainCoordinator;
   readonly rebalance: (groupId: string) => Promise<RebalanceOutcome>;
   readonly settings: SettingsPort;
+  readonly groupConfigs?: Pick<ConfigResources, 'describe'>;
   readonly behaviour: Behaviour;
   readonly drainExpiryMs: number;
   readonly history: Pick<HistoryRecorder, 'subscribe'>;

@@ -84,11 +84,11 @@ function authenticationStage(
 }
 
 /** Creates the broker and group resources behind DescribeConfigs and the AlterConfigs APIs. */
-function createConfigResources(
+export function createConfigResources(
   config: Config,
   storage: Pick<Storage, 'overrides' | 'identity'>,
   settings: EffectiveGroupSettings,
-  memory: MemoryBudget,
+  memory?: MemoryBudget,
 ): { broker: ConfigResources; group: ConfigResources } {
   const { overrides, identity } = storage;
   const { nodeId } = identity;
@@ -103,7 +103,7 @@ function createConfigResources(
     broker: () => settings.broker(),
     brokerSynonyms: (name) => broker.synonyms(name),
     behaviour: config.behaviour,
-    memory,
+    ...(memory && { memory }),
   });
   return { broker, group };
 }

@@ -12,16 +12,19 @@ import { systemClock } from '../lib/clock.ts';
 import { formatHostPort } from '../lib/host-port.ts';
 import type { Metrics } from '../observe/metrics.ts';
 import type { DeploymentMode } from './deployment-mode.ts';
+import type { EffectiveGroupSettings } from './group-settings.ts';
 import type { HighAvailability } from './high-availability.ts';
 import type { ListenerSecurity } from './listener-security.ts';
 import type { Listeners } from './listeners.ts';
 import type { Relay } from './relay.ts';
+import { createConfigResources } from './request-dispatch.ts';
 import type { Storage } from './storage.ts';
 
 type Components = Pick<
   AdminDependencies,
   'settings' | 'history' | 'pool' | 'classic' | 'descriptions'
 > & {
+  readonly settings: EffectiveGroupSettings;
   readonly shards: ShardRegistry;
   readonly router: Router;
   readonly storage: Storage;
@@ -95,6 +98,7 @@ function toDependencies(config: Config, components: Components): Omit<AdminDepen
     drains: router.drains,
     rebalance: (groupId) => router.rebalance(groupId),
     settings,
+    groupConfigs: createConfigResources(config, storage, settings).group,
     behaviour: config.behaviour,
     drainExpiryMs: config.values['drain.expiry.ms'],
     history,

@@ -24,6 +24,7 @@ import type { Fingerprint, Subject } from './live-updates.ts';
 import { serialize } from './serialize.ts';
 import type { GroupListResponse, WhatIfRequest } from './types.ts';
 import { classicGroupList, classicGroupView, classicRevision } from './views/classic-groups.ts';
+import { configView } from './views/config.ts';
 import { GroupViews } from './views/groups.ts';
 import { HistoryViews } from './views/history.ts';
 import { MACHINE_EVENTS_QUERY } from './views/machine-events.ts';
@@ -170,7 +171,13 @@ export class ConsoleApi {
       this.#groupRoute({
         name: 'tasks',
         description: 'current and target owners of each task, with warm-up progress',
-        build: (id) => slicer.run(tasksView(view(id), settings.group(id))),
+        build: (id) =>
+          slicer.run(tasksView(view(id), settings.group(id), shardFor(id, shards).timers)),
+      }),
+      this.#groupRoute({
+        name: 'config',
+        description: 'effective settings of a group, with their sources',
+        build: async (id) => configView(view(id).group.groupId, this.#dependencies.groupConfigs),
       }),
       this.#groupRoute({
         name: 'task-history',

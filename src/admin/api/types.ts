@@ -177,6 +177,17 @@ export type TaskRow = {
 export type TasksResponse = MembersResponse & {
   readonly acceptableRecoveryLag: number;
   readonly tasks: readonly TaskRow[];
+  /** The indexes of the members whose heartbeat is overdue. Omitted if there are none. */
+  readonly silent?: readonly number[];
+};
+
+/** `GET /api/config?group=`, sorted by name. `source` is a config source of DescribeConfigs. */
+export type ConfigResponse = {
+  readonly settings: readonly {
+    readonly name: string;
+    readonly value: string | null;
+    readonly source: string;
+  }[];
 };
 
 /** `GET /api/task-history?group=&task=`, oldest event first. */

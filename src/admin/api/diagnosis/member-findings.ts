@@ -85,7 +85,7 @@ function waitFor(member: Member, { group, timers, settings }: Context): Wait | u
  * Returns how long a member may go without a heartbeat before it is reported as silent. This is
  * normally two heartbeat intervals, but less if the session timeout is short.
  */
-function silenceThresholdMs({
+export function silenceThresholdMs({
   heartbeatIntervalMs,
   sessionTimeoutMs,
 }: Context['settings']): number {

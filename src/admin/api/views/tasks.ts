@@ -1,10 +1,13 @@
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
+import { sessionKey } from '../../../../actors/shard/shard-timers.ts';
 import { NOT_STARTED } from '../../../../machines/model/lag.ts';
 import type { GroupSettings } from '../../../../machines/model/settings.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
 import { ROLES, type Role, type TasksByRole } from '../../../../machines/model/tasks.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
+import type { InspectedShard } from '../../dependencies.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
+import { silenceThresholdMs } from '../diagnosis/member-findings.ts';
 import type { TaskRow, TasksResponse } from '../types.ts';
 import { membersView } from './members.ts';
 import { TaskTable } from './task-table.ts';
@@ -29,7 +32,11 @@ const ownershipCache = new WeakMap<
 >();
 
 /** Lists each task's current owners, target owners and warm-up progress for the console. */
-export function* tasksView(view: GroupView, settings: GroupSettings): Work<TasksResponse> {
+export function* tasksView(
+  view: GroupView,
+  settings: GroupSettings,
+  timers?: InspectedShard['timers'],
+): Work<TasksResponse> {
   const { configured } = view.transient;
   const cached = ownershipCache.get(view.group);
   const ownership =
@@ -51,8 +58,15 @@ export function* tasksView(view: GroupView, settings: GroupSettings): Work<Tasks
     if (warmup === undefined && keptStandby === undefined) return row;
     return { ...row, ...(warmup && { warmup }), ...(keptStandby && { keptStandby }) };
   };
+  const silent: number[] = [];
+  for (const [index, { memberId, state }] of ownership.members.entries()) {
+    const elapsedMs = timers?.elapsedMs(sessionKey(view.group.groupId, memberId)) ?? 0;
+    if (state !== 'away' && elapsedMs > silenceThresholdMs(settings)) silent.push(index);
+    yield;
+  }
   return {
     ...ownership,
+    ...(silent.length > 0 && { silent }),
     acceptableRecoveryLag: Number(settings.acceptableRecoveryLag),
     tasks:
       warmups.size + kept.size === 0
