@@ -2,12 +2,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { JavaProgram } from './java-program.ts';
+import { LoadClient } from './load-client.ts';
 
 export const PARTITIONS = 12;
 export const KEYS = 100;
 const OUTPUT_TIMEOUT_MS = 90_000;
 /** Restores the defaults of Kafka Streams that `StreamsApp` overrides. */
-const CLIENT_DEFAULTS = {
+export const CLIENT_DEFAULTS = {
   'commit.interval.ms': 30_000,
   'statestore.cache.max.bytes': 10 * 1024 * 1024,
   'consumer.metadata.max.age.ms': 300_000,
@@ -47,9 +48,8 @@ export class Deployment {
   readonly #applicationId: string;
   readonly #stateDir = mkdtempSync(join(tmpdir(), 'headgate-streams-'));
   readonly #instances = new Map<string, Instance>();
-  readonly #client: JavaProgram<{ id: number; result?: unknown; failure?: string }>;
+  readonly #client: LoadClient;
   readonly #options: DeploymentOptions;
-  #lastCallId = 0;
 
   constructor(bootstrap: string, applicationId: string, options: DeploymentOptions = {}) {
     const { clientConfig } = options;
@@ -57,23 +57,21 @@ export class Deployment {
     this.#bootstrap = bootstrap;
     this.#applicationId = applicationId;
     this.inputTopic = `in-${applicationId}`;
-    this.#client = new JavaProgram(
-      'LoadClient',
-      bootstrap,
-      ...(clientConfig ? [clientConfig] : []),
-    );
+    this.#client = new LoadClient(bootstrap, clientConfig);
   }
 
   /** Creates the input topic and the given output topics. */
   async createTopics(...outputs: string[]): Promise<void> {
     const { partitions = PARTITIONS } = this.#options;
     const topics = Object.fromEntries(outputs.map((name) => [name, 1]));
-    await this.#call('createTopics', { topics: { ...topics, [this.inputTopic]: partitions } });
+    await this.#client.call('createTopics', {
+      topics: { ...topics, [this.inputTopic]: partitions },
+    });
   }
 
   /** Writes `perKey` records for each of the {@link KEYS} keys. */
   async produce(perKey: number): Promise<void> {
-    await this.#call('produce', {
+    await this.#client.call('produce', {
       topic: this.inputTopic,
       count: KEYS * perKey,
       keys: KEYS,
@@ -85,17 +83,26 @@ export class Deployment {
   async produceRange(
     range: Record<'from' | 'count' | 'keys' | 'perSecond', number>,
   ): Promise<void> {
-    await this.#call('produce', { topic: this.inputTopic, value: 'v', step: 1, ...range });
+    await this.#client.call('produce', { topic: this.inputTopic, value: 'v', step: 1, ...range });
   }
 
   /** Like {@link read}, but only counts. A key is `broken` unless its values are 1, 2, 3 and so on. */
   summarize(topic: string, atLeast: number): Promise<unknown> {
-    return this.#call('digest', { topic, atLeast, timeoutMs: OUTPUT_TIMEOUT_MS, brief: true });
+    return this.#client.call('digest', {
+      topic,
+      atLeast,
+      timeoutMs: OUTPUT_TIMEOUT_MS,
+      brief: true,
+    });
   }
 
   /** Reads a whole topic, after waiting for it to have `atLeast` records. */
   async read(topic: string, atLeast: number): Promise<Digest> {
-    return (await this.#call('digest', { topic, atLeast, timeoutMs: OUTPUT_TIMEOUT_MS })) as Digest;
+    return (await this.#client.call('digest', {
+      topic,
+      atLeast,
+      timeoutMs: OUTPUT_TIMEOUT_MS,
+    })) as Digest;
   }
 
   /** Returns the last count of each key, once all equal `expected` or the output has stopped. */
@@ -163,17 +170,6 @@ export class Deployment {
   async destroy(): Promise<void> {
     await Promise.all([this.#client, ...this.#instances.values()].map((program) => program.kill()));
     rmSync(this.#stateDir, { recursive: true, force: true });
-  }
-
-  async #call(op: string, fields: object): Promise<unknown> {
-    const id = ++this.#lastCallId;
-    const client = this.#client;
-    client.send(JSON.stringify({ id, op, ...fields }));
-    const { result, failure } = await client.waitFor(op, () =>
-      client.lines.find((line) => line.id === id),
-    );
-    if (failure !== undefined) throw new Error(`${op} failed: ${failure}`);
-    return result;
   }
 }
 

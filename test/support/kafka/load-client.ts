@@ -1,0 +1,30 @@
+import { JavaProgram } from './java-program.ts';
+
+/** A response, or an event of an application that the client runs. */
+type Line = {
+  readonly id?: number;
+  readonly result?: unknown;
+  readonly failure?: string;
+  readonly event?: string;
+  readonly applicationId?: string;
+};
+
+/** Runs the commands of `test/oracle/src/LoadClient.java`. */
+export class LoadClient extends JavaProgram<Line> {
+  #lastCallId = 0;
+
+  /** @param clientConfig The path of a client properties file, for TLS and SASL. */
+  constructor(bootstrap: string, clientConfig?: string) {
+    super('LoadClient', bootstrap, ...(clientConfig ? [clientConfig] : []));
+  }
+
+  async call(op: string, fields: object): Promise<unknown> {
+    const id = ++this.#lastCallId;
+    this.send(JSON.stringify({ id, op, ...fields }));
+    const { result, failure } = await this.waitFor(op, () =>
+      this.lines.findLast((line) => line.id === id),
+    );
+    if (failure !== undefined) throw new Error(`${op} failed: ${failure}`);
+    return result;
+  }
+}
