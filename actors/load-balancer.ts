@@ -17,6 +17,8 @@ const THRESHOLDS: Omit<Thresholds, 'rate'> = { skew: 1.15, gain: 0.05 };
 const RECORDS_PER_SAMPLE_MIN = 100;
 /** A swapped task stays this long, so that a load that shifts back and forth cannot keep moving it. */
 const PINNED_WINDOWS = 6;
+/** It then moves only for a clear gain, because noise can fake a small one in either direction. */
+const REPEAT = { gain: 0.2, windows: 100 };
 const SWEEP_INTERVAL_MS = 60_000;
 
 /** The tasks' input end offsets at one moment, in the order of {@link Window.tasks}. */
@@ -33,7 +35,8 @@ type Window = {
 
 type Tracked = {
   window: Window | undefined;
-  readonly pinnedUntilMs: Map<string, number>;
+  /** By task id. */
+  readonly swappedAtMs: Map<string, number>;
   isSearching: boolean;
 };
 
@@ -88,7 +91,7 @@ export class LoadBalancer {
     }
     const tracked = this.#groups.get(groupId) ?? {
       window: undefined,
-      pinnedUntilMs: new Map(),
+      swappedAtMs: new Map(),
       isSearching: false,
     };
     this.#groups.set(groupId, tracked);
@@ -99,7 +102,7 @@ export class LoadBalancer {
     if (window.readings.length <= SAMPLES_PER_WINDOW || tracked.isSearching) return;
     tracked.isSearching = true;
     try {
-      await this.#swap(view, settings, window, tracked.pinnedUntilMs);
+      await this.#swap(view, settings, window, tracked.swappedAtMs);
     } finally {
       tracked.isSearching = false;
     }
@@ -109,11 +112,16 @@ export class LoadBalancer {
     { group }: GroupView,
     settings: GroupSettings,
     { incarnation, groupEpoch, windowMs, tasks, readings }: Window,
-    pinnedUntilMs: Map<string, number>,
+    swappedAtMs: Map<string, number>,
   ): Promise<void> {
     const { groups, clock } = this.#dependencies;
     const nowMs = clock.monotonicMs();
-    for (const [task, untilMs] of pinnedUntilMs) if (untilMs <= nowMs) pinnedUntilMs.delete(task);
+    const gains = new Map<string, number>();
+    for (const [task, atMs] of swappedAtMs) {
+      const windows = (nowMs - atMs) / windowMs;
+      if (windows >= REPEAT.windows) swappedAtMs.delete(task);
+      else gains.set(task, windows < PINNED_WINDOWS ? 1 : REPEAT.gain);
+    }
     const indexes = new Map(tasks.map((task, index) => [task, index]));
     const samples = readings.slice(1).map((to, i) => ({ from: readings[i] as Reading, to }));
     const shortestMs = Math.min(...samples.map(({ from, to }) => to.atMs - from.atMs));
@@ -122,7 +130,7 @@ export class LoadBalancer {
       ratesOf: (task) => samples.map(({ from, to }) => rateOf(indexes.get(task) ?? -1, from, to)),
       thresholds: { ...THRESHOLDS, rate: (RECORDS_PER_SAMPLE_MIN * 1_000) / shortestMs },
       tags: settings.rackAwareAssignmentTags,
-      isPinned: (task) => pinnedUntilMs.has(task),
+      gains,
     });
     const swap = await runCooperatively(search, clock);
     if (swap === undefined) return;
@@ -132,7 +140,7 @@ export class LoadBalancer {
     );
     if (isInstalled !== true) return;
     for (const { partition } of [swap.busy, swap.idle])
-      pinnedUntilMs.set(taskKey(swap.subtopologyId, partition), nowMs + PINNED_WINDOWS * windowMs);
+      swappedAtMs.set(taskKey(swap.subtopologyId, partition), nowMs);
   }
 
   /** Forgets the groups that were deleted or have moved to another instance. */

@@ -29,7 +29,8 @@ export type SwapProblem = {
   readonly ratesOf: (task: string) => readonly number[];
   readonly thresholds: Thresholds;
   readonly tags: readonly string[];
-  readonly isPinned?: (task: string) => boolean;
+  /** The higher gain that a swap of these tasks must give. A task with a gain of 1 cannot move. */
+  readonly gains?: ReadonlyMap<string, number>;
 };
 
 /** One side of a swap. Rates are in records per second, averaged over the samples. */
@@ -57,6 +58,7 @@ type Task = {
   readonly partition: number;
   readonly owner: Owner;
   readonly rates: readonly number[];
+  readonly gain: number;
 };
 type Loads = {
   readonly tasksByOwner: ReadonlyMap<Owner, readonly Task[]>;
@@ -74,17 +76,17 @@ const PAIRS_PER_YIELD = 2_000;
  * its member's load can give the required gain, so a member costs O(tasks / gain).
  */
 export function* findSwap(problem: SwapProblem): Generator<void, Swap | undefined> {
-  const { thresholds, isPinned = () => false } = problem;
+  const { thresholds } = problem;
   const loads = yield* sumLoads(problem);
   let pairs = 0;
   for (const owner of overloaded(loads, thresholds)) {
     let best: { readonly hot: Task; readonly cold: Task; readonly peak: number } | undefined;
     for (const hot of loads.tasksByOwner.get(owner) ?? []) {
-      if (mean(hot.rates) < thresholds.gain * meanPressure(owner) || isPinned(hot.key)) continue;
+      if (mean(hot.rates) < hot.gain * meanPressure(owner)) continue;
       for (const cold of loads.tasksBySubtopology.get(hot.subtopologyId) ?? []) {
         if (++pairs % PAIRS_PER_YIELD === 0) yield;
         const peak = peakAfter(hot, cold, thresholds.gain);
-        if (peak >= (best?.peak ?? Number.POSITIVE_INFINITY) || isPinned(cold.key)) continue;
+        if (peak >= (best?.peak ?? Number.POSITIVE_INFINITY)) continue;
         const keepsTags =
           keepsDiversity(hot, cold.owner, problem, loads) &&
           keepsDiversity(cold, owner, problem, loads);
@@ -101,7 +103,7 @@ export function* findSwap(problem: SwapProblem): Generator<void, Swap | undefine
   return undefined;
 }
 
-function* sumLoads({ group, ratesOf }: SwapProblem): Generator<void, Loads> {
+function* sumLoads({ group, ratesOf, thresholds, gains }: SwapProblem): Generator<void, Loads> {
   const tasksByOwner = new Map<Owner, Task[]>();
   const tasksBySubtopology = new Map<string, Task[]>();
   const processes = new Map<string, Process>();
@@ -119,7 +121,8 @@ function* sumLoads({ group, ratesOf }: SwapProblem): Generator<void, Loads> {
       tasksBySubtopology.set(subtopologyId, peers);
       for (const partition of partitions) {
         const key = taskKey(subtopologyId, partition);
-        const task = { key, subtopologyId, partition, owner, rates: ratesOf(key) };
+        const gain = gains?.get(key) ?? thresholds.gain;
+        const task = { key, subtopologyId, partition, owner, rates: ratesOf(key), gain };
         tasks.push(task);
         peers.push(task);
         addTo(owner.rates, task.rates);
@@ -144,7 +147,8 @@ function overloaded({ tasksByOwner, meanRates }: Loads, { skew, rate }: Threshol
 }
 
 /** Sums the pair's highest pressure over the samples. Infinite unless the swap helps in each. */
-function peakAfter(hot: Task, cold: Task, gain: number): number {
+function peakAfter(hot: Task, cold: Task, margin: number): number {
+  const gain = Math.max(hot.gain, cold.gain);
   const [busy, idle] = [hot.owner, cold.owner];
   if (busy === idle) return Number.POSITIVE_INFINITY;
   const processShare = ({ process }: Owner) =>
@@ -163,7 +167,7 @@ function peakAfter(hot: Task, cold: Task, gain: number): number {
   }
   // Relief for a process must not create a busier thread. The margin absorbs noise.
   const idleRateAfter = mean(idle.rates) + mean(hot.rates) - mean(cold.rates);
-  return idleRateAfter > (1 + gain) * mean(busy.rates) ? Number.POSITIVE_INFINITY : total;
+  return idleRateAfter > (1 + margin) * mean(busy.rates) ? Number.POSITIVE_INFINITY : total;
 }
 
 /** Whether the task's replicas have as many values of each tag after it has moved to `receiver`. */

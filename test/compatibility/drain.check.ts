@@ -173,6 +173,10 @@ describe('a drain with several instances', function () {
     await Promise.all(apps.map((app) => app.drain(admin)));
     expect(apps.map(({ leaving }) => leaving.owned)).to.deep.equal([[], []]);
     for (const { group, staying } of apps) await group.sharing(staying);
+    for (const { group } of apps)
+      expect(
+        await new FakeIo().run('groups', 'rebalance', group.groupId, '--admin', admin),
+      ).to.equal(0);
   });
 
   it('survives the crash of an instance', async () => {
@@ -186,6 +190,9 @@ describe('a drain with several instances', function () {
     const { owner } = await instances.locate('a');
     rolledBack = apps[owner === SECOND ? 0 : 1] as Application;
     expect(await rolledBack.state(admin)).to.match(/^501 .* runs an older release of Headgate/);
+    const io = new FakeIo();
+    await io.run('groups', 'rebalance', rolledBack.group.groupId, '--admin', admin);
+    expect(io.errors).to.contain('runs an older release of Headgate');
   });
 
   it('does not return after that owner has given the process tasks', async () => {
