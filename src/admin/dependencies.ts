@@ -14,11 +14,11 @@ import type { DescriptionReader } from '../description/history.ts';
 import type { MigrationAdmin } from '../gateway/migration/status.ts';
 import type { ClassicHistory } from '../history/classic/classic-history.ts';
 import type { HistoryRecorder } from '../history/recorder.ts';
+import type { LagReader } from '../lag/ports.ts';
 import type { HostPort } from '../lib/host-port.ts';
 import type { ConfigResources } from '../server/ports.ts';
 import type { JournalReader } from '../store/journal/journal-reader.ts';
 import type { TopicLookup } from '../topology-view/view.ts';
-import type { LagReader } from '../upstream/group-lag.ts';
 import type { LiveUpdates } from './api/live-updates.ts';
 import type { BackupSource } from './backup-stream.ts';
 import type { HttpResponse } from './route.ts';
@@ -40,8 +40,8 @@ export type AdminDependencies = {
   readonly topics: TopicLookup;
   readonly topicCreator: Pick<TopicCreatorPort, 'failures'>;
   readonly pool: Pick<AssignorPort, 'assign' | 'forget'>;
-  /** Undefined in standalone mode, as are `migrations` and `classic`. */
-  readonly readLag?: LagReader | undefined;
+  readonly lag: LagReader;
+  /** Undefined in standalone mode, as is `classic`. */
   readonly migrations?: MigrationAdmin | undefined;
   readonly classic?: Pick<ClassicHistory, 'groupIds' | 'group'> | undefined;
   /** Undefined if topology descriptions are disabled. */

@@ -8,6 +8,7 @@ import { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
 import { Catalogue } from '../cluster/catalogue.ts';
 import { InternalTopicMonitor } from '../cluster/internal-topic-monitor.ts';
 import type { Config } from '../config/config.ts';
+import { LagSampler, type LagSamplerDependencies } from '../lag/lag-sampler.ts';
 import { systemClock } from '../lib/clock.ts';
 import { findOversizedBudget } from '../lib/heap-limit.ts';
 import type { HostPort } from '../lib/host-port.ts';
@@ -52,6 +53,7 @@ const DEFAULT_PARTITION_COUNT = 1;
  *
  * @param dependencies.authorizer checks every request. The default allows everything.
  * @param dependencies.assignorThread replaces the assignor threads' script, for fault tests.
+ * @param dependencies.lagSimulation replaces the lag sampler's offsets and time, for the demo.
  * @param dependencies.processMetrics false omits the Node.js metrics, whose observers never stop.
  * @param dependencies.signal aborts the wait for custom assignors, the upstream cluster and shard
  *   loads, and rejects with the signal's reason. It has no effect after startup.
@@ -66,6 +68,7 @@ export async function startCoordinator(
     readonly signal?: AbortSignal | undefined;
     readonly authorizer?: Authorizer;
     readonly assignorThread?: URL;
+    readonly lagSimulation?: Partial<Pick<LagSamplerDependencies, 'source' | 'clock'>> | undefined;
     readonly processMetrics?: boolean;
   },
 ): Promise<RunningCoordinator> {
@@ -89,6 +92,7 @@ async function start(
     signal,
     authorizer: defaultAuthorizer = allowAll,
     assignorThread,
+    lagSimulation,
     processMetrics = true,
   }: Parameters<typeof startCoordinator>[1],
   closers: (() => Promise<void>)[],
@@ -188,6 +192,16 @@ async function start(
   closers.push(async () => relay?.close());
   // Closers run in reverse, so the listeners finish their requests before the shards close.
   closers.push(() => listeners.stop(relay?.remainingStopTimeoutMs ?? config.stopTimeoutMs));
+  const lag = new LagSampler({
+    source: mode.offsetSource,
+    coordinator: router,
+    topics: mode.topics,
+    intervalMsOf: () => config.values['lag.sample.interval.ms'],
+    clock: systemClock,
+    log,
+    ...lagSimulation,
+  });
+  shards.watch(lag);
   metrics.watchShards(() => router.shards());
   metrics.watchGroups((groupId) => router.view(groupId));
   metrics.watchStore({
@@ -225,6 +239,7 @@ async function start(
     pool,
     settings,
     classic,
+    lag,
     storage,
     metrics,
     mode,
@@ -252,6 +267,8 @@ async function start(
   });
   internalTopics.start();
   closers.push(async () => internalTopics.stop());
+  lag.start();
+  closers.push(async () => lag.stop());
   return {
     address,
     adminAddress: admin?.address,

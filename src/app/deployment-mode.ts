@@ -11,6 +11,7 @@ import type { TopicConfigReader } from '../cluster/internal-topic-check.ts';
 import { catalogueConfigReader } from '../cluster/topic-config-resources.ts';
 import { CREATE_TOPICS_TIMEOUT_MS, TopicCreator } from '../cluster/topic-creator.ts';
 import { createGateway, type Gateway, type GatewayDependencies } from '../gateway/gateway.ts';
+import type { OffsetSource } from '../lag/ports.ts';
 import { systemClock } from '../lib/clock.ts';
 import type { HostPort } from '../lib/host-port.ts';
 import type { Metrics } from '../observe/metrics.ts';
@@ -19,7 +20,6 @@ import type { Listener } from '../server/listener.ts';
 import type { Authorizer } from '../server/security/authorizer.ts';
 import type { SaslBackend } from '../server/security/listener/sasl-backend.ts';
 import type { Standalone } from '../server/standalone.ts';
-import type { LagReader } from '../upstream/group-lag.ts';
 
 /** The components that differ between a standalone coordinator and a gateway. */
 export type DeploymentMode = {
@@ -28,7 +28,7 @@ export type DeploymentMode = {
   readonly readTopicConfigs: TopicConfigReader;
   readonly changelogs?: ChangelogsPort;
   readonly gateway?: Gateway;
-  readonly readLag?: LagReader;
+  readonly offsetSource?: OffsetSource;
   /** Passes clients' credentials to the upstream cluster. */
   readonly saslBackend?: SaslBackend | undefined;
   /** Applies the upstream cluster's ACLs. */
@@ -103,7 +103,7 @@ export function createGatewayMode(
     readTopicConfigs: gateway.readTopicConfigs,
     changelogs: gateway.changelogs,
     gateway,
-    readLag: gateway.readLag,
+    offsetSource: gateway.offsetSource,
     saslBackend: gateway.security?.saslBackend,
     authorizer: gateway.security?.authorizer,
     msSinceLockout: config.security.sasl && gateway.reachableForMs,

@@ -22,7 +22,7 @@ import type { Storage } from './storage.ts';
 
 type Components = Pick<
   AdminDependencies,
-  'settings' | 'history' | 'pool' | 'classic' | 'descriptions'
+  'settings' | 'history' | 'pool' | 'classic' | 'descriptions' | 'lag'
 > & {
   readonly settings: EffectiveGroupSettings;
   readonly shards: ShardRegistry;
@@ -106,7 +106,7 @@ function toDependencies(config: Config, components: Components): Omit<AdminDepen
     topics: mode.topics,
     topicCreator: mode.topicCreator,
     pool,
-    readLag: mode.readLag,
+    lag: components.lag,
     migrations: mode.gateway?.migrations,
     classic,
     descriptions,

@@ -19,6 +19,8 @@ import { CREATE_TOPICS_TIMEOUT_MS, TopicCreator } from '../cluster/topic-creator
 import { UpstreamChangelogs } from '../cluster/upstream-changelogs.ts';
 import { UpstreamTopics } from '../cluster/upstream-topics.ts';
 import type { Config, UpstreamConfig } from '../config/config.ts';
+import type { OffsetSource } from '../lag/ports.ts';
+import { UpstreamOffsets } from '../lag/upstream-offsets.ts';
 import { KeyedLocks } from '../lib/keyed-locks.ts';
 import type { SecurityRecorder } from '../security/security-recorder.ts';
 import type { ListenerInfo, VersionTable } from '../server/dispatch.ts';
@@ -26,7 +28,6 @@ import type { Stages } from '../server/pipeline.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import type { ClusterStore } from '../upstream/cluster-monitor.ts';
 import { createUpstream } from '../upstream/create-upstream.ts';
-import { type LagReader, lagReader } from '../upstream/group-lag.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
 import { GatewayApiVersions } from './api-versions.ts';
 import { type AddressBook, BrokerListeners, type OpenListener } from './broker-listeners.ts';
@@ -76,7 +77,7 @@ export interface Gateway {
   readonly topicCreator: TopicCreatorPort;
   readonly readTopicConfigs: TopicConfigReader;
   readonly changelogs: ChangelogsPort;
-  readonly readLag: LagReader;
+  readonly offsetSource: OffsetSource;
   readonly security: GatewaySecurity | undefined;
   readonly groupWatcher: GroupWatcher;
   readonly migrations: Migrations;
@@ -212,7 +213,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     readTopicConfigs: (wanted) =>
       fetchTopicConfigs(wanted, (request) => upstream.requestAny('DescribeConfigs', request)),
     changelogs,
-    readLag: lagReader(upstream),
+    offsetSource: new UpstreamOffsets(connected),
     migrations,
     groupWatcher: {
       groupChanged(groupId, state) {

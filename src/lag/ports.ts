@@ -1,4 +1,5 @@
-import type { LagSample } from './types.ts';
+import type { Work } from '../lib/time-slicer.ts';
+import type { LagResponse, LagSample } from './types.ts';
 
 /** The total of each task's input log end offsets, by task id. Unknown tasks are omitted. */
 export type InputEnds = ReadonlyMap<string, number>;
@@ -8,6 +9,43 @@ export type LagReader = {
   /** The group's totals, without the cost of its tasks. Undefined until the first sample. */
   total(groupId: string): Omit<LagSample, 'tasks'> | undefined;
   sample(groupId: string): LagSample | undefined;
+  /** Why a group has no sample. */
+  unsampledReason(): string;
+  /** The total lag of some of the group's tasks in each of the last 60 minutes. */
+  history(groupId: string, tasks: ReadonlySet<string>): Work<LagResponse['history']>;
   /** Calls the listener after each sample of a group, and returns a function that unsubscribes. */
   subscribe(listener: (groupId: string, ends: InputEnds) => void): () => void;
+};
+
+/** Why a value cannot be read, as a clause that names the topic, group or broker. */
+export type Unknown = { readonly reason: string };
+
+export type Offset = number | Unknown;
+
+/** The committed offset of a partition for which the group has none. */
+export const NO_COMMIT = -1;
+
+/** `end` is the high watermark, and `stable` is the last stable offset. */
+export type LogPosition = 'start' | 'stable' | 'end';
+
+/** Nothing before `offset` is a committed record. If `isRecord` is false, the search stopped there. */
+export type RecordSearch = { readonly offset: number; readonly isRecord: boolean };
+
+/**
+ * Reads offsets from a cluster, in the order of `partitions`. Every method resolves within seconds
+ * and reports failures in its result. The sampler makes many calls at once, which may be batched.
+ */
+export type OffsetSource = {
+  committedOffsets(
+    groupId: string,
+    topic: string,
+    partitions: readonly number[],
+  ): Promise<readonly Offset[]>;
+  logOffsets(
+    position: LogPosition,
+    topic: string,
+    partitions: readonly number[],
+  ): Promise<readonly Offset[]>;
+  /** Looks for the first record from `offset` on that a `read_committed` consumer would receive. */
+  findRecord(topic: string, partition: number, offset: number): Promise<RecordSearch | Unknown>;
 };

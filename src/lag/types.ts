@@ -13,7 +13,7 @@ export type Lag = {
   readonly processingRate: number | null;
   /** The estimated age of the oldest unprocessed record. */
   readonly behindMs: number | null;
-  /** Zero if there is nothing to process. Null while the lag does not shrink. */
+  /** Zero if there is no backlog. Null while a backlog does not shrink. */
   readonly catchUpMs: number | null;
   /** When a committed offset was last seen to change. */
   readonly committedAtMs: number | null;
@@ -33,7 +33,7 @@ export type PartitionLag = {
 
 /**
  * - `idle`: no record is waiting. Transaction markers and compacted records do not count.
- * - `keepingUp`: the lag is no more than the input between two commits.
+ * - `keepingUp`: the lag is no more than the input between two commits, or has no clear trend.
  * - `catchingUp`, `fallingBehind`: the task commits, and a larger lag shrinks or keeps growing.
  * - `stalled`: records have waited for a commit for too long.
  * - `neverCommitted`: the only waiting records are old ones in partitions without a commit, as with
@@ -48,6 +48,9 @@ export type Progress =
   | 'stalled'
   | 'neverCommitted';
 
+/** The number of tasks with each progress that occurs. */
+export type ProgressCounts = Partial<Record<Progress, number>>;
+
 export type TaskLag = Lag & {
   readonly task: string;
   readonly subtopologyId: string;
@@ -61,9 +64,10 @@ export type TaskLag = Lag & {
 /** The latest sample of a group. */
 export type LagSample = Lag & {
   readonly measuredAtMs: number;
-  /** Whether the lag has grown in the last few minutes. */
+  /** Whether a task is falling behind, or has gained records since a commit that is overdue. */
   readonly isGrowing: boolean;
   readonly uncommittedPartitions: number;
+  readonly progress: ProgressCounts;
   readonly tasks: readonly TaskLag[];
 };
 
@@ -82,7 +86,7 @@ export type TaskLagRow = TaskLag & {
 
 /**
  * `GET /api/lag?group=&member=&subtopology=&task=&limit=`. The filters select the tasks that
- * `total`, `tasks` and `history` cover. Each list starts with the largest lag.
+ * `total`, `tasks` and `history` cover. Each list starts with unknown lags, then the largest.
  */
 export type LagResponse = {
   readonly nowMs: number;
@@ -92,6 +96,7 @@ export type LagResponse = {
   readonly uncommittedPartitions: number;
   /** The number of selected tasks, regardless of `limit`. */
   readonly taskCount: number;
+  readonly progress: ProgressCounts;
   readonly tasks: readonly TaskLagRow[];
   readonly members: readonly (Lag & {
     readonly memberId: string;

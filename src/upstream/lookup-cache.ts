@@ -8,8 +8,10 @@ const ENTRIES_MAX = 100_000;
 export class LookupCache<T> {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #entries = new Map<string, { readonly value: T; readonly expiresAtMs: number }>();
+  readonly #maxAgeMs: number;
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(clock: Pick<Clock, 'monotonicMs'>, maxAgeMs = MAX_AGE_MS) {
+    this.#maxAgeMs = maxAgeMs;
     this.#clock = clock;
   }
 
@@ -20,7 +22,7 @@ export class LookupCache<T> {
 
   set(key: string, value: T): void {
     if (this.#entries.size >= ENTRIES_MAX) this.#entries.clear();
-    this.#entries.set(key, { value, expiresAtMs: this.#clock.monotonicMs() + MAX_AGE_MS });
+    this.#entries.set(key, { value, expiresAtMs: this.#clock.monotonicMs() + this.#maxAgeMs });
   }
 
   delete(key: string): void {

@@ -27,6 +27,7 @@ import { classicGroupList, classicGroupView, classicRevision } from './views/cla
 import { configView } from './views/config.ts';
 import { GroupViews } from './views/groups.ts';
 import { HistoryViews } from './views/history.ts';
+import { LAG_QUERY, lagView } from './views/lag.ts';
 import { MACHINE_EVENTS_QUERY } from './views/machine-events.ts';
 import { machinesView } from './views/machines.ts';
 import { membersView } from './views/members.ts';
@@ -149,7 +150,6 @@ export class ConsoleApi {
 
   close(): void {
     this.#isClosed = true;
-    this.#groups.close();
     this.#history.close();
   }
 
@@ -178,6 +178,12 @@ export class ConsoleApi {
         name: 'config',
         description: 'effective settings of a group, with their sources',
         build: async (id) => configView(view(id).group.groupId, this.#dependencies.groupConfigs),
+      }),
+      this.#groupRoute({
+        name: 'lag',
+        description: 'lag by task, member and subtopology, and its last hour',
+        query: LAG_QUERY,
+        build: (id, query) => slicer.run(lagView(view(id), query, this.#dependencies)),
       }),
       this.#groupRoute({
         name: 'task-history',

@@ -75,8 +75,14 @@ export type Diagnosis = {
   readonly findings: readonly Finding[];
 };
 
-/** Unprocessed records in the source and repartition partitions that have a committed offset. */
-export type GroupLag = { readonly records: number; readonly measuredAtMs: number };
+/** Unprocessed records in the source and repartition partitions. */
+export type GroupLag = {
+  readonly records: number;
+  readonly measuredAtMs: number;
+  /** This and the next key are absent if an instance of an earlier release owns the group. */
+  readonly behindMs?: number | null;
+  readonly uncommittedPartitions?: number;
+};
 
 export type GroupRow = {
   readonly groupId: string;
@@ -90,6 +96,8 @@ export type GroupRow = {
   readonly tasks: number;
   /** Null in standalone mode, and while the lag is unknown. */
   readonly lag: GroupLag | null;
+  /** Why `lag` is null. */
+  readonly lagUnknownReason?: string | null;
 };
 
 /** `GET /api/groups?search=&limit=`. Groups in trouble come first. */

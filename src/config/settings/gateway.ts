@@ -72,6 +72,11 @@ export const gatewaySettings = {
     { ...ms, min: 10 },
     'The interval at which all upstream topics are listed while any group uses source topic patterns.',
   ),
+  'lag.sample.interval.ms': int(
+    15_000,
+    { unit: 'ms', min: 0, max: 60_000 },
+    'The interval at which the lag of each streams group is sampled. 0 turns sampling off.',
+  ),
   'gateway.addresses': optional(
     {
       type: 'list',

@@ -4,6 +4,7 @@ import { type GroupViewDependencies, GroupViews } from '../../../src/admin/api/v
 import type { AdminDependencies } from '../../../src/admin/dependencies.ts';
 import { requireGroup } from '../../../src/admin/route.ts';
 import type { RecordedGroup } from '../../history/recorded-group.ts';
+import { noLag } from '../../lag/no-lag.ts';
 
 export function dependenciesOf({
   harness,
@@ -23,6 +24,7 @@ export function dependenciesOf({
       pruned: async () => undefined,
     },
     topicCreator: { failures: () => undefined },
+    lag: noLag(),
     pool: harness.assignor,
     clock: harness.clock,
     log: harness.log,

@@ -3,7 +3,6 @@ import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
 import { serialize } from '../../../src/admin/api/serialize.ts';
 import { GroupViews } from '../../../src/admin/api/views/groups.ts';
 import { HistoryViews } from '../../../src/admin/api/views/history.ts';
-import { LagCache } from '../../../src/admin/api/views/lag-cache.ts';
 import { tasksView } from '../../../src/admin/api/views/tasks.ts';
 import { requireGroup } from '../../../src/admin/route.ts';
 import { rebalanceTimeline } from '../../../src/history/rebalances.ts';
@@ -12,8 +11,6 @@ import { RecordedGroup, twoMembers } from '../../history/recorded-group.ts';
 import { joinHeartbeat } from '../../support/actors/harness.ts';
 import { fc } from '../../support/fast-check.ts';
 import { subtopology, topology } from '../../support/machines/topology-samples.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
-import { RecordingLogger } from '../../support/recording-logger.ts';
 import { dependenciesOf, overviewOf } from './api-fixture.ts';
 
 describe('console views', () => {
@@ -23,10 +20,7 @@ describe('console views', () => {
     await group.harness.heartbeat(
       joinHeartbeat('z', 'm', topology(subtopology('0', { sourceTopics: ['absent'] }))),
     );
-    const views = new GroupViews({
-      ...dependenciesOf(group),
-      readLag: () => new Promise(() => {}),
-    });
+    const views = new GroupViews(dependenciesOf(group));
     const { total, groups } = runToCompletion(views.list('', 2));
     expect([
       total,
@@ -150,33 +144,5 @@ describe('TimeSlicer', () => {
       'rejected',
       'fulfilled',
     ]);
-  });
-});
-
-describe('LagCache', () => {
-  it('measures two groups at a time, reuses results and drops a lag that it cannot refresh', async () => {
-    const [clock, log] = [new ManualClock(), new RecordingLogger()];
-    const calls: { resolve(lag: bigint): void; reject(error: Error): void }[] = [];
-    const cache = new LagCache({
-      clock,
-      log,
-      measure: () => new Promise((resolve, reject) => calls.push({ resolve, reject })),
-    });
-    expect(['a', 'a', 'b', 'c'].map((id) => cache.get(id))).to.deep.equal([null, null, null, null]);
-    expect(calls).to.have.length(2);
-    for (const call of calls) call.resolve(7n);
-    await clock.advance(9_999);
-    expect([cache.get('a')?.records, calls.length]).to.deep.equal([7, 3]);
-    await clock.advance(1);
-    expect([cache.get('a')?.records, calls.length]).to.deep.equal([7, 4]);
-    calls[3]?.reject(new Error('No leader'));
-    await clock.settle();
-    expect([cache.get('a'), calls.length, log.texts('warn')]).to.deep.equal([
-      null,
-      4,
-      ['Cannot measure the lag of a group'],
-    ]);
-    await clock.advance(50_000);
-    expect(cache.get('b')).to.equal(null);
   });
 });

@@ -13,7 +13,6 @@ import { bySeverity, diagnose } from '../diagnosis/diagnose.ts';
 import type { Fingerprint } from '../live-updates.ts';
 import type { Diagnosis, GroupListResponse, GroupRow, OverviewResponse } from '../types.ts';
 import { drainView } from './drains.ts';
-import { LagCache } from './lag-cache.ts';
 import { countHeld, namesOf, sortNaturally } from './members.ts';
 
 export type GroupViewDependencies = Pick<
@@ -25,7 +24,7 @@ export type GroupViewDependencies = Pick<
   | 'drainExpiryMs'
   | 'history'
   | 'topicCreator'
-  | 'readLag'
+  | 'lag'
   | 'migrations'
   | 'clock'
   | 'log'
@@ -42,18 +41,12 @@ type Activity = {
 export class GroupViews {
   readonly #dependencies: GroupViewDependencies;
   readonly #activity = new Map<string, Activity>();
-  readonly #lags: LagCache | undefined;
+  #lagRevision = 0;
 
   constructor(dependencies: GroupViewDependencies) {
     this.#dependencies = dependencies;
-    const { coordinator, history, readLag, clock, log } = dependencies;
-    this.#lags =
-      readLag &&
-      new LagCache({
-        measure: (groupId) => readLag(groupId, inputTopics(coordinator.view(groupId))),
-        clock,
-        log,
-      });
+    const { coordinator, history, lag } = dependencies;
+    lag.subscribe(() => this.#lagRevision++);
     history.subscribe((event, { groupId, state, atMs }) => {
       const activity = this.#activity.get(groupId) ?? { events: 0 };
       activity.events++;
@@ -74,7 +67,7 @@ export class GroupViews {
     return {
       nowMs: this.#dependencies.clock.nowMs(),
       version: VERSION,
-      mode: this.#lags === undefined ? 'standalone' : 'gateway',
+      mode: this.#dependencies.migrations === undefined ? 'standalone' : 'gateway',
       unavailableShards: this.#unavailableShards(),
       total: rows.length,
       groups: yield* mapInSteps(rows.sort(bySeverity).slice(0, limit), (row) => this.#withLag(row)),
@@ -112,7 +105,7 @@ export class GroupViews {
   *listFingerprint(): Work<Fingerprint> {
     const hash = createHash('sha256');
     yield* mapInSteps(yield* this.#rows(''), (row) => hash.update(JSON.stringify(row)));
-    return [hash.digest('base64'), this.#lags?.revision, this.#unavailableShards()];
+    return [hash.digest('base64'), this.#lagRevision, this.#unavailableShards()];
   }
 
   *groupFingerprint(groupId: string): Work<Fingerprint> {
@@ -128,17 +121,13 @@ export class GroupViews {
       view.transient,
       settings.group(groupId),
       this.#activity.get(groupId)?.events,
-      this.#lags?.get(groupId)?.records,
+      this.#dependencies.lag.total(groupId)?.measuredAtMs,
       ...findings.flatMap(({ severity, text }) => [severity, text]),
     ];
   }
 
   forget(groupIds: readonly string[]): void {
     for (const groupId of groupIds) this.#activity.delete(groupId);
-  }
-
-  close(): void {
-    this.#lags?.close();
   }
 
   *#rows(search: string): Work<Omit<GroupRow, 'lag'>[]> {
@@ -198,7 +187,13 @@ export class GroupViews {
   }
 
   #withLag(row: Omit<GroupRow, 'lag'>): GroupRow {
-    return { ...row, lag: this.#lags?.get(row.groupId) ?? null };
+    const total = this.#dependencies.lag.total(row.groupId);
+    if (total === undefined)
+      return { ...row, lag: null, lagUnknownReason: this.#dependencies.lag.unsampledReason() };
+    const { records, measuredAtMs, behindMs, unknownReason, uncommittedPartitions } = total;
+    return records === null
+      ? { ...row, lag: null, lagUnknownReason: unknownReason }
+      : { ...row, lag: { records, measuredAtMs, behindMs, uncommittedPartitions } };
   }
 
   #drains(view: GroupView): DrainProgress {
@@ -225,24 +220,4 @@ export class GroupViews {
   #unavailableShards(): number {
     return this.#dependencies.shards.filter(({ state }) => state !== 'active').length;
   }
-}
-
-/**
- * Returns the topics that the group currently reads. Only these count towards its lag, although the
- * group may still have committed offsets for other topics.
- */
-function inputTopics(view: GroupView | undefined): ReadonlySet<string> {
-  const named = view?.group.topology?.subtopologies.flatMap(
-    ({ sourceTopics, repartitionSourceTopics }) => [
-      ...sourceTopics,
-      ...repartitionSourceTopics.map(({ name }) => name),
-    ],
-  );
-  const matched = view?.transient.patterns.resolved?.matches.flatMap(({ topics }) => topics);
-  const hasPatterns = view?.group.topology?.subtopologies.some(
-    ({ sourceTopicRegex }) => sourceTopicRegex.length > 0,
-  );
-  // Return no topics until the patterns are resolved, so that a partial lag is never reported.
-  if (hasPatterns && matched === undefined) return new Set();
-  return new Set([...(named ?? []), ...(matched ?? [])]);
 }

@@ -1,0 +1,115 @@
+import type { Group } from '../../machines/model/group.ts';
+import type { Work } from '../lib/time-slicer.ts';
+import type { SubtopologyInputs } from './inputs.ts';
+import type { Moment } from './partition-tracker.ts';
+import type { InputEnds, Unknown } from './ports.ts';
+import { HISTORY_MINUTES, type Readings, SubtopologyTracker } from './subtopology-tracker.ts';
+import { addLag, NO_LAG, unknownLag } from './totals.ts';
+import type { LagResponse, LagSample, ProgressCounts } from './types.ts';
+
+const MINUTE_MS = 60_000;
+const COMMIT_INTERVAL_MAX_MS = 15 * MINUTE_MS;
+/** A commit interval is forgotten if the group does not show it again for this long. */
+const COMMIT_INTERVAL_MEMORY_MS = 60 * MINUTE_MS;
+
+/** A sample that is being read. Readers see the previous one until it is applied. */
+export type PendingSample = {
+  readonly moment: Moment;
+  readonly subtopologies: readonly SubtopologyTracker[];
+  readonly unknown: Unknown | undefined;
+};
+
+/** Holds a group's latest sample and its history. */
+export class GroupTracker {
+  total: Omit<LagSample, 'tasks'> | undefined;
+  #subtopologies: ReadonlyMap<string, SubtopologyTracker> = new Map();
+  #sample: WeakRef<LagSample> | undefined;
+  /** When each slot of the history was written. */
+  readonly #historyAtMs = new Float64Array(HISTORY_MINUTES).fill(Number.NaN);
+  #stableEpoch: number | undefined;
+  #commitInterval = { ms: 0, shownAtMs: 0 };
+
+  taskCountOf(subtopologyId: string): number | undefined {
+    return this.#subtopologies.get(subtopologyId)?.tasks.length;
+  }
+
+  *prepare(
+    { state, groupEpoch }: Pick<Group, 'state' | 'groupEpoch'>,
+    inputs: readonly SubtopologyInputs[] | Unknown,
+    { nowMs, wallMs }: Pick<Moment, 'nowMs' | 'wallMs'>,
+  ): Work<PendingSample> {
+    const isSettled = state === 'Stable' && groupEpoch === this.#stableEpoch;
+    this.#stableEpoch = state === 'Stable' ? groupEpoch : undefined;
+    if (nowMs - this.#commitInterval.shownAtMs > COMMIT_INTERVAL_MEMORY_MS)
+      this.#commitInterval = { ms: 0, shownAtMs: nowMs };
+    const moment = { nowMs, wallMs, isSettled, commitIntervalMs: this.#commitInterval.ms };
+    if ('reason' in inputs) return { moment, subtopologies: [], unknown: inputs };
+    const subtopologies: SubtopologyTracker[] = [];
+    for (const input of inputs) {
+      const known = this.#subtopologies.get(input.subtopologyId);
+      subtopologies.push(
+        known?.hasInputs(input) ? known : new SubtopologyTracker(input, known, wallMs),
+      );
+      yield;
+    }
+    return { moment, subtopologies, unknown: undefined };
+  }
+
+  *apply(pending: PendingSample, readings: readonly Readings[]): Work<InputEnds> {
+    const { moment, subtopologies, unknown } = pending;
+    const slot = Math.floor(moment.wallMs / MINUTE_MS) % HISTORY_MINUTES;
+    const ends = new Map<string, number>();
+    const progress: ProgressCounts = {};
+    let lag = unknown === undefined ? NO_LAG : unknownLag(unknown.reason);
+    let [isGrowing, uncommittedPartitions] = [false, 0];
+    for (const [index, subtopology] of subtopologies.entries()) {
+      yield* subtopology.update(readings[index] ?? [], moment, slot, ends);
+      for (const task of subtopology.tasks) {
+        lag = addLag(lag, task.lag, task.progress);
+        progress[task.progress] = (progress[task.progress] ?? 0) + 1;
+        isGrowing ||= task.isGrowing;
+        for (const { isUncommitted } of task.partitions) if (isUncommitted) uncommittedPartitions++;
+        const ms = Math.min(task.shownCommitIntervalMs, COMMIT_INTERVAL_MAX_MS);
+        if (ms > this.#commitInterval.ms) this.#commitInterval = { ms, shownAtMs: moment.nowMs };
+        else if (ms >= 0.75 * this.#commitInterval.ms)
+          this.#commitInterval.shownAtMs = moment.nowMs;
+        yield;
+      }
+    }
+    this.#subtopologies = new Map(subtopologies.map((each) => [each.subtopologyId, each]));
+    if (unknown === undefined) this.#historyAtMs[slot] = moment.wallMs;
+    else this.#historyAtMs.fill(Number.NaN);
+    this.total = {
+      ...lag,
+      measuredAtMs: moment.wallMs,
+      isGrowing,
+      uncommittedPartitions,
+      progress,
+    };
+    this.#sample = undefined;
+    return ends;
+  }
+
+  /** The result is much larger than the state that it is built from, so it is held only weakly. */
+  sample(): LagSample | undefined {
+    const cached = this.#sample?.deref();
+    if (cached !== undefined || this.total === undefined) return cached;
+    const tasks = [...this.#subtopologies.values()].flatMap((each) => each.describe());
+    const sample = { ...this.total, tasks };
+    this.#sample = new WeakRef(sample);
+    return sample;
+  }
+
+  *history(tasks: ReadonlySet<string>): Work<LagResponse['history']> {
+    const totals = new Float64Array(HISTORY_MINUTES);
+    for (const subtopology of this.#subtopologies.values())
+      yield* subtopology.addHistory(tasks, totals);
+    const latestMs = this.total?.measuredAtMs ?? 0;
+    return Array.from(totals, (records, slot) => ({
+      atMs: this.#historyAtMs[slot] ?? Number.NaN,
+      records: Number.isNaN(records) ? null : records,
+    }))
+      .filter(({ atMs }) => atMs <= latestMs && latestMs - atMs < HISTORY_MINUTES * MINUTE_MS)
+      .sort((a, b) => a.atMs - b.atMs);
+  }
+}

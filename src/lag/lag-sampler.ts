@@ -1,0 +1,188 @@
+import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
+import type { Clock, Log, ShardWatcher, TopicsPort } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
+import { TimeSlicer, type Work } from '../lib/time-slicer.ts';
+import { GroupTracker } from './group-tracker.ts';
+import { countPartitions, inputsOf } from './inputs.ts';
+import type { InputEnds, LagReader, OffsetSource } from './ports.ts';
+import { RoundReader } from './round-reader.ts';
+import type { LagResponse, LagSample } from './types.ts';
+
+const SCAN_INTERVAL_MS = 1_000;
+const SCAN_INTERVAL_MIN_MS = 50;
+/** Bounds the sampler's memory. A partition that several groups read counts for each. */
+const PARTITIONS_MAX = 250_000;
+
+export type LagSamplerDependencies = {
+  /** Undefined in standalone mode. */
+  readonly source: OffsetSource | undefined;
+  /** Lists only the groups of the shards that this instance owns. */
+  readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view'>;
+  readonly topics: Pick<TopicsPort, 'view'>;
+  /** 0 turns sampling off for the group. */
+  readonly intervalMsOf: (groupId: string) => number;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+type Entry = {
+  readonly tracker: GroupTracker;
+  startedAtMs: number;
+  isSampling: boolean;
+  groupEpoch: number;
+  partitions: number;
+};
+
+type Round = { readonly reader: RoundReader; readonly nowMs: number; readonly wallMs: number };
+type Listener = Parameters<LagReader['subscribe']>[0];
+
+/**
+ * Samples the lag of this instance's groups in the background. Groups with the same interval start
+ * together, so that their requests can be batched, but none waits for another.
+ */
+export class LagSampler implements LagReader, ShardWatcher {
+  readonly #deps: LagSamplerDependencies;
+  readonly #slicer: TimeSlicer;
+  readonly #warnings: Pick<Log, 'warn'>;
+  readonly #entries = new Map<string, Entry>();
+  readonly #listeners = new Set<Listener>();
+  #partitions = 0;
+  #isOff = false;
+  #isStopped = false;
+  #cancelTimer: (() => void) | undefined;
+
+  constructor(deps: LagSamplerDependencies) {
+    this.#deps = deps;
+    this.#slicer = new TimeSlicer(deps.clock);
+    this.#warnings = rateLimitedWarnings(deps.log, deps.clock);
+  }
+
+  start(): void {
+    if (this.#deps.source !== undefined) this.#schedule(this.#deps.source, SCAN_INTERVAL_MIN_MS);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelTimer?.();
+    this.#entries.clear();
+  }
+
+  total(groupId: string): Omit<LagSample, 'tasks'> | undefined {
+    return this.#entries.get(groupId)?.tracker.total;
+  }
+
+  sample(groupId: string): LagSample | undefined {
+    return this.#entries.get(groupId)?.tracker.sample();
+  }
+
+  unsampledReason(): string {
+    if (this.#deps.source === undefined)
+      return 'a standalone coordinator has no records to measure';
+    return this.#isOff ? 'lag.sample.interval.ms is 0' : 'the group has not been sampled yet';
+  }
+
+  *history(groupId: string, tasks: ReadonlySet<string>): Work<LagResponse['history']> {
+    const entry = this.#entries.get(groupId);
+    return entry === undefined ? [] : yield* entry.tracker.history(tasks);
+  }
+
+  subscribe(listener: (groupId: string, ends: InputEnds) => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  shardUnloaded(_: number, groupIds: readonly string[]): void {
+    for (const groupId of groupIds) this.#forget(groupId);
+  }
+
+  #schedule(source: OffsetSource, delayMs: number): void {
+    if (this.#isStopped) return;
+    this.#cancelTimer = this.#deps.clock.after(delayMs, () => {
+      void this.#slicer
+        .run(this.#scan(source))
+        .catch((error: unknown) => {
+          this.#warnings.warn({ reason: errorMessage(error) }, 'Cannot sample lag');
+          return SCAN_INTERVAL_MS;
+        })
+        .then((nextMs) => this.#schedule(source, nextMs));
+    });
+  }
+
+  /** Starts the samples that are due, and returns the time until the next scan. */
+  *#scan(source: OffsetSource): Work<number> {
+    const { coordinator, intervalMsOf, clock } = this.#deps;
+    const nowMs = Math.floor(clock.monotonicMs());
+    const round = { reader: new RoundReader(source), nowMs, wallMs: clock.nowMs() };
+    let [nextMs, isOff] = [nowMs + SCAN_INTERVAL_MS, false];
+    for (const groupId of new Set([...coordinator.groupIds(), ...this.#entries.keys()])) {
+      if (this.#isStopped) break;
+      const intervalMs = intervalMsOf(groupId);
+      isOff ||= intervalMs === 0;
+      const entry = this.#entryOf(groupId, intervalMs);
+      if (entry === undefined) continue;
+      const periodStartMs = nowMs - (nowMs % intervalMs);
+      nextMs = Math.min(nextMs, periodStartMs + intervalMs);
+      if (!entry.isSampling && entry.startedAtMs < periodStartMs)
+        yield* this.#startSample(groupId, entry, round);
+      yield;
+    }
+    this.#isOff = isOff;
+    return Math.max(SCAN_INTERVAL_MIN_MS, nextMs - clock.monotonicMs());
+  }
+
+  #entryOf(groupId: string, intervalMs: number): Entry | undefined {
+    const group = intervalMs > 0 ? this.#deps.coordinator.view(groupId)?.group : undefined;
+    // A lower epoch means that the group has been deleted and created again since the last scan.
+    if (group === undefined || group.groupEpoch < (this.#entries.get(groupId)?.groupEpoch ?? 0))
+      this.#forget(groupId);
+    if (group === undefined) return undefined;
+    const entry = this.#entries.get(groupId) ?? {
+      tracker: new GroupTracker(),
+      startedAtMs: Number.NEGATIVE_INFINITY,
+      isSampling: false,
+      groupEpoch: 0,
+      partitions: 0,
+    };
+    entry.groupEpoch = group.groupEpoch;
+    this.#entries.set(groupId, entry);
+    return entry;
+  }
+
+  *#startSample(groupId: string, entry: Entry, round: Round): Work<void> {
+    const { coordinator, topics } = this.#deps;
+    const { tracker } = entry;
+    const view = coordinator.view(groupId);
+    if (view === undefined) return;
+    let inputs = inputsOf(view, topics.view(), (id) => tracker.taskCountOf(id));
+    this.#partitions -= entry.partitions;
+    entry.partitions = 'reason' in inputs ? 0 : countPartitions(inputs);
+    if (this.#partitions + entry.partitions > PARTITIONS_MAX) {
+      inputs = { reason: `an instance samples at most ${PARTITIONS_MAX} partitions` };
+      entry.partitions = 0;
+    }
+    this.#partitions += entry.partitions;
+    entry.startedAtMs = round.nowMs;
+    const pending = yield* tracker.prepare(view.group, inputs, round);
+    entry.isSampling = true;
+    void Promise.all(
+      pending.subtopologies.map((each) => each.read(groupId, round.reader, pending.moment)),
+    )
+      .then((readings) => this.#slicer.run(tracker.apply(pending, readings)))
+      .then((ends) => {
+        if (this.#entries.get(groupId) !== entry) return;
+        for (const listener of this.#listeners) listener(groupId, ends);
+      })
+      .catch((error: unknown) => {
+        this.#warnings.warn({ groupId, reason: errorMessage(error) }, 'Cannot sample lag');
+      })
+      .finally(() => {
+        entry.isSampling = false;
+      });
+  }
+
+  #forget(groupId: string): void {
+    this.#partitions -= this.#entries.get(groupId)?.partitions ?? 0;
+    this.#entries.delete(groupId);
+  }
+}

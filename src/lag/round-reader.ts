@@ -1,0 +1,72 @@
+import type { InputTopic } from './inputs.ts';
+import type { Moment, PartitionTracker, Reading } from './partition-tracker.ts';
+import { NO_COMMIT, type Offset, type OffsetSource, type Unknown } from './ports.ts';
+
+const NOT_READ: Unknown = { reason: 'the cluster returned no offset' };
+
+/** Reads the offsets for the groups that are sampled together. They share each topic's ends. */
+export class RoundReader {
+  readonly #source: OffsetSource;
+  readonly #ends = new Map<string, Promise<readonly Offset[]>>();
+
+  constructor(source: OffsetSource) {
+    this.#source = source;
+  }
+
+  /** Reads a group's offsets in a topic, and examines the partitions that may be stalled. */
+  async read(
+    groupId: string,
+    { name, topicId }: InputTopic,
+    trackers: readonly PartitionTracker[],
+    moment: Moment,
+  ): Promise<(partition: number) => Reading> {
+    if (topicId === undefined) {
+      const reason = `topic ${name} does not exist, or Headgate lacks the DESCRIBE permission on it`;
+      const missing = { reason };
+      return () => ({ committed: missing, start: missing, end: missing });
+    }
+    const all = trackers.map((_, partition) => partition);
+    const [committed, ends] = await Promise.all([
+      this.#source.committedOffsets(groupId, name, all),
+      this.#endsOf(name, all),
+    ]);
+    const reachable = all.filter((partition) => typeof ends[partition] === 'number');
+    const suspects = reachable.filter((p) => trackers[p]?.isSuspect(committed[p], moment));
+    const uncommitted = reachable.filter((p) => committed[p] === NO_COMMIT && ends[p] !== 0);
+    const [starts, stableEnds] = await Promise.all([
+      this.#byPartition('start', name, [...new Set([...uncommitted, ...suspects])]),
+      this.#byPartition('stable', name, suspects),
+    ]);
+    const inspect = async (partition: number): Promise<void> => {
+      const tracker = trackers[partition] as PartitionTracker;
+      const [start, stableEnd] = [starts.get(partition), stableEnds.get(partition)];
+      if (typeof start !== 'number' || typeof stableEnd !== 'number') return;
+      tracker.inspect(start, stableEnd, moment);
+      if (tracker.needsSearch(moment))
+        tracker.searched(await this.#source.findRecord(name, partition, tracker.position), moment);
+    };
+    await Promise.all(suspects.map(inspect));
+    return (partition) => ({
+      committed: committed[partition] ?? NOT_READ,
+      start: starts.get(partition) ?? 0,
+      end: ends[partition] ?? NOT_READ,
+    });
+  }
+
+  #endsOf(topic: string, partitions: readonly number[]): Promise<readonly Offset[]> {
+    const key = `${topic}:${partitions.length}`;
+    const ends = this.#ends.get(key) ?? this.#source.logOffsets('end', topic, partitions);
+    this.#ends.set(key, ends);
+    return ends;
+  }
+
+  async #byPartition(
+    position: 'start' | 'stable',
+    topic: string,
+    partitions: readonly number[],
+  ): Promise<ReadonlyMap<number, Offset>> {
+    if (partitions.length === 0) return new Map();
+    const offsets = await this.#source.logOffsets(position, topic, partitions);
+    return new Map(partitions.map((partition, index) => [partition, offsets[index] ?? NOT_READ]));
+  }
+}

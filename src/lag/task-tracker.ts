@@ -1,0 +1,177 @@
+import {
+  COMMIT_DUE_MS,
+  type Moment,
+  type PartitionTracker,
+  type Reading,
+  WAITS,
+  type Wait,
+} from './partition-tracker.ts';
+import type { RecentPoints } from './recent-points.ts';
+import { type Point, type Trend, trendOf } from './trend.ts';
+import type { Lag, Progress } from './types.ts';
+
+/** Derives a task's progress from its partitions. Unknown figures are NaN until they are reported. */
+export class TaskTracker {
+  readonly partitions: readonly PartitionTracker[];
+  progress: Progress = 'unknown';
+  progressSinceMs: number;
+  isGrowing = false;
+  /** The shorter of the last two waits for a commit, so that a single stall does not count. */
+  shownCommitIntervalMs = 0;
+  #records = Number.NaN;
+  #unknownReason: string | null = null;
+  #input = 0;
+  #inputRate = Number.NaN;
+  #processingRate = Number.NaN;
+  #behindMs = Number.NaN;
+  #catchUpMs = Number.NaN;
+  #committedAtMs = Number.NaN;
+  /** When the oldest waiting record arrived, and when the backlog began, in monotonic time. */
+  #oldestAtMs = Number.NEGATIVE_INFINITY;
+  #backlogSinceMs: number | undefined;
+  #waitingSinceMs: number | undefined;
+  #waitedMs = 0;
+  #previousWaitMs = 0;
+
+  constructor(partitions: readonly PartitionTracker[], wallMs: number) {
+    this.partitions = partitions;
+    this.progressSinceMs = wallMs;
+  }
+
+  get lag(): Lag {
+    return {
+      records: orNull(this.#records),
+      inputRate: orNull(this.#inputRate),
+      processingRate: orNull(this.#processingRate),
+      behindMs: orNull(Math.round(this.#behindMs)),
+      catchUpMs: orNull(Math.round(this.#catchUpMs)),
+      committedAtMs: orNull(this.#committedAtMs),
+      unknownReason: this.#unknownReason,
+    };
+  }
+
+  /** @param readings One for each partition. */
+  update(readings: readonly Reading[], recent: RecentPoints, index: number, moment: Moment): void {
+    const { hasCommitted, hasGoneBack } = this.#observe(readings, moment);
+    if (hasGoneBack) {
+      recent.forgetBacklogs(index);
+      this.#oldestAtMs = Number.NEGATIVE_INFINITY;
+    }
+    if (this.#unknownReason !== null) {
+      recent.set(index, Number.NaN, Number.NaN, false);
+      this.#becomeUnknown(moment);
+      return;
+    }
+    let [backlog, rank] = [0, 0];
+    for (const partition of this.partitions) {
+      // A task takes records in timestamp order, so one partition may wait while another advances.
+      if (hasCommitted) partition.restartWait(moment.nowMs);
+      backlog += partition.backlog;
+      rank = Math.max(rank, WAITS.indexOf(partition.wait(moment)));
+    }
+    const wait = WAITS[rank] as Wait;
+    this.#timeWait(wait, hasCommitted, moment);
+    recent.set(index, this.#input, backlog, hasCommitted);
+    const points = recent.of(index);
+    const now = points.at(-1) as Point;
+    const trend = trendOf(points, now, this.progress === 'fallingBehind');
+    this.#enter(progressOf(wait, trend), moment);
+    this.#estimateRates(trend, backlog);
+    this.#estimateAge(wait, trend, points[0] ?? now, now);
+    this.isGrowing =
+      this.progress === 'fallingBehind' ||
+      (trend.hasGrownSinceCommit && this.#waitedMs >= COMMIT_DUE_MS);
+  }
+
+  #observe(
+    readings: readonly Reading[],
+    moment: Moment,
+  ): { hasCommitted: boolean; hasGoneBack: boolean } {
+    let [hasCommitted, hasGoneBack] = [false, false];
+    this.#records = 0;
+    this.#unknownReason = null;
+    this.partitions.forEach((partition, index) => {
+      const change = partition.observe(readings[index] as Reading, moment);
+      this.#input += change.input;
+      hasCommitted ||= change.hasCommitted;
+      hasGoneBack ||= change.hasGoneBack;
+      const { records } = partition;
+      if (typeof records === 'number') this.#records += records;
+      else this.#unknownReason ??= records.reason;
+    });
+    if (hasCommitted) this.#committedAtMs = moment.wallMs;
+    return { hasCommitted, hasGoneBack };
+  }
+
+  #becomeUnknown(moment: Moment): void {
+    this.#records = this.#inputRate = this.#processingRate = Number.NaN;
+    this.#behindMs = this.#catchUpMs = Number.NaN;
+    this.isGrowing = false;
+    for (const partition of this.partitions) partition.restartWait(moment.nowMs);
+    this.#timeWait('nothing', false, moment);
+    this.#enter('unknown', moment);
+  }
+
+  #timeWait(wait: Wait, hasCommitted: boolean, { nowMs }: Moment): void {
+    this.shownCommitIntervalMs = hasCommitted ? Math.min(this.#waitedMs, this.#previousWaitMs) : 0;
+    if (hasCommitted) this.#previousWaitMs = this.#waitedMs;
+    if (wait !== 'waiting' && wait !== 'overdue') this.#waitingSinceMs = undefined;
+    else if (hasCommitted || this.#waitingSinceMs === undefined) this.#waitingSinceMs = nowMs;
+    this.#waitedMs = nowMs - (this.#waitingSinceMs ?? nowMs);
+  }
+
+  #enter(progress: Progress, { wallMs }: Moment): void {
+    if (progress === this.progress) return;
+    this.progress = progress;
+    this.progressSinceMs = progress === 'stalled' ? wallMs - this.#waitedMs : wallMs;
+  }
+
+  #estimateRates(trend: Trend, backlog: number): void {
+    const { progress } = this;
+    const isCaughtUp = progress === 'idle' || (progress === 'keepingUp' && !trend.isBehind);
+    this.#inputRate = trend.inputRate;
+    // Commits reveal the processing rate only in steps. Without a backlog, it is the input rate.
+    if (isCaughtUp && this.#waitedMs < COMMIT_DUE_MS) this.#processingRate = trend.inputRate;
+    else this.#processingRate = progress === 'stalled' ? 0 : trend.processingRate;
+    if (progress === 'catchingUp') this.#catchUpMs = (1000 * backlog) / trend.shrinkRate;
+    else this.#catchUpMs = isCaughtUp ? 0 : Number.NaN;
+  }
+
+  #estimateAge(wait: Wait, trend: Trend, first: Point, now: Point): void {
+    if (wait === 'nothing' || wait === 'old') {
+      this.#oldestAtMs = now.atMs;
+      this.#backlogSinceMs = undefined;
+      this.#behindMs = wait === 'nothing' ? 0 : Number.NaN;
+      return;
+    }
+    this.#backlogSinceMs ??= now.atMs;
+    // Records that predate the first point are assumed to have arrived at the current input rate.
+    const older = now.backlog - (now.input - first.input);
+    const arrivedAtMs =
+      older > 0 && trend.inputRate > 0 && this.#mayHaveAdvanced(now)
+        ? first.atMs - (1000 * older) / trend.inputRate
+        : trend.oldestAtMs;
+    this.#oldestAtMs = Math.max(this.#oldestAtMs, arrivedAtMs);
+    const hasEstimate = Number.isFinite(this.#oldestAtMs);
+    const ageMs = now.atMs - (hasEstimate ? this.#oldestAtMs : this.#backlogSinceMs);
+    this.#behindMs = wait === 'unclear' || (!hasEstimate && ageMs === 0) ? Number.NaN : ageMs;
+  }
+
+  /** Without a commit, the oldest record is still the same one, so its estimate must not change. */
+  #mayHaveAdvanced(now: Point): boolean {
+    return now.hasCommitted || !Number.isFinite(this.#oldestAtMs);
+  }
+}
+
+function progressOf(wait: Wait, { isBehind, isFallingBehind, shrinkRate }: Trend): Progress {
+  if (wait === 'nothing') return 'idle';
+  if (wait === 'old') return 'neverCommitted';
+  if (wait === 'overdue') return 'stalled';
+  if (wait === 'unclear' || isBehind === undefined) return 'unknown';
+  if (isFallingBehind) return 'fallingBehind';
+  return isBehind && shrinkRate > 0 ? 'catchingUp' : 'keepingUp';
+}
+
+function orNull(value: number): number | null {
+  return Number.isNaN(value) ? null : value;
+}

@@ -1,0 +1,49 @@
+import type { Lag, Progress } from './types.ts';
+
+export const NO_LAG: Lag = {
+  records: 0,
+  inputRate: 0,
+  processingRate: 0,
+  behindMs: 0,
+  catchUpMs: 0,
+  committedAtMs: null,
+  unknownReason: null,
+};
+
+export function unknownLag(unknownReason: string): Lag {
+  return {
+    records: null,
+    inputRate: null,
+    processingRate: null,
+    behindMs: null,
+    catchUpMs: null,
+    committedAtMs: null,
+    unknownReason,
+  };
+}
+
+/**
+ * Adds a task to a total. Counts and rates add up, times are those of the worst task, and a total
+ * with an unknown part is unknown. Records that a task may never read do not affect the times.
+ */
+export function addLag(total: Lag, task: Lag, progress: Progress): Lag {
+  const times = progress === 'neverCommitted' ? NO_LAG : task;
+  return {
+    records: sum(total.records, task.records),
+    inputRate: sum(total.inputRate, task.inputRate),
+    processingRate: sum(total.processingRate, task.processingRate),
+    behindMs: max(total.behindMs, times.behindMs),
+    catchUpMs: max(total.catchUpMs, times.catchUpMs),
+    committedAtMs:
+      max(total.committedAtMs, task.committedAtMs) ?? total.committedAtMs ?? task.committedAtMs,
+    unknownReason: total.unknownReason ?? task.unknownReason,
+  };
+}
+
+function sum(a: number | null, b: number | null): number | null {
+  return a === null || b === null ? null : a + b;
+}
+
+function max(a: number | null, b: number | null): number | null {
+  return a === null || b === null ? null : Math.max(a, b);
+}

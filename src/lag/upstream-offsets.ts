@@ -1,0 +1,138 @@
+import { LookupCache } from '../upstream/lookup-cache.ts';
+import type { UpstreamPool } from '../upstream/pool.ts';
+import { formatErrorCode } from '../upstream/upstream-error.ts';
+import { ERROR_CODES } from '../wire/errors.ts';
+import {
+  type BrokerLookup,
+  type BrokerLookupDependencies,
+  coordinatorLookup,
+  leaderLookup,
+} from './broker-lookup.ts';
+import { BrokerOffsets, PARTITIONS_PER_REQUEST } from './broker-offsets.ts';
+import type { LogPosition, Offset, OffsetSource, RecordSearch, Unknown } from './ports.ts';
+
+export type UpstreamOffsetsDependencies = BrokerLookupDependencies & {
+  readonly pool: Pick<UpstreamPool, 'open'>;
+};
+
+const TOPIC_ERRORS: readonly number[] = [
+  ERROR_CODES.TOPIC_AUTHORIZATION_FAILED,
+  ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION,
+];
+
+/**
+ * Reads offsets from the upstream cluster. Each broker has its own queues, so one that hangs affects
+ * only its partitions and groups. A failure drops the lookup, and the next sample repeats it.
+ */
+export class UpstreamOffsets implements OffsetSource {
+  readonly #deps: UpstreamOffsetsDependencies;
+  readonly #coordinators: BrokerLookup<number>;
+  readonly #leaders: BrokerLookup<Int32Array>;
+  /** The topics on which Headgate lacks the READ permission, which is optional. */
+  readonly #unreadable: LookupCache<Unknown>;
+  readonly #brokers = new Map<number, BrokerOffsets>();
+
+  constructor(deps: UpstreamOffsetsDependencies) {
+    this.#deps = deps;
+    this.#coordinators = coordinatorLookup(deps);
+    this.#leaders = leaderLookup(deps);
+    this.#unreadable = new LookupCache(deps.clock);
+  }
+
+  async committedOffsets(
+    groupId: string,
+    topic: string,
+    partitions: readonly number[],
+  ): Promise<readonly Offset[]> {
+    const [nodeId, leaders] = await Promise.all([
+      this.#coordinators.get(groupId),
+      this.#leaders.get(topic, partitions.length),
+    ]);
+    if (typeof nodeId !== 'number') return partitions.map(() => nodeId);
+    if ('reason' in leaders) return partitions.map(() => leaders);
+    const read = async (chunk: readonly number[]): Promise<readonly Offset[]> => {
+      const wanted = { groupId, topic, partitions: chunk };
+      const answers = await this.#broker(nodeId).commits.add(wanted, chunk.length);
+      if ('reason' in answers) {
+        this.#coordinators.forget(groupId);
+        return chunk.map(() => answers);
+      }
+      return answers.map((answer) => {
+        if (typeof answer === 'number') return answer;
+        return TOPIC_ERRORS.includes(answer.errorCode)
+          ? this.#leaders.failed(topic, answer.errorCode)
+          : this.#coordinators.failed(groupId, answer.errorCode);
+      });
+    };
+    return (await Promise.all(inChunks(partitions).map(read))).flat();
+  }
+
+  async logOffsets(
+    position: LogPosition,
+    topic: string,
+    partitions: readonly number[],
+  ): Promise<readonly Offset[]> {
+    const leaders = await this.#leaders.get(topic, partitions.length);
+    if ('reason' in leaders) return partitions.map(() => leaders);
+    const byLeader = new Map<number, number[]>();
+    for (const partition of partitions) {
+      const nodeId = leaders[partition] ?? -1;
+      if (!byLeader.has(nodeId)) byLeader.set(nodeId, []);
+      byLeader.get(nodeId)?.push(partition);
+    }
+    const offsets = new Map<number, Offset>();
+    const read = async (nodeId: number, chunk: readonly number[]): Promise<void> => {
+      const answers =
+        nodeId < 0
+          ? { reason: `a partition of topic ${topic} has no leader` }
+          : await this.#broker(nodeId).logs[position].add(
+              { topic, partitions: chunk },
+              chunk.length,
+            );
+      if ('reason' in answers) this.#leaders.forget(topic);
+      chunk.forEach((partition, index) => {
+        const answer = 'reason' in answers ? answers : (answers[index] ?? 0);
+        const isError = typeof answer !== 'number' && 'errorCode' in answer;
+        offsets.set(partition, isError ? this.#leaders.failed(topic, answer.errorCode) : answer);
+      });
+    };
+    await Promise.all(
+      [...byLeader].flatMap(([nodeId, own]) => inChunks(own).map((chunk) => read(nodeId, chunk))),
+    );
+    return partitions.map((partition) => offsets.get(partition) as Offset);
+  }
+
+  async findRecord(
+    topic: string,
+    partition: number,
+    offset: number,
+  ): Promise<RecordSearch | Unknown> {
+    const leaders = this.#unreadable.get(topic) ?? (await this.#leaders.get(topic));
+    if ('reason' in leaders) return leaders;
+    const nodeId = leaders[partition] ?? -1;
+    if (nodeId < 0) return { reason: `a partition of topic ${topic} has no leader` };
+    const result = await this.#broker(nodeId).search({ topic, partition, offset });
+    if ('reason' in result) return result;
+    if ('isRecord' in result) {
+      const isEmpty = !result.isRecord && result.offset === offset;
+      return isEmpty ? { reason: `broker ${nodeId} returned no batch of topic ${topic}` } : result;
+    }
+    const unknown = { reason: `cannot read topic ${topic} (${formatErrorCode(result.errorCode)})` };
+    if (result.errorCode === ERROR_CODES.TOPIC_AUTHORIZATION_FAILED)
+      this.#unreadable.set(topic, unknown);
+    return unknown;
+  }
+
+  #broker(nodeId: number): BrokerOffsets {
+    const { pool, clock } = this.#deps;
+    const broker = this.#brokers.get(nodeId) ?? new BrokerOffsets(nodeId, pool, clock);
+    this.#brokers.set(nodeId, broker);
+    return broker;
+  }
+}
+
+function inChunks(partitions: readonly number[]): (readonly number[])[] {
+  return Array.from({ length: Math.ceil(partitions.length / PARTITIONS_PER_REQUEST) }, (_, index) =>
+    partitions.slice(index * PARTITIONS_PER_REQUEST, (index + 1) * PARTITIONS_PER_REQUEST),
+  );
+}
