@@ -2,6 +2,7 @@
 import { isatty } from 'node:tty';
 import { setFlagsFromString } from 'node:v8';
 import { startCoordinator } from './app/coordinator.ts';
+import { DEFAULT_ADMIN } from './cli/flags.ts';
 import { runCommand } from './cli/run-command.ts';
 import { promptPassword } from './cli/users/prompt-password.ts';
 import { systemClock } from './lib/clock.ts';
@@ -32,6 +33,7 @@ const code = await runCommand(process.argv.slice(2), {
   },
   isTerminal: process.stderr.isTTY === true,
   environment: process.env,
+  defaultAdminPort: DEFAULT_ADMIN.port,
   createLogger,
   startCoordinator,
   onStop: (listener) => {

@@ -10,11 +10,7 @@ import type { AdminEndpoint } from './fetch-admin.ts';
 /** The server reads `admin.token` from the same variable. */
 const TOKEN_VARIABLE = environmentKey('admin.token');
 
-type Flags = {
-  readonly admin?: AdminEndpoint;
-  readonly adminTokenFile?: string;
-  readonly adminCa?: string;
-};
+export type CredentialFlags = { readonly adminTokenFile?: string; readonly adminCa?: string };
 
 /** Adds the token and CA options to every command that has `--admin`. */
 export function addAdminCredentialOptions(command: Command): void {
@@ -34,15 +30,24 @@ export function applyAdminCredentials(
   command: Command,
   environment: CommandIo['environment'],
 ): void {
-  const { admin, adminTokenFile, adminCa = environment[ADMIN_CA_VARIABLE] } = command.opts<Flags>();
+  const { admin, ...flags } = command.opts<CredentialFlags & { readonly admin?: AdminEndpoint }>();
   if (admin === undefined) return;
+  const endpoint = withCredentials(admin, flags, environment);
+  command.setOptionValueWithSource('admin', endpoint, command.getOptionValueSource('admin'));
+}
+
+export function withCredentials(
+  admin: AdminEndpoint,
+  flags: CredentialFlags,
+  environment: CommandIo['environment'],
+): AdminEndpoint {
+  const { adminTokenFile, adminCa = environment[ADMIN_CA_VARIABLE] } = flags;
   const token = readAdminToken(adminTokenFile, environment);
-  const endpoint: AdminEndpoint = {
+  return {
     ...admin,
     ...(token !== undefined && { token }),
     ...(adminCa && { tls: { ca: read(adminCa, '--admin-ca') } }),
   };
-  command.setOptionValueWithSource('admin', endpoint, command.getOptionValueSource('admin'));
 }
 
 export function adminTokenOption(): Option {

@@ -25,6 +25,8 @@ export type CommandIo = {
   /** Whether standard error is a terminal. */
   readonly isTerminal: boolean;
   readonly environment: Readonly<Record<string, string | undefined>>;
+  /** The port that `groups list` and `groups describe` try without `--admin`, if any. */
+  readonly defaultAdminPort?: number;
   readonly createLogger: (
     config: LogConfig,
     options: { readonly isTerminal: boolean },

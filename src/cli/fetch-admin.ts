@@ -16,6 +16,8 @@ export type AdminEndpoint = HostPort & {
   /** If set, requests use HTTPS. Without `ca`, the default authorities of Node.js are trusted. */
   readonly tls?: { readonly ca?: string };
   readonly token?: Secret;
+  /** Replaces the timeout of each request. Its reason is the time allowed, in milliseconds. */
+  readonly deadline?: AbortSignal;
 };
 
 type HttpResponse = { readonly status: number; readonly body: string };
@@ -39,7 +41,7 @@ export async function requestAdmin(
   path: string,
   post?: object,
 ): Promise<{ readonly status: number; readonly body: unknown }> {
-  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  const signal = admin.deadline ?? AbortSignal.timeout(TIMEOUT_MS);
   try {
     const { status, body } = await exchange(admin, path, signal, post);
     return { status, body: tryParseJson(body) };
@@ -91,7 +93,7 @@ export function responseError(admin: AdminEndpoint, status: number, body: unknow
 
 function connectionError(admin: AdminEndpoint, error: unknown, signal: AbortSignal): CommandError {
   const reason = signal.aborted
-    ? `no response within ${TIMEOUT_MS} ms`
+    ? `no response within ${admin.deadline?.reason ?? TIMEOUT_MS} ms`
     : describeConnectionError(error, admin);
   const address = formatHostPort(admin);
   return new CommandError(`Cannot reach the admin server at ${address}: ${reason} (--admin)`);

@@ -7,7 +7,7 @@ import { type HostPort, parseHostPort } from '../lib/host-port.ts';
 import type { CommandIo } from './command-io.ts';
 import type { AdminEndpoint } from './fetch-admin.ts';
 
-const DEFAULT_ADMIN: HostPort = { host: '127.0.0.1', port: 10_093 };
+export const DEFAULT_ADMIN: HostPort = { host: '127.0.0.1', port: 10_093 };
 
 /** Creates a repeatable option whose value is the list of its arguments, or undefined if unused. */
 export function listOption(flags: string, description: string): RepeatableOption {
@@ -62,6 +62,13 @@ export function parseAddress(text: string): HostPort {
   const address = parseHostPort(text.trim());
   if (address === undefined) throw new InvalidArgumentError('Expected host:port.');
   return address;
+}
+
+/** A subtopology id can be any string, so only the partition suffix is checked. */
+export function parseTaskId(text: string): string {
+  if (!/^.+_\d+$/s.test(text))
+    throw new InvalidArgumentError('Expected SUBTOPOLOGY_PARTITION, such as 0_2.');
+  return text;
 }
 
 export function parsePositiveInteger(text: string): number {

@@ -21,11 +21,12 @@ import {
   deleteGroups,
   describeGroup,
   type LiveStateOptions,
-  listGroups,
   type OutputOptions,
   showMembers,
   showOffsets,
 } from './groups/groups.ts';
+import { addLagCommand } from './groups/lag.ts';
+import { listGroups } from './groups/list.ts';
 import { addMigrationCommand } from './groups/migration.ts';
 import { addRebalanceCommand } from './groups/rebalance.ts';
 import { addResetOffsetsCommand } from './groups/reset-offsets.ts';
@@ -136,16 +137,18 @@ function addGroups(program: Command, io: CommandIo): void {
     withAdminClient(flags, (client) =>
       action({ client, io, json: flags.json === true, admin: flags.admin }),
     );
-  addSubcommand('list', 'list streams groups')
+  addSubcommand('list', 'list streams groups with their lag and diagnosis')
     .option('--all', 'include other group types')
     .action((flags: ClientFlags & { all?: true }) =>
       withClient(flags, ({ client, ...options }) =>
-        listGroups(client, { ...options, all: flags.all === true }),
+        listGroups(client, { ...options, flags, all: flags.all === true }),
       ),
     );
-  addSubcommand('describe <group>', "show a group's state, epochs and topology").action(
+  addSubcommand('describe <group>', "show a group's state, diagnosis, lag and topology").action(
     (group: string, flags: ClientFlags) =>
-      withClient(flags, ({ client, ...options }) => describeGroup(client, group, options)),
+      withClient(flags, ({ client, ...options }) =>
+        describeGroup(client, group, { ...options, flags }),
+      ),
   );
   addSubcommand('members <group>', 'show members and their tasks').action(
     (group: string, flags: ClientFlags) =>
@@ -155,6 +158,7 @@ function addGroups(program: Command, io: CommandIo): void {
     (group: string, flags: ClientFlags) =>
       withClient(flags, ({ client, ...options }) => showOffsets(client, group, options)),
   );
+  addLagCommand(groups, io);
   addResetOffsetsCommand(groups, io);
   addSubcommand('delete <group...>', 'delete empty groups and their offsets').action(
     (ids: string[], flags: ClientFlags) =>

@@ -5,7 +5,7 @@ import { buildProgram } from '../../src/cli/program.ts';
 import { FakeIo } from '../support/fake-io.ts';
 
 /** Every option accepts at least one of these values. */
-const VALUES = ['1', '127.0.0.1:1', '0_1', 'a=1', 'svg', '1h'];
+const VALUES = ['1', '127.0.0.1:1', '0_1', 'a=1', 'svg', '1h', 'task'];
 
 type CommandOption = { readonly path: readonly string[]; readonly option: Option };
 

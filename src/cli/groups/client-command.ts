@@ -1,7 +1,8 @@
 import { type Command, Option } from 'commander';
 import type { AdminClient } from '../../client/admin.ts';
 import { commandConfigOption } from '../command-config.ts';
-import { bootstrapOption, parseAdminAddress } from '../flags.ts';
+import type { AdminEndpoint } from '../fetch-admin.ts';
+import { adminOption, bootstrapOption, parseAdminAddress } from '../flags.ts';
 import { type AddressFlags, connectToCoordinator, DEFAULT_BOOTSTRAP_TEXT } from './connect.ts';
 
 const BOOTSTRAP_HELP = `Kafka address of the coordinator (default: found through --admin, or ${DEFAULT_BOOTSTRAP_TEXT})`;
@@ -31,8 +32,36 @@ export async function withAdminClient<T>(
   }
 }
 
+export type AdminCommandFlags = AddressFlags & { readonly admin: AdminEndpoint };
+
+/** Adds a subcommand that needs the admin API, whose address {@link findAdmin} returns. */
+export function addAdminCommand(parent: Command, usage: string, description: string): Command {
+  return parent
+    .command(usage)
+    .description(description)
+    .addOption(adminOption())
+    .addOption(
+      bootstrapOption('Kafka address of a coordinator whose admin API is on the default port'),
+    )
+    .addOption(commandConfigOption());
+}
+
+/**
+ * Returns the admin address. Kafka metadata does not include it, so if only `--bootstrap` is given,
+ * this tries the default admin port on that host and checks that both belong to the same server.
+ */
+export async function findAdmin(
+  { admin, bootstrap = [], security }: AdminCommandFlags,
+  command: Command,
+): Promise<AdminEndpoint> {
+  const [first] = bootstrap;
+  if (first === undefined) return admin;
+  const address =
+    command.getOptionValueSource('admin') === 'default' ? { ...admin, host: first.host } : admin;
+  return withAdminClient({ bootstrap, admin: address, security }, async () => address);
+}
+
 function optionalAdminOption(): Option {
-  const description =
-    'find the coordinator through its admin API; describe and members then show more detail';
+  const description = 'find the coordinator through its admin API; members then shows more detail';
   return new Option('--admin <host:port>', description).argParser(parseAdminAddress);
 }

@@ -9,7 +9,7 @@ import { CommandError, EXIT_USAGE } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
 
 const CLIENT_ID = 'headgate-cli';
-const DEFAULT_BOOTSTRAP: HostPort = { host: '127.0.0.1', port: 9_092 };
+export const DEFAULT_BOOTSTRAP: HostPort = { host: '127.0.0.1', port: 9_092 };
 
 export const DEFAULT_BOOTSTRAP_TEXT = formatHostPort(DEFAULT_BOOTSTRAP);
 
@@ -39,8 +39,8 @@ export async function connectToCoordinator({
   if (bootstrap === undefined) return connect(addresses.flatMap(parseIfValid), '--admin', security);
   const client = await connect(bootstrap, '--bootstrap', security);
   try {
-    const brokers = (await client.brokers()).map(formatHostPort);
-    if (!brokers.some((broker) => addresses.includes(broker))) {
+    const brokers = await client.brokers();
+    if (!advertisesAny(addresses, brokers)) {
       throw new CommandError(mismatchMessage({ bootstrap, admin, addresses, brokers }), {
         exitCode: EXIT_USAGE,
       });
@@ -50,6 +50,11 @@ export async function connectToCoordinator({
     client.close();
     throw error;
   }
+}
+
+/** Whether the addresses that an admin API reports include one of the brokers. */
+export function advertisesAny(addresses: readonly string[], brokers: readonly HostPort[]): boolean {
+  return brokers.some((broker) => addresses.includes(formatHostPort(broker)));
 }
 
 function parseIfValid(address: string): readonly HostPort[] {
@@ -74,12 +79,12 @@ function mismatchMessage(mismatch: {
   readonly bootstrap: readonly HostPort[];
   readonly admin: HostPort;
   readonly addresses: readonly string[];
-  readonly brokers: readonly string[];
+  readonly brokers: readonly HostPort[];
 }): string {
   const bootstrap = mismatch.bootstrap.map(formatHostPort).join();
   const hint = 'Correct or omit one of the options.';
   return (
     `--bootstrap ${bootstrap} and --admin ${formatHostPort(mismatch.admin)} refer to different coordinators: ` +
-    `the first advertises ${mismatch.brokers.join() || 'no broker'} and the second ${mismatch.addresses.join()}. ${hint}`
+    `the first advertises ${mismatch.brokers.map(formatHostPort).join() || 'no broker'} and the second ${mismatch.addresses.join()}. ${hint}`
   );
 }

@@ -1,28 +1,47 @@
 import type { Diagnosis, OverviewResponse } from '../../admin/api/types.ts';
+import type { Lag } from '../../lag/types.ts';
 import { escapeLine } from '../../lib/escape.ts';
+import { formatAge } from '../../lib/format.ts';
 import type { HostPort } from '../../lib/host-port.ts';
 import { CommandError } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
+import { formatTotal } from '../output/lag.ts';
+import { fetchLag } from './lag.ts';
+
+type Overview = { readonly overview: OverviewResponse | undefined; readonly lag: Lag | undefined };
 
 /**
- * Fetches the server's diagnosis of a group's health. Resolves to undefined if the request fails,
- * so that `groups describe` also works with older servers that lack this route.
+ * Fetches a group's diagnosis and lag. Each is undefined if its request fails, so that
+ * `groups describe` also works with older servers that lack these routes.
  */
-export async function fetchDiagnosis(
-  admin: HostPort,
-  groupId: string,
-): Promise<Diagnosis | undefined> {
-  try {
-    const path = `/api/group?group=${encodeURIComponent(groupId)}`;
-    return (await fetchAdmin<OverviewResponse>(admin, path)).diagnosis;
-  } catch (error) {
-    if (error instanceof CommandError) return undefined;
-    throw error;
-  }
+export async function readOverview(admin: HostPort, groupId: string): Promise<Overview> {
+  const path = `/api/group?group=${encodeURIComponent(groupId)}`;
+  const [overview, lag] = await Promise.all([
+    fetchAdmin<OverviewResponse>(admin, path).catch(ignoreFailure),
+    fetchLag(admin, groupId, { limit: 1 }).catch(ignoreFailure),
+  ]);
+  return { overview, lag: lag?.total };
+}
+
+function ignoreFailure(error: unknown): undefined {
+  if (error instanceof CommandError) return undefined;
+  throw error;
+}
+
+export function formatOverview({ overview, lag }: Overview): string {
+  if (overview === undefined) return '';
+  const { diagnosis, state, stateSinceMs, nowMs } = overview;
+  const facts = [
+    ...(stateSinceMs === null ? [] : [`${state} for ${formatAge(nowMs - stateSinceMs)}.`]),
+    ...(lag === undefined ? [] : [formatTotal(lag)]),
+  ];
+  return (
+    formatDiagnosis(diagnosis) + (facts.length === 0 ? '' : `\n${escapeLine(facts.join(' '))}\n`)
+  );
 }
 
 /** Formats the headline, findings and advice. The headline already states the first finding. */
-export function formatDiagnosis({ headline, findings }: Diagnosis): string {
+function formatDiagnosis({ headline, findings }: Diagnosis): string {
   const details = findings.flatMap(({ text, advice }, index) => [
     ...(index === 0 ? [] : [`Also: ${text}.`]),
     ...(advice === null ? [] : [`  ${advice}`]),

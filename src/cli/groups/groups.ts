@@ -1,4 +1,4 @@
-/** The `groups list`, `describe`, `members`, `offsets` and `delete` commands. */
+/** The `groups describe`, `members`, `offsets` and `delete` commands. */
 
 import { fallbackText } from '../../../machines/model/assignors.ts';
 import { unreachable } from '../../../machines/model/errors.ts';
@@ -20,7 +20,6 @@ import type {
   TopicPartition,
 } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
-import { NO_STREAMS_GROUPS } from '../../client/connection.ts';
 import {
   checkInternalTopics,
   type InternalTopicCheck,
@@ -33,7 +32,8 @@ import { CommandError, type CommandIo } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
 import { formatQualityLine, pluralize } from '../output/quality.ts';
 import { formatJson, formatTable } from '../output/table.ts';
-import { fetchDiagnosis, formatDiagnosis } from './diagnosis.ts';
+import { formatOverview, readOverview } from './diagnosis.ts';
+import { type DetailsFlags, tryReadDetails } from './live-details.ts';
 
 export type OutputOptions = { readonly io: CommandIo; readonly json: boolean };
 
@@ -47,37 +47,23 @@ const NOT_READY_HINT =
 
 const IDENTITY_HEADINGS = ['MEMBER', 'NAME', 'HOST', 'CLIENT', 'PROCESS'];
 
-/** Lists streams groups, or groups of every type if `all` is set. */
-export async function listGroups(
-  client: AdminClient,
-  { all, json, io }: OutputOptions & { readonly all: boolean },
-): Promise<void> {
-  const groups = await client.listGroups(all ? [] : ['streams']);
-  if (!all && !(await client.hasStreamsGroups())) io.err(`Warning: ${NO_STREAMS_GROUPS}\n`);
-  if (json) {
-    io.out(formatJson(groups));
-    return;
-  }
-  if (groups.length === 0) io.err(all ? 'No groups\n' : 'No streams groups\n');
-  else {
-    const rows = groups.map(({ groupId, groupState, groupType }) => [
-      groupId,
-      groupType,
-      groupState,
-    ]);
-    io.out(formatTable(['GROUP', 'TYPE', 'STATE'], rows));
-  }
-}
-
-/** Prints state, epochs and topology. With `admin`, adds a diagnosis, quality and pending work. */
+/** Prints state, epochs and topology. The admin API adds a diagnosis, lag and pending work. */
 export async function describeGroup(
   client: AdminClient,
   groupId: string,
-  { json, io, admin }: OutputOptions & LiveStateOptions,
+  { json, io, flags }: OutputOptions & { readonly flags: DetailsFlags },
 ): Promise<void> {
   const { group, coordinator } = await client.describe(groupId);
-  const live = admin === undefined ? undefined : await fetchGroupState(admin, groupId);
-  const diagnosis = admin === undefined ? undefined : await fetchDiagnosis(admin, groupId);
+  const readDetails = async (admin: HostPort) => ({
+    live: await fetchGroupState(admin, groupId),
+    ...(await readOverview(admin, groupId)),
+  });
+  // The shape of the JSON depends on the flags alone, so it never has details from a guessed address.
+  const details = flags.admin
+    ? await readDetails(flags.admin)
+    : json
+      ? undefined
+      : await tryReadDetails({ client, flags, io }, readDetails);
   const subtopologies = group.topology?.subtopologies ?? [];
   const internalTopics = await checkInternalTopics(subtopologies, (wanted) =>
     client.topicConfigs(wanted),
@@ -88,7 +74,11 @@ export async function describeGroup(
         ...group,
         coordinator,
         internalTopics,
-        ...(live === undefined ? {} : { live, diagnosis }),
+        ...(details && {
+          live: details.live,
+          diagnosis: details.overview?.diagnosis,
+          lag: details.lag,
+        }),
       }),
     );
     return;
@@ -120,8 +110,8 @@ export async function describeGroup(
       ],
     ),
   );
-  if (diagnosis !== undefined) io.out(formatDiagnosis(diagnosis));
-  if (live !== undefined) io.out(formatQualityLine(live) + formatPending(live));
+  if (details !== undefined)
+    io.out(formatOverview(details) + formatQualityLine(details.live) + formatPending(details.live));
   else if (groupState === 'NotReady') io.out(NOT_READY_HINT);
   if (subtopologies.length === 0) return;
   const names = (topics: readonly { readonly name: string }[]) =>

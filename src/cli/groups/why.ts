@@ -5,16 +5,14 @@ import type { JournalEntry } from '../../../actors/ports.ts';
 import type { JournalResponse } from '../../admin/views.ts';
 import { type TaskMoves, taskMoves } from '../../history/task-moves.ts';
 import { escapeLine } from '../../lib/escape.ts';
-import type { HostPort } from '../../lib/host-port.ts';
 import { unlessAborted } from '../../lib/unless-aborted.ts';
-import { commandConfigOption } from '../command-config.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from '../command-io.ts';
-import { adminOption, bootstrapOption, parsePositiveInteger } from '../flags.ts';
+import { parsePositiveInteger, parseTaskId } from '../flags.ts';
 import { formatJournal, formatMoves, formatPruned, formatTime } from '../output/journal.ts';
 import { formatJson } from '../output/table.ts';
 import { parsePastTime } from '../parse-time.ts';
 import { stopSignal } from '../stop-signal.ts';
-import { type ClientFlags, withAdminClient } from './client-command.ts';
+import { type AdminCommandFlags, addAdminCommand, findAdmin } from './client-command.ts';
 import {
   fetchJournal,
   followJournal,
@@ -34,14 +32,7 @@ type WhyOptions = JournalSource & {
 };
 
 export function addWhyCommand(groups: Command, io: CommandIo): void {
-  groups
-    .command('why <group>')
-    .description('show the journal of decisions and their reasons')
-    .addOption(adminOption())
-    .addOption(
-      bootstrapOption('Kafka address of a coordinator whose admin API is on the default port'),
-    )
-    .addOption(commandConfigOption())
+  addAdminCommand(groups, 'why <group>', 'show the journal of decisions and their reasons')
     .option('--task <task>', 'show the moves of this task, such as 0_2, latest first', parseTaskId)
     .option('--steps', 'with --task, also show every entry about the task')
     .option(
@@ -60,7 +51,7 @@ export function addWhyCommand(groups: Command, io: CommandIo): void {
     )
     .option('--follow', 'keep printing new entries until interrupted')
     .option('--json', 'print JSON instead of text; with --follow, one entry per line')
-    .action(async (group: string, flags: WhyOptions & ClientFlags, command: Command) => {
+    .action(async (group: string, flags: WhyOptions & AdminCommandFlags, command: Command) => {
       if (flags.steps && flags.task === undefined)
         throw new CommandError('--steps requires --task', { exitCode: EXIT_USAGE });
       const options = { ...flags, admin: await findAdmin(flags, command) };
@@ -160,13 +151,6 @@ function parseSince(text: string): number {
   );
 }
 
-/** A subtopology id can be any string, so only the partition suffix is checked. */
-function parseTaskId(text: string): string {
-  if (!/^.+_\d+$/s.test(text))
-    throw new InvalidArgumentError('Expected SUBTOPOLOGY_PARTITION, such as 0_2.');
-  return text;
-}
-
 function noEntriesMessage(group: string, { task, member, since }: WhyOptions): string {
   const filters = [
     ...(task === undefined ? [] : [`task ${task}`]),
@@ -175,19 +159,4 @@ function noEntriesMessage(group: string, { task, member, since }: WhyOptions): s
   const about = filters === '' ? '' : ` about ${filters}`;
   const period = since === undefined ? '' : ` since ${formatTime(since)}`;
   return `The journal of group "${group}" has no entries${about}${period}`;
-}
-
-/**
- * Returns the admin address. Kafka metadata does not include it, so if only `--bootstrap` is given,
- * this tries the default admin port on that host and checks that both belong to the same server.
- */
-async function findAdmin(
-  { admin, bootstrap = [], security }: WhyOptions & ClientFlags,
-  command: Command,
-): Promise<HostPort> {
-  const [first] = bootstrap;
-  if (first === undefined) return admin;
-  const address =
-    command.getOptionValueSource('admin') === 'default' ? { ...admin, host: first.host } : admin;
-  return withAdminClient({ bootstrap, admin: address, security }, async () => address);
 }

@@ -1,0 +1,91 @@
+/** The `groups lag` command. */
+
+import { type Command, Option } from 'commander';
+import type { LagResponse } from '../../lag/types.ts';
+import { escapeLine } from '../../lib/escape.ts';
+import { formatCount } from '../../lib/format.ts';
+import { CommandError, type CommandIo } from '../command-io.ts';
+import { type AdminEndpoint, requestAdmin, responseError } from '../fetch-admin.ts';
+import { parsePositiveInteger, parseTaskId } from '../flags.ts';
+import { formatLagSummary, LAG_GROUPINGS, type LagGrouping, lagTable } from '../output/lag.ts';
+import { formatLagChart } from '../output/lag-chart.ts';
+import { formatJson, formatTable } from '../output/table.ts';
+import { type AdminCommandFlags, addAdminCommand, findAdmin } from './client-command.ts';
+import { requireLagRoute } from './live-details.ts';
+
+const DEFAULT_ROWS = 30;
+/** The most tasks that the admin API returns. */
+const TASKS_MAX = 10_000;
+const FILTERS = ['task', 'subtopology', 'member'] as const;
+
+type LagQuery = { readonly [Name in (typeof FILTERS)[number]]?: string } & {
+  readonly limit?: number;
+};
+
+type LagFlags = AdminCommandFlags & LagQuery & { readonly by: LagGrouping; readonly json?: true };
+
+export function addLagCommand(groups: Command, io: CommandIo): void {
+  addAdminCommand(groups, 'lag <group>', 'show whether a group keeps up with its input')
+    .addOption(
+      new Option('--by <row>', 'what each row of the table shows')
+        .choices(LAG_GROUPINGS)
+        .default('task'),
+    )
+    .option('--task <task>', 'include only this task, such as 0_2', parseTaskId)
+    .option('--subtopology <id>', "include only this subtopology's tasks")
+    .option(
+      '--member <member>',
+      'include only the active tasks of this member: a name or member id',
+    )
+    .option(
+      '--limit <number>',
+      `number of rows to show, largest lag first (default: ${DEFAULT_ROWS}; with --json, ${TASKS_MAX} tasks)`,
+      parsePositiveInteger,
+    )
+    .option('--json', 'print JSON with every grouping instead of text')
+    .action(async (groupId: string, flags: LagFlags, command: Command) =>
+      showLag(groupId, { ...flags, admin: await findAdmin(flags, command) }, io),
+    );
+}
+
+export async function fetchLag(
+  admin: AdminEndpoint,
+  groupId: string,
+  { limit = TASKS_MAX, ...filters }: LagQuery,
+): Promise<LagResponse> {
+  const query = new URLSearchParams({ group: groupId, limit: String(Math.min(limit, TASKS_MAX)) });
+  for (const name of FILTERS) if (filters[name] !== undefined) query.set(name, filters[name]);
+  const { status, body } = await requestAdmin(admin, `/api/lag?${query}`);
+  if (status === 200 && body !== undefined) return body as LagResponse;
+  if (status === 404) await requireLagRoute(admin);
+  throw responseError(admin, status, body);
+}
+
+async function showLag(groupId: string, flags: LagFlags, io: CommandIo): Promise<void> {
+  const { admin, by, json, limit = DEFAULT_ROWS } = flags;
+  // The answer depends on every selected task, however few rows are shown.
+  const response = await fetchLag(admin, groupId, json ? flags : { ...flags, limit: TASKS_MAX });
+  if (json) {
+    io.out(formatJson(response));
+    return;
+  }
+  const filters = FILTERS.filter((name) => flags[name] !== undefined)
+    .map((name) => `${name} ${flags[name]}`)
+    .join(', ');
+  if (filters !== '' && response.taskCount === 0 && response.measuredAtMs !== null)
+    throw new CommandError(escapeLine(`No task of group "${groupId}" matches ${filters}`));
+  const { headings, rows } = lagTable(response, by);
+  const sections = [
+    formatLagSummary(filters === '' ? groupId : `${groupId} (${filters})`, response),
+    formatLagChart(response),
+    rows.length === 0 ? '' : formatTable(headings, rows.slice(0, limit)),
+  ];
+  io.out(sections.filter((section) => section !== '').join('\n'));
+  if (rows.length > limit)
+    io.err(`Not shown: ${formatCount(rows.length - limit, 'more row')}. Raise --limit.\n`);
+  if (response.taskCount > response.tasks.length) {
+    io.err(
+      `Only the ${formatCount(response.tasks.length, 'task')} with the largest lag were read. Select fewer with --subtopology or --member.\n`,
+    );
+  }
+}

@@ -1,0 +1,65 @@
+/** The `groups list` command. */
+
+import type { GroupListResponse, GroupRow } from '../../admin/api/types.ts';
+import type { AdminClient, ListedGroup } from '../../client/admin.ts';
+import { NO_STREAMS_GROUPS } from '../../client/connection.ts';
+import { formatAge, formatNumber } from '../../lib/format.ts';
+import { fetchAdmin } from '../fetch-admin.ts';
+import { formatJson, formatTable } from '../output/table.ts';
+import type { OutputOptions } from './groups.ts';
+import { type DetailsFlags, tryReadDetails } from './live-details.ts';
+
+/** The most groups that the admin API lists. Those in trouble come first. */
+const DETAILED_GROUPS_MAX = 10_000;
+const HEADINGS = ['GROUP', 'TYPE', 'STATE'];
+const DETAIL_HEADINGS = ['FOR', 'MEMBERS', 'LAG', 'DIAGNOSIS'];
+
+type ListOptions = OutputOptions & { readonly all: boolean; readonly flags: DetailsFlags };
+
+/** Lists streams groups, or groups of every type if `all` is set. */
+export async function listGroups(
+  client: AdminClient,
+  { all, json, io, flags }: ListOptions,
+): Promise<void> {
+  const groups = await client.listGroups(all ? [] : ['streams']);
+  if (!all && !(await client.hasStreamsGroups())) io.err(`Warning: ${NO_STREAMS_GROUPS}\n`);
+  // The shape of the JSON depends on the flags alone, so it never has details from a guessed address.
+  const wantsDetails = groups.some(isStreams) && (!json || flags.admin !== undefined);
+  const details = wantsDetails
+    ? await tryReadDetails({ client, flags, io }, (admin) =>
+        fetchAdmin<GroupListResponse>(admin, `/api/groups?limit=${DETAILED_GROUPS_MAX}`),
+      )
+    : undefined;
+  const rows = new Map(details?.groups.map((row) => [row.groupId, row]));
+  const listed = groups.map((group) => ({
+    ...group,
+    overview: isStreams(group) ? rows.get(group.groupId) : undefined,
+  }));
+  if (json) io.out(formatJson(listed));
+  else if (groups.length === 0) io.err(all ? 'No groups\n' : 'No streams groups\n');
+  else {
+    const cells = listed.map(({ groupId, groupType, groupState, overview }) => [
+      groupId,
+      groupType,
+      overview?.state ?? groupState,
+      ...(overview && details ? detailCells(overview, details) : DETAIL_HEADINGS.map(() => '-')),
+    ]);
+    io.out(formatTable(details ? [...HEADINGS, ...DETAIL_HEADINGS] : HEADINGS, cells));
+  }
+}
+
+function isStreams({ groupType }: ListedGroup): boolean {
+  return groupType.toLowerCase() === 'streams';
+}
+
+function detailCells(row: GroupRow, { nowMs, mode }: GroupListResponse): string[] {
+  const { state, stateSinceMs, members, lag, severity, headline } = row;
+  const text = headline.startsWith(`${state}: `) ? headline.slice(state.length + 2) : headline;
+  const noLag = mode === 'standalone' ? '-' : 'unknown';
+  return [
+    stateSinceMs === null ? '-' : formatAge(nowMs - stateSinceMs),
+    formatNumber(members),
+    lag === null ? noLag : formatNumber(lag.records),
+    severity === 'warning' || severity === 'error' ? `${severity.toUpperCase()}: ${text}` : text,
+  ];
+}

@@ -1,0 +1,78 @@
+/** Adds what only the admin API knows to commands that also work without it. */
+
+import type { StatusResponse } from '../../admin/views.ts';
+import type { AdminClient } from '../../client/admin.ts';
+import { isLoopback } from '../../config/security-checks.ts';
+import { escapeLine } from '../../lib/escape.ts';
+import { formatHostPort } from '../../lib/host-port.ts';
+import { type CredentialFlags, withCredentials } from '../admin-credentials.ts';
+import { CommandError, type CommandIo } from '../command-io.ts';
+import { type AdminEndpoint, fetchAdmin, requestAdmin } from '../fetch-admin.ts';
+import { type AddressFlags, advertisesAny, DEFAULT_BOOTSTRAP } from './connect.ts';
+
+/** The time for all requests to an admin address that the user has not given. */
+const GUESS_TIMEOUT_MS = 3_000;
+const REASON_LENGTH_MAX = 300;
+
+export type DetailsFlags = AddressFlags & CredentialFlags;
+
+type Context = {
+  readonly client: AdminClient;
+  readonly flags: DetailsFlags;
+  readonly io: CommandIo;
+};
+
+/**
+ * Runs `read` against `--admin`, or else against the default admin port of the bootstrap host if
+ * that belongs to the same server. After any failure, prints a hint and resolves to undefined.
+ */
+export async function tryReadDetails<T>(
+  context: Context,
+  read: (admin: AdminEndpoint) => Promise<T>,
+): Promise<T | undefined> {
+  const { flags, io } = context;
+  const deadline = new AbortController();
+  const cancel = io.after(GUESS_TIMEOUT_MS, () => deadline.abort(GUESS_TIMEOUT_MS));
+  try {
+    const admin = flags.admin ?? (await guessAdmin(context, deadline.signal));
+    if (admin === undefined) return undefined;
+    await requireLagRoute(admin);
+    return await read(admin);
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    const reason = error.message.replace(/( \(--admin[^)]*\)|\.)$/, '').slice(0, REASON_LENGTH_MAX);
+    const advice =
+      flags.admin === undefined ? ' To use another address, add --admin HOST:PORT.' : '';
+    io.err(`Lag and diagnosis are not shown. ${escapeLine(reason)}.${advice}\n`);
+    return undefined;
+  } finally {
+    cancel();
+  }
+}
+
+/** @throws {CommandError} If the server's release does not sample lag. */
+export async function requireLagRoute(admin: AdminEndpoint): Promise<void> {
+  // A server that has the route rejects this request with status 400, because it names no group.
+  if ((await requestAdmin(admin, '/api/lag')).status !== 404) return;
+  throw new CommandError(
+    `The server at ${formatHostPort(admin)} runs an earlier release, which does not sample lag. Upgrade it, or use "headgate groups offsets".`,
+  );
+}
+
+async function guessAdmin(
+  { client, flags, io }: Context,
+  deadline: AbortSignal,
+): Promise<AdminEndpoint | undefined> {
+  if (io.defaultAdminPort === undefined) return undefined;
+  const { host } = flags.bootstrap?.[0] ?? DEFAULT_BOOTSTRAP;
+  const address = { host, port: io.defaultAdminPort };
+  const { token, ...endpoint } = withCredentials(address, flags, io.environment);
+  // The token in the environment may be meant for another server, which this one could then control.
+  const maySendToken =
+    flags.adminTokenFile !== undefined || endpoint.tls !== undefined || isLoopback(host);
+  const admin = { ...endpoint, ...(maySendToken && token && { token }), deadline };
+  const status = await fetchAdmin<Partial<StatusResponse> | null>(admin, '/status');
+  const addresses = status?.addresses;
+  if (Array.isArray(addresses) && advertisesAny(addresses, await client.brokers())) return admin;
+  throw new CommandError(`The admin port at ${formatHostPort(admin)} belongs to another server`);
+}

@@ -1,0 +1,179 @@
+/** Formats a group's lag for a terminal. An unknown value is never shown as zero. */
+
+import type { Lag, LagResponse, Progress, ReplicaLag, TaskLagRow } from '../../lag/types.ts';
+import { escapeLine } from '../../lib/escape.ts';
+import { formatAge, formatCount, formatNumber } from '../../lib/format.ts';
+
+export const LAG_GROUPINGS = ['task', 'member', 'subtopology', 'partition'] as const;
+export type LagGrouping = (typeof LAG_GROUPINGS)[number];
+
+export type LagTable = { readonly headings: string[]; readonly rows: string[][] };
+
+const PROGRESS_TEXT: Readonly<Record<Progress, string>> = {
+  unknown: 'unknown',
+  idle: 'idle',
+  keepingUp: 'keeping up',
+  catchingUp: 'catching up',
+  fallingBehind: 'falling behind',
+  stalled: 'stalled',
+  neverCommitted: 'never committed',
+};
+
+const NAMED_TASKS_MAX = 3;
+const LAG_HEADINGS = ['LAG', 'BEHIND', 'IN/S', 'DONE/S', 'CATCH-UP', 'COMMITTED'];
+
+/** Says whether the selected tasks keep up, and then gives their totals. */
+export function formatLagSummary(subject: string, response: LagResponse): string {
+  const { total, nowMs, measuredAtMs, uncommittedPartitions } = response;
+  const notes = [
+    measuredAtMs !== null && `Measured ${formatAge(nowMs - measuredAtMs)} ago.`,
+    uncommittedPartitions > 0 &&
+      `Counted from the start of the log: ${formatCount(uncommittedPartitions, 'partition')} without a commit.`,
+  ];
+  return [verdict(subject, response), formatTotal(total), notes.filter(Boolean).join(' ')]
+    .filter((line) => line !== '')
+    .map((line) => `${escapeLine(line)}\n`)
+    .join('');
+}
+
+/** Returns one line, such as "Lag: 1,200 records, about 12 s behind. ...". */
+export function formatTotal(lag: Lag): string {
+  const { records, behindMs, inputRate, processingRate, catchUpMs, unknownReason } = lag;
+  if (records === null) return `Lag: unknown${unknownReason ? `, because ${unknownReason}` : ''}.`;
+  const behind = behindMs ? `, about ${formatAge(behindMs)} behind` : '';
+  return [
+    `Lag: ${formatCount(records, 'record')}${behind}.`,
+    inputRate !== null &&
+      processingRate !== null &&
+      `Records per second: ${formatRate(inputRate)} in, ${formatRate(processingRate)} processed.`,
+    catchUpMs && `Caught up in about ${formatAge(catchUpMs)}.`,
+  ]
+    .filter(Boolean)
+    .join(' ');
+}
+
+function verdict(subject: string, { tasks, taskCount, total }: LagResponse): string {
+  const clause = (progress: Progress, singular: string, plural: string) => {
+    const ids = tasks.filter((task) => task.progress === progress).map(({ task }) => task);
+    if (ids.length === 0) return undefined;
+    const names = ids.length > NAMED_TASKS_MAX ? formatCount(ids.length, 'task') : ids.join(', ');
+    return `${names} ${ids.length === 1 ? singular : plural}`;
+  };
+  const being = (progress: Progress) =>
+    clause(progress, `is ${PROGRESS_TEXT[progress]}`, `are ${PROGRESS_TEXT[progress]}`);
+  const trouble = [being('stalled'), being('fallingBehind')].filter(Boolean);
+  if (trouble.length > 0) return `${subject} is not keeping up: ${trouble.join('; ')}.`;
+  const doubts = [
+    clause('unknown', 'has no known progress', 'have no known progress'),
+    clause('neverCommitted', 'has never committed', 'have never committed'),
+  ].filter(Boolean);
+  if (total.records === null || taskCount === 0)
+    return `Cannot tell whether ${subject} is keeping up.`;
+  if (doubts.length > 0)
+    return `Cannot tell whether ${subject} is keeping up: ${doubts.join('; ')}.`;
+  const catchingUp = being('catchingUp');
+  if (catchingUp !== undefined) return `${subject} is behind, but ${catchingUp}.`;
+  if (tasks.every(({ progress }) => progress === 'idle'))
+    return `${subject} is idle: no records are waiting.`;
+  const unowned = tasks.filter(({ owner, progress }) => owner === null && progress !== 'idle');
+  return unowned.length === 0
+    ? `${subject} is keeping up.`
+    : `${subject} has records waiting in ${formatCount(unowned.length, 'task')} that no member runs.`;
+}
+
+/** Returns the rows of one grouping, largest lag first, with the reason for each unknown lag. */
+export function lagTable(response: LagResponse, by: LagGrouping): LagTable {
+  const { nowMs, tasks, members, subtopologies } = response;
+  const ownerOf = ({ owner }: TaskLagRow) => owner?.name ?? '-';
+  switch (by) {
+    case 'task': {
+      const hasReplicas = tasks.some(({ replicas }) => replicas.length > 0);
+      return withReasons(
+        ['TASK', 'OWNER', 'PROGRESS', ...LAG_HEADINGS, ...(hasReplicas ? ['REPLICAS'] : [])],
+        tasks,
+        (task) => [
+          task.task,
+          ownerOf(task),
+          formatProgress(task, nowMs),
+          ...lagCells(task, nowMs),
+          ...(hasReplicas ? [task.replicas.map(formatReplica).join(', ') || '-'] : []),
+        ],
+      );
+    }
+    case 'member':
+      return withReasons(['MEMBER', 'TASKS', ...LAG_HEADINGS], members, (member) => [
+        member.name,
+        formatNumber(member.tasks),
+        ...lagCells(member, nowMs),
+      ]);
+    case 'subtopology':
+      return withReasons(['SUBTOPOLOGY', 'TASKS', ...LAG_HEADINGS], subtopologies, (row) => [
+        row.subtopologyId,
+        formatNumber(row.tasks),
+        ...lagCells(row, nowMs),
+      ]);
+    case 'partition': {
+      const unknownFirst = (records: number | null) => records ?? Number.MAX_VALUE;
+      const partitions = tasks
+        .flatMap((task) => task.partitions.map((partition) => ({ ...partition, task })))
+        .sort((a, b) => unknownFirst(b.records) - unknownFirst(a.records));
+      return withReasons(
+        ['TOPIC', 'PARTITION', 'TASK', 'OWNER', 'OFFSET', 'END', 'LAG'],
+        partitions,
+        ({ topic, partition, task, committedOffset, endOffset, records }) => [
+          topic,
+          String(partition),
+          task.task,
+          ownerOf(task),
+          String(committedOffset ?? '-'),
+          String(endOffset ?? '-'),
+          formatRecords(records),
+        ],
+      );
+    }
+  }
+}
+
+function withReasons<Row extends Pick<Lag, 'unknownReason'>>(
+  headings: string[],
+  rows: readonly Row[],
+  cells: (row: Row) => string[],
+): LagTable {
+  if (rows.every(({ unknownReason }) => unknownReason === null))
+    return { headings, rows: rows.map(cells) };
+  return {
+    headings: [...headings, 'UNKNOWN-BECAUSE'],
+    rows: rows.map((row) => [...cells(row), row.unknownReason ?? '-']),
+  };
+}
+
+function lagCells(lag: Lag, nowMs: number): string[] {
+  const orDash = (value: number | null, format: (value: number) => string) =>
+    value === null ? '-' : format(value);
+  return [
+    formatRecords(lag.records),
+    orDash(lag.behindMs, formatAge),
+    orDash(lag.inputRate, formatRate),
+    orDash(lag.processingRate, formatRate),
+    orDash(lag.catchUpMs, formatAge),
+    orDash(lag.committedAtMs, (atMs) => `${formatAge(nowMs - atMs)} ago`),
+  ];
+}
+
+function formatProgress({ progress, progressSinceMs }: TaskLagRow, nowMs: number): string {
+  const isTrouble = progress === 'stalled' || progress === 'fallingBehind';
+  return PROGRESS_TEXT[progress] + (isTrouble ? ` for ${formatAge(nowMs - progressSinceMs)}` : '');
+}
+
+function formatReplica({ role, name, records }: ReplicaLag): string {
+  return `${name} (${role === 'warmup' ? 'warm-up, ' : ''}lag ${formatRecords(records)})`;
+}
+
+function formatRecords(records: number | null): string {
+  return records === null ? 'unknown' : formatNumber(records);
+}
+
+function formatRate(rate: number): string {
+  if (rate > 0 && rate < 0.1) return '<0.1';
+  return formatNumber(rate < 10 ? Number(rate.toFixed(1)) : Math.round(rate));
+}
