@@ -2,14 +2,16 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect } from 'chai';
 import type { JournalResponse } from '../../src/admin/views.ts';
-import { ScriptedMember } from '../../src/client/member.ts';
+import { expectAccepted, ScriptedMember } from '../../src/client/member.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { FakeDeployment, groupOn, joinMember } from '../support/gateway/fake-deployment.ts';
 import { ambientEnvironment, HeadgateProcess, mainFile } from '../support/headgate-process.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 import { advancing, waitFor } from '../support/wait-for.ts';
 
-describe('groups why --follow with default settings', () => {
+describe('groups why --follow with default settings', function () {
+  // The first test starts four processes, mostly one after another.
+  this.timeout(90_000);
   afterEach(() => HeadgateProcess.killAll());
 
   it('prints the whole journal across a restart and a deletion, and exits cleanly', () =>
@@ -22,8 +24,8 @@ describe('groups why --follow with default settings', () => {
       const visit = async (server: HeadgateProcess, memberId: string) => {
         const options = { groupId: 'orders', topics: ['in'], memberId };
         const member = await ScriptedMember.connect({ ...(await server.ready()), ...options });
-        await member.join();
-        await member.leave();
+        expectAccepted(await member.join(), 'join');
+        expectAccepted(await member.leave(), 'leave');
         member.close();
       };
       const { server, admin } = await serve('0');

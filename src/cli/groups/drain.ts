@@ -11,7 +11,7 @@ import { formatJson } from '../output/table.ts';
 
 const POLL_INTERVAL_MS = 500;
 /** These also come from a proxy in front of the admin port. */
-const RETRIED_STATUSES = [429, 502, 503, 504];
+const RETRIED_STATUSES = [408, 429, 502, 503, 504];
 /** A server that has never responded may have the wrong address, so it is not tried for long. */
 const FIRST_CONTACT_MS = 20_000;
 /** How often progress is printed while only lags change. */

@@ -23,7 +23,7 @@ const POLL_INTERVAL_MS = 1_000;
 /** A server without cursors sends its latest entries again for each request. */
 const POLL_INTERVAL_WITHOUT_CURSOR_MS = 3_000;
 /** A deleted group has status 404 once its journal is gone, and it can be created again. */
-const RETRIED_STATUSES = [404, 429, 500, 502, 503, 504];
+const RETRIED_STATUSES = [404, 408, 429, 500, 502, 503, 504];
 
 export type JournalSource = JournalFilter & { readonly admin: AdminEndpoint };
 

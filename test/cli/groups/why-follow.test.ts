@@ -165,6 +165,18 @@ describe('groups why', () => {
       expect(io.errors).to.match(/Following the journal again\.\n$/);
     });
 
+    it('continues after the server has timed out a request that a busy client sent late', async () => {
+      write(1, 'first');
+      void why('--follow', '--json');
+      await followUntil('first');
+      failure = new HttpError(408, 'Too late.');
+      await until('the failure', () => io.errors.includes('Too late'));
+      expect(io.errors).to.contain('Retrying');
+      failure = undefined;
+      write(2, 'second');
+      await followUntil('second');
+    });
+
     it('matches a member by its host after it has left', async () => {
       const group = await twoMembers();
       const count = group.entries.length;
