@@ -1,4 +1,5 @@
 import type { Clock, Log } from '../../actors/ports.ts';
+import type { startCoordinator } from '../app/coordinator.ts';
 import type { Config, LogConfig } from '../config/config.ts';
 import type { HostPort } from '../lib/host-port.ts';
 
@@ -34,7 +35,7 @@ export type CommandIo = {
   /** If the signal aborts during startup, closes everything and rejects with its reason. */
   readonly startCoordinator: (
     config: Config,
-    options: { readonly log: Log; readonly signal?: AbortSignal },
+    options: Pick<Parameters<typeof startCoordinator>[1], 'log' | 'signal' | 'lagSimulation'>,
   ) => Promise<CoordinatorHandle>;
   /** Registers a listener for SIGINT, SIGTERM and SIGHUP. */
   readonly onStop: (listener: () => void) => void;

@@ -7,7 +7,10 @@ import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
 import { describeTopology } from './demo/descriptions.ts';
 import { heartbeatOrRejoin } from './demo/heartbeat-or-rejoin.ts';
+import { ReplayClock } from './demo/replay-clock.ts';
+import { type Application, SimulatedRecords } from './demo/simulated-records.ts';
 import {
+  STATEFUL_APPLICATION,
   STATEFUL_GROUP,
   STATEFUL_GROUP_BOUNDS,
   StatefulGroup,
@@ -27,6 +30,20 @@ const PARTITIONS = 6;
 const ROUNDS_MAX = 50;
 const JOURNAL_LIMIT = 1_000;
 
+const TICKS_PER_MINUTE = 60_000 / TICK_MS;
+/** The simulated time before the demo starts, which fills the lag chart. */
+const PAST_MINUTES = 30;
+const STALLED_PARTITION = 3;
+
+/** One task hangs for 4 minutes in every 12, and has hung for 2 when the demo starts. */
+const APPLICATION: Application = {
+  groupId: GROUP,
+  partitions: PARTITIONS,
+  topics: [SOURCE_TOPIC],
+  isBlocked: (partition, tick) =>
+    partition === STALLED_PARTITION && (tick / TICKS_PER_MINUTE + 8) % 12 < 4,
+};
+
 /** Uses free ports and disables the rebalance delays, so that the demo finishes quickly. */
 const SETTINGS = {
   ...STATEFUL_GROUP_BOUNDS,
@@ -34,6 +51,7 @@ const SETTINGS = {
   'journal.max.bytes': String(16 * 1_024 * 1_024),
   port: '0',
   'admin.port': '0',
+  'lag.sample.interval.ms': '5000',
   'log.level': 'warn',
   'assignor.threads': '1',
   'assignor.answer.wait.ms': '10000',
@@ -55,7 +73,10 @@ export type DemoFlags = { readonly keep?: true };
 export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
   const { config } = resolveConfig({ flags: SETTINGS });
   const { log, flush } = io.createLogger(config.log, io);
-  const coordinator = await io.startCoordinator(config, { log });
+  const records = new SimulatedRecords([APPLICATION, STATEFUL_APPLICATION]);
+  const clock = new ReplayClock(PAST_MINUTES * 60_000);
+  const lagSimulation = keep && { source: records, clock };
+  const coordinator = await io.startCoordinator(config, { log, lagSimulation });
   try {
     const { address, adminAddress } = coordinator;
     if (adminAddress === undefined) throw new CommandError('The demo requires the admin server');
@@ -70,8 +91,9 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
       const stateful = await withAdmin(address, (admin) =>
         StatefulGroup.start(connection, admin, adminAddress),
       );
+      clock.replay((skippedMs) => records.replayUntil(skippedMs / TICK_MS));
       io.out(formatSuggestions({ address, adminAddress }, scenario.movedTask));
-      await keepAlive(scenario.members, stateful, signal, io);
+      await keepAlive(scenario.members, stateful, records, signal, io);
     } finally {
       connection.close();
     }
@@ -114,6 +136,7 @@ async function runScenario(
 async function keepAlive(
   members: readonly ScriptedMember[],
   stateful: StatefulGroup,
+  records: SimulatedRecords,
   signal: AbortSignal,
   io: CommandIo,
 ): Promise<void> {
@@ -123,6 +146,7 @@ async function keepAlive(
       if (member.assigned !== member.owned) member.applyAssignment();
     }
     const step = await stateful.tick();
+    records.tick({ [GROUP]: members, [STATEFUL_GROUP]: stateful.members });
     if (step !== undefined) io.out(`${step}\n`);
     await pause(TICK_MS, signal, io);
   }
@@ -139,11 +163,16 @@ function formatSuggestions({ address, adminAddress }: Addresses, task: string): 
     `  headgate groups members ${GROUP} --bootstrap ${formatHostPort(address)} ${admin}`,
     `  headgate groups why ${GROUP} --task ${task} ${admin}`,
     `  headgate assign --group ${GROUP} --add-member ${admin}`,
+    `  headgate groups lag ${GROUP} ${admin}`,
+    '',
+    `Records are simulated, starting ${PAST_MINUTES} minutes ago. Task 0_${STALLED_PARTITION} is stalled, and resumes in 2 minutes:`,
+    `  ${consoleUrl}#/groups/${GROUP}/lag`,
     '',
     `A stateful group, "${STATEFUL_GROUP}", now keeps scaling, warming up, draining and crashing.`,
     `Watch it in the console: ${consoleUrl}`,
     `  Overview, for the progress of a drain:  ${view('overview')}`,
     `  Tasks, for why a task moved:            ${view('tasks')}`,
+    `  Lag, for the effect of a crash:         ${view('lag')}`,
     `  Topology, for the processors:           ${view('topology')}`,
     `  State machines, to replay a rebalance:  ${view('machines')}`,
     '',

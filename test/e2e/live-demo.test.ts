@@ -24,6 +24,16 @@ describe('headgate demo --keep', () => {
           if (!headline.includes('ends in')) await io.clock.advance(500);
           return undefined;
         });
+      const shell = new FakeIo();
+      await waitFor('the stalled task', async () => {
+        await shell.run('groups', 'lag', 'orders', `--admin=${origin}`);
+        return /^orders is not keeping up: 0_3 is stalled\.\n.*\nMeasured \d+ s ago/.test(
+          shell.output,
+        );
+      });
+      expect(shell.output)
+        .to.match(/█.*\n.*└─{30}/)
+        .and.match(/^0_3 +(beta|gamma) +stalled for /m);
       await tickUntil(/^Stable: 4 members run 24 tasks/);
       for (const [group, processor] of [
         ['orders', 'bots'],

@@ -47,6 +47,10 @@ export class SimulatedInstance {
     );
   }
 
+  get members(): readonly ScriptedMember[] {
+    return this.#threads.map(({ member }) => member);
+  }
+
   /** Whether a thread is applying an assignment or warming up a task. */
   get isBusy(): boolean {
     return this.#threads.some(

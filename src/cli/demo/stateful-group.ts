@@ -1,11 +1,12 @@
 import type { DrainBody, DrainResponse } from '../../admin/api/types.ts';
 import type { AdminClient } from '../../client/admin.ts';
 import type { ClientConnection } from '../../client/connection.ts';
-import type { MemberTopology } from '../../client/member.ts';
+import type { MemberTopology, ScriptedMember } from '../../client/member.ts';
 import type { HostPort } from '../../lib/host-port.ts';
 import { requestAdmin } from '../fetch-admin.ts';
 import { describeTopology, type Pipeline } from './descriptions.ts';
 import { SimulatedInstance } from './simulated-instance.ts';
+import type { Application } from './simulated-records.ts';
 
 export const STATEFUL_GROUP = 'payments';
 export const TICK_MS = 500;
@@ -17,6 +18,12 @@ const SOURCE_TOPIC = 'transactions';
 const REPARTITION_TOPIC = `${STATEFUL_GROUP}-by-account-repartition`;
 const OUTPUT_TOPIC = 'account-balances';
 const PARTITIONS = 12;
+
+export const STATEFUL_APPLICATION: Application = {
+  groupId: STATEFUL_GROUP,
+  partitions: PARTITIONS,
+  topics: [SOURCE_TOPIC, REPARTITION_TOPIC],
+};
 
 /** The coordinator settings that permit {@link GROUP_CONFIGS}. */
 export const STATEFUL_GROUP_BOUNDS = {
@@ -97,6 +104,11 @@ export class StatefulGroup {
     await group.#startInstance();
     await describeTopology(connection, { groupId: STATEFUL_GROUP, memberId }, PIPELINES);
     return group;
+  }
+
+  /** The members of the instances that have neither stopped nor crashed. */
+  get members(): readonly ScriptedMember[] {
+    return this.#instances.flatMap(({ members }) => members);
   }
 
   /** Call this every {@link TICK_MS}. Returns a description of the step that it took, if any. */
