@@ -15,7 +15,7 @@ import { requireLagRoute } from './live-details.ts';
 
 const DEFAULT_ROWS = 30;
 /** The most tasks that the admin API returns. */
-const TASKS_MAX = 10_000;
+const TASKS_MAX = 100_000;
 const FILTERS = ['task', 'subtopology', 'member'] as const;
 
 type LagQuery = { readonly [Name in (typeof FILTERS)[number]]?: string } & {

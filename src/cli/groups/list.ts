@@ -53,13 +53,15 @@ function isStreams({ groupType }: ListedGroup): boolean {
 }
 
 function detailCells(row: GroupRow, { nowMs, mode }: GroupListResponse): string[] {
-  const { state, stateSinceMs, members, lag, severity, headline } = row;
+  const { state, stateSinceMs, members, lag, lagUnknownReason, severity, headline } = row;
   const text = headline.startsWith(`${state}: `) ? headline.slice(state.length + 2) : headline;
   const noLag = mode === 'standalone' ? '-' : 'unknown';
+  const hasReason = mode === 'gateway' && lagUnknownReason && !text.includes(lagUnknownReason);
+  const label = severity === 'warning' || severity === 'error' ? `${severity.toUpperCase()}: ` : '';
   return [
     stateSinceMs === null ? '-' : formatAge(nowMs - stateSinceMs),
     formatNumber(members),
     lag === null ? noLag : formatNumber(lag.records),
-    severity === 'warning' || severity === 'error' ? `${severity.toUpperCase()}: ${text}` : text,
+    `${label}${text}${hasReason ? ` The lag is unknown, because ${lagUnknownReason}.` : ''}`,
   ];
 }

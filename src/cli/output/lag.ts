@@ -1,5 +1,6 @@
 /** Formats a group's lag for a terminal. An unknown value is never shown as zero. */
 
+import { addLag, NO_LAG } from '../../lag/totals.ts';
 import type { Lag, LagResponse, Progress, ReplicaLag, TaskLagRow } from '../../lag/types.ts';
 import { escapeLine } from '../../lib/escape.ts';
 import { formatAge, formatCount, formatNumber } from '../../lib/format.ts';
@@ -40,16 +41,20 @@ export function formatLagSummary(subject: string, response: LagResponse): string
 export function formatTotal(lag: Lag): string {
   const { records, behindMs, inputRate, processingRate, catchUpMs, unknownReason } = lag;
   if (records === null) return `Lag: unknown${unknownReason ? `, because ${unknownReason}` : ''}.`;
-  const behind = behindMs ? `, about ${formatAge(behindMs)} behind` : '';
+  const behind = isNoticeable(behindMs) ? `, about ${formatAge(behindMs)} behind` : '';
   return [
     `Lag: ${formatCount(records, 'record')}${behind}.`,
     inputRate !== null &&
       processingRate !== null &&
       `Records per second: ${formatRate(inputRate)} in, ${formatRate(processingRate)} processed.`,
-    catchUpMs && `Caught up in about ${formatAge(catchUpMs)}.`,
+    isNoticeable(catchUpMs) && `Caught up in about ${formatAge(catchUpMs)}.`,
   ]
     .filter(Boolean)
     .join(' ');
+}
+
+function isNoticeable(ms: number | null): ms is number {
+  return ms !== null && ms >= 1_000;
 }
 
 function verdict(subject: string, { tasks, taskCount, total }: LagResponse): string {
@@ -83,8 +88,7 @@ function verdict(subject: string, { tasks, taskCount, total }: LagResponse): str
 
 /** Returns the rows of one grouping, largest lag first, with the reason for each unknown lag. */
 export function lagTable(response: LagResponse, by: LagGrouping): LagTable {
-  const { nowMs, tasks, members, subtopologies } = response;
-  const ownerOf = ({ owner }: TaskLagRow) => owner?.name ?? '-';
+  const { nowMs, tasks } = response;
   switch (by) {
     case 'task': {
       const hasReplicas = tasks.some(({ replicas }) => replicas.length > 0);
@@ -101,22 +105,16 @@ export function lagTable(response: LagResponse, by: LagGrouping): LagTable {
       );
     }
     case 'member':
-      return withReasons(['MEMBER', 'TASKS', ...LAG_HEADINGS], members, (member) => [
-        member.name,
-        formatNumber(member.tasks),
-        ...lagCells(member, nowMs),
-      ]);
     case 'subtopology':
-      return withReasons(['SUBTOPOLOGY', 'TASKS', ...LAG_HEADINGS], subtopologies, (row) => [
-        row.subtopologyId,
-        formatNumber(row.tasks),
-        ...lagCells(row, nowMs),
-      ]);
+      return withReasons(
+        [by.toUpperCase(), 'TASKS', ...LAG_HEADINGS],
+        subtotals(tasks, by),
+        (row) => [row.name, formatNumber(row.tasks), ...lagCells(row, nowMs)],
+      );
     case 'partition': {
-      const unknownFirst = (records: number | null) => records ?? Number.MAX_VALUE;
       const partitions = tasks
         .flatMap((task) => task.partitions.map((partition) => ({ ...partition, task })))
-        .sort((a, b) => unknownFirst(b.records) - unknownFirst(a.records));
+        .sort(byLag);
       return withReasons(
         ['TOPIC', 'PARTITION', 'TASK', 'OWNER', 'OFFSET', 'END', 'LAG'],
         partitions,
@@ -132,6 +130,30 @@ export function lagTable(response: LagResponse, by: LagGrouping): LagTable {
       );
     }
   }
+}
+
+type Subtotal = Lag & { readonly name: string; readonly tasks: number };
+
+/** The server's subtotals ignore the filters and omit the tasks that have no owner. */
+function subtotals(tasks: readonly TaskLagRow[], by: 'member' | 'subtopology'): Subtotal[] {
+  const rows = new Map<string | undefined, Subtotal>();
+  for (const task of tasks) {
+    const [key, name] =
+      by === 'member'
+        ? [task.owner?.memberId, ownerOf(task)]
+        : [task.subtopologyId, task.subtopologyId];
+    const row = rows.get(key) ?? { ...NO_LAG, tasks: 0 };
+    rows.set(key, { ...addLag(row, task, task.progress), name, tasks: row.tasks + 1 });
+  }
+  return [...rows.values()].sort(byLag);
+}
+
+function ownerOf({ owner }: TaskLagRow): string {
+  return owner?.name ?? '-';
+}
+
+function byLag(a: Pick<Lag, 'records'>, b: Pick<Lag, 'records'>): number {
+  return (b.records ?? Number.MAX_VALUE) - (a.records ?? Number.MAX_VALUE);
 }
 
 function withReasons<Row extends Pick<Lag, 'unknownReason'>>(

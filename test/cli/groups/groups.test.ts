@@ -110,7 +110,7 @@ describe('headgate groups', () => {
     });
 
     it('accepts --bootstrap for the same coordinator', async () => {
-      expect(await run('list', ...admin())).to.equal(0);
+      expect(await run('describe', 'orders', ...admin())).to.equal(0);
       expect(io.errors).to.equal('');
     });
 

@@ -49,8 +49,9 @@ function responseOf(tasks: readonly TaskLagRow[], total = LAG): LagResponse {
     uncommittedPartitions: 0,
     taskCount: tasks.length,
     tasks,
-    members: [{ ...total, memberId: 'm', name: 'app\n\u001b[2J', tasks: tasks.length }],
-    subtopologies: [{ ...total, subtopologyId: '0', tasks: tasks.length }],
+    progress: {},
+    members: [],
+    subtopologies: [],
     history: [],
   };
 }
@@ -126,9 +127,15 @@ describe('groups lag', () => {
     }
   });
 
-  it('escapes names', async () => {
-    await run(responseOf([task(0, 'idle')]), '--by=member');
-    expect(table()?.[1]).to.match(/^app\\u000a\\u001b\[2J /);
+  it('adds up the selected tasks by member, and escapes names', async () => {
+    const owner = { memberId: 'm', name: 'app\n\u001b[2J' };
+    const tasks = [owner, null, owner].map((each, i) => ({ ...task(i, 'stalled'), owner: each }));
+    await run(responseOf(tasks), '--by=member');
+    expect(table()?.map((line) => line.split(/ +/).slice(0, 3))).to.deep.equal([
+      ['MEMBER', 'TASKS', 'LAG'],
+      ['app\\u000a\\u001b[2J', '2', '2,400'],
+      ['-', '1', '1,200'],
+    ]);
   });
 
   it('passes on the filters, and fails if they match nothing', async () => {
