@@ -11,7 +11,7 @@ import { runCooperatively } from './runtime/run-cooperatively.ts';
 
 const SAMPLES_PER_WINDOW = 5;
 /** Readings do not arrive exactly on time, so a sample may be this much shorter than planned. */
-const SAMPLE_LENGTH_MIN = 0.8;
+const SAMPLE_LENGTH_MIN = 0.9;
 const THRESHOLDS: Omit<Thresholds, 'rate'> = { skew: 1.15, gain: 0.05 };
 /** With fewer records in a sample, chance alone can make a member look busy. */
 const RECORDS_PER_SAMPLE_MIN = 100;
@@ -48,9 +48,9 @@ type Dependencies = {
   readonly log: Pick<Log, 'error'>;
 };
 
-/** Returns how often a group's input must be read, or undefined if it is not balanced by load. */
-export function loadSampleIntervalMs({ loadWindowMs }: GroupSettings): number | undefined {
-  return loadWindowMs === 0 ? undefined : loadWindowMs / SAMPLES_PER_WINDOW;
+/** Returns the longest interval at which a group's input may be read. */
+export function loadSampleIntervalMs({ loadWindowMs }: GroupSettings): number {
+  return Math.floor(loadWindowMs / SAMPLES_PER_WINDOW) || Number.POSITIVE_INFINITY;
 }
 
 /**

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
+import { LoadBalancer, loadSampleIntervalMs } from '../../actors/load-balancer.ts';
 import { MemoryBudget } from '../../actors/memory-budget.ts';
 import type { Log } from '../../actors/ports.ts';
 import type { Router } from '../../actors/router.ts';
@@ -196,12 +197,25 @@ async function start(
     source: mode.offsetSource,
     coordinator: router,
     topics: mode.topics,
-    intervalMsOf: () => config.values['lag.sample.interval.ms'],
+    intervalMsOf: (groupId) =>
+      Math.min(
+        config.values['lag.sample.interval.ms'],
+        loadSampleIntervalMs(settings.group(groupId)),
+      ),
     clock: systemClock,
     log,
     ...lagSimulation,
   });
   shards.watch(lag);
+  const { behaviour } = config;
+  const balancer = new LoadBalancer({
+    groups: router,
+    settings,
+    behaviour,
+    clock: systemClock,
+    log,
+  });
+  lag.subscribe((groupId, ends) => void balancer.observe(groupId, ends));
   metrics.watchShards(() => router.shards());
   metrics.watchGroups((groupId) => router.view(groupId));
   metrics.watchStore({
