@@ -125,6 +125,9 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
   'src/client/': ['src/wire/', 'src/lib/', 'machines/lib/', 'src/security/client/', 'node:'],
   'src/console/': [
     'src/admin/api/types.ts',
+    'src/admin/topology-routes.ts',
+    'src/lag/types.ts',
+    'src/topology-view/diff.ts',
     'src/lib/escape.ts',
     'src/lib/format.ts',
     'src/lib/member-state-labels.ts',

@@ -102,10 +102,13 @@ export type LagResponse = {
     readonly memberId: string;
     readonly name: string;
     readonly tasks: number;
+    /** Omitted if there are none, here and in `subtopologies`. */
+    readonly uncommittedPartitions?: number;
   })[];
   readonly subtopologies: readonly (Lag & {
     readonly subtopologyId: string;
     readonly tasks: number;
+    readonly uncommittedPartitions?: number;
   })[];
   /** One point per minute for up to an hour, oldest first. */
   readonly history: readonly { readonly atMs: number; readonly records: number | null }[];

@@ -24,7 +24,11 @@ export const LAG_QUERY = {
 };
 
 type Holders = { owner: TaskLagRow['owner']; readonly replicas: ReplicaLag[] };
-type Subtotal = { readonly lag: Lag; readonly tasks: number };
+type Subtotal = {
+  readonly lag: Lag;
+  readonly tasks: number;
+  readonly uncommittedPartitions?: number;
+};
 
 /** Joins a group's latest lag sample with the current owners of its tasks. */
 export function* lagView(
@@ -49,21 +53,20 @@ export function* lagView(
     selected.push(task);
     progress[task.progress] = (progress[task.progress] ?? 0) + 1;
     total = addLag(total, task, task.progress);
-    for (const { committedOffset, records } of task.partitions)
-      if (committedOffset === null && records !== null) uncommittedPartitions++;
+    uncommittedPartitions += countUncommitted(task);
   }
   if (sample === undefined) total = unknownLag(lag.unsampledReason());
   else if (selected.length === 0 && sample.unknownReason !== null)
     total = unknownLag(sample.unknownReason);
-  const members = yield* mapInSteps(byMember, ([owner, { lag, tasks }]) => ({
+  const members = yield* mapInSteps(byMember, ([owner, { lag, ...counts }]) => ({
     ...owner,
     ...lag,
-    tasks,
+    ...counts,
   }));
-  const subtopologies = yield* mapInSteps(bySubtopology, ([subtopologyId, { lag, tasks }]) => ({
+  const subtopologies = yield* mapInSteps(bySubtopology, ([subtopologyId, { lag, ...counts }]) => ({
     subtopologyId,
     ...lag,
-    tasks,
+    ...counts,
   }));
   return {
     nowMs: clock.nowMs(),
@@ -96,7 +99,19 @@ function isSelected(
 
 function addTo<K>(subtotals: Map<K, Subtotal>, key: K, task: TaskLag): void {
   const { lag, tasks } = subtotals.get(key) ?? { lag: NO_LAG, tasks: 0 };
-  subtotals.set(key, { lag: addLag(lag, task, task.progress), tasks: tasks + 1 });
+  const uncommittedPartitions =
+    (subtotals.get(key)?.uncommittedPartitions ?? 0) + countUncommitted(task);
+  subtotals.set(key, {
+    lag: addLag(lag, task, task.progress),
+    tasks: tasks + 1,
+    ...(uncommittedPartitions > 0 && { uncommittedPartitions }),
+  });
+}
+
+function countUncommitted({ partitions }: TaskLag): number {
+  return partitions.filter(
+    ({ committedOffset, records }) => committedOffset === null && records !== null,
+  ).length;
 }
 
 /** An unknown lag comes first, so that `limit` does not hide it. */
