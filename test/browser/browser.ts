@@ -76,13 +76,26 @@ export async function expectCount(locator: Locator, count: number): Promise<void
   );
 }
 
+/** Checks a view on a desktop and on a phone, where the page must not scroll sideways. */
+export async function expectAccessibleAtBothWidths(page: Page, name: string): Promise<void> {
+  await page.setViewportSize({ width: 390, height: 800 });
+  await expectAccessible(page, `${name}-390`, ['light']);
+  expect(await page.evaluate('document.documentElement.scrollWidth')).to.equal(390);
+  await page.setViewportSize({ width: 1360, height: 860 });
+  await expectAccessible(page, name);
+}
+
 /** Runs axe-core in both themes, and saves screenshots if `TEST_SCREENSHOTS` names a folder. */
-export async function expectAccessible(page: Page, name: string): Promise<void> {
+export async function expectAccessible(
+  page: Page,
+  name: string,
+  themes: readonly ('dark' | 'light')[] = ['dark', 'light'],
+): Promise<void> {
   await expectCount(page.locator('[aria-busy]'), 0);
   if (await page.evaluate('!window.axe')) await page.evaluate(axe.source);
   const folder = process.env['TEST_SCREENSHOTS'];
   const found: string[] = [];
-  for (const colorScheme of ['dark', 'light'] as const) {
+  for (const colorScheme of themes) {
     await page.emulateMedia({ colorScheme });
     if (folder)
       await page.screenshot({ path: join(folder, `${name}-${colorScheme}.png`), fullPage: true });

@@ -121,6 +121,9 @@ describe('state machine inspector', () => {
     await expectCount(page.locator('main img'), 0);
     const [chart, panel] = [await boxOf('.diagram'), await boxOf('.inspector')];
     expect(panel.y).to.be.above(chart.y + chart.height);
+    const state = await boxOf('.node.current');
+    expect(state.height).to.be.above(30);
+    expect([state.x > 0, state.x + state.width < 390]).to.deep.equal([true, true]);
     const tab = await boxOf('.tabs > :last-child');
     expect(tab.x + tab.width).to.be.at.most(390);
   });

@@ -1,20 +1,27 @@
 import type * as Api from '../../admin/api/types.ts';
+import type { TopologyVersionsResponse } from '../../admin/topology-routes.ts';
+import type { LagResponse } from '../../lag/types.ts';
+import type { TopologyDiff } from '../../topology-view/diff.ts';
 import { formatUrl, type UrlParameters } from '../lib/route.ts';
 import { fetchWithToken } from './token.ts';
 
-/** The response of each route under `/api/`. */
+/** The response of each route under `/api/`, or under `/groups/{id}/` if its name has a slash. */
 export type Responses = {
   groups: Api.GroupListResponse;
   instances: Api.InstancesResponse;
   group: Api.OverviewResponse;
   members: Api.MembersResponse;
   tasks: Api.TasksResponse;
+  lag: LagResponse;
+  config: Api.ConfigResponse;
   'task-history': Api.TaskHistoryResponse;
   rebalances: Api.RebalancesResponse;
   assignment: Api.AssignmentResponse;
   machines: Api.MachinesResponse;
   'machine-events': Api.MachineEventsResponse;
   topology: Api.TopologyResponse;
+  'topology/versions': TopologyVersionsResponse;
+  'topology/diff': TopologyDiff;
   'classic-groups': Api.ClassicGroupListResponse;
   'classic-group': Api.ClassicGroupResponse;
   'classic-rebalances': Api.ClassicRebalancesResponse;
@@ -31,7 +38,9 @@ export type Result<Data> = {
 const TIMEOUT_MS = 15_000;
 
 export function apiUrl(route: keyof Responses | 'events', parameters: UrlParameters): string {
-  return `..${formatUrl(['api', route], parameters)}`;
+  if (!route.includes('/')) return `..${formatUrl(['api', route], parameters)}`;
+  const { group, ...query } = parameters;
+  return `..${formatUrl(['groups', String(group), ...route.split('/')], query)}`;
 }
 
 /** Sends a GET request, or a POST request if there is a JSON body. Never rejects. */

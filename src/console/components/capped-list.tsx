@@ -14,7 +14,7 @@ type Props<Item> = {
 /** Shows the first items of a list that can be very long, and more on request. */
 export function CappedList<Item>({ items, limit, layout = 'chips', children }: Props<Item>) {
   const [shown, setShown] = useState(limit);
-  if (items.length === 0) return <span class="muted">–</span>;
+  if (items.length === 0) return <span class="muted none">–</span>;
   return (
     <div class={layout}>
       {items.slice(0, shown).map(children)}

@@ -1,5 +1,6 @@
 import { type ComponentChildren, h } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useWidth } from '../lib/use-width.ts';
 import { ScrollArea } from './scroll-area.tsx';
 
 const ELEMENTS = new Set(['g', 'path', 'polygon', 'polyline', 'ellipse', 'text']);
@@ -31,15 +32,14 @@ type Props = {
   readonly svg: string;
   readonly classify: Classify;
   readonly legend: ComponentChildren;
+  /** The Graphviz name of a node or cluster to enlarge and scroll to. */
+  readonly focus?: string | undefined;
 };
 
 /** Draws Graphviz output in the console's theme, with zoom controls. */
-export function Diagram({ label, svg, classify, legend }: Props) {
+export function Diagram({ label, svg, classify, legend, focus }: Props) {
   const [zoom, setZoom] = useState(1);
-  const root = useMemo(
-    () => new DOMParser().parseFromString(svg, 'image/svg+xml').documentElement,
-    [svg],
-  );
+  const root = useMemo(() => parseSvg(svg), [svg]);
   // The style sheet hides Graphviz's title, so the view is cropped to what remains.
   const drawing = useRef<SVGSVGElement>(null);
   const [{ x, y, width, height }, setBounds] = useState(new DOMRect(0, 0, 500, 0));
@@ -48,9 +48,25 @@ export function Diagram({ label, svg, classify, legend }: Props) {
   }, [root]);
   const viewBox = [x - MARGIN, y - MARGIN, width + 2 * MARGIN, height + 2 * MARGIN].join(' ');
   const widthPx = (width + 2 * MARGIN) * FIT_SCALE_MAX;
+  const [toolbar, availablePx] = useWidth<HTMLDivElement>();
+  const [focused, setFocused] = useState<{ readonly name: string }>();
+  useLayoutEffect(() => {
+    if (availablePx === 0 || (focus === undefined && focused === undefined)) return;
+    const readableZoom = widthPx / FIT_SCALE_MAX / Math.min(availablePx, widthPx);
+    setZoom(focus === undefined ? 1 : Math.max(1, readableZoom));
+    setFocused(focus === undefined ? undefined : { name: focus });
+  }, [focus, widthPx, availablePx]);
+  // This runs after the render that applies the new zoom.
+  useLayoutEffect(() => {
+    const target = [...(drawing.current?.querySelectorAll('[data-name]') ?? [])].find(
+      (element) => element.getAttribute('data-name') === focused?.name,
+    );
+    const area = drawing.current?.parentElement;
+    if (target && area) scrollToCenter(area, target);
+  }, [focused]);
   return (
     <>
-      <div class="toolbar">
+      <div ref={toolbar} class="toolbar">
         <div class="row">{legend}</div>
         <div class="row">
           <button
@@ -90,6 +106,19 @@ export function Diagram({ label, svg, classify, legend }: Props) {
   );
 }
 
+export function parseSvg(svg: string): Element {
+  return new DOMParser().parseFromString(svg, 'image/svg+xml').documentElement;
+}
+
+/** Scrolls only the area, so that the page stays in place. A tall target is shown from its top. */
+function scrollToCenter(area: Element, target: Element): void {
+  const [outer, inner] = [area.getBoundingClientRect(), target.getBoundingClientRect()];
+  area.scrollBy(
+    inner.x - outer.x - Math.max(MARGIN, (outer.width - inner.width) / 2),
+    inner.y - outer.y - Math.max(MARGIN, (outer.height - inner.height) / 2),
+  );
+}
+
 /** Copies only geometry and text, so that neither colors nor active content reach the page. */
 function copyChildren(parent: Element, classify: Classify): ComponentChildren {
   return [...parent.children]
@@ -106,7 +135,7 @@ function copyChildren(parent: Element, classify: Classify): ComponentChildren {
       ];
       return h(
         element.localName,
-        { ...attributes, class: classes.filter(Boolean).join(' ') },
+        { ...attributes, 'data-name': name, class: classes.filter(Boolean).join(' ') },
         element.localName === 'text' ? element.textContent : copyChildren(element, classify),
       );
     });

@@ -20,10 +20,20 @@ type Props<Row> = {
   readonly empty: string;
   /** Distinguishes the URL parameters of a second table in one view. */
   readonly prefix?: string;
+  /** On a narrow screen, puts the cells of a row below each other instead of scrolling. */
+  readonly stacks?: boolean;
 };
 
 /** A paged, sortable table. Its page and order are kept in the URL. */
-export function Table<Row>({ label, columns, rows, rowKey, empty, prefix = '' }: Props<Row>) {
+export function Table<Row>({
+  label,
+  columns,
+  rows,
+  rowKey,
+  empty,
+  prefix = '',
+  stacks,
+}: Props<Row>) {
   const sort = useRoute().parameters[`${prefix}sort`] ?? '';
   const page = usePage(`${prefix}page`, rows.length);
   if (rows.length === 0) return <EmptyState title={empty} />;
@@ -39,7 +49,7 @@ export function Table<Row>({ label, columns, rows, rowKey, empty, prefix = '' }:
   return (
     <>
       <ScrollArea label={label}>
-        <table aria-label={label}>
+        <table aria-label={label} class={stacks ? 'stacks' : undefined}>
           <thead>
             <tr>
               {columns.map((column) => (
@@ -64,7 +74,7 @@ export function Table<Row>({ label, columns, rows, rowKey, empty, prefix = '' }:
             {sorted.slice(page.start, page.end).map((row) => (
               <tr key={rowKey(row)}>
                 {columns.map((column) => (
-                  <td key={column.title} class={column.class}>
+                  <td key={column.title} class={column.class} data-title={column.title}>
                     {column.cell(row)}
                   </td>
                 ))}

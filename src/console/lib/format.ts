@@ -1,4 +1,4 @@
-import { formatAge } from '../../lib/format.ts';
+import { formatAge, formatNumber } from '../../lib/format.ts';
 
 export { formatAge, formatCount, formatNumber } from '../../lib/format.ts';
 
@@ -16,4 +16,9 @@ export function formatTime(atMs: number): string {
   const time = date.toLocaleTimeString('en-GB');
   if (date.toDateString() === new Date().toDateString()) return time;
   return `${date.toLocaleDateString('en-GB', { day: 'numeric', month: 'short' })} ${time}`;
+}
+
+export function formatRate(perSecond: number): string {
+  if (perSecond > 0 && perSecond < 0.1) return '<0.1/s';
+  return `${formatNumber(perSecond < 10 ? Number(perSecond.toFixed(1)) : Math.round(perSecond))}/s`;
 }

@@ -3,13 +3,13 @@ import { useShortcut } from '../lib/use-shortcut.ts';
 
 const SHORTCUTS = {
   g: 'Go to the list of groups',
-  '1–7': 'Switch between the views of a group',
+  '1–9': 'Switch between the views of a group',
   '/': 'Search the current view',
   p: 'Pause or resume live updates',
   j: 'Select the next event of a state machine',
   k: 'Select the previous event',
   r: 'Start or stop the replay of events',
-  Esc: 'Close a panel, or clear the selected event',
+  Esc: 'Close a panel, or clear the selection',
   '?': 'Show this list',
 };
 

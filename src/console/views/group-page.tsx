@@ -6,7 +6,9 @@ import { Tab } from '../components/tab.tsx';
 import { Id, Text } from '../components/text.tsx';
 import { groupHref } from '../lib/route.ts';
 import { ClassicGroupPage } from './classic/classic-group-page.tsx';
+import { ConfigView } from './config-view.tsx';
 import { EpochsView } from './epochs/epochs-view.tsx';
+import { LagView } from './lag/lag-view.tsx';
 import { MachinesView } from './machines/machines-view.tsx';
 import { OverviewView } from './overview/overview-view.tsx';
 import { RebalancesView } from './rebalances/rebalances-view.tsx';
@@ -17,11 +19,13 @@ import { WhatIfView } from './what-if/what-if-view.tsx';
 const VIEWS = [
   { name: 'overview', label: 'Overview', View: OverviewView },
   { name: 'tasks', label: 'Tasks', View: TasksView },
+  { name: 'lag', label: 'Lag', View: LagView },
   { name: 'rebalances', label: 'Rebalances', View: RebalancesView },
   { name: 'epochs', label: 'Epochs', View: EpochsView },
   { name: 'machines', label: 'State machines', View: MachinesView },
   { name: 'topology', label: 'Topology', View: TopologyView },
   { name: 'what-if', label: 'What-if', View: WhatIfView },
+  { name: 'config', label: 'Configuration', View: ConfigView },
 ];
 
 type Props = { readonly groupId: string; readonly view: string };

@@ -1,5 +1,6 @@
 import type { GroupListResponse, GroupRow } from '../../../admin/api/types.ts';
 import { countColumn } from '../../components/count-column.ts';
+import { GroupLag } from '../../components/group-lag.tsx';
 import { StateAge } from '../../components/state-age.tsx';
 import { StateBadge } from '../../components/state-badge.tsx';
 import { type Column, Table } from '../../components/table.tsx';
@@ -11,6 +12,8 @@ export function GroupTable({
 }: {
   readonly list: GroupListResponse;
 }) {
+  const hasLag =
+    mode === 'gateway' || groups.some(({ lag, lagUnknownReason }) => lag ?? lagUnknownReason);
   const columns: Column<GroupRow>[] = [
     {
       title: 'Group',
@@ -29,6 +32,11 @@ export function GroupTable({
           <p class="detail">
             <Text>{group.headline}</Text>
           </p>
+          {hasLag && (
+            <div class="narrow-only">
+              Lag <GroupLag group={group} />
+            </div>
+          )}
         </>
       ),
     },
@@ -48,7 +56,14 @@ export function GroupTable({
     countColumn('Members', ({ members }) => members),
     countColumn('Tasks', ({ tasks }) => tasks),
   ];
-  if (mode === 'gateway') columns.push(countColumn('Lag', ({ lag }) => lag?.records));
+  if (hasLag) {
+    columns.splice(2, 0, {
+      title: 'Lag',
+      class: 'numeric wide-only',
+      sortKey: ({ lag }) => lag?.records ?? '',
+      cell: (group) => <GroupLag group={group} />,
+    });
+  }
   return (
     <Table
       label="Groups"

@@ -23,7 +23,17 @@ export function MachineDiagram({ machine, timeline: { states, arrows, shown } }:
       )}
     </>
   );
-  return <Diagram label={machine.title} svg={machine.svg} classify={classify} legend={legend} />;
+  // A whole machine is unreadable on a phone, so the diagram follows the current state there.
+  const focus = matchMedia('(width < 700px)').matches ? (states[0]?.state ?? undefined) : undefined;
+  return (
+    <Diagram
+      label={machine.title}
+      svg={machine.svg}
+      classify={classify}
+      legend={legend}
+      focus={focus}
+    />
+  );
 }
 
 function isArrowOf(

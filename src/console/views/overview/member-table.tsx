@@ -1,6 +1,8 @@
 import type { MemberRow } from '../../../admin/api/types.ts';
 import { memberStateLabel } from '../../../lib/member-state-labels.ts';
+import { useLag } from '../../api/use-lag.ts';
 import { countColumn } from '../../components/count-column.ts';
+import { LagValue } from '../../components/lag-value.tsx';
 import { MemberStateBadge } from '../../components/member-state-badge.tsx';
 import { useSearch } from '../../components/search.tsx';
 import { type Column, Table } from '../../components/table.tsx';
@@ -19,6 +21,8 @@ type Props = { readonly groupId: string; readonly members: readonly MemberRow[] 
 
 export function MemberTable({ groupId, members }: Props) {
   const matches = useSearch();
+  const lag = useLag(groupId);
+  const lags = new Map(lag?.members.map((row) => [row.memberId, row]));
   const columns: Column<MemberRow>[] = [
     {
       title: 'Member',
@@ -65,6 +69,22 @@ export function MemberTable({ groupId, members }: Props) {
     ...ROLES.map((role) => countColumn<MemberRow>(ROLE_LABELS[role], ({ held }) => held[role])),
     countColumn('Revoking', ({ revoking }) => revoking),
   ];
+  if (lag !== undefined) {
+    columns.push({
+      title: 'Lag',
+      class: 'numeric',
+      sortKey: ({ memberId }) => lags.get(memberId)?.records ?? '',
+      cell({ memberId }) {
+        const row = lags.get(memberId);
+        if (row === undefined) return '–';
+        return (
+          <a href={groupHref(groupId, 'lag', { by: 'member', member: memberId })}>
+            <LagValue lag={row} />
+          </a>
+        );
+      },
+    });
+  }
   return (
     <Table
       label="Members"

@@ -1,5 +1,6 @@
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
+import { GroupLag } from '../../components/group-lag.tsx';
 import { Loaded } from '../../components/loaded.tsx';
 import { Search } from '../../components/search.tsx';
 import { StateAge } from '../../components/state-age.tsx';
@@ -30,7 +31,7 @@ export function OverviewView({ group }: ViewProps) {
           'Active tasks': `${formatNumber(held.active)} / ${formatNumber(group.tasks)}`,
           Standbys: held.standby,
           'Warm-ups': held.warmup,
-          Lag: group.lag?.records ?? null,
+          Lag: group.lag || group.lagUnknownReason ? <GroupLag group={group} /> : null,
         }}
       />
       <Findings group={group} />

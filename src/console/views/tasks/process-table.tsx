@@ -1,11 +1,12 @@
 import { useMemo } from 'preact/hooks';
-import type { TasksResponse } from '../../../admin/api/types.ts';
+import type { MemberRow, TasksResponse } from '../../../admin/api/types.ts';
 import { CappedList } from '../../components/capped-list.tsx';
+import { MemberStateBadge } from '../../components/member-state-badge.tsx';
 import { useSearch } from '../../components/search.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { TaskLink } from '../../components/task-link.tsx';
 import { Id } from '../../components/text.tsx';
-import { formatCount } from '../../lib/format.ts';
+import { formatCount, formatNumber } from '../../lib/format.ts';
 import { searchTerms } from '../../lib/member-search.ts';
 import { ROLE_LABELS, ROLES, type Role } from '../../lib/roles.ts';
 import { placementsOf, STATUS_LABELS } from './placements.ts';
@@ -17,12 +18,19 @@ const COLUMNS: readonly Column<Row>[] = [
     title: 'Process',
     class: 'narrow',
     sortKey: ({ name }) => name,
-    cell: ({ name, host, members, tags, draining }) => (
+    cell: ({ name, host, members, tags, draining, silent }) => (
       <>
         <strong>
           <Id>{name}</Id>
         </strong>{' '}
         {draining && <span class="badge info">Draining</span>}
+        {silent > 0 && (
+          <span class="badge warning">
+            No heartbeat{silent < members.length && ` from ${silent} of ${members.length}`}
+          </span>
+        )}
+        {members.every(({ state }) => state === 'away') && <MemberStateBadge state="away" />}
+        <p>{heldText(members)}</p>
         <p class="detail">
           <Id>
             {[
@@ -50,6 +58,7 @@ export function ProcessTable({ assignment }: { readonly assignment: TasksRespons
     <>
       <Table
         label="Processes"
+        stacks
         columns={COLUMNS}
         rows={rows}
         rowKey={({ processId }) => processId}
@@ -69,17 +78,28 @@ export function ProcessTable({ assignment }: { readonly assignment: TasksRespons
   );
 }
 
-function processRows({ processes, members, tasks }: TasksResponse) {
+function processRows({ processes, members, tasks, silent = [] }: TasksResponse) {
   const placements = Map.groupBy(
     tasks.flatMap((task) => placementsOf(task, members)),
     ({ member }) => member.processId,
   );
   const membersByProcess = Map.groupBy(members, ({ processId }) => processId);
+  const silentByProcess = Map.groupBy(silent, (index) => members[index]?.processId);
   return processes.map((process) => ({
     ...process,
     members: membersByProcess.get(process.processId) ?? [],
+    silent: silentByProcess.get(process.processId)?.length ?? 0,
     placements: placements.get(process.processId) ?? [],
   }));
+}
+
+/** Counts the tasks that a process holds, whatever the search, as in "48 active · 2 standby". */
+function heldText(members: readonly MemberRow[]): string {
+  return ROLES.flatMap((role) => {
+    const count = members.reduce((sum, { held }) => sum + held[role], 0);
+    const isShown = count > 0 || role === 'active';
+    return isShown ? `${formatNumber(count)} ${ROLE_LABELS[role].toLowerCase()}` : [];
+  }).join(' · ');
 }
 
 function roleColumn(role: Role): Column<Row> {

@@ -8,6 +8,7 @@ import { setParameters } from '../../lib/route.ts';
 import { useShortcut } from '../../lib/use-shortcut.ts';
 import { ownerNames } from './placements.ts';
 import { TaskHistory } from './task-history.tsx';
+import { TaskLag } from './task-lag.tsx';
 import { TaskStatus } from './task-status.tsx';
 
 type Props = {
@@ -84,6 +85,7 @@ export function TaskPanel({
             )}
           </dl>
         )}
+        {row && <TaskLag groupId={groupId} task={task} />}
         <TaskHistory groupId={groupId} task={task} />
       </Card>
     </section>

@@ -1,0 +1,22 @@
+import type { GroupRow } from '../../admin/api/types.ts';
+import { formatAge } from '../lib/format.ts';
+import { groupHref } from '../lib/route.ts';
+import { LagValue, Note, UncommittedNote } from './lag-value.tsx';
+
+/** A group's total lag, as a link to its Lag view. */
+export function GroupLag({
+  group: { groupId, lag, lagUnknownReason },
+}: {
+  readonly group: GroupRow;
+}) {
+  return (
+    <div>
+      <a href={groupHref(groupId, 'lag')}>
+        <LagValue lag={{ records: lag?.records ?? null }} />
+      </a>
+      {lag === null && <Note>{lagUnknownReason ?? 'not measured'}</Note>}
+      {lag?.behindMs ? <Note>{`${formatAge(lag.behindMs)} behind`}</Note> : null}
+      <UncommittedNote count={lag?.uncommittedPartitions} />
+    </div>
+  );
+}
