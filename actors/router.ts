@@ -59,7 +59,10 @@ import type { ShardRegistry } from './shard-registry.ts';
 export type RouterOptions = Pick<
   ShardOptions,
   'behaviour' | 'coordinator' | 'settings' | 'topics' | 'metrics'
->;
+> & {
+  /** Called when a commit has been stored, or has passed validation in a gateway. */
+  readonly onCommit?: (groupId: string, memberId: string) => void;
+};
 
 /** Implements {@link GroupCoordinator} by sending each request to the shard that owns its group. */
 export class Router implements GroupCoordinator {
@@ -260,19 +263,25 @@ export class Router implements GroupCoordinator {
       errorResponse: (error) => commitErrorResponse(request, error),
     });
     const count = countAccepted(response);
-    if (count > 0) this.#options.metrics.offsetsCommitted(count);
+    if (count > 0) {
+      this.#options.metrics.offsetsCommitted(count);
+      this.#options.onCommit?.(request.groupId, request.memberId);
+    }
     return response;
   }
 
-  validateCommit(request: CommitRequest): Promise<CommitResponse> {
-    const { topics, coordinator } = this.#options;
-    return this.#queryGroup<CommitResponse>({
+  async validateCommit(request: CommitRequest): Promise<CommitResponse> {
+    const { topics, coordinator, onCommit } = this.#options;
+    const response = await this.#queryGroup<CommitResponse>({
       groupId: request.groupId,
       isolation: 'applied',
       cost: 'short',
       read: (entry) => validateCommit(entry, request, topics.view(), coordinator),
       errorResponse: (error) => commitErrorResponse(request, error),
     });
+    if (response.topics[0]?.partitions[0]?.error === 'NONE')
+      onCommit?.(request.groupId, request.memberId);
+    return response;
   }
 
   fetchOffsets(

@@ -471,3 +471,107 @@ tests:
       - expr: *firing
         eval_time: 3m
         exp_samples: [{ labels: '{alertname="HeadgateStoreTopicProblem"}', value: 1 }]
+
+  - name: a brief stalledTask finding is tolerated, a lasting one names its group
+    interval: 1m
+    input_series:
+      - series: headgate_group_findings{group="brief",kind="stalledTask",severity="warning"}
+        values: 1x1 stale
+      - series: headgate_group_findings{group="orders",kind="stalledTask",severity="warning"}
+        values: 1x2 stale
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{ labels: '{alertname="HeadgateApplicationNotProcessing"}', value: 1 }]
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: []
+    alert_rule_test:
+      - alertname: HeadgateApplicationNotProcessing
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical, group: orders, kind: stalledTask }
+            exp_annotations:
+              summary: Group orders is not processing (stalledTask)
+              description: Run "headgate groups describe" to see the task or member, and what to check.
+
+  - name: a brief fallingBehind finding is tolerated, a lasting one names its group
+    interval: 1m
+    input_series:
+      - series: headgate_group_findings{group="brief",kind="fallingBehind",severity="warning"}
+        values: 1x9 stale
+      - series: headgate_group_findings{group="orders",kind="fallingBehind",severity="warning"}
+        values: 1x10 stale
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: [{ labels: '{alertname="HeadgateApplicationFallingBehind"}', value: 1 }]
+      - expr: *firing
+        eval_time: 11m
+        exp_samples: []
+    alert_rule_test:
+      - alertname: HeadgateApplicationFallingBehind
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, group: orders, kind: fallingBehind }
+            exp_annotations:
+              summary: Group orders cannot keep up with its input
+              description: Run "headgate groups lag" to find the tasks, then add instances or threads.
+
+  - name: a brief unsafeChangelog finding is tolerated, a lasting one names its group
+    interval: 1m
+    input_series:
+      - series: headgate_group_findings{group="brief",kind="unsafeChangelog",severity="warning"}
+        values: 1x9 stale
+      - series: headgate_group_findings{group="orders",kind="unsafeChangelog",severity="warning"}
+        values: 1x10 stale
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: [{ labels: '{alertname="HeadgateApplicationAtRisk"}', value: 1 }]
+      - expr: *firing
+        eval_time: 11m
+        exp_samples: []
+    alert_rule_test:
+      - alertname: HeadgateApplicationAtRisk
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, group: orders, kind: unsafeChangelog }
+            exp_annotations:
+              summary: Group orders is at risk (unsafeChangelog)
+              description: Run "headgate groups describe" to see the topic or tasks, and what to change.
+
+  - name: a brief lagUnknown finding is tolerated, a lasting one names its group
+    interval: 1m
+    input_series:
+      - series: headgate_group_findings{group="brief",kind="lagUnknown",severity="info"}
+        values: 1x14 stale
+      - series: headgate_group_findings{group="orders",kind="lagUnknown",severity="info"}
+        values: 1x15 stale
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 14m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: [{ labels: '{alertname="HeadgateLagUnknown"}', value: 1 }]
+      - expr: *firing
+        eval_time: 16m
+        exp_samples: []
+    alert_rule_test:
+      - alertname: HeadgateLagUnknown
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, group: orders, kind: lagUnknown }
+            exp_annotations:
+              summary: The lag of group orders is unknown
+              description: Run "headgate groups describe" to see the missing right, topic or broker.

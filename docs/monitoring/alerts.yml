@@ -123,6 +123,42 @@ groups:
           summary: The gateway cannot hold an upstream group
           description: Find the group in the log. Check for missing ACLs, other consumers or a gateway with another store.
 
+      - alert: HeadgateApplicationNotProcessing
+        expr: max by (job, group, kind) (headgate_group_findings{kind=~"emptyGroup|stalledTask|repeatedRejoin"})
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Group {{ $labels.group }} is not processing ({{ $labels.kind }})
+          description: Run "headgate groups describe" to see the task or member, and what to check.
+
+      - alert: HeadgateApplicationFallingBehind
+        expr: max by (job, group, kind) (headgate_group_findings{kind="fallingBehind"})
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Group {{ $labels.group }} cannot keep up with its input
+          description: Run "headgate groups lag" to find the tasks, then add instances or threads.
+
+      - alert: HeadgateApplicationAtRisk
+        expr: max by (job, group, kind) (headgate_group_findings{kind=~"missingOutputTopic|unsafeChangelog|standbyNotReady|tooFewProcesses"})
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Group {{ $labels.group }} is at risk ({{ $labels.kind }})
+          description: Run "headgate groups describe" to see the topic or tasks, and what to change.
+
+      - alert: HeadgateLagUnknown
+        expr: max by (job, group, kind) (headgate_group_findings{kind="lagUnknown"})
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The lag of group {{ $labels.group }} is unknown
+          description: Run "headgate groups describe" to see the missing right, topic or broker.
+
       - alert: HeadgateGroupNotReady
         expr: headgate_group_state_max_seconds{state="NotReady"} > 300
         labels:

@@ -19,6 +19,7 @@ import type { HostPort } from '../lib/host-port.ts';
 import type { ConfigResources } from '../server/ports.ts';
 import type { JournalReader } from '../store/journal/journal-reader.ts';
 import type { TopicLookup } from '../topology-view/view.ts';
+import type { GroupObserver } from './api/diagnosis/group-observer.ts';
 import type { LiveUpdates } from './api/live-updates.ts';
 import type { BackupSource } from './backup-stream.ts';
 import type { HttpResponse } from './route.ts';
@@ -46,6 +47,7 @@ export type AdminDependencies = {
   readonly classic?: Pick<ClassicHistory, 'groupIds' | 'group'> | undefined;
   /** Undefined if topology descriptions are disabled. */
   readonly descriptions?: DescriptionReader | undefined;
+  readonly observer?: Pick<GroupObserver, 'of'> | undefined;
   /** Undefined if the store is in memory. */
   readonly backup?: BackupSource | undefined;
   /** Follows the changes of all instances, for the consoles that are connected to this one. */

@@ -1,4 +1,4 @@
-/** A group token opens one group's drain routes, so that its pods do not need the admin token. */
+/** A group token opens one group's drain and scaling routes, in place of the admin token. */
 
 import { createHmac } from 'node:crypto';
 import type { Secret } from '../lib/secret.ts';

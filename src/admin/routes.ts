@@ -9,6 +9,7 @@ import { migrationRoutes } from './migration-routes.ts';
 import { describeApi } from './openapi.ts';
 import { rebalanceRoute } from './rebalance-route.ts';
 import { json, type Route } from './route.ts';
+import { scalingRoutes } from './scaling-routes.ts';
 import { THIS_INSTANCE } from './scope.ts';
 import { topologyRoutes } from './topology-routes.ts';
 
@@ -20,6 +21,7 @@ const routes: readonly Route[] = [
   ...migrationRoutes,
   ...drainRoutes,
   rebalanceRoute,
+  ...scalingRoutes,
   ...chartRoutes,
   ...consoleAssetRoutes,
 ];

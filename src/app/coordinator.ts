@@ -245,7 +245,14 @@ async function start(
   const listener = await listeners.open(config.listen, mode.nodeId);
   const classic =
     gateway && startClassicHistory({ gateway, router, shards, history, storage, log }, closers);
+  const internalTopics = new InternalTopicMonitor({
+    coordinator: router,
+    readTopicConfigs: mode.readTopicConfigs,
+    clock: systemClock,
+    log,
+  });
   const components = {
+    internalTopics,
     shards,
     router,
     descriptions,
@@ -273,12 +280,6 @@ async function start(
   const loading = mode.ready().then(() => relay?.join(address) ?? shards.load());
   // This wait depends on the cluster and the disk, so it must be abortable.
   await unlessAborted(loading, signal);
-  const internalTopics = new InternalTopicMonitor({
-    coordinator: router,
-    readTopicConfigs: mode.readTopicConfigs,
-    clock: systemClock,
-    log,
-  });
   internalTopics.start();
   closers.push(async () => internalTopics.stop());
   lag.start();

@@ -2,14 +2,18 @@ import type { Log } from '../../actors/ports.ts';
 import type { Router } from '../../actors/router.ts';
 import type { ShardRegistry } from '../../actors/shard-registry.ts';
 import { ConsoleApi } from '../admin/api/console-api.ts';
+import { GroupObserver } from '../admin/api/diagnosis/group-observer.ts';
 import { LiveUpdates } from '../admin/api/live-updates.ts';
 import type { AdminDependencies } from '../admin/dependencies.ts';
 import type { HttpResponse } from '../admin/route.ts';
 import { routesFor } from '../admin/routes.ts';
 import { type AdminServer, openAdminServer } from '../admin/server.ts';
+import type { InternalTopicMonitor } from '../cluster/internal-topic-monitor.ts';
 import type { Config } from '../config/config.ts';
+import type { HistoryRecorder } from '../history/recorder.ts';
 import { systemClock } from '../lib/clock.ts';
 import { formatHostPort } from '../lib/host-port.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import type { Metrics } from '../observe/metrics.ts';
 import type { DeploymentMode } from './deployment-mode.ts';
 import type { EffectiveGroupSettings } from './group-settings.ts';
@@ -22,9 +26,11 @@ import type { Storage } from './storage.ts';
 
 type Components = Pick<
   AdminDependencies,
-  'settings' | 'history' | 'pool' | 'classic' | 'descriptions' | 'lag'
+  'settings' | 'pool' | 'classic' | 'descriptions' | 'lag'
 > & {
   readonly settings: EffectiveGroupSettings;
+  readonly history: HistoryRecorder;
+  readonly internalTopics: InternalTopicMonitor;
   readonly shards: ShardRegistry;
   readonly router: Router;
   readonly storage: Storage;
@@ -49,9 +55,24 @@ export async function startAdmin(
     clock: systemClock,
     log,
   });
-  const dependencies: AdminDependencies = { ...toDependencies(config, components), live };
+  const sources = toDependencies(config, components);
+  const observer = new GroupObserver({
+    ...sources,
+    rejoins: components.history.rejoins,
+    unsafeChangelogs: (groupId) => components.internalTopics.unsafeChangelogs(groupId),
+  });
+  shards.watch(observer);
+  closers.push(async () => observer.close());
+  const dependencies: AdminDependencies = { ...sources, live, observer };
   const api = new ConsoleApi(dependencies);
   shards.watch(api);
+  components.metrics.watchGroupHealth({
+    groupsMax: config.values['metrics.groups.max'],
+    groupIds: () => components.router.groupIds(),
+    has: (groupId) => components.router.view(groupId) !== undefined,
+    health: (groupId) => api.health(groupId),
+    log: rateLimitedWarnings(log, systemClock),
+  });
   if (config.metrics.listen !== undefined) {
     const server = await openAdminServer({
       ...dependencies,

@@ -64,6 +64,10 @@ export async function startShards(
     settings,
     log: rateLimitedWarnings(log, systemClock),
   });
+  const routing = {
+    ...shared,
+    onCommit: (groupId: string, memberId: string) => history.rejoins.committed(groupId, memberId),
+  };
   history.subscribe(metrics.recordEvent);
   history.subscribe(logEvents(log, systemClock));
   const shards = new ShardRegistry({
@@ -99,8 +103,8 @@ export async function startShards(
   metrics.watchOwnership({ shards, ownership: dependencies.ha?.ownership });
   closers.push(() => shards.close(config.stopTimeoutMs));
   const plugin = await openPlugin(config, storage.keyValues);
-  if (plugin === undefined) return { shards, history, pool, router: new Router(shards, shared) };
-  const router = new DescribingRouter(shards, shared, {
+  if (plugin === undefined) return { shards, history, pool, router: new Router(shards, routing) };
+  const router = new DescribingRouter(shards, routing, {
     ...config.descriptions,
     plugin,
     clock: systemClock,

@@ -5,6 +5,9 @@ import type { Subtopology } from '../../machines/model/topology.ts';
 import type { ConfigsByTopic, FetchedTopicConfigs } from '../client/fetch-topic-configs.ts';
 import { topicConfigs } from './topic-configs.ts';
 
+/** By default, a window store asks for this much more retention than its windows need. */
+const WINDOW_MARGIN_MS = 86_400_000;
+
 export type TopicConfigReader = (wanted: ConfigsByTopic) => Promise<FetchedTopicConfigs>;
 
 export type ConfigMismatch = {
@@ -43,11 +46,22 @@ export async function checkInternalTopics(
   }
 }
 
-export function mismatchText({ topic, config, expected, actual }: ConfigMismatch): string {
+export function mismatchText(mismatch: ConfigMismatch): string {
+  const { topic, config, expected, actual } = mismatch;
   const text = `Internal topic ${topic} has ${config}=${actual}, but the topology expects ${expected}.`;
-  const losesState =
-    config === 'cleanup.policy' && actual.includes('delete') && !expected.includes('delete');
-  return losesState ? `${text} State can be lost when retention deletes its records.` : text;
+  return losesState(mismatch)
+    ? `${text} State can be lost when retention deletes its records.`
+    : text;
+}
+
+/** Whether retention can delete changelog records that a restoration needs. */
+export function losesState({ config, expected, actual }: ConfigMismatch): boolean {
+  if (config === 'cleanup.policy') return actual.includes('delete') && !expected.includes('delete');
+  // A repartition topic expects -1, so only the changelog of a window store can match.
+  const actualMs = Number(actual);
+  return (
+    config === 'retention.ms' && actualMs >= 0 && actualMs < Number(expected) - WINDOW_MARGIN_MS
+  );
 }
 
 function requestedConfigs(subtopologies: readonly SubtopologyTopics[]): ConfigsByTopic {

@@ -3,7 +3,9 @@ import type { Clock, Log } from '../../actors/ports.ts';
 import type { Group } from '../../machines/model/group.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import {
+  type ConfigMismatch,
   checkInternalTopics,
+  losesState,
   mismatchText,
   type TopicConfigReader,
 } from './internal-topic-check.ts';
@@ -24,6 +26,7 @@ type LastCheck = Pick<Group, 'topology' | 'metadataHash'> & {
   readonly atMs: number;
   /** The mismatches that have been logged and are not known to be repaired. */
   readonly warnings: ReadonlySet<string>;
+  readonly unsafe: readonly ConfigMismatch[];
 };
 
 /**
@@ -53,6 +56,11 @@ export class InternalTopicMonitor {
   stop(): void {
     this.#isStopped = true;
     this.#cancelTimer?.();
+  }
+
+  /** Returns the mismatches through which the group can lose state, as of the latest check. */
+  unsafeChangelogs(groupId: string): readonly ConfigMismatch[] {
+    return this.#lastChecks.get(groupId)?.unsafe ?? [];
   }
 
   async #scan(): Promise<void> {
@@ -100,11 +108,11 @@ export class InternalTopicMonitor {
       log.info({ groupId }, 'Internal topics no longer differ from the topology');
     }
     // Keep the previous warnings after a failed check, because the mismatches may still exist.
-    const remaining =
-      error !== null && current.length === 0
-        ? previous
-        : current.filter((text) => previous.has(text));
+    const hasFailed = error !== null && current.length === 0;
+    const remaining = hasFailed ? previous : current.filter((text) => previous.has(text));
+    const unsafe = hasFailed ? this.unsafeChangelogs(groupId) : mismatches.filter(losesState);
     const warnings = new Set([...remaining, ...added]);
-    this.#lastChecks.set(groupId, { topology, metadataHash, atMs: clock.monotonicMs(), warnings });
+    const atMs = clock.monotonicMs();
+    this.#lastChecks.set(groupId, { topology, metadataHash, atMs, warnings, unsafe });
   }
 }

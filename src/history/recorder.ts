@@ -7,6 +7,7 @@ import type {
 } from '../../actors/ports.ts';
 import type { JournalEvent } from '../../machines/explain/events.ts';
 import { GroupHistory } from './group-history.ts';
+import { RejoinTracker } from './rejoin-tracker.ts';
 
 export type HistoryListener = (event: JournalEvent, entry: JournalEntry) => void;
 
@@ -21,12 +22,14 @@ type Dependencies = {
  * only after its decision is committed, and write none for an idle heartbeat.
  */
 export class HistoryRecorder implements JournalPort {
+  readonly rejoins: RejoinTracker;
   readonly #dependencies: Dependencies;
   readonly #groups = new Map<string, GroupHistory>();
   readonly #listeners: HistoryListener[] = [];
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
+    this.rejoins = new RejoinTracker(dependencies.log);
   }
 
   /** Calls the listener for every event, even if the journal has to drop its entry. */
@@ -35,7 +38,10 @@ export class HistoryRecorder implements JournalPort {
   }
 
   shardUnloaded(_shard: number, groupIds: readonly string[]): void {
-    for (const groupId of groupIds) this.#groups.delete(groupId);
+    for (const groupId of groupIds) {
+      this.#groups.delete(groupId);
+      this.rejoins.forget(groupId);
+    }
   }
 
   /** Writes an entry. Never throws, because the shard calls this before it responds to clients. */
@@ -49,6 +55,7 @@ export class HistoryRecorder implements JournalPort {
         if (change.after === undefined) this.#groups.delete(groupId);
         else this.#groups.set(groupId, history);
         entry = history.record(draft, change);
+        this.rejoins.record(entry, change);
       }
       for (const event of entry.events ?? []) {
         for (const listener of this.#listeners) listener(event, entry);

@@ -22,6 +22,7 @@ import { LEGACY_PROCESS_METRICS, withLegacyNames } from './legacy-names.ts';
 import { addMemoryMetrics } from './memory-metrics.ts';
 import { addMigrationMetrics, type MigrationSource } from './migration-metrics.ts';
 import { addOwnershipMetrics, type OwnershipSource } from './ownership-metrics.ts';
+import { type GroupHealthSource, PerGroupMetrics } from './per-group-metrics.ts';
 import { addRelayMetrics, type RelayStatistics } from './relay-metrics.ts';
 import { SecondsHistogram, type SecondsSeries } from './seconds-histogram.ts';
 import { type SecurityMetrics, securityMetrics } from './security-metrics.ts';
@@ -62,12 +63,14 @@ export type Metrics = {
   watchStore(store: StoreSource): void;
   /** Sets the function that a scrape uses to look up a group by id. */
   watchGroups(lookUp: GroupLookup): void;
+  /** Registers the gauges that have a `group` label. */
+  watchGroupHealth(source: GroupHealthSource): void;
   readonly contentType: string;
   /** Renders all metrics in the Prometheus text format. */
   text(): Promise<string>;
 };
 
-/** Creates the metrics registry. Every label takes its values from a closed set. */
+/** Creates the metrics registry. Every label but `group` takes its values from a closed set. */
 export function createMetrics({
   processMetrics = true,
   legacyNames = true,
@@ -82,6 +85,7 @@ export function createMetrics({
     labelNames: ['version'],
     registers: [registry],
   }).set({ version: VERSION }, 1);
+  let perGroup: PerGroupMetrics | undefined;
   let lookUpGroup: GroupLookup = () => undefined;
   let shards: () => readonly ShardStatus[] = () => [];
   // Take one snapshot per scrape: it visits every group, and the gauges must agree.
@@ -108,8 +112,12 @@ export function createMetrics({
     watchGroups: (lookUp) => {
       lookUpGroup = lookUp;
     },
+    watchGroupHealth: (source) => {
+      perGroup = new PerGroupMetrics(registry, source, clock);
+    },
     contentType: registry.contentType,
     text: async () => {
+      await perGroup?.refresh();
       snapshot = shards();
       const text = await registry.metrics();
       return legacyNames ? withLegacyNames(text) : text;

@@ -98,7 +98,7 @@ describe('monitoring', function () {
     promtool(['check', 'rules', file]);
   });
 
-  it('serves conventional metrics and health, but no groups, on metrics.port', async () => {
+  it('serves conventional metrics and health, but no group routes, on metrics.port', async () => {
     const headgate = HeadgateProcess.serveWithDefaults(
       join(folder, 'standalone'),
       ...['--set', 'metrics.port=0', '--set', 'metrics.legacy.names=false'],
@@ -160,6 +160,7 @@ describe('monitoring', function () {
         });
 
       await joinGroup('stuck', 'missing');
+      await joinGroup('a"} 1\n\nb\\', 'missing');
       const first = await joinGroup('orders', 'in');
       await receiveAllTasks(first);
       const second = await joinGroup('orders', 'in');
@@ -167,6 +168,7 @@ describe('monitoring', function () {
       await waitFor('the removal', async () => (await first.heartbeat()).errorCode || undefined);
       await receiveAllTasks(second);
       await waitForSample('headgate_rebalance_duration_seconds_count', 2);
+      await waitForSample('headgate_group_members{group="orders"}', 1);
       scraped = await scrape();
       scrapedWithKafkaStore = await scrapeKafkaStore();
     });
@@ -193,24 +195,32 @@ describe('monitoring', function () {
       ]) {
         expect(samples[series], series).to.be.above(1);
       }
-      expect(scraped).not.to.match(/orders|stuck/);
+      expect(samples).to.include({
+        'headgate_group_findings{group="stuck",kind="missingTopics",severity="error"}': 1,
+        'headgate_group_members{group="orders"}': 1,
+      });
     });
 
     it('exports the legacy names beside names that promtool accepts', () => {
       expect(metricNames(scraped)).to.include.members(Object.entries(LEGACY_NAMES).flat());
       expect(parseSamples(scraped)).to.include({
-        headgate_members: 2,
-        streams_group_member_count: 2,
+        headgate_members: 3,
+        streams_group_member_count: 3,
       });
       promtool(['check', 'metrics'], `${scraped.match(/^(# \w+ )?headgate_.*/gm)?.join('\n')}\n`);
     });
 
     it('exports every metric and label value that the alerts and the dashboard select', () => {
       const variables = dashboard.templating.list.map(({ query }) => query);
+      // A finding has a series only while it lasts, so its kind is checked against the manual.
+      const findings = Array.from(
+        readDocs('console-api.md').matchAll(/^\| `(\w+)` \| (?:info|warning|error)/gm),
+        ([, kind]) => `\nheadgate_group_findings{kind="${kind}"} 1`,
+      );
       expect(
         unknownSelectors(
           [alerts, ...queries, ...variables].join('\n'),
-          scraped + scrapedWithKafkaStore,
+          scraped + scrapedWithKafkaStore + findings.join(''),
         ),
       ).to.deep.equal([]);
       const misspelled = ['headgate_shard', 'headgate_shards{state="Active"}'];

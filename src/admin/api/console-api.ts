@@ -1,5 +1,6 @@
 import { formatHostPort } from '../../lib/host-port.ts';
-import { TimeSlicer } from '../../lib/time-slicer.ts';
+import { TimeSlicer, type Work } from '../../lib/time-slicer.ts';
+import type { GroupHealth } from '../../observe/per-group-metrics.ts';
 import { type AdminDependencies, shardFor } from '../dependencies.ts';
 import { HttpError } from '../http-error.ts';
 import {
@@ -20,6 +21,7 @@ import {
 } from '../route.ts';
 import { GROUP_OWNER, THIS_INSTANCE } from '../scope.ts';
 import { bySeverity } from './diagnosis/diagnose.ts';
+import { groupHealth } from './diagnosis/group-health.ts';
 import type { Fingerprint, Subject } from './live-updates.ts';
 import { serialize } from './serialize.ts';
 import type { GroupListResponse, WhatIfRequest } from './types.ts';
@@ -73,6 +75,11 @@ export class ConsoleApi {
       subject === null ? this.#groups.listFingerprint() : this.#groups.groupFingerprint(subject),
     );
     return [...streams, await this.#slicer.run(classicRevision(this.#dependencies, subject))];
+  }
+
+  *health(groupId: string): Work<GroupHealth | undefined> {
+    const view = this.#dependencies.coordinator.view(groupId);
+    return view && (yield* groupHealth(this.#groups.diagnosisInput(view)));
   }
 
   routes(): readonly Route[] {

@@ -51,6 +51,15 @@ export type FindingKind =
   | 'tooFewProcesses'
   | 'interimOwner'
   | 'keptStandby'
+  | 'emptyGroup'
+  | 'stalledTask'
+  | 'fallingBehind'
+  | 'neverCommitted'
+  | 'lagUnknown'
+  | 'repeatedRejoin'
+  | 'missingOutputTopic'
+  | 'unsafeChangelog'
+  | 'standbyNotReady'
   | 'warmup';
 
 export type Finding = {

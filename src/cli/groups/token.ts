@@ -8,7 +8,9 @@ import { CommandError, type CommandIo, EXIT_USAGE } from '../command-io.ts';
 export function addTokenCommand(groups: Command, io: CommandIo): void {
   groups
     .command('token <group>')
-    .description("derive the token that opens only this group's drain routes (needs no server)")
+    .description(
+      "derive the token that opens only this group's drain and scaling routes (needs no server)",
+    )
     .addOption(adminTokenOption())
     .action((groupId: string, { adminTokenFile }: { readonly adminTokenFile?: string }) => {
       if (groupId === '')

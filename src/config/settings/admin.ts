@@ -40,7 +40,12 @@ export const adminSettings = {
   'metrics.port': required<AdminPort>(
     'off',
     { type: 'int', allowed: 'an integer from 0 to 65535, or off', parse: parseAdminPort },
-    'An additional port that serves only metrics and health checks, and no group data.',
+    'An additional port that serves only metrics and health checks. It has no authentication.',
+  ),
+  'metrics.groups.max': required(
+    500,
+    integerRange(0, 10_000),
+    'The number of groups for which an instance exports metrics with a group label. Groups in trouble come first. With 0, no metric names a group.',
   ),
   'metrics.legacy.names': flag(
     true,

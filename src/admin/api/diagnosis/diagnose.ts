@@ -1,12 +1,22 @@
 import type { Group } from '../../../../machines/model/group.ts';
+import type { MemberNames } from '../../../history/member-names.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import type { Diagnosis, Severity } from '../types.ts';
 import { namesOf } from '../views/members.ts';
 import { drainFindings } from './drain-findings.ts';
-import { counted, type DiagnosisInput, toFinding } from './finding.ts';
+import { type Context, counted, type DiagnosisInput, type Draft, toFinding } from './finding.ts';
 import { groupFindings } from './group-findings.ts';
+import { lagFindings, unknownLag } from './lag-findings.ts';
 import { memberFindings } from './member-findings.ts';
 import { migrationFinding } from './migration-finding.ts';
+import {
+  abandonedInput,
+  emptyText,
+  missingOutputs,
+  missingStandbys,
+  repeatedRejoin,
+  unsafeChangelogs,
+} from './observed-findings.ts';
 import { placementFindings } from './placement-findings.ts';
 import { warmupFinding } from './warmup-finding.ts';
 
@@ -17,28 +27,57 @@ export function bySeverity(a: { severity: Severity }, b: { severity: Severity })
   return RANKS[a.severity] - RANKS[b.severity];
 }
 
-/** Explains what a group is waiting for, and reports any other problems that the group has. */
-export function* diagnose(input: DiagnosisInput): Work<Diagnosis> {
-  const { group } = input;
-  // An empty group waits for nothing, whatever transient state its last member left behind.
-  if (group.members.size === 0)
-    return { severity: 'ok', headline: `${group.state}: the group has no members.`, findings: [] };
-  const context = { ...input, names: yield* namesOf(group) };
-  const { blocking, degrading } = groupFindings(context);
-  const findings = [
-    ...blocking,
-    ...drainFindings(context),
-    ...(yield* memberFindings(context)),
-    yield* warmupFinding(context),
-    ...placementFindings(context),
-    ...degrading,
-    migrationFinding(context),
-  ]
+/**
+ * Explains what a group is waiting for, and reports any other problems that the group has.
+ *
+ * @param names Lets a caller that shows no text save the time and memory of naming the members.
+ */
+export function* diagnose(input: DiagnosisInput, names?: MemberNames): Work<Diagnosis> {
+  const { group, observed } = input;
+  const context = { ...input, names: names ?? (yield* namesOf(group)) };
+  const isEmpty = group.members.size === 0;
+  const findings = (yield* (isEmpty ? emptyFindings : runningFindings)(context))
     .filter((draft) => draft !== undefined)
     .sort(bySeverity)
     .map((draft) => toFinding(draft, context));
-  const { severity, text } = findings[0] ?? { severity: 'ok', text: healthyText(group) };
-  return { severity, headline: `${group.state}: ${text.replace(/\.$/, '')}.`, findings };
+  const { severity = 'ok', text = healthyText(group) } = findings[0] ?? {};
+  // Only a problem displaces the news that a group has no members.
+  const news = isEmpty && severity !== 'warning' ? emptyText(context, observed) : text;
+  return { severity, headline: `${group.state}: ${news.replace(/\.$/, '')}.`, findings };
+}
+
+/** An empty group waits for nothing, whatever transient state its last member left behind. */
+function* emptyFindings(context: Context): Work<readonly (Draft | undefined)[]> {
+  const { observed } = context;
+  if (observed === undefined) return [];
+  return [
+    repeatedRejoin(observed),
+    // A lone member that keeps failing leaves the group empty between its attempts.
+    ...(yield* lagFindings(context, observed)).filter((draft) => draft?.severity === 'warning'),
+    abandonedInput(context, observed),
+    unsafeChangelogs(observed),
+    unknownLag(context, observed),
+  ];
+}
+
+function* runningFindings(context: Context): Work<readonly (Draft | undefined)[]> {
+  const { observed } = context;
+  const { blocking, degrading } = groupFindings(context);
+  return [
+    ...blocking,
+    observed && repeatedRejoin(observed),
+    ...drainFindings(context),
+    ...(yield* memberFindings(context)),
+    observed && missingOutputs(observed),
+    ...(observed ? yield* lagFindings(context, observed) : []),
+    observed && unsafeChangelogs(observed),
+    yield* warmupFinding(context),
+    ...placementFindings(context),
+    observed && missingStandbys(context, observed),
+    ...degrading,
+    migrationFinding(context),
+    observed && unknownLag(context, observed),
+  ];
 }
 
 function healthyText({ members, targetTaskCount }: Group): string {

@@ -5,11 +5,13 @@ import type { TopicCreatorPort } from '../../../../actors/ports.ts';
 import type { MemberRef } from '../../../../machines/explain/events.ts';
 import type { DrainProgress } from '../../../../machines/model/drain.ts';
 import type { Member } from '../../../../machines/model/member.ts';
+import type { Behaviour } from '../../../../machines/model/profile.ts';
 import type { GroupSettings } from '../../../../machines/model/settings.ts';
 import type { Blocker } from '../../../gateway/migration/status.ts';
 import type { MemberNames } from '../../../history/member-names.ts';
 import type { InspectedShard } from '../../dependencies.ts';
 import type { Finding } from '../types.ts';
+import type { Observations } from './group-observer.ts';
 
 export type DiagnosisInput = GroupView & {
   readonly settings: GroupSettings;
@@ -20,6 +22,8 @@ export type DiagnosisInput = GroupView & {
   readonly migrationBlockers?: readonly Blocker[] | undefined;
   readonly drains: DrainProgress;
   readonly drainExpiryMs: number;
+  readonly observed?: Observations | undefined;
+  readonly behaviour: Behaviour;
   readonly nowMs: number;
 };
 
@@ -65,5 +69,7 @@ export function counted(count: number, noun: string): string {
 export function duration(ms: number): string {
   const seconds = Math.max(1, Math.round(ms / 1_000));
   if (seconds < 120) return `${seconds} s`;
-  return seconds < 7_200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3_600)} h`;
+  if (seconds < 7_200) return `${Math.round(seconds / 60)} min`;
+  const hours = Math.round(seconds / 3_600);
+  return hours < 72 ? `${hours} h` : `${Math.round(hours / 24)} days`;
 }

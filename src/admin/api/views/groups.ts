@@ -10,6 +10,7 @@ import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import { VERSION } from '../../../lib/version.ts';
 import { type AdminDependencies, shardFor } from '../../dependencies.ts';
 import { bySeverity, diagnose } from '../diagnosis/diagnose.ts';
+import type { DiagnosisInput } from '../diagnosis/finding.ts';
 import type { Fingerprint } from '../live-updates.ts';
 import type { Diagnosis, GroupListResponse, GroupRow, OverviewResponse } from '../types.ts';
 import { drainView } from './drains.ts';
@@ -26,6 +27,7 @@ export type GroupViewDependencies = Pick<
   | 'topicCreator'
   | 'lag'
   | 'migrations'
+  | 'observer'
   | 'clock'
   | 'log'
 >;
@@ -114,7 +116,7 @@ export class GroupViews {
     const view = coordinator.view(groupId);
     if (view === undefined)
       return [shardState, this.#dependencies.migrations?.waitingMessage(groupId)];
-    const { findings } = yield* this.#diagnose(view);
+    const { headline, findings } = yield* this.#diagnose(view);
     return [
       shardState,
       view.group,
@@ -122,6 +124,7 @@ export class GroupViews {
       settings.group(groupId),
       this.#activity.get(groupId)?.events,
       this.#dependencies.lag.total(groupId)?.measuredAtMs,
+      headline,
       ...findings.flatMap(({ severity, text }) => [severity, text]),
     ];
   }
@@ -202,10 +205,16 @@ export class GroupViews {
   }
 
   #diagnose(view: GroupView, drains = this.#drains(view)): Work<Diagnosis> {
+    return diagnose(this.diagnosisInput(view, drains));
+  }
+
+  diagnosisInput(view: GroupView, drains = this.#drains(view)): DiagnosisInput {
     const { settings, shards, topicCreator, clock } = this.#dependencies;
     const { groupId } = view.group;
-    return diagnose({
+    return {
       ...view,
+      observed: this.#dependencies.observer?.of(view),
+      behaviour: this.#dependencies.behaviour,
       settings: settings.group(groupId),
       timers: shardFor(groupId, shards).timers,
       topicCreator,
@@ -214,7 +223,7 @@ export class GroupViews {
       drains,
       drainExpiryMs: this.#dependencies.drainExpiryMs,
       nowMs: clock.nowMs(),
-    });
+    };
   }
 
   #unavailableShards(): number {

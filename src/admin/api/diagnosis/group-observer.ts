@@ -1,0 +1,290 @@
+import type { GroupView } from '../../../../actors/group-coordinator.ts';
+import type { JournalEntry, Log } from '../../../../actors/ports.ts';
+import type { JournalEvent } from '../../../../machines/explain/events.ts';
+import { errorMessage } from '../../../../machines/lib/error-message.ts';
+import type { ConfigMismatch } from '../../../cluster/internal-topic-check.ts';
+import type { Rejoiner, RejoinTracker } from '../../../history/rejoin-tracker.ts';
+import type { LagSample, Progress, TaskLag } from '../../../lag/types.ts';
+import { rateLimitedWarnings } from '../../../lib/rate-limited-warnings.ts';
+import { TimeSlicer, type Work } from '../../../lib/time-slicer.ts';
+import type { AdminDependencies } from '../../dependencies.ts';
+import { departureIn, type LastDeparture, readDeparture } from './last-departure.ts';
+import { checkOutputTopics, type OutputTopics } from './output-topics.ts';
+import { restoringTasks } from './restoring-tasks.ts';
+import { standbyGaps } from './standbys.ts';
+
+const SCAN_INTERVAL_MS = 10_000;
+const LOOKUP_INTERVAL_MS = 2_000;
+const OUTPUT_CHECK_INTERVAL_MS = 30_000;
+/** The time that a new owner gets for its first commit. It is twice the default commit interval. */
+export const MOVE_GRACE_MS = 60_000;
+/** An application with one instance is empty during each restart. */
+export const EMPTY_LASTS_MS = 30_000;
+
+const NOTABLE: readonly Progress[] = ['stalled', 'fallingBehind', 'neverCommitted'];
+
+/** The recent assignments of an active task. They are kept for as long as the task is stalled. */
+export type Move = {
+  readonly count: number;
+  readonly firstAtMs: number;
+  readonly lastAtMs: number;
+  /** When the task was last assigned or seen restoring. */
+  readonly startedAtMs: number;
+};
+
+/** A task without a caught-up standby. `lag` is undefined if it has no standby at all. */
+export type StandbyWait = {
+  readonly sinceMs: number;
+  readonly lag: number | undefined;
+  readonly minLag: number;
+  /** When the lag last fell below its minimum. */
+  readonly progressAtMs: number | undefined;
+};
+
+/** What a diagnosis needs besides a group's state. Times are wall-clock times. */
+export type Observations = {
+  /** When the group became empty, got its first member, or was loaded. */
+  readonly sinceMs: number;
+  /** Undefined until the journal has been searched. */
+  readonly departure: LastDeparture | undefined;
+  readonly lag: Omit<LagSample, 'tasks'> | undefined;
+  readonly lagUnknownSinceMs: number | undefined;
+  /** The tasks that are stalled, are falling behind or have never committed. */
+  readonly laggingTasks: readonly TaskLag[];
+  readonly moves: ReadonlyMap<string, Move> | undefined;
+  readonly standbyWaits: ReadonlyMap<string, StandbyWait> | undefined;
+  readonly rejoiners: readonly Readonly<Rejoiner>[];
+  readonly missingOutputs: readonly string[];
+  readonly unsafeChangelogs: readonly ConfigMismatch[];
+};
+
+type Tracked = {
+  sinceMs: number;
+  departure?: LastDeparture | undefined;
+  lagUnknownSinceMs?: number | undefined;
+  moves?: Map<string, Move> | undefined;
+  standbyWaits?: ReadonlyMap<string, StandbyWait> | undefined;
+  outputs?: OutputTopics | undefined;
+  outputsDueAtMs: number;
+};
+
+export type GroupObserverDependencies = Pick<
+  AdminDependencies,
+  | 'coordinator'
+  | 'settings'
+  | 'history'
+  | 'journal'
+  | 'topics'
+  | 'descriptions'
+  | 'lag'
+  | 'clock'
+  | 'log'
+> & {
+  readonly rejoins: Pick<RejoinTracker, 'repeated'>;
+  readonly unsafeChangelogs: (groupId: string) => readonly ConfigMismatch[];
+};
+
+/**
+ * Gathers in the background what takes time or I/O to notice, so that a diagnosis never waits.
+ * Timing and lookups run in separate loops, so a slow store or cluster delays only the lookups.
+ */
+export class GroupObserver {
+  readonly #deps: GroupObserverDependencies;
+  readonly #failureLog: Pick<Log, 'warn'>;
+  readonly #groups = new Map<string, Tracked>();
+  readonly #timers = new Map<number, () => void>();
+  #isClosed = false;
+
+  constructor(deps: GroupObserverDependencies) {
+    this.#deps = deps;
+    this.#failureLog = rateLimitedWarnings(deps.log, deps.clock);
+    deps.history.subscribe((event, entry) => this.#record(event, entry));
+    const slicer = new TimeSlicer(deps.clock);
+    this.#repeat(SCAN_INTERVAL_MS, () => slicer.run(this.#scan()));
+    this.#repeat(LOOKUP_INTERVAL_MS, () => this.#lookUpAll());
+  }
+
+  of({ group }: GroupView): Observations {
+    const { lag, rejoins, topics, unsafeChangelogs, clock } = this.#deps;
+    const { groupId } = group;
+    const tracked = this.#track(groupId);
+    const { sinceMs, departure, lagUnknownSinceMs, moves, standbyWaits, outputs } = tracked;
+    const isStopped = group.members.size === 0 && clock.nowMs() - sinceMs >= EMPTY_LASTS_MS;
+    return {
+      sinceMs,
+      departure: departure?.groupEpoch === group.groupEpoch ? departure : undefined,
+      lag: lag.total(groupId),
+      lagUnknownSinceMs,
+      laggingTasks: isStopped ? [] : this.#laggingTasks(groupId),
+      moves,
+      standbyWaits,
+      rejoiners: rejoins.repeated(groupId, clock.nowMs()),
+      missingOutputs: outputs?.missing.filter((name) => !topics.view().topic(name)) ?? [],
+      unsafeChangelogs: unsafeChangelogs(groupId),
+    };
+  }
+
+  shardUnloaded(_: number, groupIds: readonly string[]): void {
+    for (const groupId of groupIds) this.#groups.delete(groupId);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const cancel of this.#timers.values()) cancel();
+  }
+
+  #track(groupId: string): Tracked {
+    let tracked = this.#groups.get(groupId);
+    if (tracked === undefined) {
+      tracked = { sinceMs: this.#deps.clock.nowMs(), outputsDueAtMs: 0 };
+      this.#groups.set(groupId, tracked);
+    }
+    return tracked;
+  }
+
+  #record(event: JournalEvent, entry: JournalEntry): void {
+    const { groupId, atMs, protocol } = entry;
+    if (protocol === 'classic') return;
+    if (event.type === 'stateChanged') {
+      if (event.to === 'Dead') this.#groups.delete(groupId);
+      else if (event.to === 'Empty' || event.from === 'Empty') {
+        const tracked = this.#track(groupId);
+        tracked.sinceMs = atMs;
+        tracked.departure = departureIn(entry);
+      }
+    } else if (event.type === 'tasksChanged' && this.#deps.lag.total(groupId) !== undefined) {
+      const tracked = this.#track(groupId);
+      for (const task of event.added.active ?? []) {
+        tracked.moves ??= new Map();
+        const { count = 0, firstAtMs = atMs } = tracked.moves.get(task) ?? {};
+        tracked.moves.set(task, { count: count + 1, firstAtMs, lastAtMs: atMs, startedAtMs: atMs });
+      }
+    }
+  }
+
+  #repeat(intervalMs: number, round: () => Promise<void>): void {
+    if (this.#isClosed) return;
+    const cancel = this.#deps.clock.after(intervalMs, () => {
+      void round()
+        .catch((err: unknown) => this.#failureLog.warn({ err }, 'Failed to observe the groups'))
+        .then(() => this.#repeat(intervalMs, round));
+    });
+    this.#timers.set(intervalMs, cancel);
+  }
+
+  *#views(): Iterable<GroupView> {
+    const { coordinator } = this.#deps;
+    for (const groupId of new Set([...coordinator.groupIds(), ...this.#groups.keys()])) {
+      if (this.#isClosed) return;
+      const view = coordinator.view(groupId);
+      if (view === undefined) this.#groups.delete(groupId);
+      else yield view;
+    }
+  }
+
+  *#scan(): Work<void> {
+    for (const view of this.#views()) {
+      const tracked = this.#track(view.group.groupId);
+      const { lag, laggingTasks } = this.of(view);
+      const nowMs = this.#deps.clock.nowMs();
+      tracked.lagUnknownSinceMs =
+        lag?.records === null ? (tracked.lagUnknownSinceMs ?? nowMs) : undefined;
+      yield* updateMoves(view, tracked, laggingTasks, nowMs);
+      tracked.standbyWaits = yield* this.#standbyWaits(view, tracked, nowMs);
+      yield;
+    }
+  }
+
+  #laggingTasks(groupId: string): readonly TaskLag[] {
+    const { lag } = this.#deps;
+    const counts = lag.total(groupId)?.progress;
+    if (!NOTABLE.some((progress) => counts?.[progress])) return [];
+    return lag.sample(groupId)?.tasks.filter(({ progress }) => NOTABLE.includes(progress)) ?? [];
+  }
+
+  *#standbyWaits(view: GroupView, tracked: Tracked, nowMs: number): Work<Tracked['standbyWaits']> {
+    let waits: Map<string, StandbyWait> | undefined;
+    const settings = this.#deps.settings.group(view.group.groupId);
+    for (const [task, gap] of yield* standbyGaps(view, settings)) {
+      if (gap === 'unopened') continue;
+      const lag = gap === 'none' ? undefined : gap;
+      const {
+        sinceMs = nowMs,
+        minLag = Number.POSITIVE_INFINITY,
+        progressAtMs,
+      } = tracked.standbyWaits?.get(task) ?? {};
+      const hasGained = lag !== undefined && lag < minLag && Number.isFinite(minLag);
+      waits ??= new Map();
+      waits.set(task, {
+        sinceMs,
+        lag,
+        minLag: Math.min(minLag, lag ?? minLag),
+        progressAtMs: hasGained ? nowMs : progressAtMs,
+      });
+      yield;
+    }
+    return waits;
+  }
+
+  async #lookUpAll(): Promise<void> {
+    const { clock } = this.#deps;
+    for (const view of this.#views()) {
+      const { groupId } = view.group;
+      const lookup = this.#lookUp(view, this.#track(groupId));
+      if (lookup === undefined) continue;
+      await lookup.catch((error: unknown) =>
+        this.#failureLog.warn(
+          { groupId, reason: errorMessage(error) },
+          'Cannot read the journal or the topology description for a diagnosis',
+        ),
+      );
+      // A lookup may do no I/O, so the loop has to yield to the event loop explicitly.
+      await new Promise<void>((resolve) => clock.soon(resolve));
+    }
+  }
+
+  #lookUp(view: GroupView, tracked: Tracked): Promise<void> | undefined {
+    const { journal, descriptions, topics, clock } = this.#deps;
+    const { group } = view;
+    if (group.members.size === 0) {
+      const { departure } = tracked;
+      if (departure?.groupEpoch === group.groupEpoch) return undefined;
+      return readDeparture(group, journal).then((found) => {
+        // An event that arrived during the read is newer.
+        if (tracked.departure === departure) tracked.departure = found;
+      });
+    }
+    if (descriptions === undefined || clock.monotonicMs() < tracked.outputsDueAtMs)
+      return undefined;
+    tracked.outputsDueAtMs = clock.monotonicMs() + OUTPUT_CHECK_INTERVAL_MS;
+    return checkOutputTopics(view, tracked.outputs, descriptions, topics).then((outputs) => {
+      tracked.outputs = outputs;
+    });
+  }
+}
+
+/** Drops the moves that no longer matter, and renews the grace of tasks that are being restored. */
+function* updateMoves(
+  view: GroupView,
+  tracked: Tracked,
+  laggingTasks: readonly TaskLag[],
+  nowMs: number,
+): Work<void> {
+  const stalled = new Set(
+    laggingTasks.filter(({ progress }) => progress === 'stalled').map(({ task }) => task),
+  );
+  if (tracked.moves === undefined && stalled.size === 0) return;
+  tracked.moves ??= new Map();
+  const { moves } = tracked;
+  for (const [task, { startedAtMs }] of moves) {
+    if (nowMs - startedAtMs > MOVE_GRACE_MS && !stalled.has(task)) moves.delete(task);
+    yield;
+  }
+  if (stalled.size > 0) {
+    for (const task of (yield* restoringTasks(view)).keys()) {
+      const move = moves.get(task) ?? { count: 0, firstAtMs: nowMs, lastAtMs: nowMs };
+      if (stalled.has(task)) moves.set(task, { ...move, startedAtMs: nowMs });
+    }
+  }
+  if (moves.size === 0) tracked.moves = undefined;
+}

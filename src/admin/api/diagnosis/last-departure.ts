@@ -1,0 +1,34 @@
+/** Finds out from the journal how an empty group lost its last member. */
+
+import type { JournalEntry } from '../../../../actors/ports.ts';
+import type { Group } from '../../../../machines/model/group.ts';
+import type { JournalReader } from '../../../store/journal/journal-reader.ts';
+
+/** Offset commits and deletions can follow the removal in the journal. */
+const ENTRIES_SEARCHED = 100;
+
+export type LastDeparture = {
+  /** The departure explains only the group of this epoch, because the journal can drop entries. */
+  readonly groupEpoch: number;
+  /** Undefined if the journal does not say. `predicate` is a phrase such as "left the group". */
+  readonly known?: { readonly name: string; readonly predicate: string; readonly atMs: number };
+};
+
+export function departureIn(entry: JournalEntry): LastDeparture | undefined {
+  const { state, protocol, events, groupEpoch, atMs } = entry;
+  if (state !== 'Empty' || protocol === 'classic') return undefined;
+  const removal = events?.findLast((event) => event.type === 'memberRemoved');
+  if (removal === undefined) return undefined;
+  const { name } = removal.member;
+  return { groupEpoch, known: { name, predicate: removal.text.slice(name.length + 1), atMs } };
+}
+
+/** Rejects if the journal cannot be read. */
+export async function readDeparture(
+  { groupId, groupEpoch }: Group,
+  journal: Pick<JournalReader, 'read'>,
+): Promise<LastDeparture> {
+  const entries = await journal.read(groupId, { limit: ENTRIES_SEARCHED });
+  const latest = entries.map(departureIn).findLast((departure) => departure !== undefined);
+  return latest?.groupEpoch === groupEpoch ? latest : { groupEpoch };
+}

@@ -1,0 +1,112 @@
+/** Findings about departures, rejoins, topics and standbys, from what `GroupObserver` has seen. */
+
+import { truncateList } from '../../../../machines/lib/truncate-list.ts';
+import { formatTaskKeys } from '../../../../machines/model/task-list.ts';
+import { REJOIN_ADVICE } from '../../../history/rejoin-tracker.ts';
+import { type Context, counted, type Draft, duration } from './finding.ts';
+import { EMPTY_LASTS_MS, type Observations } from './group-observer.ts';
+
+/** The instances of a starting application join one after another. */
+const STARTUP_MS = 90_000;
+const STANDBY_GAP_LASTS_MS = 45_000;
+
+export function emptyText({ nowMs }: Context, observed: Observations | undefined): string {
+  const text = 'the group has no members';
+  if (observed?.departure === undefined) return text;
+  if (observed.departure.known === undefined) return `${text}; how the last one went is unknown`;
+  const { name, predicate, atMs } = observed.departure.known;
+  return `${text}; the last one, ${name}, ${predicate} ${duration(nowMs - atMs)} ago`;
+}
+
+/** A clean stop and a crash cannot be told apart reliably, so only a growing lag is a problem. */
+export function abandonedInput(context: Context, observed: Observations): Draft | undefined {
+  const { lag, sinceMs } = observed;
+  if (!lag?.isGrowing || !lag.records || context.nowMs - sinceMs < EMPTY_LASTS_MS) return undefined;
+  return {
+    kind: 'emptyGroup',
+    severity: 'warning',
+    text: `the lag has grown to ${counted(lag.records, 'record')} and ${emptyText(context, observed)}`,
+    advice: 'Start the application. If it is no longer needed, delete the group.',
+  };
+}
+
+export function repeatedRejoin({ rejoiners }: Observations): Draft | undefined {
+  const [first] = rejoiners.toSorted((a, b) => b.rejoins - a.rejoins);
+  if (first === undefined) return undefined;
+  const others = new Set(rejoiners.map(({ processId }) => processId)).size - 1;
+  const also =
+    others === 0 ? '' : `, like members of ${others} other process${others === 1 ? '' : 'es'}`;
+  return {
+    kind: 'repeatedRejoin',
+    severity: 'warning',
+    text: `${first.name} has lost its tasks and rejoined ${first.rejoins} times without a commit${also}`,
+    advice: REJOIN_ADVICE,
+    members: rejoiners,
+  };
+}
+
+export function missingOutputs({ missingOutputs: names }: Observations): Draft | undefined {
+  if (names.length === 0) return undefined;
+  const [noun, verb] = names.length === 1 ? ['topic', 'does'] : ['topics', 'do'];
+  return {
+    kind: 'missingOutputTopic',
+    severity: 'warning',
+    text: `the output ${noun} ${truncateList(names)} ${verb} not exist`,
+    advice:
+      'Create the topic, or correct its name in the application. Unless the brokers create topics automatically, the first record for it blocks its task.',
+  };
+}
+
+export function unsafeChangelogs({ unsafeChangelogs: all }: Observations): Draft | undefined {
+  const [first] = all;
+  if (first === undefined) return undefined;
+  const { topic, config, actual, expected } = first;
+  const others = new Set(all.map((mismatch) => mismatch.topic)).size - 1;
+  const also = others === 0 ? '' : `; so can ${counted(others, 'other changelog')}`;
+  return {
+    kind: 'unsafeChangelog',
+    severity: 'warning',
+    text: `the changelog ${topic} can lose state, because it has ${config}=${actual}${also}`,
+    advice: `Set ${config}=${expected} on the topic. Records that retention has deleted are missing from the next restoration.`,
+  };
+}
+
+export function missingStandbys(context: Context, observed: Observations): Draft | undefined {
+  const { group, settings, drains, nowMs } = context;
+  const { standbyWaits, sinceMs } = observed;
+  if (standbyWaits === undefined || nowMs - sinceMs < STARTUP_MS) return undefined;
+  if (settings.numStandbyReplicas === 0) return undefined;
+  const hasFastReports = context.behaviour.placement.tracksLag && settings.numWarmupReplicas > 0;
+  // Where a lagging replica is not reported more often, a single report must not look lasting.
+  const lastsMs = STANDBY_GAP_LASTS_MS + (hasFastReports ? 0 : settings.taskOffsetIntervalMs);
+  const waits = [...standbyWaits].filter(([, wait]) => nowMs - wait.sinceMs >= lastsMs);
+  if (waits.length === 0) return undefined;
+  const tasks = waits.map(([task]) => task);
+  const subject = `${counted(tasks.length, 'task')} ${tasks.length === 1 ? 'has' : 'have'}`;
+  if (new Set(Array.from(group.members.values(), ({ processId }) => processId)).size === 1) {
+    return {
+      kind: 'tooFewProcesses',
+      severity: 'warning',
+      text: `${subject} no standby, because the group has only 1 process`,
+      advice: 'Start another process, or lower streams.num.standby.replicas.',
+      tasks,
+    };
+  }
+  // The findings of a drain say that too few processes remain.
+  if (drains.warnings.length > 0 && waits.every(([, { lag }]) => lag === undefined))
+    return undefined;
+  const isCatchingUp = waits.every(
+    ([, { progressAtMs }]) => progressAtMs !== undefined && nowMs - progressAtMs < lastsMs,
+  );
+  const lagMax = waits.reduce((max, [, { lag = 0 }]) => Math.max(max, lag), 0);
+  const lag = lagMax === 0 ? '' : `; the standbys are up to ${counted(lagMax, 'record')} behind`;
+  return {
+    kind: 'standbyNotReady',
+    severity: isCatchingUp ? 'info' : 'warning',
+    text: `${subject} no caught-up standby (${formatTaskKeys(tasks.slice(0, 3), tasks.length)})${lag}${isCatchingUp ? ' and catching up' : ''}`,
+    advice: isCatchingUp
+      ? undefined
+      : 'If an owner fails, its tasks pause until their state is restored. Check that the other instances are running and restore faster than the changelogs grow.',
+    tasks,
+  };
+}

@@ -1,0 +1,50 @@
+/** Finds the stateful tasks that no standby could take over at once. */
+
+import type { GroupView } from '../../../../actors/group-coordinator.ts';
+import { hasTemporarilyLeft } from '../../../../machines/membership/static-member.ts';
+import { lagBetween, offsetsByTask } from '../../../../machines/model/lag.ts';
+import type { GroupSettings } from '../../../../machines/model/settings.ts';
+import { forEachTask, taskKey, unionTasks } from '../../../../machines/model/task-list.ts';
+import type { Work } from '../../../lib/time-slicer.ts';
+
+/** The lag of a task's best replica. It is `unopened` until its member has reported on it. */
+export type StandbyGap = number | 'unopened' | 'none';
+
+/**
+ * Returns the running tasks without a caught-up replica, or none if no standbys are configured. A
+ * replica whose lag cannot be known counts as caught up: clients before 4.4 report no offsets, and
+ * no client reports the end of a changelog that gets no records.
+ */
+export function* standbyGaps(
+  { group, transient }: GroupView,
+  { numStandbyReplicas, acceptableRecoveryLag }: GroupSettings,
+): Work<ReadonlyMap<string, StandbyGap>> {
+  const gaps = new Map<string, StandbyGap>();
+  if (numStandbyReplicas === 0) return gaps;
+  for (const { subtopologyId, taskCount, stateful } of transient.configured?.subtopologies ?? []) {
+    for (let partition = 0; stateful && partition < taskCount; partition++) {
+      const task = taskKey(subtopologyId, partition);
+      if (group.holders.active.has(task)) gaps.set(task, 'none');
+      yield;
+    }
+  }
+  for (const member of group.members.values()) {
+    if (hasTemporarilyLeft(member)) continue;
+    const report = transient.members.get(member.memberId);
+    const offsets = offsetsByTask(report?.taskOffsets ?? [], () => true);
+    const ends = offsetsByTask(report?.taskEndOffsets ?? [], () => true);
+    const canReport = member.classic === undefined && report?.heartbeatVersion !== 0;
+    const { standby, warmup } = member.assigned;
+    forEachTask(unionTasks(standby, warmup), (subtopologyId, partition) => {
+      const task = taskKey(subtopologyId, partition);
+      const best = gaps.get(task);
+      if (best === undefined) return;
+      const lag = lagBetween(offsets.get(task), ends.get(task));
+      if (canReport && !ends.has(task)) gaps.set(task, 'unopened');
+      else if (lag === undefined || lag <= acceptableRecoveryLag) gaps.delete(task);
+      else if (best === 'none' || (best !== 'unopened' && lag < best)) gaps.set(task, Number(lag));
+    });
+    yield;
+  }
+  return gaps;
+}

@@ -1,0 +1,141 @@
+import type { GroupChange, JournalEntry, Log } from '../../actors/ports.ts';
+import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
+import type { Member } from '../../machines/model/member.ts';
+import { heldTasks } from './group-history.ts';
+
+const REPEATED_REJOINS = 3;
+/** A count survives this long, which covers a thread that keeps exceeding its poll interval. */
+const RETENTION_MS = 15 * 60_000;
+const QUIET_MIN_MS = 60_000;
+const MEMBERS_PER_GROUP_MAX = 200;
+
+export const REJOIN_ADVICE =
+  "With exactly-once, the probable cause is a producer that connects to the brokers directly: its commits must go through Headgate, so do not override producer.bootstrap.servers. Otherwise check the application's log for an uncaught exception, or an exceeded max.poll.interval.ms or transaction.timeout.ms.";
+
+/** A member that has lost its active tasks, and has not committed since. */
+export type Rejoiner = {
+  readonly memberId: string;
+  readonly processId: string;
+  readonly clientId: string;
+  readonly name: string;
+  readonly rejoins: number;
+  /** Whether it has yet to return from the latest loss. */
+  isAway: boolean;
+  /** When it last rejoined or, before that, when it first left. */
+  readonly atMs: number;
+  /** The time between its last two rejoins. */
+  readonly periodMs: number;
+};
+
+/**
+ * Finds the stream threads that keep losing their tasks and rejoining without a commit in between.
+ *
+ * A fenced thread returns under the same member id, and a failed one is replaced by a thread with
+ * another client id. After a restart, a new member id has the same client id, which does not count.
+ * A member that keeps its tasks is not tracked at all.
+ */
+export class RejoinTracker {
+  readonly #log: Pick<Log, 'warn'>;
+  readonly #groups = new Map<string, Map<string, Rejoiner>>();
+
+  constructor(log: Pick<Log, 'warn'>) {
+    this.#log = log;
+  }
+
+  record(entry: JournalEntry, { before, after }: GroupChange): void {
+    const { groupId, memberId, cause, events = [] } = entry;
+    if (after === undefined) this.forget(groupId);
+    if (before === undefined || after === undefined) return;
+    if (cause === 'join' && memberId !== null) {
+      // A static member is not removed when it leaves.
+      const previous = before.members.get(memberId);
+      if (previous !== undefined && hasTemporarilyLeft(previous)) this.#left(previous, entry);
+      const member = after.members.get(memberId);
+      if (member !== undefined) this.#joined(member, entry);
+      return;
+    }
+    for (const event of events) {
+      const removed = event.type === 'memberRemoved' && before.members.get(event.member.memberId);
+      if (removed) this.#left(removed, entry);
+    }
+  }
+
+  committed(groupId: string, memberId: string): void {
+    this.#groups.get(groupId)?.delete(memberId);
+  }
+
+  forget(groupId: string): void {
+    this.#groups.delete(groupId);
+  }
+
+  /** Returns the members that are still rejoining at their usual rate, and drops old counts. */
+  repeated(groupId: string, nowMs: number): readonly Readonly<Rejoiner>[] {
+    const members = this.#groups.get(groupId);
+    if (members === undefined) return [];
+    for (const { memberId, atMs } of members.values())
+      if (nowMs - atMs > RETENTION_MS) members.delete(memberId);
+    if (members.size === 0) this.forget(groupId);
+    return [...members.values()].filter(
+      ({ rejoins, atMs, periodMs }) =>
+        rejoins >= REPEATED_REJOINS && nowMs - atMs <= Math.max(QUIET_MIN_MS, 2 * periodMs),
+    );
+  }
+
+  #left(member: Member, { groupId, atMs }: JournalEntry): void {
+    if (member.classic !== undefined || heldTasks(member, 'active').length === 0) return;
+    const { memberId, processId, clientId } = member;
+    const members = this.#groups.get(groupId) ?? new Map<string, Rejoiner>();
+    this.#groups.set(groupId, members);
+    const known = members.get(memberId);
+    if (known !== undefined) {
+      known.isAway = true;
+      return;
+    }
+    const name = memberId;
+    members.set(memberId, {
+      memberId,
+      processId,
+      clientId,
+      name,
+      rejoins: 0,
+      isAway: true,
+      atMs,
+      periodMs: 0,
+    });
+    if (members.size <= MEMBERS_PER_GROUP_MAX) return;
+    // The oldest member that never returned has most likely stopped for good.
+    const oldest = [...members.values()].find(({ rejoins }) => rejoins === 0);
+    members.delete(oldest?.memberId ?? memberId);
+  }
+
+  #joined({ memberId, processId, clientId }: Member, { groupId, atMs, names }: JournalEntry): void {
+    const members = this.#groups.get(groupId);
+    if (members === undefined) return;
+    const away = [...members.values()].filter(
+      (other) => other.isAway && other.processId === processId,
+    );
+    const previous =
+      members.get(memberId) ?? away.find((other) => other.clientId === clientId) ?? away.at(-1);
+    if (!previous?.isAway) return;
+    members.delete(previous.memberId);
+    if (previous.memberId !== memberId && previous.clientId === clientId) return;
+    const name = names?.find((named) => named.memberId === memberId)?.name ?? memberId;
+    const rejoins = previous.rejoins + 1;
+    const periodMs = atMs - previous.atMs;
+    members.set(memberId, {
+      memberId,
+      processId,
+      clientId,
+      name,
+      rejoins,
+      isAway: false,
+      atMs,
+      periodMs,
+    });
+    if (rejoins % REPEATED_REJOINS !== 0) return;
+    this.#log.warn(
+      { groupId, member: name, memberId, processId, rejoins, advice: REJOIN_ADVICE },
+      'A process is fenced repeatedly',
+    );
+  }
+}

@@ -1,0 +1,154 @@
+import { createHash } from 'node:crypto';
+import type { Metric, Registry } from 'prom-client';
+import type { Clock, Log } from '../../actors/ports.ts';
+import { TimeSlicer, type Work } from '../lib/time-slicer.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
+import { addGauge } from './gauges.ts';
+
+/** After this time, a scrape gets the previous values and the refresh continues without it. */
+const REFRESH_WAIT_MS = 1_000;
+/** The metrics port has no authentication, so frequent scrapes must not cause frequent work. */
+const REFRESH_INTERVAL_MIN_MS = 1_000;
+const LABEL_LENGTH_MAX = 200;
+const SEVERITY_VALUES = { ok: 0, info: 1, warning: 2, error: 3 } as const;
+
+type Severity = keyof typeof SEVERITY_VALUES;
+
+/** Null means unknown, and has no series. */
+export type GroupHealth = {
+  readonly groupId: string;
+  readonly severity: Severity;
+  /** Each pair occurs once. */
+  readonly findings: readonly { readonly kind: string; readonly severity: Severity }[];
+  readonly members: number;
+  readonly lagRecords: number | null;
+  readonly behindMs: number | null;
+  readonly stalledTasks: number | null;
+};
+
+export type GroupHealthSource = {
+  readonly groupsMax: number;
+  readonly log: Pick<Log, 'warn'>;
+  groupIds(): readonly string[];
+  has(groupId: string): boolean;
+  /** Returns undefined if the group is gone. */
+  health(groupId: string): Work<GroupHealth | undefined>;
+};
+
+type Sample = { readonly labels?: Record<string, string>; readonly value: number | null };
+type Family = readonly [name: string, help: string, (group: GroupHealth) => readonly Sample[]];
+
+const FAMILIES: readonly Family[] = [
+  [
+    'headgate_group_severity',
+    'Severity of the diagnosis: 0 ok, 1 info, 2 warning, 3 error',
+    ({ severity }) => [{ value: SEVERITY_VALUES[severity] }],
+  ],
+  [
+    'headgate_group_findings',
+    '1 for each kind of problem that the diagnosis reports',
+    ({ findings }) => findings.map((labels) => ({ labels, value: 1 })),
+  ],
+  ['headgate_group_members', 'Members of the group', ({ members }) => [{ value: members }]],
+  [
+    'headgate_group_lag_records',
+    'Unprocessed records in source and repartition topics',
+    ({ lagRecords }) => [{ value: lagRecords }],
+  ],
+  [
+    'headgate_group_lag_seconds',
+    'Estimated age of the oldest unprocessed record',
+    ({ behindMs }) => [{ value: behindMs === null ? null : behindMs / 1_000 }],
+  ],
+  [
+    'headgate_group_stalled_tasks',
+    'Tasks whose records have waited too long for a commit',
+    ({ stalledTasks }) => [{ value: stalledTasks }],
+  ],
+];
+
+/** The gauges with a `group` label. The groups are diagnosed only when metrics are scraped. */
+export class PerGroupMetrics {
+  readonly #source: GroupHealthSource;
+  readonly #clock: Clock;
+  readonly #slicer: TimeSlicer;
+  #selected: readonly GroupHealth[] = [];
+  #omitted = 0;
+  #refreshing: Promise<void> | undefined;
+  #refreshedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(registry: Registry, source: GroupHealthSource, clock: Clock) {
+    this.#source = source;
+    this.#clock = clock;
+    this.#slicer = new TimeSlicer(clock);
+    addGauge(
+      registry,
+      {
+        name: 'headgate_groups_without_metrics',
+        help: 'Streams groups that have no series of their own because of metrics.groups.max',
+      },
+      () => this.#omitted,
+    );
+    for (const [name, help, samplesOf] of FAMILIES) {
+      const get = async () => ({ name, help, type: 'gauge', values: this.#values(samplesOf) });
+      // A Gauge would keep each series under a key that it joins from the unescaped label values.
+      registry.registerMetric({ name, get } as unknown as Metric);
+    }
+  }
+
+  /** Call this before each scrape. */
+  async refresh(): Promise<void> {
+    const clock = this.#clock;
+    if (clock.monotonicMs() - this.#refreshedAtMs >= REFRESH_INTERVAL_MIN_MS) {
+      this.#refreshing ??= this.#slicer
+        .run(this.#select())
+        .catch((err: unknown) => this.#source.log.warn({ err }, 'Failed to diagnose the groups'))
+        .finally(() => {
+          this.#refreshing = undefined;
+          this.#refreshedAtMs = clock.monotonicMs();
+        });
+      await withTimeout(clock, REFRESH_WAIT_MS, this.#refreshing);
+    }
+    this.#selected = this.#selected.filter(({ groupId }) => this.#source.has(groupId));
+  }
+
+  /**
+   * Groups in trouble come first, and then groups with members. A group loses its series only to
+   * one of a higher class, so the selection is stable while no group changes its class.
+   */
+  *#select(): Work<void> {
+    const { groupsMax } = this.#source;
+    const groupIds = this.#source.groupIds();
+    const incumbents = new Set(this.#selected.map(({ groupId }) => groupId));
+    const ranks: GroupHealth[][] = [[], [], [], [], [], []];
+    for (const groupId of groupsMax === 0 ? [] : groupIds) {
+      const group = yield* this.#source.health(groupId);
+      if (group === undefined) continue;
+      const isInTrouble = group.severity === 'warning' || group.severity === 'error';
+      const groupClass = isInTrouble ? 0 : group.members > 0 ? 1 : 2;
+      const rank = ranks[2 * groupClass + (incumbents.has(groupId) ? 0 : 1)] as GroupHealth[];
+      if (rank.length < groupsMax) rank.push(group);
+      yield;
+    }
+    this.#selected = ranks.flat().slice(0, groupsMax);
+    this.#omitted = Math.max(0, groupIds.length - groupsMax);
+  }
+
+  #values(samplesOf: Family[2]): readonly Sample[] {
+    return this.#selected.flatMap((group) =>
+      samplesOf(group)
+        .filter(({ value }) => value !== null)
+        .map(({ labels, value }) => ({
+          labels: { group: labelOf(group.groupId), ...labels },
+          value,
+        })),
+    );
+  }
+}
+
+/** Shortens a very long id. The digest keeps it apart from others that begin alike. */
+function labelOf(groupId: string): string {
+  if (groupId.length <= LABEL_LENGTH_MAX) return groupId;
+  const digest = createHash('sha256').update(groupId).digest('hex').slice(0, 16);
+  return `${groupId.slice(0, LABEL_LENGTH_MAX).replace(/[\ud800-\udbff]$/, '')}...${digest}`;
+}

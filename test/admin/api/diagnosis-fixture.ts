@@ -1,0 +1,125 @@
+import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
+import {
+  GroupObserver,
+  type GroupObserverDependencies,
+} from '../../../src/admin/api/diagnosis/group-observer.ts';
+import { GroupViews } from '../../../src/admin/api/views/groups.ts';
+import type { ConfigMismatch } from '../../../src/cluster/internal-topic-check.ts';
+import { HistoryRecorder } from '../../../src/history/recorder.ts';
+import type { LagReader } from '../../../src/lag/ports.ts';
+import type { Lag, LagSample, Progress, TaskLag } from '../../../src/lag/types.ts';
+import { RecordedGroup } from '../../history/recorded-group.ts';
+import { noLag } from '../../lag/no-lag.ts';
+import { dependenciesOf, overviewOf } from './api-fixture.ts';
+
+const NO_LAG: Lag = {
+  records: 0,
+  inputRate: 0,
+  processingRate: 0,
+  behindMs: 0,
+  catchUpMs: 0,
+  committedAtMs: null,
+  unknownReason: null,
+};
+
+/** A recorded group with an observer, and with lag and topic configs that the test sets. */
+export class ObservedGroup {
+  readonly group: RecordedGroup;
+  readonly lag: LagReader = {
+    ...noLag(),
+    total: () => this.#sample,
+    sample: () => this.#sample,
+  };
+  unsafeChangelogs: readonly ConfigMismatch[] = [];
+  views!: GroupViews;
+  #observer: GroupObserver | undefined;
+  #sample: LagSample | undefined;
+
+  private constructor(group: RecordedGroup) {
+    this.group = group;
+    this.restart();
+    this.setLag({});
+  }
+
+  /** Starts a stable group with one member for each element of `joins`. */
+  static async start(
+    joins: readonly Partial<HeartbeatRequest>[],
+    settings?: Parameters<typeof RecordedGroup.start>[0],
+  ): Promise<ObservedGroup> {
+    const observed = new ObservedGroup(await RecordedGroup.start(settings));
+    for (const [index, fields] of joins.entries()) await observed.group.join(index + 1, fields);
+    await observed.group.run(4, { lag: 0 });
+    return observed;
+  }
+
+  /** Drops everything that the diagnosis keeps in memory. */
+  restart(overrides: Partial<GroupObserverDependencies> = {}): void {
+    const { group } = this;
+    this.#observer?.close();
+    group.recorder = new HistoryRecorder({
+      journal: { write: (entry) => group.entries.push(entry) },
+      settings: group.harness.routerOptions.settings,
+      log: group.harness.log,
+    });
+    this.#observer = new GroupObserver({
+      ...dependenciesOf(group),
+      topics: group.harness.topics,
+      lag: this.lag,
+      rejoins: group.recorder.rejoins,
+      unsafeChangelogs: () => this.unsafeChangelogs,
+      ...overrides,
+    });
+    this.views = new GroupViews({ ...dependenciesOf(group), observer: this.#observer });
+  }
+
+  /** Sets the latest sample. Each task's progress began 90 s ago. */
+  setLag(
+    tasks: Readonly<Record<number, readonly [Progress, records: number]>>,
+    total: Partial<LagSample> = {},
+  ): void {
+    const measuredAtMs = this.group.harness.clock.nowMs();
+    const rows = Object.entries(tasks).map(
+      ([partition, [progress, records]]): TaskLag => ({
+        ...NO_LAG,
+        records,
+        inputRate: 500,
+        processingRate: 200,
+        task: `0_${partition}`,
+        subtopologyId: '0',
+        progress,
+        progressSinceMs: measuredAtMs - 90_000,
+        partitions: [
+          {
+            topic: 'in',
+            partition: Number(partition),
+            committedOffset: 0,
+            endOffset: records,
+            records,
+            unknownReason: null,
+          },
+        ],
+      }),
+    );
+    this.#sample = {
+      ...NO_LAG,
+      records: rows.reduce((sum, { records }) => sum + (records ?? 0), 0),
+      measuredAtMs,
+      isGrowing: false,
+      uncommittedPartitions: 0,
+      progress: Object.fromEntries(rows.map(({ progress }) => [progress, 1])),
+      tasks: rows,
+      ...total,
+    };
+  }
+
+  get headline(): string {
+    const { severity, headline } = overviewOf(this.group, this.views);
+    return `[${severity}] ${headline}`;
+  }
+
+  get findings(): string[] {
+    return overviewOf(this.group, this.views).diagnosis.findings.map(
+      ({ severity, kind, text }) => `${severity} ${kind}: ${text}`,
+    );
+  }
+}

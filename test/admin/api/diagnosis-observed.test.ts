@@ -1,0 +1,324 @@
+import { expect } from 'chai';
+import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
+import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
+import { checkOutputTopics } from '../../../src/admin/api/diagnosis/output-topics.ts';
+import { requireGroup } from '../../../src/admin/route.ts';
+import { losesState } from '../../../src/cluster/internal-topic-check.ts';
+import type { DescriptionReader } from '../../../src/description/history.ts';
+import { dependenciesOf } from './api-fixture.ts';
+import { ObservedGroup } from './diagnosis-fixture.ts';
+
+/** The clock moves in steps that are shorter than the silence that the diagnosis tolerates. */
+async function pass({ group }: ObservedGroup, seconds: number, lag?: number): Promise<void> {
+  for (let passed = 0; passed < seconds; passed += 5) {
+    await group.harness.clock.advance(4_000);
+    await group.run(1, lag === undefined ? {} : { lag });
+  }
+}
+
+describe('diagnosis of an empty group', () => {
+  const LEFT = 'the group has no members; the last one, orders-1-t1, left the group';
+
+  it('says how the last member went, and warns only while the lag grows', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    await observed.group.stop(1);
+    observed.setLag({ 0: ['stalled', 200_000] }, { isGrowing: true });
+    await pass(observed, 25);
+    expect(observed.headline).to.equal(`[ok] Empty: ${LEFT} 25 s ago.`);
+    await pass(observed, 5);
+    expect(observed.findings).to.deep.equal([
+      `warning emptyGroup: the lag has grown to 200,000 records and ${LEFT} 30 s ago`,
+    ]);
+    observed.setLag({ 0: ['stalled', 200_000] });
+    expect(observed.headline).to.equal(`[ok] Empty: ${LEFT} 30 s ago.`);
+  });
+
+  it('reads the departure from the journal after a restart', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    const { group } = observed;
+    group.members.clear();
+    await group.harness.clock.advance(45_000);
+    for (const draft of group.harness.journal.splice(0)) group.recorder.write(draft);
+    observed.restart();
+    await pass(observed, 10);
+    expect(observed.headline).to.equal(
+      '[ok] Empty: the group has no members; the last one, orders-1-t1, missed its session timeout (45 s) 10 s ago.',
+    );
+  });
+
+  it('does not take an earlier departure for one that the journal has lost', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    const { group } = observed;
+    await group.stop(1);
+    const { length } = group.entries;
+    await group.join(2);
+    await group.stop(2);
+    group.entries.length = length;
+    observed.restart();
+    await pass(observed, 5);
+    expect(observed.headline).to.equal(
+      '[ok] Empty: the group has no members; how the last one went is unknown.',
+    );
+  });
+});
+
+describe('diagnosis of lag', () => {
+  const STALL =
+    '0_1 on orders-1-t1 has not committed for 90 s and is 7,000 records behind in partition 1 of in';
+
+  it('names the owner and partition of a stalled or slow task, and clears again', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    await pass(observed, 70);
+    observed.setLag({ 0: ['idle', 1], 1: ['keepingUp', 900], 2: ['catchingUp', 90_000] });
+    expect(observed.findings).to.deep.equal([]);
+    const fingerprint = () => runToCompletion(observed.views.listFingerprint());
+    const healthy = fingerprint();
+    await pass(observed, 5);
+    observed.setLag({
+      0: ['stalled', 5],
+      1: ['stalled', 7_000],
+      2: ['fallingBehind', 90_000],
+      3: ['neverCommitted', 1],
+    });
+    expect(observed.findings).to.deep.equal([
+      `warning stalledTask: ${STALL}; 1 other task is stalled too`,
+      'warning fallingBehind: 0_2 on orders-1-t1 is 90,000 records behind in partition 2 of in and losing ground, processing 200 of 500 records per second',
+      'info neverCommitted: 0_3 on orders-1-t1 has no committed offset and counts as 1 record behind in partition 3 of in',
+    ]);
+    expect(fingerprint()).not.to.deep.equal(healthy);
+    await pass(observed, 5);
+    observed.setLag({ 1: ['idle', 0] });
+    expect(fingerprint()).to.deep.equal(healthy);
+  });
+
+  it('gives a new owner time to commit, unless the task keeps losing its owner', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    observed.setLag({ 1: ['stalled', 7_000] });
+    expect(observed.findings).to.deep.equal([
+      `info stalledTask: ${STALL}; it started there 4 s ago`,
+    ]);
+    for (let crash = 0; crash < 3; crash++) {
+      await pass(observed, 20);
+      await observed.group.stop(1);
+      await observed.group.join(1);
+    }
+    await pass(observed, 5);
+    observed.setLag({ 1: ['stalled', 7_000] });
+    const loop = `warning stalledTask: ${STALL}; it has been assigned 4 times in 69 s`;
+    expect(observed.findings).to.deep.equal([loop]);
+    await observed.group.stop(1);
+    expect(observed.findings).to.deep.equal([loop.replace(' on orders-1-t1', '')]);
+  });
+
+  it('does not blame a task during its restoration or just after it', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    const at = (offset: bigint) => [{ subtopologyId: '0', partition: 1, offset }];
+    await observed.group.send(1, { taskOffsets: at(100n), taskEndOffsets: at(50_100n) });
+    await pass(observed, 100);
+    observed.setLag({ 1: ['stalled', 7_000] });
+    expect(observed.findings).to.deep.equal([
+      `info stalledTask: ${STALL}; its state is being restored, with 50,000 records to go`,
+    ]);
+    await pass(observed, 10);
+    await observed.group.send(1, { taskEndOffsets: [] });
+    await pass(observed, 40);
+    expect(observed.headline).to.match(/^\[info\].* it started there \d+ s ago\.$/);
+    await pass(observed, 20);
+    expect(observed.headline).to.match(/^\[warning\].* of in\.$/);
+  });
+
+  it('says that a waiting task has no owner', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    await pass(observed, 70);
+    observed.group.harness.topics.set('in', 0);
+    await pass(observed, 10);
+    observed.setLag({ 1: ['stalled', 7_000] });
+    expect(observed.findings.slice(1)).to.deep.equal([
+      `info stalledTask: ${STALL.replace(' on orders-1-t1', '')}; it has no owner`,
+    ]);
+  });
+
+  it('gives the reason for a lag that stays unknown', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    observed.setLag({}, { records: null, unknownReason: 'broker 2 is unreachable' });
+    await pass(observed, 55);
+    expect(observed.findings).to.deep.equal([]);
+    await pass(observed, 15);
+    expect(observed.findings).to.deep.equal([
+      'info lagUnknown: the lag is unknown, because broker 2 is unreachable',
+    ]);
+    observed.setLag({});
+    expect(observed.findings).to.deep.equal([]);
+  });
+});
+
+describe('diagnosis of rejoins', () => {
+  const FINDING =
+    'warning repeatedRejoin: orders-1-t1 has lost its tasks and rejoined 3 times without a commit';
+
+  /** A fenced stream thread leaves, and joins again under the same member id. */
+  async function rejoin({ group }: ObservedGroup, times: number, instanceId: string | null = null) {
+    for (let time = 0; time < times; time++) {
+      for (const [n, member] of group.members) {
+        const leave: Partial<HeartbeatRequest> = { instanceId, memberEpoch: instanceId ? -2 : -1 };
+        await group.send(n, leave);
+        member.epoch = 0;
+        await group.send(n, { instanceId });
+        await group.run(4, { lag: 0 });
+      }
+    }
+  }
+
+  for (const instanceId of [null, 'orders-1-t1']) {
+    it(`reports and logs the third rejoin of a ${instanceId ? 'static' : 'dynamic'} member, until it is quiet`, async () => {
+      const observed = await ObservedGroup.start([{ instanceId }]);
+      await rejoin(observed, 2, instanceId);
+      expect(observed.findings).to.deep.equal([]);
+      await rejoin(observed, 1, instanceId);
+      expect(observed.findings).to.deep.equal([FINDING]);
+      expect(observed.group.harness.log.texts('warn')).to.deep.equal([
+        'A process is fenced repeatedly',
+      ]);
+      await pass(observed, 60);
+      expect(observed.findings).to.deep.equal([]);
+    });
+  }
+
+  it('keeps the finding while the group is empty between rejoins, but not after a failover', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    await rejoin(observed, 3);
+    await observed.group.stop(1);
+    expect(observed.findings).to.deep.equal([FINDING]);
+    observed.group.recorder.shardUnloaded(0, ['g']);
+    expect(observed.findings).to.deep.equal([]);
+  });
+
+  it('counts the threads that replace failed ones', async () => {
+    const observed = await ObservedGroup.start([{ processId: 'p' }]);
+    for (const [failed, next] of [
+      [1, 2],
+      [2, 3],
+      [3, 1],
+    ] as const) {
+      await observed.group.stop(failed);
+      await observed.group.join(next, { processId: 'p' });
+      await observed.group.run(2);
+    }
+    expect(observed.findings).to.deep.equal([FINDING]);
+  });
+
+  it('ignores restarts, and one rejoin of each thread of a process', async () => {
+    const threads = [{ processId: 'p' }, { processId: 'p' }, { processId: 'p' }];
+    const observed = await ObservedGroup.start(threads);
+    await rejoin(observed, 1);
+    for (let restart = 0; restart < 4; restart++) {
+      await observed.group.stop(1);
+      await observed.group.join(1, { processId: 'p' });
+      await observed.group.run(4, { lag: 0 });
+    }
+    expect(observed.findings).to.deep.equal([]);
+  });
+});
+
+describe('diagnosis of topics', () => {
+  it('reports a changelog that can lose state, also of an empty group', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    const mismatch = { config: 'cleanup.policy', expected: 'compact', actual: 'delete' };
+    observed.unsafeChangelogs = ['a', 'b'].map((topic) => ({ topic, ...mismatch }));
+    const expected = [
+      'warning unsafeChangelog: the changelog a can lose state, because it has cleanup.policy=delete; so can 1 other changelog',
+    ];
+    expect(observed.findings).to.deep.equal(expected);
+    await observed.group.stop(1);
+    expect(observed.findings).to.deep.equal(expected);
+  });
+
+  it("counts a retention as unsafe if it is shorter than a store's windows", () => {
+    const isUnsafe = ([expected, actual]: readonly number[]) =>
+      losesState({
+        topic: 'c',
+        config: 'retention.ms',
+        expected: `${expected}`,
+        actual: `${actual}`,
+      });
+    const day = 86_400_000;
+    const cases = [
+      [7 * day, day],
+      [7 * day, 6 * day],
+      [7 * day, -1],
+      [-1, day],
+    ];
+    expect(cases.map(isUnsafe)).to.deep.equal([true, false, false, false]);
+  });
+
+  it('reads a description once, and takes no failed lookup for a missing topic', async () => {
+    const { group } = await ObservedGroup.start([{}]);
+    const stored = requireGroup('g', dependenciesOf(group));
+    const view = { ...stored, group: { ...stored.group, storedDescriptionTopologyEpoch: 0 } };
+    const nodes = ['in', 'forbidden', 'out', null].map(
+      (topic) => ({ type: 'sink', name: `${topic}`, topic, successors: [] }) as const,
+    );
+    const description = { subtopologies: [{ id: '0', nodes }], globalStores: [] };
+    let reads = 0;
+    const descriptions: DescriptionReader = {
+      history: async () => {
+        reads++;
+        return {
+          versions: [{ version: 1, topologyEpoch: 0, storedAtMs: 0, description }],
+          current: 1,
+        };
+      },
+    };
+    const topics = {
+      view: () => group.harness.topics.view(),
+      ensureKnown: async (names: readonly string[]) => !names.includes('forbidden'),
+      authorizationFailure: (names: readonly string[]) =>
+        names.find((name) => name === 'forbidden'),
+    };
+    const first = await checkOutputTopics(view, undefined, descriptions, topics);
+    group.harness.topics.set('out', 1);
+    const second = await checkOutputTopics(view, first, descriptions, topics);
+    expect(second.names).to.deep.equal(['in', 'out']);
+    expect([first.missing, second.missing, reads]).to.deep.equal([['out'], [], 1]);
+  });
+});
+
+describe('diagnosis of standbys', () => {
+  const STANDBY = { numStandbyReplicas: 1, numWarmupReplicas: 2 };
+  const TASKS = '6 tasks have no caught-up standby (0_0, 0_1, 0_2 and 3 more)';
+
+  it('warns about standbys that stay behind, but not while they gain', async () => {
+    const observed = await ObservedGroup.start([{}, {}], STANDBY);
+    await pass(observed, 90, 0);
+    await pass(observed, 40, 19_000);
+    expect(observed.findings).to.deep.equal([]);
+    await pass(observed, 20, 19_000);
+    expect(observed.findings).to.deep.equal([
+      `warning standbyNotReady: ${TASKS}; the standbys are up to 19,000 records behind`,
+    ]);
+    await pass(observed, 15, 15_000);
+    expect(observed.findings).to.deep.equal([
+      `info standbyNotReady: ${TASKS}; the standbys are up to 15,000 records behind and catching up`,
+    ]);
+    await pass(observed, 15, 0);
+    expect(observed.findings).to.deep.equal([]);
+  });
+
+  it('says nothing about standbys whose offsets are not reported', async () => {
+    const observed = await ObservedGroup.start([{}, {}], STANDBY);
+    await pass(observed, 60, 0);
+    for (const n of [1, 2]) await observed.group.send(n, { taskOffsets: [], taskEndOffsets: [] });
+    await pass(observed, 120);
+    expect(observed.findings).to.deep.equal([]);
+  });
+
+  it('reports a lone process once the application has had time to start', async () => {
+    const observed = await ObservedGroup.start([{}], STANDBY);
+    await pass(observed, 80);
+    expect(observed.findings).to.deep.equal([]);
+    await pass(observed, 15);
+    expect(observed.findings).to.deep.equal([
+      'warning tooFewProcesses: 6 tasks have no standby, because the group has only 1 process',
+    ]);
+  });
+});
