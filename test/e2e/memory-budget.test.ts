@@ -196,6 +196,9 @@ describe('the memory budget', function () {
         'group.streams.num.standby.replicas=2',
         'group.streams.initial.rebalance.delay.ms=0',
         'group.streams.assignment.interval.ms=0',
+        // The members send no heartbeats, and the budget would never fill if they expired.
+        'group.streams.session.timeout.ms=600000',
+        'group.streams.max.session.timeout.ms=600000',
       ];
       const server = new HeadgateProcess(
         [
