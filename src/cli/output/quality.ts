@@ -35,7 +35,8 @@ function formatMoves(metrics: QualityMetrics): string {
   if (statefulHeld > 0 && statefulHeld < held) {
     phrases.push(`${statefulMoved} of ${statefulHeld} stateful (minimum: ${leastStatefulMoved})`);
   }
-  if (tasks > held) phrases.push(`${tasks - held} more without a current owner`);
+  // The assignor sees no owner for a task that is being revoked or whose process is draining.
+  if (tasks > held) phrases.push(`${tasks - held} more unowned, in transit or being drained`);
   return phrases.join(', ');
 }
 
