@@ -27,7 +27,7 @@ async function monitor(group: Group, actual: Configs | 'unreachable' | 'forbidde
   const state = { group, actual, reads: 0 };
   const clock = new ManualClock();
   const log = new RecordingLogger();
-  new InternalTopicMonitor({
+  const topics = new InternalTopicMonitor({
     coordinator: {
       groupIds: () => ['g'],
       view: () => ({ group: state.group, transient: newTransientState(1) }),
@@ -41,9 +41,10 @@ async function monitor(group: Group, actual: Configs | 'unreachable' | 'forbidde
     },
     clock,
     log,
-  }).start();
+  });
+  topics.start();
   await clock.advance(2_000);
-  return { state, clock, log };
+  return { state, clock, log, topics };
 }
 
 describe('InternalTopicMonitor', () => {
@@ -59,6 +60,17 @@ describe('InternalTopicMonitor', () => {
       WARNING,
     ]);
     expect(state.reads).to.equal(5);
+  });
+
+  it('follows the safety of a changelog within a minute, and keeps it through a failed check', async () => {
+    const { state, clock, topics } = await monitor(groupWith(COMPACT), COMPACT);
+    const counts: number[] = [];
+    for (const actual of [DELETE, 'unreachable', COMPACT] as const) {
+      state.actual = actual;
+      await clock.advance(60_000);
+      counts.push(topics.unsafeChangelogs('g').length);
+    }
+    expect(counts).to.deep.equal([1, 1, 0]);
   });
 
   it('checks a new topology at the next scan', async () => {

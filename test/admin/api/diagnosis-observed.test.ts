@@ -2,7 +2,9 @@ import { expect } from 'chai';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
 import { checkOutputTopics } from '../../../src/admin/api/diagnosis/output-topics.ts';
-import { requireGroup } from '../../../src/admin/route.ts';
+import type { AdminDependencies } from '../../../src/admin/dependencies.ts';
+import { parseRequest, requireGroup } from '../../../src/admin/route.ts';
+import { scalingRoutes } from '../../../src/admin/scaling-routes.ts';
 import { losesState } from '../../../src/cluster/internal-topic-check.ts';
 import type { DescriptionReader } from '../../../src/description/history.ts';
 import { dependenciesOf } from './api-fixture.ts';
@@ -320,5 +322,37 @@ describe('diagnosis of standbys', () => {
     expect(observed.findings).to.deep.equal([
       'warning tooFewProcesses: 6 tasks have no standby, because the group has only 1 process',
     ]);
+  });
+});
+
+describe('the scaling route', () => {
+  async function scaling({ group, lag }: ObservedGroup): Promise<unknown> {
+    const route = scalingRoutes[0] ?? expect.fail();
+    const dependencies = { ...dependenciesOf(group), lag } as unknown as AdminDependencies;
+    const response = route.handle(
+      parseRequest(route, '/groups/g/scaling', undefined),
+      dependencies,
+    );
+    await group.harness.clock.advance(0);
+    return JSON.parse(String((await response).body));
+  }
+
+  it('counts the lag that more processes can reduce, and divides the tasks by the threads', async () => {
+    const observed = await ObservedGroup.start([{ processId: 'p' }, { processId: 'p' }]);
+    observed.setLag({ 0: ['idle', 1], 1: ['fallingBehind', 900], 2: ['neverCommitted', 50] });
+    expect(await scaling(observed)).to.include({
+      lag: 900,
+      tasksWithLag: 1,
+      usefulProcessesMax: 3,
+    });
+    for (const n of [1, 2]) await observed.group.stop(n);
+    expect(await scaling(observed)).to.include({ lag: 950, usefulProcessesMax: null });
+  });
+
+  it('is not settled while a standby is behind', async () => {
+    const observed = await ObservedGroup.start([{}, {}], { numStandbyReplicas: 1 });
+    expect(await scaling(observed)).to.include({ settled: true });
+    await observed.group.run(1, { lag: 19_000 });
+    expect(await scaling(observed)).to.include({ settled: false });
   });
 });

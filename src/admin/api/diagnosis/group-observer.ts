@@ -9,7 +9,7 @@ import { rateLimitedWarnings } from '../../../lib/rate-limited-warnings.ts';
 import { TimeSlicer, type Work } from '../../../lib/time-slicer.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
 import { departureIn, type LastDeparture, readDeparture } from './last-departure.ts';
-import { checkOutputTopics, type OutputTopics } from './output-topics.ts';
+import { checkOutputTopics, descriptionRevision, type OutputTopics } from './output-topics.ts';
 import { restoringTasks } from './restoring-tasks.ts';
 import { standbyGaps } from './standbys.ts';
 
@@ -65,7 +65,8 @@ type Tracked = {
   moves?: Map<string, Move> | undefined;
   standbyWaits?: ReadonlyMap<string, StandbyWait> | undefined;
   outputs?: OutputTopics | undefined;
-  outputsDueAtMs: number;
+  /** The latest attempt, which may have failed. */
+  outputCheck?: { readonly revision: string; readonly atMs: number };
 };
 
 export type GroupObserverDependencies = Pick<
@@ -136,7 +137,7 @@ export class GroupObserver {
   #track(groupId: string): Tracked {
     let tracked = this.#groups.get(groupId);
     if (tracked === undefined) {
-      tracked = { sinceMs: this.#deps.clock.nowMs(), outputsDueAtMs: 0 };
+      tracked = { sinceMs: this.#deps.clock.nowMs() };
       this.#groups.set(groupId, tracked);
     }
     return tracked;
@@ -254,9 +255,11 @@ export class GroupObserver {
         if (tracked.departure === departure) tracked.departure = found;
       });
     }
-    if (descriptions === undefined || clock.monotonicMs() < tracked.outputsDueAtMs)
-      return undefined;
-    tracked.outputsDueAtMs = clock.monotonicMs() + OUTPUT_CHECK_INTERVAL_MS;
+    const [revision, atMs] = [descriptionRevision(view), clock.monotonicMs()];
+    const last = tracked.outputCheck;
+    const isCurrent = last?.revision === revision && atMs - last.atMs < OUTPUT_CHECK_INTERVAL_MS;
+    if (descriptions === undefined || isCurrent) return undefined;
+    tracked.outputCheck = { revision, atMs };
     return checkOutputTopics(view, tracked.outputs, descriptions, topics).then((outputs) => {
       tracked.outputs = outputs;
     });

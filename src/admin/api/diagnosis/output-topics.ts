@@ -11,11 +11,16 @@ import { LISTED_MAX } from './finding.ts';
 const OUTPUTS_MAX = 1_000;
 
 export type OutputTopics = {
-  /** Changes whenever the stored description may have changed. */
   readonly revision: string;
   readonly names: readonly string[];
   readonly missing: readonly string[];
 };
+
+/** Changes whenever the stored description may have changed. */
+export function descriptionRevision({ group, transient }: GroupView): string {
+  const isSolicited = transient.pendingPush !== undefined;
+  return `${group.groupEpoch} ${group.storedDescriptionTopologyEpoch} ${isSolicited}`;
+}
 
 /** Reads the description only if it may have changed. Rejects if it cannot be read. */
 export async function checkOutputTopics(
@@ -24,9 +29,7 @@ export async function checkOutputTopics(
   descriptions: DescriptionReader,
   topics: TopicLookup & Partial<Pick<UpstreamTopics, 'authorizationFailure'>>,
 ): Promise<OutputTopics> {
-  const { groupEpoch, storedDescriptionTopologyEpoch } = view.group;
-  const isSolicited = view.transient.pendingPush !== undefined;
-  const revision = `${groupEpoch} ${storedDescriptionTopologyEpoch} ${isSolicited}`;
+  const revision = descriptionRevision(view);
   const names =
     previous?.revision === revision ? previous.names : await readOutputs(view, descriptions);
   const isAbsent = (name: string) => topics.view().topic(name) === undefined;
