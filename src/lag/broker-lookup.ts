@@ -12,9 +12,10 @@ import { PARTITIONS_PER_REQUEST, TIMEOUT_MS } from './broker-offsets.ts';
 import type { Unknown } from './ports.ts';
 
 /** Lookups use the shared connections, so they are kept small. */
-const GROUPS_PER_REQUEST = 100;
+const NAMES_PER_REQUEST = 100;
 /** How long a missing DESCRIBE permission is assumed to stay missing. */
 const DENIAL_MS = 60_000;
+const READ_OPERATION_BIT = 1 << 3;
 
 export type BrokerLookupDependencies = {
   readonly pool: Pick<UpstreamPool, 'withAny' | 'metadata'>;
@@ -22,7 +23,7 @@ export type BrokerLookupDependencies = {
   readonly clock: Clock;
 };
 
-/** Looks up the brokers that serve groups or topics in batches, and caches results and denials. */
+/** Looks up facts about groups or topics in batches, and caches results and denials. */
 export class BrokerLookup<T> {
   readonly #kind: 'group' | 'topic';
   readonly #found: LookupCache<T>;
@@ -54,6 +55,10 @@ export class BrokerLookup<T> {
     return this.#denied.get(name) ?? this.#found.get(name) ?? this.#batcher.add(name, size);
   }
 
+  set(name: string, value: T): void {
+    this.#found.set(name, value);
+  }
+
   forget(name: string): void {
     this.#found.delete(name);
   }
@@ -73,7 +78,7 @@ export class BrokerLookup<T> {
 
 /** Finds the node id of each group's coordinator. */
 export function coordinatorLookup(deps: BrokerLookupDependencies): BrokerLookup<number> {
-  return new BrokerLookup('group', deps.clock, GROUPS_PER_REQUEST, async (groupIds) => {
+  return new BrokerLookup('group', deps.clock, NAMES_PER_REQUEST, async (groupIds) => {
     const results = await deps.pool.withAny((broker) => {
       const version = highestCommonVersion(broker.versions, 'FindCoordinator');
       return findCoordinators('group', groupIds, version, (body) =>
@@ -94,5 +99,26 @@ export function leaderLookup(deps: BrokerLookupDependencies): BrokerLookup<Int32
       for (const { partitionIndex, leaderId } of partitions) value[partitionIndex] = leaderId;
       return { name: name ?? '', errorCode, value };
     });
+  });
+}
+
+/**
+ * Finds out whether Headgate may read a topic, which is optional. Asking for the authorized
+ * operations leaves no denial in the cluster's authorizer log, as a rejected Fetch would.
+ */
+export function readRightLookup(deps: BrokerLookupDependencies): BrokerLookup<boolean> {
+  return new BrokerLookup('topic', deps.clock, NAMES_PER_REQUEST, async (names) => {
+    const body = {
+      topics: names.map((name) => ({ name })),
+      allowAutoTopicCreation: false,
+      includeTopicAuthorizedOperations: true,
+    };
+    const { topics } = await deps.pool.withAny((broker) => broker.request('Metadata', body));
+    return topics.map(({ name, errorCode, topicAuthorizedOperations: operations }) => ({
+      name: name ?? '',
+      errorCode,
+      // A negative value means that the broker does not report the operations.
+      value: operations < 0 || (operations & READ_OPERATION_BIT) !== 0,
+    }));
   });
 }

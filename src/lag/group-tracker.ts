@@ -8,6 +8,7 @@ import { addLag, NO_LAG, unknownLag } from './totals.ts';
 import type { LagResponse, LagSample, ProgressCounts } from './types.ts';
 
 const MINUTE_MS = 60_000;
+const SETTLED_AFTER_MS = 25_000;
 const COMMIT_INTERVAL_MAX_MS = 15 * MINUTE_MS;
 /** A commit interval is forgotten if the group does not show it again for this long. */
 const COMMIT_INTERVAL_MEMORY_MS = 60 * MINUTE_MS;
@@ -26,23 +27,27 @@ export class GroupTracker {
   #sample: WeakRef<LagSample> | undefined;
   /** When each slot of the history was written. */
   readonly #historyAtMs = new Float64Array(HISTORY_MINUTES).fill(Number.NaN);
-  #stableEpoch: number | undefined;
+  #stable: { readonly groupEpoch: number; readonly sinceMs: number } | undefined;
   #commitInterval = { ms: 0, shownAtMs: 0 };
 
   taskCountOf(subtopologyId: string): number | undefined {
     return this.#subtopologies.get(subtopologyId)?.tasks.length;
   }
 
+  /** A partition without a commit needs a sample as soon as it has a new owner. */
+  needsEarlySample(group: Group): boolean {
+    return this.#isNewlyStable(group) && (this.total?.uncommittedPartitions ?? 0) > 0;
+  }
+
   *prepare(
-    { state, groupEpoch }: Pick<Group, 'state' | 'groupEpoch'>,
+    group: Group,
     inputs: readonly SubtopologyInputs[] | Unknown,
     { nowMs, wallMs }: Pick<Moment, 'nowMs' | 'wallMs'>,
   ): Work<PendingSample> {
-    const isSettled = state === 'Stable' && groupEpoch === this.#stableEpoch;
-    this.#stableEpoch = state === 'Stable' ? groupEpoch : undefined;
+    const assignment = this.#followAssignment(group, nowMs);
     if (nowMs - this.#commitInterval.shownAtMs > COMMIT_INTERVAL_MEMORY_MS)
       this.#commitInterval = { ms: 0, shownAtMs: nowMs };
-    const moment = { nowMs, wallMs, isSettled, commitIntervalMs: this.#commitInterval.ms };
+    const moment = { nowMs, wallMs, assignment, commitIntervalMs: this.#commitInterval.ms };
     if ('reason' in inputs) return { moment, subtopologies: [], unknown: inputs };
     const subtopologies: SubtopologyTracker[] = [];
     for (const input of inputs) {
@@ -111,5 +116,18 @@ export class GroupTracker {
     }))
       .filter(({ atMs }) => atMs <= latestMs && latestMs - atMs < HISTORY_MINUTES * MINUTE_MS)
       .sort((a, b) => a.atMs - b.atMs);
+  }
+
+  #isNewlyStable({ state, groupEpoch }: Group): boolean {
+    return state === 'Stable' && groupEpoch !== this.#stable?.groupEpoch;
+  }
+
+  #followAssignment(group: Group, nowMs: number): Moment['assignment'] {
+    if (this.#isNewlyStable(group)) {
+      this.#stable = { groupEpoch: group.groupEpoch, sinceMs: nowMs };
+      return 'new';
+    }
+    const stableMs = group.state === 'Stable' ? nowMs - (this.#stable?.sinceMs ?? nowMs) : 0;
+    return stableMs >= SETTLED_AFTER_MS ? 'settled' : 'changing';
   }
 }

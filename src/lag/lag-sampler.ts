@@ -1,6 +1,7 @@
-import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
+import type { GroupCoordinator, GroupView } from '../../actors/group-coordinator.ts';
 import type { Clock, Log, ShardWatcher, TopicsPort } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
+import type { Group } from '../../machines/model/group.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { TimeSlicer, type Work } from '../lib/time-slicer.ts';
 import { GroupTracker } from './group-tracker.ts';
@@ -119,24 +120,25 @@ export class LagSampler implements LagReader, ShardWatcher {
       if (this.#isStopped) break;
       const intervalMs = intervalMsOf(groupId);
       isOff ||= intervalMs === 0;
-      const entry = this.#entryOf(groupId, intervalMs);
-      if (entry === undefined) continue;
+      const view = intervalMs > 0 ? coordinator.view(groupId) : undefined;
+      if (view === undefined) {
+        this.#forget(groupId);
+        continue;
+      }
+      const entry = this.#entryOf(view.group);
       const periodStartMs = nowMs - (nowMs % intervalMs);
       nextMs = Math.min(nextMs, periodStartMs + intervalMs);
-      if (!entry.isSampling && entry.startedAtMs < periodStartMs)
-        yield* this.#startSample(groupId, entry, round);
+      const isDue = entry.startedAtMs < periodStartMs || entry.tracker.needsEarlySample(view.group);
+      if (isDue && !entry.isSampling) yield* this.#startSample(view, entry, round);
       yield;
     }
     this.#isOff = isOff;
     return Math.max(SCAN_INTERVAL_MIN_MS, nextMs - clock.monotonicMs());
   }
 
-  #entryOf(groupId: string, intervalMs: number): Entry | undefined {
-    const group = intervalMs > 0 ? this.#deps.coordinator.view(groupId)?.group : undefined;
+  #entryOf({ groupId, groupEpoch }: Group): Entry {
     // A lower epoch means that the group has been deleted and created again since the last scan.
-    if (group === undefined || group.groupEpoch < (this.#entries.get(groupId)?.groupEpoch ?? 0))
-      this.#forget(groupId);
-    if (group === undefined) return undefined;
+    if (groupEpoch < (this.#entries.get(groupId)?.groupEpoch ?? 0)) this.#forget(groupId);
     const entry = this.#entries.get(groupId) ?? {
       tracker: new GroupTracker(),
       startedAtMs: Number.NEGATIVE_INFINITY,
@@ -144,17 +146,15 @@ export class LagSampler implements LagReader, ShardWatcher {
       groupEpoch: 0,
       partitions: 0,
     };
-    entry.groupEpoch = group.groupEpoch;
+    entry.groupEpoch = groupEpoch;
     this.#entries.set(groupId, entry);
     return entry;
   }
 
-  *#startSample(groupId: string, entry: Entry, round: Round): Work<void> {
-    const { coordinator, topics } = this.#deps;
+  *#startSample(view: GroupView, entry: Entry, round: Round): Work<void> {
+    const { groupId } = view.group;
     const { tracker } = entry;
-    const view = coordinator.view(groupId);
-    if (view === undefined) return;
-    let inputs = inputsOf(view, topics.view(), (id) => tracker.taskCountOf(id));
+    let inputs = inputsOf(view, this.#deps.topics.view(), (id) => tracker.taskCountOf(id));
     this.#partitions -= entry.partitions;
     entry.partitions = 'reason' in inputs ? 0 : countPartitions(inputs);
     if (this.#partitions + entry.partitions > PARTITIONS_MAX) {

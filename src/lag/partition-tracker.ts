@@ -25,8 +25,8 @@ export type Moment = {
   /** Monotonic time. */
   readonly nowMs: number;
   readonly wallMs: number;
-  /** Whether the group has been stable, with the same assignment, since its previous sample. */
-  readonly isSettled: boolean;
+  /** `new` in the first sample of a stable assignment, and `settled` once that has lasted. */
+  readonly assignment: 'changing' | 'new' | 'settled';
   /** The interval between commits that the group has shown, or 0. */
   readonly commitIntervalMs: number;
 };
@@ -58,6 +58,7 @@ export class PartitionTracker {
   #end: number | undefined;
   #records: number | Unknown = 0;
   #position = 0;
+  #endWhenAssigned = 0;
   #waitingSinceMs: number | undefined;
   #suspicion: Suspicion | undefined;
 
@@ -78,7 +79,7 @@ export class PartitionTracker {
     return typeof this.#records === 'number' && this.#committed === NO_COMMIT;
   }
 
-  observe({ committed, start, end }: Reading, { nowMs, isSettled }: Moment): Change {
+  observe({ committed, start, end }: Reading, { nowMs, assignment }: Moment): Change {
     if (typeof end !== 'number') return this.#becomeUnknown(end);
     if (typeof committed !== 'number') return this.#becomeUnknown(committed);
     const from = committed === NO_COMMIT ? start : committed;
@@ -88,9 +89,13 @@ export class PartitionTracker {
     const isTruncated = lastEnd !== undefined && end < lastEnd;
     if (committed !== NO_COMMIT) {
       if (isMoved || isTruncated) this.#position = committed;
-    } else if (lastEnd === undefined || isMoved || isTruncated || !isSettled) {
-      // Without a commit, a new owner may start at the end, as with `auto.offset.reset=latest`.
-      this.#position = end;
+    } else if (lastEnd === undefined || isMoved || isTruncated) {
+      this.#position = this.#endWhenAssigned = end;
+    } else if (assignment === 'new') this.#endWhenAssigned = end;
+    else if (assignment === 'settled' && this.#endWhenAssigned > this.#position) {
+      // Without a commit, an owner may have started at the end, as with `auto.offset.reset=latest`.
+      // This excuses only an owner that stays, and not one that fails and rejoins over and over.
+      this.#position = this.#endWhenAssigned;
       this.restartWait(nowMs);
     }
     this.#committed = committed;

@@ -1,4 +1,3 @@
-import { LookupCache } from '../upstream/lookup-cache.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
 import { formatErrorCode } from '../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
@@ -7,6 +6,7 @@ import {
   type BrokerLookupDependencies,
   coordinatorLookup,
   leaderLookup,
+  readRightLookup,
 } from './broker-lookup.ts';
 import { BrokerOffsets, PARTITIONS_PER_REQUEST } from './broker-offsets.ts';
 import type { LogPosition, Offset, OffsetSource, RecordSearch, Unknown } from './ports.ts';
@@ -28,15 +28,14 @@ export class UpstreamOffsets implements OffsetSource {
   readonly #deps: UpstreamOffsetsDependencies;
   readonly #coordinators: BrokerLookup<number>;
   readonly #leaders: BrokerLookup<Int32Array>;
-  /** The topics on which Headgate lacks the READ permission, which is optional. */
-  readonly #unreadable: LookupCache<Unknown>;
+  readonly #mayRead: BrokerLookup<boolean>;
   readonly #brokers = new Map<number, BrokerOffsets>();
 
   constructor(deps: UpstreamOffsetsDependencies) {
     this.#deps = deps;
     this.#coordinators = coordinatorLookup(deps);
     this.#leaders = leaderLookup(deps);
-    this.#unreadable = new LookupCache(deps.clock);
+    this.#mayRead = readRightLookup(deps);
   }
 
   async committedOffsets(
@@ -107,7 +106,10 @@ export class UpstreamOffsets implements OffsetSource {
     partition: number,
     offset: number,
   ): Promise<RecordSearch | Unknown> {
-    const leaders = this.#unreadable.get(topic) ?? (await this.#leaders.get(topic));
+    const mayRead = await this.#mayRead.get(topic);
+    if (mayRead !== true)
+      return mayRead || { reason: `Headgate lacks the READ permission on topic ${topic}` };
+    const leaders = await this.#leaders.get(topic);
     if ('reason' in leaders) return leaders;
     const nodeId = leaders[partition] ?? -1;
     if (nodeId < 0) return { reason: `a partition of topic ${topic} has no leader` };
@@ -117,10 +119,9 @@ export class UpstreamOffsets implements OffsetSource {
       const isEmpty = !result.isRecord && result.offset === offset;
       return isEmpty ? { reason: `broker ${nodeId} returned no batch of topic ${topic}` } : result;
     }
-    const unknown = { reason: `cannot read topic ${topic} (${formatErrorCode(result.errorCode)})` };
     if (result.errorCode === ERROR_CODES.TOPIC_AUTHORIZATION_FAILED)
-      this.#unreadable.set(topic, unknown);
-    return unknown;
+      this.#mayRead.set(topic, false);
+    return { reason: `cannot read topic ${topic} (${formatErrorCode(result.errorCode)})` };
   }
 
   #broker(nodeId: number): BrokerOffsets {

@@ -220,14 +220,15 @@ export class FakeKafka implements Brokers {
         }),
       })),
     }),
-    ListOffsets: ({ topics }) => ({
+    ListOffsets: ({ topics, isolationLevel }) => ({
       topics: topics.map(({ name, partitions }) => ({
         name,
         partitions: partitions.map(({ partitionIndex, timestamp }) => {
           const partition = this.topics.get(name)?.partitions[partitionIndex];
+          const end = isolationLevel === 1 ? partition?.lastStableOffset : partition?.endOffset;
           return {
             partitionIndex,
-            offset: (timestamp === -2n ? partition?.startOffset : partition?.endOffset) ?? 0n,
+            offset: (timestamp === -2n ? partition?.startOffset : end) ?? 0n,
           };
         }),
       })),

@@ -1,0 +1,133 @@
+// Measures the CPU time and memory that the lag sampler needs for a large fleet.
+
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { monitorEventLoopDelay } from 'node:perf_hooks';
+import type { Clock } from '../../actors/ports.ts';
+import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
+import { LagSampler } from '../../src/lag/lag-sampler.ts';
+import type { OffsetSource } from '../../src/lag/ports.ts';
+import { UpstreamOffsets } from '../../src/lag/upstream-offsets.ts';
+import { systemClock } from '../../src/lib/clock.ts';
+import { limitHeapGrowth } from '../../src/lib/limit-heap-growth.ts';
+import { createUpstream } from '../../src/upstream/create-upstream.ts';
+import { stableGroup } from '../../test/lag/simulation.ts';
+import { RecordingLogger } from '../../test/support/recording-logger.ts';
+import { countOption, type OptionValues, runBench } from '../lib/command-line.ts';
+import { BROKERS, committedAt, endAt } from './lag-cluster.ts';
+
+const MINUTE_MS = 60_000;
+const MIB = 2 ** 20;
+const options = {
+  groups: countOption(1_000, 'groups, each with a topic of its own', 2_500),
+  tasks: countOption(100, 'tasks per group', 10_000),
+  interval: countOption(30, 'seconds between samples', 60),
+  rounds: countOption(3, 'measured rounds', 100),
+};
+const notes = `An hour of history is first filled in with a fast clock. The measured rounds then run in real
+time, against ${BROKERS} simulated brokers in another process. Memory is the growth since before the first sample.
+`;
+
+async function measure(values: OptionValues<typeof options>, cluster: ChildProcess): Promise<void> {
+  const { groups, tasks, interval, rounds } = values;
+  const nextMessage = async () => (await once(cluster, 'message'))[0] as number;
+  const takeRequestCount = () => {
+    cluster.send('count');
+    return nextMessage();
+  };
+  const log = new RecordingLogger();
+  const bootstrap = [{ host: '127.0.0.1', port: await nextMessage() }];
+  const upstream = createUpstream({ bootstrap, clock: systemClock, log });
+  const ids = Array.from({ length: groups }, (_, index) => `application-${index}`);
+  const views = new Map(ids.map((id) => [id, stableGroup(id, [`${id}-input`])]));
+  const topic = (name: string) => ({ name, topicId: name, partitionCount: tasks, racks: [] });
+  let pastMs = 60 * MINUTE_MS;
+  const clock: Clock = {
+    ...systemClock,
+    nowMs: () => Date.now() - pastMs,
+    monotonicMs: () => performance.now() + 60 * MINUTE_MS - pastMs,
+    after: (delayMs, callback) => systemClock.after(pastMs > 0 ? 20 : delayMs, callback),
+  };
+  const real = new UpstreamOffsets({ ...upstream, clock: systemClock });
+  const source: OffsetSource = {
+    committedOffsets: async (id, name, partitions) =>
+      pastMs > 0
+        ? partitions.map((each) => committedAt(clock.nowMs(), each))
+        : real.committedOffsets(id, name, partitions),
+    logOffsets: async (position, name, partitions) =>
+      pastMs > 0
+        ? partitions.map((each) => endAt(clock.nowMs(), each))
+        : real.logOffsets(position, name, partitions),
+    findRecord: (...search) => real.findRecord(...search),
+  };
+  const sampler = new LagSampler({
+    source,
+    coordinator: { groupIds: () => ids.toSorted(), view: (id) => views.get(id) },
+    topics: { view: () => ({ topic }) },
+    intervalMsOf: () => (pastMs > 0 ? MINUTE_MS : 1000 * interval),
+    clock,
+    log,
+  });
+  let unknown = 0;
+  sampler.subscribe((id) => {
+    if (sampler.total(id)?.records === null) unknown++;
+  });
+  const nextRound = () =>
+    new Promise<void>((resolve) => {
+      const pending = new Set(ids);
+      const unsubscribe = sampler.subscribe((id) => {
+        pending.delete(id);
+        if (pending.size > 0) return;
+        unsubscribe();
+        resolve();
+      });
+    });
+
+  const before = memoryAfterCollection();
+  sampler.start();
+  for (; pastMs > 0; pastMs -= MINUTE_MS) await nextRound();
+  await nextRound();
+  const firstRequests = await takeRequestCount();
+  // From here on, rounds are a whole interval apart.
+  await nextRound();
+  await takeRequestCount();
+  const delay = monitorEventLoopDelay({ resolution: 20 });
+  let peakRss = 0;
+  delay.enable();
+  const [startCpu, startMs] = [process.cpuUsage(), performance.now()];
+  for (let round = 0; round < rounds; round++) {
+    await nextRound();
+    peakRss = Math.max(peakRss, process.memoryUsage.rss());
+  }
+  const { user, system } = process.cpuUsage(startCpu);
+  const seconds = (performance.now() - startMs) / 1000;
+  delay.disable();
+  const after = memoryAfterCollection();
+  const history = runToCompletion(sampler.history(ids[0] ?? '', new Set(['0_0'])));
+  console.table({
+    'CPU (% of a core)': Number(((user + system) / 10_000 / seconds).toFixed(2)),
+    'Retained memory (MiB)': Math.round((after.retained - before.retained) / MIB),
+    'Resident memory after a round (MiB)': Math.round((peakRss - before.rss) / MIB),
+    'Longest event loop delay (ms)': Math.max(0, Math.round(delay.max / 1e6 - 20)),
+    'Requests per round': Math.round((await takeRequestCount()) / rounds),
+    'Requests in the first round': firstRequests,
+    'Minutes of history': history.length,
+    'Unknown samples': unknown,
+  });
+  sampler.stop();
+  upstream.pool.close();
+}
+
+function memoryAfterCollection(): { readonly retained: number; readonly rss: number } {
+  if (globalThis.gc === undefined) throw new Error('Run node with --expose-gc');
+  globalThis.gc();
+  const { heapUsed, arrayBuffers, rss } = process.memoryUsage();
+  return { retained: heapUsed + arrayBuffers, rss };
+}
+
+await runBench('bench:lag', { options, notes }, async (values) => {
+  if (values.groups * values.tasks > 250_000) throw new Error('Use at most 250000 tasks in all');
+  limitHeapGrowth();
+  const cluster = fork(new URL('./lag-cluster.js', import.meta.url), ['serve', `${values.tasks}`]);
+  await measure(values, cluster).finally(() => cluster.disconnect());
+});
