@@ -2,7 +2,9 @@ import { Validator } from '@seriousme/openapi-schema-validator';
 import { expect } from 'chai';
 import type * as api from '../../src/admin/api/types.ts';
 import { expectAccepted, ScriptedMember } from '../../src/client/member.ts';
+import type { LagResponse } from '../../src/lag/types.ts';
 import { systemClock } from '../../src/lib/clock.ts';
+import { offsetKey } from '../support/fake-kafka/committed-offsets.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { withDefaultCoordinator } from '../support/server/default-coordinator.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -37,6 +39,8 @@ async function expectRejections({ send, whatIf }: ReturnType<typeof clientOf>): 
     [send('rebalances', { group: 'other' }), 404, 'Cannot find'],
     [send('assignment', { epoch: '1e3' }), 400, 'Invalid epoch'],
     [send('assignment', { epoch: '99' }), 404, 'epoch 99'],
+    [send('lag', { limit: '0' }), 400, 'Invalid limit'],
+    [send('lag', { group: 'other' }), 404, 'Cannot find'],
     [send('what-if'), 405, 'use POST'],
     [whatIf({ assignor: 'x'.repeat(20_000) }), 413, 'too large'],
     [whatIf({}, 'text/plain'), 415, 'Media Type'],
@@ -119,6 +123,9 @@ describe("the console's API", () => {
         activeMoves: PARTITIONS / 2,
       });
       await expectRejections(client);
+      const { total } = await client.get<LagResponse>('lag');
+      expect(total.records).to.equal(null);
+      expect(total.unknownReason).to.contain('standalone');
       expect(await snapshot()).to.deep.equal(before);
       expect(log.texts('error')).to.deep.equal([]);
 
@@ -129,34 +136,41 @@ describe("the console's API", () => {
       });
     }));
 
-  it('adds up the lag of the topics that a group reads in gateway mode', async () => {
+  it('reports the lag of the topics that a group reads in gateway mode', async () => {
     const cluster = await FakeCluster.open(systemClock);
     const broker = cluster.broker(1);
-    for (const name of ['in', 'retired']) cluster.setTopic(name, 4);
-    const committed = [40n, 90n, 120n, -1n].map((committedOffset, partitionIndex) => ({
-      partitionIndex,
-      committedOffset,
-    }));
-    broker.on('OffsetFetch', () => ({
-      topics: ['in', 'retired'].map((name) => ({ name, partitions: committed })),
-    }));
-    broker.on('ListOffsets', ({ topics }) => ({
-      topics: topics.map(({ name, partitions }) => ({
-        name,
-        partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, offset: 100n })),
-      })),
-    }));
+    for (const name of ['in', 'retired']) {
+      cluster.setTopic(name, 4);
+      for (const [index, offset] of [40n, 90n, 120n].entries())
+        cluster.group(GROUP).offsets.set(offsetKey(name, index), offset);
+      for (const partition of cluster.topics.get(name)?.partitions ?? [])
+        Object.assign(partition, { startOffset: 25n, endOffset: 100n });
+    }
     await withDefaultCoordinator(
       { 'upstream.bootstrap.servers': `127.0.0.1:${broker.port}` },
       async ({ admin, connection }) => {
-        expectAccepted(
-          await new ScriptedMember(connection, { groupId: 'g', topics: ['in'] }).join(),
-          'join',
+        const member = new ScriptedMember(connection, { groupId: GROUP, topics: ['in'] });
+        expectAccepted(await member.join(), 'join');
+        const client = clientOf(admin, GROUP);
+        const lag = await waitFor('a sample and an owner', async () => {
+          expectAccepted(await member.heartbeat(), 'heartbeat');
+          const response = await client.get<LagResponse>('lag', { limit: '3' });
+          return response.total.records !== null && response.members.length > 0 && response;
+        });
+        expect(lag).to.include({ taskCount: 4, uncommittedPartitions: 1 });
+        expect(lag.tasks.map(({ task, records }) => `${task} ${records}`)).to.deep.equal([
+          '0_3 75',
+          '0_0 60',
+          '0_1 10',
+        ]);
+        const { groups } = await client.get<api.GroupListResponse>('groups');
+        const totals = [lag.total, lag.members[0], lag.subtopologies[0], groups[0]?.lag];
+        expect(totals.map((total) => total?.records)).to.deep.equal([145, 145, 145, 145]);
+        const filters = [{ task: '0_1' }, { member: lag.members[0]?.name }, { subtopology: '9' }];
+        const selected = await Promise.all(
+          filters.map((each) => client.get<LagResponse>('lag', each)),
         );
-        const lag = async () =>
-          (await clientOf(admin, 'g').get<api.GroupListResponse>('groups')).groups[0]?.lag?.records;
-        expect(await lag()).to.equal(undefined);
-        expect(await waitFor('the lag', lag)).to.equal(70);
+        expect(selected.map(({ history }) => history.at(-1)?.records)).to.deep.equal([10, 145, 0]);
       },
     ).finally(() => cluster.stop());
   });

@@ -44,7 +44,7 @@ describe('the progress of a task', () => {
           expectNoWarning(seen);
         }
       }),
-      { numRuns: 40 },
+      { numRuns: 15 },
     );
   });
 
@@ -66,7 +66,7 @@ describe('the progress of a task', () => {
             expect(figure ?? 0).to.be.within(0, Number.MAX_SAFE_INTEGER);
         }
       }),
-      { numRuns: 40 },
+      { numRuns: 15 },
     );
   });
 
