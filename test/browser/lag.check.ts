@@ -70,7 +70,7 @@ describe('lag in the console', () => {
     await expectCount(rows(page, 'Lag by member'), 2);
 
     const reason = 'the gateway may not describe topic <b>events';
-    committed['events-5'] = { reason };
+    committed = { 'events-5': { reason } };
     await see(summary(), `Lag is unknown: ${reason}.`);
     await link(page, 'Show all tasks').click();
     await see(chart(), /^Unknown at/);
@@ -78,9 +78,9 @@ describe('lag in the console', () => {
     const cell = rows(page, 'Groups').locator('td.numeric').first();
     await see(cell, reason);
     await expectAccessible(page, 'groups-lag', ['light']);
-    delete committed['events-5'];
+    committed = { 'events-3': NO_COMMIT };
     await see(cell, '1 partition without a commit');
-    await see(cell, '1,250');
+    await see(cell, '1,000');
   });
 
   it('draws an hour with gaps, and lets the worst task decide the summary', async () => {
@@ -113,7 +113,7 @@ describe('lag in the console', () => {
     for (const [progress, text] of [
       ['catchingUp', 'Catching up: task 0_0 is behind.'],
       ['unknown', 'Too early to tell: task 0_0 needs more samples.'],
-      ['keepingUp', 'Keeping up: every task processes its input as it arrives.'],
+      ['keepingUp', 'Keeping up: no task is stalled or falling behind.'],
     ] as const) {
       kinds = [progress];
       await page.reload();

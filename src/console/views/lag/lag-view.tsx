@@ -1,6 +1,6 @@
 import type { LagResponse } from '../../../lag/types.ts';
 import { useResource } from '../../api/use-resource.ts';
-import { LagValue } from '../../components/lag-value.tsx';
+import { LagValue, Note } from '../../components/lag-value.tsx';
 import { Loaded } from '../../components/loaded.tsx';
 import { Stats } from '../../components/stats.tsx';
 import { Text } from '../../components/text.tsx';
@@ -41,7 +41,12 @@ function Totals({ total, uncommittedPartitions }: LagResponse) {
   return (
     <Stats
       values={{
-        'Records behind': <LagValue lag={{ ...total, uncommittedPartitions }} />,
+        'Records behind': (
+          <>
+            <LagValue lag={{ ...total, uncommittedPartitions }} />
+            {total.unknownReason !== null && <Note>{total.unknownReason}</Note>}
+          </>
+        ),
         ...Object.fromEntries(FIGURES.map(({ title, text }) => [title, text(total)])),
       }}
     />

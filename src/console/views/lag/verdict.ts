@@ -44,6 +44,6 @@ export function verdictOf(lag: LagResponse, members: number): Verdict {
       text: `No commit yet: ${subject('neverCommitted', 'has', 'have')} old records and no committed offset.`,
     };
   return count('keepingUp') > 0
-    ? { tone: 'ok', text: 'Keeping up: every task processes its input as it arrives.' }
+    ? { tone: 'ok', text: 'Keeping up: no task is stalled or falling behind.' }
     : { tone: 'ok', text: 'Idle: no records are waiting.' };
 }

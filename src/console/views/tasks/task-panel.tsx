@@ -35,15 +35,17 @@ export function TaskPanel({
   useShortcut('Escape', close);
 
   const row = tasks.find((candidate) => candidate.task === task);
+  const targetOf = (role: 'active' | 'standby') =>
+    String(row?.target[role]) === String(row?.current[role]) ? undefined : row?.target[role];
   const owners = {
     'Current owner': row?.current.active,
-    'Target owner': row?.target.active,
+    'Target owner': targetOf('active'),
     Standbys: row?.current.standby,
-    'Target standbys': row?.target.standby,
+    'Target standbys': targetOf('standby'),
     'Warm-up': row?.current.warmup,
   };
   return (
-    <section ref={panel} class="panel" aria-label="Task details" tabIndex={-1}>
+    <section ref={panel} class="panel leading" aria-label="Task details" tabIndex={-1}>
       <Card
         title={<Text>{`Task ${task}`}</Text>}
         actions={

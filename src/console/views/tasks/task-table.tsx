@@ -41,8 +41,8 @@ export function TaskTable({ tasks, members, ...tableProps }: Props) {
       cell: ({ task }) => <TaskLink task={task} />,
     },
     owners('Current owner', ({ current }) => current.active),
-    owners('Target owner', ({ target }) => target.active),
-    owners('Standbys', ({ current }) => current.standby),
+    { ...owners('Target owner', ({ target }) => target.active), class: 'wide-only' },
+    { ...owners('Standbys', ({ current }) => current.standby), class: 'wide-only' },
     { title: 'Status', cell: (row) => <TaskStatus row={row} members={members} /> },
   ];
   return (
