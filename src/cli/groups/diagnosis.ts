@@ -2,9 +2,8 @@ import type { Diagnosis, OverviewResponse } from '../../admin/api/types.ts';
 import type { Lag } from '../../lag/types.ts';
 import { escapeLine } from '../../lib/escape.ts';
 import { formatAge } from '../../lib/format.ts';
-import type { HostPort } from '../../lib/host-port.ts';
 import { CommandError } from '../command-io.ts';
-import { fetchAdmin } from '../fetch-admin.ts';
+import { type AdminEndpoint, fetchAdmin } from '../fetch-admin.ts';
 import { formatTotal } from '../output/lag.ts';
 import { fetchLag } from './lag.ts';
 
@@ -12,20 +11,18 @@ type Overview = { readonly overview: OverviewResponse | undefined; readonly lag:
 
 /**
  * Fetches a group's diagnosis and lag. Each is undefined if its request fails, so that
- * `groups describe` also works with older servers that lack these routes.
+ * `groups describe` also works with older servers that lack these routes. A missed deadline rejects.
  */
-export async function readOverview(admin: HostPort, groupId: string): Promise<Overview> {
+export async function readOverview(admin: AdminEndpoint, groupId: string): Promise<Overview> {
   const path = `/api/group?group=${encodeURIComponent(groupId)}`;
+  const ignoreFailure = (error: unknown): undefined => {
+    if (!(error instanceof CommandError) || admin.deadline?.aborted) throw error;
+  };
   const [overview, lag] = await Promise.all([
     fetchAdmin<OverviewResponse>(admin, path).catch(ignoreFailure),
     fetchLag(admin, groupId, { limit: 1 }).catch(ignoreFailure),
   ]);
   return { overview, lag: lag?.total };
-}
-
-function ignoreFailure(error: unknown): undefined {
-  if (error instanceof CommandError) return undefined;
-  throw error;
 }
 
 export function formatOverview({ overview, lag }: Overview): string {

@@ -112,11 +112,13 @@ describe('groups list and describe without --admin', () => {
     return expectFallback((command) => run(command, otherPort()), /an earlier release/);
   });
 
-  it('falls back after 3 s if the port hangs, also within a response', () =>
+  it('falls back after 3 s if the port hangs, also within a response or after the first', () =>
     expectFallback(async (command) => {
       let isAsked = false;
-      respond = (_, response) => {
+      const status = json(200, { addresses: [formatHostPort(server.address)] });
+      respond = (request, response) => {
         if (command === 'list') response.writeHead(200).write('{');
+        else if (!request.url?.includes('?group=')) return status(request, response);
         isAsked = true;
       };
       const exit = run(command, otherPort());
