@@ -51,6 +51,8 @@ export type FindingKind =
   | 'tooFewProcesses'
   | 'interimOwner'
   | 'keptStandby'
+  | 'skewedLoad'
+  | 'loadBalancingBlocked'
   | 'emptyGroup'
   | 'stalledTask'
   | 'fallingBehind'

@@ -7,6 +7,7 @@ import { drainFindings } from './drain-findings.ts';
 import { type Context, counted, type DiagnosisInput, type Draft, toFinding } from './finding.ts';
 import { groupFindings } from './group-findings.ts';
 import { lagFindings, unknownLag } from './lag-findings.ts';
+import { loadFinding } from './load-findings.ts';
 import { memberFindings } from './member-findings.ts';
 import { migrationFinding } from './migration-finding.ts';
 import {
@@ -77,6 +78,7 @@ function* runningFindings(context: Context): Work<readonly (Draft | undefined)[]
     ...degrading,
     migrationFinding(context),
     observed && unknownLag(context, observed),
+    loadFinding(context, observed?.load),
   ];
 }
 

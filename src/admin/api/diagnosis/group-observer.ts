@@ -9,6 +9,7 @@ import { rateLimitedWarnings } from '../../../lib/rate-limited-warnings.ts';
 import { TimeSlicer, type Work } from '../../../lib/time-slicer.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
 import { departureIn, type LastDeparture, readDeparture } from './last-departure.ts';
+import { checkLoad, type LoadCheck } from './load-findings.ts';
 import { checkOutputTopics, descriptionRevision, type OutputTopics } from './output-topics.ts';
 import { restoringTasks } from './restoring-tasks.ts';
 import { standbyGaps } from './standbys.ts';
@@ -56,12 +57,14 @@ export type Observations = {
   readonly rejoiners: readonly Readonly<Rejoiner>[];
   readonly missingOutputs: readonly string[];
   readonly unsafeChangelogs: readonly ConfigMismatch[];
+  readonly load: LoadCheck | undefined;
 };
 
 type Tracked = {
   sinceMs: number;
   departure?: LastDeparture | undefined;
   lagUnknownSinceMs?: number | undefined;
+  load?: LoadCheck | undefined;
   moves?: Map<string, Move> | undefined;
   standbyWaits?: ReadonlyMap<string, StandbyWait> | undefined;
   outputs?: OutputTopics | undefined;
@@ -73,6 +76,7 @@ export type GroupObserverDependencies = Pick<
   AdminDependencies,
   | 'coordinator'
   | 'settings'
+  | 'behaviour'
   | 'history'
   | 'journal'
   | 'topics'
@@ -122,6 +126,7 @@ export class GroupObserver {
       rejoiners: rejoins.repeated(groupId, clock.nowMs()),
       missingOutputs: outputs?.missing.filter((name) => !topics.view().topic(name)) ?? [],
       unsafeChangelogs: unsafeChangelogs(groupId),
+      load: tracked.load,
     };
   }
 
@@ -192,6 +197,7 @@ export class GroupObserver {
         lag?.records === null ? (tracked.lagUnknownSinceMs ?? nowMs) : undefined;
       yield* updateMoves(view, tracked, laggingTasks, nowMs);
       tracked.standbyWaits = yield* this.#standbyWaits(view, tracked, nowMs);
+      tracked.load = yield* checkLoad(view, tracked.load, this.#deps);
       yield;
     }
   }
