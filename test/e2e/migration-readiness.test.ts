@@ -36,7 +36,9 @@ describe('the readiness check of a migration', function () {
     onFetch = async () => ERROR_CODES.NONE;
     fetches = 0;
     for (const broker of cluster.brokers) {
-      broker.on('OffsetFetch', async ({ groupId, topics, requireStable }) => {
+      broker.on('OffsetFetch', async (body, { clientId }) => {
+        if (clientId === 'headgate-lag') return cluster.kafka.handle('OffsetFetch', body);
+        const { groupId, topics, requireStable } = body;
         const code = await onFetch();
         fetches += 1;
         const { offsets } = cluster.group(groupId);
