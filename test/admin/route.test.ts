@@ -10,6 +10,7 @@ import { AdminFixture, entry, SHARDS, shardStatus } from '../support/server/admi
 
 const apiRoutes = new ConsoleApi({
   history: { subscribe: () => {} },
+  lag: { subscribe: () => {} },
 } as unknown as AdminDependencies).routes();
 const routes = routesFor('admin', apiRoutes);
 
