@@ -42,11 +42,12 @@ async function measure(values: OptionValues<typeof options>, cluster: ChildProce
   const views = new Map(ids.map((id) => [id, stableGroup(id, [`${id}-input`])]));
   const topic = (name: string) => ({ name, topicId: name, partitionCount: tasks, racks: [] });
   let pastMs = 60 * MINUTE_MS;
+  const originMs = (Math.floor(Date.now() / MINUTE_MS) - 60) * MINUTE_MS;
   const clock: Clock = {
     ...systemClock,
     nowMs: () => Date.now() - pastMs,
-    monotonicMs: () => performance.now() + 60 * MINUTE_MS - pastMs,
-    after: (delayMs, callback) => systemClock.after(pastMs > 0 ? 20 : delayMs, callback),
+    monotonicMs: () => Date.now() - pastMs - originMs,
+    after: (delayMs, callback) => systemClock.after(pastMs > 0 ? 25 : delayMs, callback),
   };
   const real = new UpstreamOffsets({ ...upstream, clock: systemClock });
   const source: OffsetSource = {
@@ -64,7 +65,7 @@ async function measure(values: OptionValues<typeof options>, cluster: ChildProce
     source,
     coordinator: { groupIds: () => ids.toSorted(), view: (id) => views.get(id) },
     topics: { view: () => ({ topic }) },
-    intervalMsOf: () => (pastMs > 0 ? MINUTE_MS : 1000 * interval),
+    intervalMsOf: () => 1000 * (pastMs > 0 ? 60 : interval),
     clock,
     log,
   });
@@ -85,7 +86,10 @@ async function measure(values: OptionValues<typeof options>, cluster: ChildProce
 
   const before = memoryAfterCollection();
   sampler.start();
-  for (; pastMs > 0; pastMs -= MINUTE_MS) await nextRound();
+  while (pastMs > 0) {
+    await nextRound();
+    pastMs = Math.max(0, pastMs - (MINUTE_MS - (clock.nowMs() % MINUTE_MS)));
+  }
   await nextRound();
   const firstRequests = await takeRequestCount();
   // From here on, rounds are a whole interval apart.

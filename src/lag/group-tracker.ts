@@ -3,7 +3,12 @@ import type { Work } from '../lib/time-slicer.ts';
 import type { SubtopologyInputs } from './inputs.ts';
 import type { Moment } from './partition-tracker.ts';
 import type { InputEnds, Unknown } from './ports.ts';
-import { HISTORY_MINUTES, type Readings, SubtopologyTracker } from './subtopology-tracker.ts';
+import {
+  HISTORY_MINUTES,
+  type Readings,
+  SubtopologyTracker,
+  TASKS_PER_STEP,
+} from './subtopology-tracker.ts';
 import { addLag, NO_LAG, unknownLag } from './totals.ts';
 import type { LagResponse, LagSample, ProgressCounts } from './types.ts';
 
@@ -69,7 +74,7 @@ export class GroupTracker {
     let [isGrowing, uncommittedPartitions] = [false, 0];
     for (const [index, subtopology] of subtopologies.entries()) {
       yield* subtopology.update(readings[index] ?? [], moment, slot, ends);
-      for (const task of subtopology.tasks) {
+      for (const [count, task] of subtopology.tasks.entries()) {
         lag = addLag(lag, task.lag, task.progress);
         progress[task.progress] = (progress[task.progress] ?? 0) + 1;
         isGrowing ||= task.isGrowing;
@@ -78,7 +83,7 @@ export class GroupTracker {
         if (ms > this.#commitInterval.ms) this.#commitInterval = { ms, shownAtMs: moment.nowMs };
         else if (ms >= 0.75 * this.#commitInterval.ms)
           this.#commitInterval.shownAtMs = moment.nowMs;
-        yield;
+        if (count % TASKS_PER_STEP === 0) yield;
       }
     }
     this.#subtopologies = new Map(subtopologies.map((each) => [each.subtopologyId, each]));

@@ -11,7 +11,9 @@ import { RoundReader } from './round-reader.ts';
 import type { LagResponse, LagSample } from './types.ts';
 
 const SCAN_INTERVAL_MS = 1_000;
-const SCAN_INTERVAL_MIN_MS = 50;
+/** Samples start in portions, so that their garbage is collected while it is still young. */
+const PARTITIONS_PER_STEP = 4_000;
+const STEP_INTERVAL_MS = 120;
 /** Bounds the sampler's memory. A partition that several groups read counts for each. */
 const PARTITIONS_MAX = 250_000;
 
@@ -48,6 +50,8 @@ export class LagSampler implements LagReader, ShardWatcher {
   readonly #warnings: Pick<Log, 'warn'>;
   readonly #entries = new Map<string, Entry>();
   readonly #listeners = new Set<Listener>();
+  readonly #due = new Set<string>();
+  #nextScanAtMs = 0;
   #partitions = 0;
   #isOff = false;
   #isStopped = false;
@@ -60,7 +64,7 @@ export class LagSampler implements LagReader, ShardWatcher {
   }
 
   start(): void {
-    if (this.#deps.source !== undefined) this.#schedule(this.#deps.source, SCAN_INTERVAL_MIN_MS);
+    if (this.#deps.source !== undefined) this.#schedule(this.#deps.source, STEP_INTERVAL_MS);
   }
 
   stop(): void {
@@ -101,7 +105,7 @@ export class LagSampler implements LagReader, ShardWatcher {
     if (this.#isStopped) return;
     this.#cancelTimer = this.#deps.clock.after(delayMs, () => {
       void this.#slicer
-        .run(this.#scan(source))
+        .run(this.#step(source))
         .catch((error: unknown) => {
           this.#warnings.warn({ reason: errorMessage(error) }, 'Cannot sample lag');
           return SCAN_INTERVAL_MS;
@@ -110,30 +114,46 @@ export class LagSampler implements LagReader, ShardWatcher {
     });
   }
 
-  /** Starts the samples that are due, and returns the time until the next scan. */
-  *#scan(source: OffsetSource): Work<number> {
-    const { coordinator, intervalMsOf, clock } = this.#deps;
+  /** Starts the next portion of the samples that are due, and returns the time until the next. */
+  *#step(source: OffsetSource): Work<number> {
+    const { coordinator, clock } = this.#deps;
+    if (this.#due.size === 0) yield* this.#scan();
     const nowMs = Math.floor(clock.monotonicMs());
     const round = { reader: new RoundReader(source), nowMs, wallMs: clock.nowMs() };
-    let [nextMs, isOff] = [nowMs + SCAN_INTERVAL_MS, false];
+    let partitions = 0;
+    for (const groupId of this.#due) {
+      if (partitions >= PARTITIONS_PER_STEP) return STEP_INTERVAL_MS;
+      this.#due.delete(groupId);
+      const [view, entry] = [coordinator.view(groupId), this.#entries.get(groupId)];
+      if (view === undefined || entry === undefined) continue;
+      yield* this.#startSample(view, entry, round);
+      partitions += entry.partitions;
+    }
+    return Math.max(STEP_INTERVAL_MS, this.#nextScanAtMs - clock.monotonicMs());
+  }
+
+  /** Finds the groups that are due, and drops those that are gone. */
+  *#scan(): Work<void> {
+    const { coordinator, intervalMsOf, clock } = this.#deps;
+    const nowMs = Math.floor(clock.monotonicMs());
+    let isOff = false;
+    this.#nextScanAtMs = nowMs + SCAN_INTERVAL_MS;
     for (const groupId of new Set([...coordinator.groupIds(), ...this.#entries.keys()])) {
       if (this.#isStopped) break;
       const intervalMs = intervalMsOf(groupId);
       isOff ||= intervalMs === 0;
-      const view = intervalMs > 0 ? coordinator.view(groupId) : undefined;
-      if (view === undefined) {
-        this.#forget(groupId);
-        continue;
+      const group = intervalMs > 0 ? coordinator.view(groupId)?.group : undefined;
+      if (group === undefined) this.#forget(groupId);
+      else {
+        const { startedAtMs, isSampling, tracker } = this.#entryOf(group);
+        const periodStartMs = nowMs - (nowMs % intervalMs);
+        this.#nextScanAtMs = Math.min(this.#nextScanAtMs, periodStartMs + intervalMs);
+        const isDue = startedAtMs < periodStartMs || tracker.needsEarlySample(group);
+        if (isDue && !isSampling) this.#due.add(groupId);
       }
-      const entry = this.#entryOf(view.group);
-      const periodStartMs = nowMs - (nowMs % intervalMs);
-      nextMs = Math.min(nextMs, periodStartMs + intervalMs);
-      const isDue = entry.startedAtMs < periodStartMs || entry.tracker.needsEarlySample(view.group);
-      if (isDue && !entry.isSampling) yield* this.#startSample(view, entry, round);
       yield;
     }
     this.#isOff = isOff;
-    return Math.max(SCAN_INTERVAL_MIN_MS, nextMs - clock.monotonicMs());
   }
 
   #entryOf({ groupId, groupEpoch }: Group): Entry {

@@ -55,7 +55,8 @@ const UNCHANGED: Change = { input: 0, hasCommitted: false, hasGoneBack: false };
 /** Follows a group's offsets in one partition, and tells waiting records from other offsets. */
 export class PartitionTracker {
   #committed = NO_COMMIT;
-  #end: number | undefined;
+  /** NaN until the first sample. V8 updates a field in place only if it always holds a number. */
+  #end = Number.NaN;
   #records: number | Unknown = 0;
   #position = 0;
   #endWhenAssigned = 0;
@@ -72,7 +73,7 @@ export class PartitionTracker {
   }
 
   get backlog(): number {
-    return Math.max(0, (this.#end ?? 0) - this.#position);
+    return this.#end > this.#position ? this.#end - this.#position : 0;
   }
 
   get isUncommitted(): boolean {
@@ -84,12 +85,13 @@ export class PartitionTracker {
     if (typeof committed !== 'number') return this.#becomeUnknown(committed);
     const from = committed === NO_COMMIT ? start : committed;
     if (typeof from !== 'number') return this.#becomeUnknown(from);
-    const [lastEnd, lastPosition] = [this.#end, this.#position];
+    const lastEnd = this.#end;
+    const lastPosition = this.#position;
     const isMoved = committed !== this.#committed;
-    const isTruncated = lastEnd !== undefined && end < lastEnd;
+    const isTruncated = end < lastEnd;
     if (committed !== NO_COMMIT) {
       if (isMoved || isTruncated) this.#position = committed;
-    } else if (lastEnd === undefined || isMoved || isTruncated) {
+    } else if (Number.isNaN(lastEnd) || isMoved || isTruncated) {
       this.#position = this.#endWhenAssigned = end;
     } else if (assignment === 'new') this.#endWhenAssigned = end;
     else if (assignment === 'settled' && this.#endWhenAssigned > this.#position) {
@@ -103,7 +105,7 @@ export class PartitionTracker {
     this.#records = Math.max(0, end - from);
     if (isTruncated || this.backlog === 0 || this.#waitingSinceMs === undefined)
       this.restartWait(nowMs);
-    if (lastEnd === undefined) return UNCHANGED;
+    if (Number.isNaN(lastEnd)) return UNCHANGED;
     return {
       input: Math.max(0, end - lastEnd),
       hasCommitted: isMoved && committed !== NO_COMMIT,
@@ -179,7 +181,7 @@ export class PartitionTracker {
       topic,
       partition,
       committedOffset: isKnown && this.#committed !== NO_COMMIT ? this.#committed : null,
-      endOffset: isKnown ? (this.#end ?? null) : null,
+      endOffset: isKnown ? this.#end : null,
       records: isKnown ? records : null,
       unknownReason: isKnown ? null : records.reason,
     };

@@ -8,6 +8,7 @@ import { TaskTracker } from './task-tracker.ts';
 import type { TaskLag } from './types.ts';
 
 export const HISTORY_MINUTES = 60;
+export const TASKS_PER_STEP = 16;
 
 type Input = InputTopic & { readonly partitions: readonly PartitionTracker[] };
 export type Readings = readonly ((partition: number) => Reading)[];
@@ -80,7 +81,7 @@ export class SubtopologyTracker {
         0,
       );
       if (!Number.isNaN(total)) ends.set(taskKey(this.subtopologyId, index), total);
-      yield;
+      if (index % TASKS_PER_STEP === 0) yield;
     }
   }
 

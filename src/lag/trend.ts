@@ -94,7 +94,10 @@ function perSecond(count: number, from: Point, to: Point): number {
 
 /** Returns the latest point that precedes `point` by at least `gapMs`. */
 function before(points: readonly Point[], point: Point, gapMs: number): Point | undefined {
-  return points.findLast(({ atMs }) => atMs < point.atMs && point.atMs - atMs >= gapMs);
+  const latestMs = point.atMs - Math.max(1, gapMs);
+  let found: Point | undefined;
+  for (const candidate of points) if (candidate.atMs <= latestMs) found = candidate;
+  return found;
 }
 
 function earlier(candidate: Point | undefined, point: Point): Point | undefined {
