@@ -1,5 +1,6 @@
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import type { JournalEntry, Log } from '../../../../actors/ports.ts';
+import { mayHaveDescription } from '../../../../machines/description/description-state.ts';
 import type { JournalEvent } from '../../../../machines/explain/events.ts';
 import { errorMessage } from '../../../../machines/lib/error-message.ts';
 import type { ConfigMismatch } from '../../../cluster/internal-topic-check.ts';
@@ -261,10 +262,14 @@ export class GroupObserver {
         if (tracked.departure === departure) tracked.departure = found;
       });
     }
+    if (descriptions === undefined || !mayHaveDescription(group)) {
+      tracked.outputs = undefined;
+      return undefined;
+    }
     const [revision, atMs] = [descriptionRevision(view), clock.monotonicMs()];
     const last = tracked.outputCheck;
     const isCurrent = last?.revision === revision && atMs - last.atMs < OUTPUT_CHECK_INTERVAL_MS;
-    if (descriptions === undefined || isCurrent) return undefined;
+    if (isCurrent) return undefined;
     tracked.outputCheck = { revision, atMs };
     return checkOutputTopics(view, tracked.outputs, descriptions, topics).then((outputs) => {
       tracked.outputs = outputs;

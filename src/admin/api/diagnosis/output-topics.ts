@@ -1,7 +1,6 @@
 /** Finds the output topics that a group's topology description names and that do not exist. */
 
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
-import { mayHaveDescription } from '../../../../machines/description/description-state.ts';
 import type { UpstreamTopics } from '../../../cluster/upstream-topics.ts';
 import type { DescriptionReader } from '../../../description/history.ts';
 import type { TopicLookup } from '../../../topology-view/view.ts';
@@ -46,7 +45,6 @@ async function readOutputs(
   { group }: GroupView,
   descriptions: DescriptionReader,
 ): Promise<readonly string[]> {
-  if (!mayHaveDescription(group)) return [];
   const { versions, current } = await descriptions.history(group.groupId);
   const stored = versions.find(({ version }) => version === current);
   if (stored === undefined) return [];
