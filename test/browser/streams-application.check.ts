@@ -54,7 +54,7 @@ describe('console with a real application and default settings', function () {
   });
 
   it('explains a scale-out and a kill without a reload', async () => {
-    const memberNames = () => rows(page, 'Members').getByRole('link').allTextContents();
+    const memberNames = () => rows(page, 'Members').locator('td:first-child a').allTextContents();
     app.start('a', 'count', 'counts');
     await page.goto(consoleUrl);
     await link(page, 'orders').click();
@@ -91,7 +91,13 @@ describe('console with a real application and default settings', function () {
     await link(page, 'Rebalances').click();
     await see(rows(page, 'Rebalances').first(), cause);
     await link(page, 'Groups').click();
-    await see(page.getByRole('columnheader').last(), 'Lag');
-    await see(rows(page, 'Groups').getByRole('cell').last(), /^[\d,]+$/);
+    await rows(page, 'Groups')
+      .getByRole('link', { name: /^[\d,]+$/ })
+      .click();
+    await expectCount(rows(page, 'Lag by task'), 2 * PARTITIONS);
+    await link(rows(page, 'Lag by task'), task).click();
+    await see(page.getByRole('slider'), /^[\d,]+ records? at/);
+    await link(page, 'Task details').click();
+    await see(page.getByLabel('Task lag'), /end [\d,]+ · lag/);
   });
 });
