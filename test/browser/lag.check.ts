@@ -74,8 +74,12 @@ describe('lag in the console', () => {
     await see(summary(), `Lag is unknown: ${reason}.`);
     await link(page, 'Show all tasks').click();
     await see(chart(), /^Unknown at/);
+    await server.group('billing', { topics: ['orders-totals-changelog'] }).grow('billing-1');
     await link(page, 'Groups').click();
-    const cell = rows(page, 'Groups').locator('td.numeric').first();
+    const cell = rows(page, 'Groups')
+      .filter({ has: link(page, 'orders') })
+      .locator('td.numeric')
+      .first();
     await see(cell, reason);
     await expectAccessible(page, 'groups-lag', ['light']);
     committed = { 'events-3': NO_COMMIT };

@@ -12,8 +12,7 @@ export function GroupTable({
 }: {
   readonly list: GroupListResponse;
 }) {
-  const hasLag =
-    mode === 'gateway' || groups.some(({ lag, lagUnknownReason }) => lag ?? lagUnknownReason);
+  const hasLag = mode === 'gateway' || groups.some(({ lag }) => lag !== null);
   const columns: Column<GroupRow>[] = [
     {
       title: 'Group',

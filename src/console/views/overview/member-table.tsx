@@ -1,6 +1,6 @@
 import type { MemberRow } from '../../../admin/api/types.ts';
+import type { LagResponse } from '../../../lag/types.ts';
 import { memberStateLabel } from '../../../lib/member-state-labels.ts';
-import { useLag } from '../../api/use-lag.ts';
 import { countColumn } from '../../components/count-column.ts';
 import { LagValue } from '../../components/lag-value.tsx';
 import { MemberStateBadge } from '../../components/member-state-badge.tsx';
@@ -17,11 +17,14 @@ const PROTOCOL_COLUMN: Column<MemberRow> = {
   cell: ({ protocol }) => protocol,
 };
 
-type Props = { readonly groupId: string; readonly members: readonly MemberRow[] };
+type Props = {
+  readonly groupId: string;
+  readonly members: readonly MemberRow[];
+  readonly lag: LagResponse | undefined;
+};
 
-export function MemberTable({ groupId, members }: Props) {
+export function MemberTable({ groupId, members, lag }: Props) {
   const matches = useSearch();
-  const lag = useLag(groupId);
   const lags = new Map(lag?.members.map((row) => [row.memberId, row]));
   const columns: Column<MemberRow>[] = [
     {

@@ -1,3 +1,4 @@
+import { useLag } from '../../api/use-lag.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
 import { GroupLag } from '../../components/group-lag.tsx';
@@ -15,6 +16,7 @@ import { MemberTable } from './member-table.tsx';
 export function OverviewView({ group }: ViewProps) {
   const { groupId, held } = group;
   const resource = useResource('members', { group: groupId });
+  const lag = useLag(groupId);
   const actions = (
     <>
       <StartDrain groupId={groupId} processes={resource.data?.processes ?? []} />
@@ -31,14 +33,14 @@ export function OverviewView({ group }: ViewProps) {
           'Active tasks': `${formatNumber(held.active)} / ${formatNumber(group.tasks)}`,
           Standbys: held.standby,
           'Warm-ups': held.warmup,
-          Lag: group.lag || group.lagUnknownReason ? <GroupLag group={group} /> : null,
+          Lag: group.lag || lag ? <GroupLag group={group} /> : null,
         }}
       />
       <Findings group={group} />
       <Drains group={group} />
       <Card title="Members" actions={actions}>
         <Loaded resource={resource}>
-          {({ members }) => <MemberTable groupId={groupId} members={members} />}
+          {({ members }) => <MemberTable groupId={groupId} members={members} lag={lag} />}
         </Loaded>
       </Card>
       <p class="detail">
