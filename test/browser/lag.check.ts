@@ -52,7 +52,7 @@ describe('lag in the console', () => {
     await page.reload();
     await see(chart(), /^250 records/);
     await link(page, 'Task details').click();
-    await see(page.getByLabel('Task lag'), 'orders-by-key-repartition-0');
+    await see(page.getByLabel('Task lag'), 'orders-by-key-repartition, partition 0');
     await see(page.getByLabel('Task lag'), 'Committed 750 · end 1,000 · lag 250');
     await see(page.getByLabel('Task lag'), /(Standby|Warm-up) lag.*orders-2.*Not reported/);
     await expectAccessibleAtBothWidths(page, 'task-lag');

@@ -9,13 +9,14 @@ export function GroupLag({
 }: {
   readonly group: GroupRow;
 }) {
+  const behindMs = lag?.behindMs ?? 0;
   return (
     <div>
       <a href={groupHref(groupId, 'lag')}>
         <LagValue lag={{ records: lag?.records ?? null }} />
       </a>
       {lag === null && <Note>{lagUnknownReason ?? 'not measured'}</Note>}
-      {lag?.behindMs ? <Note>{`${formatAge(lag.behindMs)} behind`}</Note> : null}
+      {behindMs >= 1_000 && <Note>{`${formatAge(behindMs)} behind`}</Note>}
       <UncommittedNote count={lag?.uncommittedPartitions} />
     </div>
   );

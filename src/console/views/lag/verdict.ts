@@ -20,7 +20,7 @@ export function verdictOf(lag: LagResponse, members: number): Verdict {
   if (count('stalled') > 0) {
     const others =
       count('fallingBehind') > 0 ? `, and ${subject('fallingBehind')} falling behind` : '';
-    return { tone: 'error', text: `Not keeping up: ${subject('stalled')} stalled${others}.` };
+    return { tone: 'warning', text: `Not keeping up: ${subject('stalled')} stalled${others}.` };
   }
   if (count('fallingBehind') > 0)
     return { tone: 'warning', text: `Not keeping up: ${subject('fallingBehind')} falling behind.` };

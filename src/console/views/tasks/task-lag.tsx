@@ -70,7 +70,7 @@ function Partition(lag: PartitionLag) {
   ];
   return (
     <div>
-      <Text>{`${topic}-${partition}`}</Text>
+      <Text>{`${topic}, partition\u00a0${partition}`}</Text>
       <p class="detail">
         {records === null ? (
           <Text>{`Unknown: ${unknownReason ?? 'not measured'}`}</Text>
