@@ -268,7 +268,9 @@ describe('the drain routes and commands', () => {
         if ((await fetch(url, { method, headers })).status !== 401) opened.push(path);
       }
     }
-    expect(opened).to.deep.equal(['/groups/{groupId}/drain', '/groups/{groupId}/undrain']);
+    expect(opened).to.deep.equal(
+      ['drain', 'undrain', 'scaling'].map((name) => `/groups/{groupId}/${name}`),
+    );
     const body = '{"clientIds":["orders-2"]}';
     const plain = await fetch(`http://${admin}/groups/orders/drain`, {
       method: 'POST',
