@@ -119,7 +119,7 @@ describe('state machine inspector', () => {
       expect(await page.evaluate('document.documentElement.scrollWidth')).to.equal(390);
     }
     await expectCount(page.locator('main img'), 0);
-    const [chart, panel] = [await boxOf('.diagram'), await boxOf('.inspector')];
+    const [chart, panel] = [await boxOf('.scroll:has(> .diagram)'), await boxOf('.inspector')];
     expect(panel.y).to.be.above(chart.y + chart.height);
     const state = await boxOf('.node.current');
     expect(state.height).to.be.above(30);

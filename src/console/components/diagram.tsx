@@ -97,7 +97,7 @@ export function Diagram({ label, svg, classify, legend, focus }: Props) {
           role="img"
           aria-label={label}
           viewBox={viewBox}
-          style={{ width: `calc(min(100%, ${widthPx}px) * ${zoom})` }}
+          style={{ width: `${Math.min(availablePx, widthPx) * zoom}px` }}
         >
           {copyChildren(root, classify)}
         </svg>
