@@ -149,7 +149,7 @@ function install(
     groupId,
     value: { assignmentEpoch, assignmentTimestampMs: builder.context.nowMs },
   });
-  builder.updateTransient({ targetQuality: undefined });
+  builder.updateTransient({ targetQuality: undefined, isSwapTarget: false });
   if (analyzed === undefined) explainTargetChanges(builder, changes);
   else {
     const { incarnation } = builder.transient;

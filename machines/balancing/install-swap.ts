@@ -32,6 +32,7 @@ export function decideSwap(
     const changes = targetChanges(builder.group, request.swap);
     bumpGroupEpoch(builder, [reasonOf(request.swap)]);
     installChanges(builder, changes);
+    builder.updateTransient({ isSwapTarget: true });
   }
   return builder.build({ kind: 'response', value: isValid });
 }

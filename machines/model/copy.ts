@@ -93,6 +93,7 @@ export function copyTransient(
     runFailedAtMs: state.runFailedAtMs,
     fallback: state.fallback,
     targetQuality: state.targetQuality,
+    isSwapTarget: state.isSwapTarget,
     hasNewReports: state.hasNewReports,
     restoringMembers: state.restoringMembers,
     cachedRefinement: state.cachedRefinement,

@@ -94,6 +94,7 @@ export function newTransientState(incarnation: number): GroupTransientState {
     runFailedAtMs: undefined,
     fallback: undefined,
     targetQuality: undefined,
+    isSwapTarget: undefined,
     hasNewReports: false,
     restoringMembers: PersistentMap.empty(),
     cachedRefinement: undefined,

@@ -139,6 +139,8 @@ export type GroupTransientState = {
   readonly fallback: AssignorFallback | undefined;
   /** The quality of the installed target. Undefined unless this process computed it. */
   readonly targetQuality: QualityMetrics | undefined;
+  /** Whether load balancing made the target. Undefined unless this process installed it. */
+  readonly isSwapTarget: boolean | undefined;
   /** Whether members have reported something that the cached refinement does not reflect. */
   readonly hasNewReports: boolean;
   /** The ids of the members whose last report showed an active task that is being restored. */

@@ -9,12 +9,14 @@ import type { Member } from '../model/member.ts';
 import type { RefinerMember } from '../model/movement-index.ts';
 import { NO_PLACEMENT_RULES } from '../model/profile.ts';
 import { type Refinement, type RefinerLimits, UNREFINED } from '../model/refinement.ts';
+import type { GroupSettings } from '../model/settings.ts';
 import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import type {
   CachedRefinement,
   GroupTransientState,
   MemberTransientState,
 } from '../model/transient-state.ts';
+import type { DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { drainingProcesses } from '../state/draining.ts';
 import { findAffectedMembers } from './affected-members.ts';
@@ -91,18 +93,31 @@ function updateCache(builder: DecisionBuilder): CachedRefinement {
 
 function limitsOf(builder: DecisionBuilder): RefinerLimits {
   const { context } = builder;
-  const { settings, coordinator } = context;
+  const { settings } = context;
   return {
     warmupsMax: settings.numWarmupReplicas,
     acceptableRecoveryLag: settings.acceptableRecoveryLag,
     nowMs: context.nowMs,
-    waitMaxMs: coordinator.warmupWaitMaxMs,
+    waitMaxMs: waitMaxMsOf(builder.transient, context),
     // Members send offsets in the first heartbeat after the task offset interval has elapsed.
     reportIntervalMs: settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs,
     heartbeatIntervalMs: settings.heartbeatIntervalMs,
     rules: context.behaviour.placement,
     pinnedTasks: pinnedTasks(builder),
   };
+}
+
+/** A swap is optional, so a stalled warm-up must not force it and pause a healthy task. */
+function waitMaxMsOf(transient: GroupTransientState, context: DecisionContext): number {
+  return mayBeSwapping(transient, context.settings) ? 0 : context.coordinator.warmupWaitMaxMs;
+}
+
+/** The origin of a target is not stored, so after a load any target could be a swap. */
+export function mayBeSwapping(
+  { isSwapTarget }: GroupTransientState,
+  { loadWindowMs }: Pick<GroupSettings, 'loadWindowMs'>,
+): boolean {
+  return isSwapTarget ?? loadWindowMs > 0;
 }
 
 /**
@@ -123,7 +138,7 @@ function hasSameInputs(
     cached.hasFreshSizes === hasFreshSizes(context) &&
     limits.warmupsMax === settings.numWarmupReplicas &&
     limits.acceptableRecoveryLag === settings.acceptableRecoveryLag &&
-    limits.waitMaxMs === context.coordinator.warmupWaitMaxMs &&
+    limits.waitMaxMs === waitMaxMsOf(transient, context) &&
     limits.reportIntervalMs === settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs &&
     limits.nowMs <= context.nowMs
   );

@@ -100,7 +100,7 @@ export function mustAwaitReceivers(
 ): boolean {
   const { group, context } = builder;
   // A swap of stateless tasks changes the targets of exactly two members.
-  const isSwap = context.settings.loadWindowMs > 0 && group.offTarget.size === 2;
+  const isSwap = builder.transient.isSwapTarget === true && group.offTarget.size === 2;
   if ((group.drainMarks.size === 0 && !isSwap) || !context.behaviour.placement.tracksLag)
     return false;
   const isBehind = ({ state, memberEpoch }: Member): boolean =>

@@ -64,6 +64,23 @@ class Skewed extends BalancedGroup {
     }
   }
 
+  /** Lets more than `warmup.wait.max.ms` pass while no replica makes progress. */
+  stall(): void {
+    const { fixture, names } = this;
+    for (let round = 0; round < 20; round++) {
+      for (const name of names)
+        fixture.heartbeat(name, 'told', { with: fixture.member(name).offsetReport(50_000) });
+      fixture.coordinator.advance(40_000);
+    }
+  }
+
+  get running(): Record<string, readonly string[]> {
+    const { members } = this.fixture.group;
+    return Object.fromEntries(
+      Array.from(members, ([id, { assigned }]) => [id, taskKeys(assigned.active, Infinity)]),
+    );
+  }
+
   /** Returns the number of readings that lead to the next swap. */
   async readingsUntilSwap(): Promise<number> {
     const { length } = this.swaps;
@@ -100,6 +117,37 @@ describe('LoadBalancer', () => {
     const { active, warmup } = group.fixture.member('m1.0').assigned;
     expect([taskKeys(active, 9), taskKeys(warmup, 9)]).to.deep.equal([before['m1.0'], [hot]]);
     expect(await group.readingsUntilSwap()).to.equal(Infinity);
+  });
+
+  const duringStall: Readonly<Record<string, (group: Skewed) => unknown>> = {
+    'nothing else happens': () => {},
+    'the coordinator fails over': ({ fixture }) => fixture.coordinator.failOver(),
+    'the group opts out': ({ fixture: { coordinator } }) => {
+      coordinator.settings = { ...coordinator.settings, loadWindowMs: 0 };
+    },
+  };
+  for (const [title, disturb] of Object.entries(duringStall)) {
+    it(`does not force a stalled swap if ${title}, and a rebalance abandons it`, async () => {
+      const group = new Skewed({ tasks: 4, threads: [1, 1] });
+      const before = group.placement;
+      await group.readingsUntilSwap();
+      group.stall();
+      disturb(group);
+      group.stall();
+      expect(group.running).to.deep.equal(before);
+      group.rebalance();
+      group.stall();
+      expect([group.placement, group.running]).to.deep.equal([before, before]);
+      expect(group.fixture.group.offTarget.size).to.equal(0);
+    });
+  }
+
+  it("still forces an assignor's move whose warm-up stalls", () => {
+    const group = new Skewed({ tasks: 4, threads: [1] });
+    group.names.push('m1.0');
+    group.fixture.join('m1.0', { processId: 'p1' });
+    group.stall();
+    expect(group.running['m1.0']).to.have.length(2);
   });
 
   it('spreads hot tasks that have a thread each in one process', async () => {

@@ -4,7 +4,7 @@ import type { InterimReason } from '../../../../machines/model/refinement.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
 import { INTERIM_REASONS, PendingTasks } from '../../pending-tasks.ts';
 import { type Context, counted, type Draft, duration, who } from './finding.ts';
-import { lagText, stalledAfterMs } from './warmup-finding.ts';
+import { lagText, stallAdvice, stalledAfterMs } from './warmup-finding.ts';
 
 export function placementFindings(context: Context): readonly (Draft | undefined)[] {
   const pending = new PendingTasks(context.group, context.transient, []);
@@ -49,8 +49,7 @@ function keptStandbys(kept: PendingTasks['keptStandbys'], context: Context): Dra
     kind: 'keptStandby',
     severity: 'warning',
     text: `${text}; the replacement of ${stalled} has shown little or no progress for ${duration(idleMs(stalled))}`,
-    advice:
-      'Check whether the instance restores faster than the changelog grows. The setting warmup.wait.max.ms limits the wait.',
+    advice: stallAdvice(context),
     members,
     tasks,
   };

@@ -1,5 +1,6 @@
 import type { TaskMove, WarmupStatus } from '../../../../machines/model/refinement.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
+import { mayBeSwapping } from '../../../../machines/warmup/cached-refinement.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
 import { type Context, counted, type Draft, duration, LISTED_MAX, who } from './finding.ts';
@@ -53,12 +54,19 @@ export function* warmupFinding(context: Context): Work<Draft | undefined> {
     advice:
       stall === undefined
         ? `Each task keeps running, and moves once its lag is at most ${counted(Number(context.settings.acceptableRecoveryLag), 'record')}.`
-        : 'Check whether the instance restores faster than the changelog grows. The setting warmup.wait.max.ms limits the wait.',
+        : stallAdvice(context),
     members: owners,
     tasks: (restoring.length > 0 ? restoring : staged)
       .slice(0, LISTED_MAX)
       .map(({ subtopologyId, partition }) => taskKey(subtopologyId, partition)),
   };
+}
+
+export function stallAdvice({ transient, settings }: Context): string {
+  const limit = mayBeSwapping(transient, settings)
+    ? 'Load balancing waits without a limit. "headgate groups rebalance" ends that.'
+    : 'The setting warmup.wait.max.ms limits the wait.';
+  return `Check whether the instance restores faster than the changelog grows. ${limit}`;
 }
 
 export function stalledAfterMs(settings: Context['settings']): number {
