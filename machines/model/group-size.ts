@@ -14,7 +14,8 @@ import type { TaskOffset } from './tasks.ts';
 import type { Topology } from './topology.ts';
 import type { MemberTransientState } from './transient-state.ts';
 
-const GROUP_BYTES = 14_336;
+/** Includes 4 KiB for a gateway's lag samples. Those of tasks have a limit of their own. */
+const GROUP_BYTES = 18_432;
 const SIMPLE_GROUP_BYTES = 2_048;
 const MEMBER_BYTES = 3_072;
 const DRAIN_MARK_BYTES = 512;

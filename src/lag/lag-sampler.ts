@@ -1,3 +1,4 @@
+import { getHeapStatistics } from 'node:v8';
 import type { GroupCoordinator, GroupView } from '../../actors/group-coordinator.ts';
 import type { Clock, Log, ShardWatcher, TopicsPort } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
@@ -14,8 +15,11 @@ const SCAN_INTERVAL_MS = 1_000;
 /** Samples start in portions, so that their garbage is collected while it is still young. */
 const PARTITIONS_PER_STEP = 4_000;
 const STEP_INTERVAL_MS = 120;
-/** Bounds the sampler's memory. A partition that several groups read counts for each. */
-const PARTITIONS_MAX = 250_000;
+/**
+ * Keeps the sampler to about a tenth of the heap, at some 550 bytes per partition. A partition that
+ * several groups read counts for each.
+ */
+const PARTITIONS_MAX = Math.min(250_000, Math.floor(getHeapStatistics().heap_size_limit / 5_000));
 
 export type LagSamplerDependencies = {
   /** Undefined in standalone mode. */
@@ -178,7 +182,7 @@ export class LagSampler implements LagReader, ShardWatcher {
     this.#partitions -= entry.partitions;
     entry.partitions = 'reason' in inputs ? 0 : countPartitions(inputs);
     if (this.#partitions + entry.partitions > PARTITIONS_MAX) {
-      inputs = { reason: `an instance samples at most ${PARTITIONS_MAX} partitions` };
+      inputs = { reason: `this instance samples at most ${PARTITIONS_MAX} partitions` };
       entry.partitions = 0;
     }
     this.#partitions += entry.partitions;

@@ -111,7 +111,7 @@ describe('LagSampler', () => {
     simulation.topics.set('huge', { topicId: 'h', partitions: new Array(250_001) });
     simulation.groups.set('h', stableGroup('h', ['huge']));
     await simulation.run(1);
-    expect(simulation.sampler.total('h')?.unknownReason).to.contain('at most 250000 partitions');
+    expect(simulation.sampler.total('h')?.unknownReason).to.match(/at most \d+ partitions/);
     expect(simulation.sample.records).to.equal(0);
   });
 });
