@@ -493,10 +493,22 @@ tests:
       - alertname: HeadgateApplicationNotProcessing
         eval_time: 2m
         exp_alerts:
-          - exp_labels: { severity: critical, group: orders, kind: stalledTask }
+          - exp_labels: { severity: critical, group: orders }
             exp_annotations:
-              summary: Group orders is not processing (stalledTask)
+              summary: Group orders is not processing
               description: Run "headgate groups describe" to see the task or member, and what to check.
+
+  - name: an outage is one alert, although its findings change and its group moves
+    interval: 1m
+    input_series:
+      - series: headgate_group_findings{instance="a",group="orders",kind="stalledTask",severity="warning"}
+        values: 1 stale _ 1
+      - series: headgate_group_findings{instance="b",group="orders",kind="emptyGroup",severity="warning"}
+        values: _ 1 1 1
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{ labels: '{alertname="HeadgateApplicationNotProcessing"}', value: 1 }]
 
   - name: a brief fallingBehind finding is tolerated, a lasting one names its group
     interval: 1m
@@ -550,13 +562,21 @@ tests:
               summary: Group orders is at risk (unsafeChangelog)
               description: Run "headgate groups describe" to see the topic or tasks, and what to change.
 
-  - name: a brief lagUnknown finding is tolerated, a lasting one names its group
+  - name: a lasting lagUnknown finding names its group, unless the group has no members
     interval: 1m
     input_series:
       - series: headgate_group_findings{group="brief",kind="lagUnknown",severity="info"}
         values: 1x14 stale
       - series: headgate_group_findings{group="orders",kind="lagUnknown",severity="info"}
         values: 1x15 stale
+      - series: headgate_group_findings{group="retired",kind="lagUnknown",severity="info"}
+        values: 1x16
+      - series: headgate_group_members{group="brief"}
+        values: 1x16
+      - series: headgate_group_members{group="orders"}
+        values: 1x16
+      - series: headgate_group_members{group="retired"}
+        values: 0x16
     promql_expr_test:
       - expr: *firing
         eval_time: 14m

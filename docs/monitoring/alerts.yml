@@ -124,12 +124,12 @@ groups:
           description: Find the group in the log. Check for missing ACLs, other consumers or a gateway with another store.
 
       - alert: HeadgateApplicationNotProcessing
-        expr: max by (job, group, kind) (headgate_group_findings{kind=~"emptyGroup|stalledTask|repeatedRejoin"})
+        expr: max by (job, group) (headgate_group_findings{kind=~"emptyGroup|stalledTask|repeatedRejoin"})
         for: 2m
         labels:
           severity: critical
         annotations:
-          summary: Group {{ $labels.group }} is not processing ({{ $labels.kind }})
+          summary: Group {{ $labels.group }} is not processing
           description: Run "headgate groups describe" to see the task or member, and what to check.
 
       - alert: HeadgateApplicationFallingBehind
@@ -151,7 +151,7 @@ groups:
           description: Run "headgate groups describe" to see the topic or tasks, and what to change.
 
       - alert: HeadgateLagUnknown
-        expr: max by (job, group, kind) (headgate_group_findings{kind="lagUnknown"})
+        expr: max by (job, group, kind) (headgate_group_findings{kind="lagUnknown"}) and on (job, group) headgate_group_members > 0
         for: 15m
         labels:
           severity: warning

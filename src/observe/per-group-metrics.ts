@@ -100,13 +100,10 @@ export class PerGroupMetrics {
   async refresh(): Promise<void> {
     const clock = this.#clock;
     if (clock.monotonicMs() - this.#refreshedAtMs >= REFRESH_INTERVAL_MIN_MS) {
-      this.#refreshing ??= this.#slicer
-        .run(this.#select())
-        .catch((err: unknown) => this.#source.log.warn({ err }, 'Failed to diagnose the groups'))
-        .finally(() => {
-          this.#refreshing = undefined;
-          this.#refreshedAtMs = clock.monotonicMs();
-        });
+      this.#refreshing ??= this.#slicer.run(this.#select()).finally(() => {
+        this.#refreshing = undefined;
+        this.#refreshedAtMs = clock.monotonicMs();
+      });
       await withTimeout(clock, REFRESH_WAIT_MS, this.#refreshing);
     }
     this.#selected = this.#selected.filter(({ groupId }) => this.#source.has(groupId));
@@ -122,7 +119,7 @@ export class PerGroupMetrics {
     const incumbents = new Set(this.#selected.map(({ groupId }) => groupId));
     const ranks: GroupHealth[][] = [[], [], [], [], [], []];
     for (const groupId of groupsMax === 0 ? [] : groupIds) {
-      const group = yield* this.#source.health(groupId);
+      const group = yield* this.#health(groupId);
       if (group === undefined) continue;
       const isInTrouble = group.severity === 'warning' || group.severity === 'error';
       const groupClass = isInTrouble ? 0 : group.members > 0 ? 1 : 2;
@@ -132,6 +129,16 @@ export class PerGroupMetrics {
     }
     this.#selected = ranks.flat().slice(0, groupsMax);
     this.#omitted = Math.max(0, groupIds.length - groupsMax);
+  }
+
+  /** A fault in one diagnosis must not freeze the series, and so the alerts, of every group. */
+  *#health(groupId: string): Work<GroupHealth | undefined> {
+    try {
+      return yield* this.#source.health(groupId);
+    } catch (err) {
+      this.#source.log.warn({ err, groupId }, 'Failed to diagnose a group');
+      return undefined;
+    }
   }
 
   #values(samplesOf: Family[2]): readonly Sample[] {

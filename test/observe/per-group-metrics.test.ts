@@ -86,13 +86,13 @@ describe('PerGroupMetrics', () => {
     expect([await scrape(), log.lines]).to.deep.equal([['headgate_groups_without_metrics 1'], []]);
   });
 
-  it('still serves a scrape if the diagnosis fails', async () => {
+  it('keeps the other groups current if the diagnosis of one fails', async () => {
     const { groups, exported, log } = setUp(10);
     groups.set('a', {});
     await exported();
-    groups.set('b', 'failing');
-    expect(await exported()).to.deep.equal(['a']);
-    expect(log.texts('warn')).to.deep.equal(['Failed to diagnose the groups']);
+    groups.set('b', 'failing').set('c', {});
+    expect(await exported()).to.deep.equal(['a', 'c']);
+    expect(log.texts('warn')).to.deep.equal(['Failed to diagnose a group']);
   });
 
   it('keeps names as text, and long names short and distinct', async () => {

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
+import { shardOf } from '../../../machines/model/ids.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
 import { checkOutputTopics } from '../../../src/admin/api/diagnosis/output-topics.ts';
 import type { AdminDependencies } from '../../../src/admin/dependencies.ts';
@@ -64,6 +65,49 @@ describe('diagnosis of an empty group', () => {
   });
 });
 
+describe('the search for departures', () => {
+  /** Lists empty groups in an order that alternates between two shards. */
+  async function start(read: (shard: number) => Promise<[]>) {
+    const observed = await ObservedGroup.start([{}]);
+    await observed.group.stop(1);
+    const { coordinator, shards } = dependenciesOf(observed.group);
+    const view = requireGroup('g', dependenciesOf(observed.group));
+    observed.restart({
+      shards: [0, 1].map(() => ({ ...(shards[0] ?? expect.fail()) })),
+      coordinator: {
+        ...coordinator,
+        groupIds: () => ['a', 'b', 'c', 'd'],
+        view: (groupId) => ({ ...view, group: { ...view.group, groupId } }),
+      },
+      journal: { read: (groupId) => read(shardOf(groupId, 2)), pruned: async () => undefined },
+    });
+    return observed;
+  }
+
+  it('finishes one shard before the next, because a store may load its whole journal', async () => {
+    const reads: number[] = [];
+    const observed = await start(async (shard) => {
+      reads.push(shard);
+      return [];
+    });
+    await pass(observed, 10);
+    expect(reads).to.deep.equal([1, 1, 0, 0]);
+  });
+
+  it('leaves an unreadable shard alone for five minutes, and reads the others', async () => {
+    const reads: number[] = [];
+    const observed = await start(async (shard) => {
+      reads.push(shard);
+      if (shard === 1) throw new Error('Cannot read the journal');
+      return [];
+    });
+    await observed.group.harness.clock.advance(290_000);
+    expect(reads).to.deep.equal([1, 0, 0]);
+    await observed.group.harness.clock.advance(20_000);
+    expect(reads).to.deep.equal([1, 0, 0, 1]);
+  });
+});
+
 describe('diagnosis of lag', () => {
   const STALL =
     '0_1 on orders-1-t1 has not committed for 90 s and is 7,000 records behind in partition 1 of in';
@@ -110,6 +154,23 @@ describe('diagnosis of lag', () => {
     expect(observed.findings).to.deep.equal([loop]);
     await observed.group.stop(1);
     expect(observed.findings).to.deep.equal([loop.replace(' on orders-1-t1', '')]);
+  });
+
+  it('warns without a gap about a crash loop that backs off, until it has ended', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    observed.setLag({ 1: ['stalled', 7_000] });
+    for (const backOffSeconds of [40, 80, 160, 300]) {
+      await observed.group.stop(1);
+      for (let passed = 0; passed < backOffSeconds; passed += 20) {
+        await pass(observed, 20);
+        if (backOffSeconds > 80) expect(observed.headline).to.match(/^\[warning\].* times in/);
+      }
+      await observed.group.join(1);
+      await pass(observed, 5);
+    }
+    await observed.group.stop(1);
+    await pass(observed, 370);
+    expect(observed.findings).to.deep.equal([]);
   });
 
   it('does not blame a task during its restoration or just after it', async () => {
@@ -257,11 +318,12 @@ describe('diagnosis of topics', () => {
     const { group } = await ObservedGroup.start([{}]);
     const stored = requireGroup('g', dependenciesOf(group));
     const view = { ...stored, group: { ...stored.group, storedDescriptionTopologyEpoch: 0 } };
-    const nodes = ['in', 'forbidden', 'out', null].map(
+    const nodes = ['in', 'forbidden', 'out', 'x'.repeat(250), null].map(
       (topic) => ({ type: 'sink', name: `${topic}`, topic, successors: [] }) as const,
     );
     const description = { subtopologies: [{ id: '0', nodes }], globalStores: [] };
     let reads = 0;
+    const lookedUp: string[] = [];
     const descriptions: DescriptionReader = {
       history: async () => {
         reads++;
@@ -273,15 +335,21 @@ describe('diagnosis of topics', () => {
     };
     const topics = {
       view: () => group.harness.topics.view(),
-      ensureKnown: async (names: readonly string[]) => !names.includes('forbidden'),
+      ensureKnown: async (names: readonly string[]) => {
+        lookedUp.push(...names);
+        return !names.includes('forbidden');
+      },
       authorizationFailure: (names: readonly string[]) =>
         names.find((name) => name === 'forbidden'),
     };
     const first = await checkOutputTopics(view, undefined, descriptions, topics);
     group.harness.topics.set('out', 1);
     const second = await checkOutputTopics(view, first, descriptions, topics);
-    expect(second.names).to.deep.equal(['in', 'out']);
+    expect(second.denied).to.deep.equal(['forbidden']);
     expect([first.missing, second.missing, reads]).to.deep.equal([['out'], [], 1]);
+    const rebalanced = { ...view, group: { ...view.group, groupEpoch: 99 } };
+    await checkOutputTopics(rebalanced, second, descriptions, topics);
+    expect(lookedUp).to.deep.equal(['forbidden', 'out']);
   });
 });
 

@@ -8,7 +8,7 @@ import type { Rejoiner, RejoinTracker } from '../../../history/rejoin-tracker.ts
 import type { LagSample, Progress, TaskLag } from '../../../lag/types.ts';
 import { rateLimitedWarnings } from '../../../lib/rate-limited-warnings.ts';
 import { TimeSlicer, type Work } from '../../../lib/time-slicer.ts';
-import type { AdminDependencies } from '../../dependencies.ts';
+import { type AdminDependencies, type InspectedShard, shardFor } from '../../dependencies.ts';
 import { departureIn, type LastDeparture, readDeparture } from './last-departure.ts';
 import { checkLoad, type LoadCheck } from './load-findings.ts';
 import { checkOutputTopics, descriptionRevision, type OutputTopics } from './output-topics.ts';
@@ -18,10 +18,13 @@ import { standbyGaps } from './standbys.ts';
 const SCAN_INTERVAL_MS = 10_000;
 const LOOKUP_INTERVAL_MS = 2_000;
 const OUTPUT_CHECK_INTERVAL_MS = 30_000;
+const JOURNAL_RETRY_MS = 300_000;
 /** The time that a new owner gets for its first commit. It is twice the default commit interval. */
 export const MOVE_GRACE_MS = 60_000;
 /** An application with one instance is empty during each restart. */
 export const EMPTY_LASTS_MS = 30_000;
+/** The longest pause in a crash loop. Kubernetes waits up to five minutes before a restart. */
+export const LOOP_PAUSE_MS = 360_000;
 
 const NOTABLE: readonly Progress[] = ['stalled', 'fallingBehind', 'neverCommitted'];
 
@@ -70,12 +73,13 @@ type Tracked = {
   standbyWaits?: ReadonlyMap<string, StandbyWait> | undefined;
   outputs?: OutputTopics | undefined;
   /** The latest attempt, which may have failed. */
-  outputCheck?: { readonly revision: string; readonly atMs: number };
+  outputCheck?: { readonly revision: string; readonly atMs: number } | undefined;
 };
 
 export type GroupObserverDependencies = Pick<
   AdminDependencies,
   | 'coordinator'
+  | 'shards'
   | 'settings'
   | 'behaviour'
   | 'history'
@@ -99,6 +103,7 @@ export class GroupObserver {
   readonly #failureLog: Pick<Log, 'warn'>;
   readonly #groups = new Map<string, Tracked>();
   readonly #timers = new Map<number, () => void>();
+  readonly #journalRetryAtMs = new Map<InspectedShard, number>();
   #isClosed = false;
 
   constructor(deps: GroupObserverDependencies) {
@@ -115,7 +120,8 @@ export class GroupObserver {
     const { groupId } = group;
     const tracked = this.#track(groupId);
     const { sinceMs, departure, lagUnknownSinceMs, moves, standbyWaits, outputs } = tracked;
-    const isStopped = group.members.size === 0 && clock.nowMs() - sinceMs >= EMPTY_LASTS_MS;
+    const pauseMs = moves === undefined ? EMPTY_LASTS_MS : LOOP_PAUSE_MS;
+    const isStopped = group.members.size === 0 && clock.nowMs() - sinceMs >= pauseMs;
     return {
       sinceMs,
       departure: departure?.groupEpoch === group.groupEpoch ? departure : undefined,
@@ -235,33 +241,61 @@ export class GroupObserver {
   }
 
   async #lookUpAll(): Promise<void> {
-    const { clock } = this.#deps;
+    const unexplained = new Map<InspectedShard, string[]>();
     for (const view of this.#views()) {
-      const { groupId } = view.group;
-      const lookup = this.#lookUp(view, this.#track(groupId));
-      if (lookup === undefined) continue;
-      await lookup.catch((error: unknown) =>
-        this.#failureLog.warn(
-          { groupId, reason: errorMessage(error) },
-          'Cannot read the journal or the topology description for a diagnosis',
-        ),
-      );
-      // A lookup may do no I/O, so the loop has to yield to the event loop explicitly.
-      await new Promise<void>((resolve) => clock.soon(resolve));
+      const { groupId, groupEpoch, members } = view.group;
+      const tracked = this.#track(groupId);
+      if (members.size > 0) {
+        const check = this.#checkOutputs(view, tracked);
+        if (check !== undefined) await this.#succeeds(groupId, check);
+        continue;
+      }
+      tracked.outputs = tracked.outputCheck = undefined;
+      if (tracked.departure?.groupEpoch === groupEpoch) continue;
+      const shard = shardFor(groupId, this.#deps.shards);
+      if (!unexplained.has(shard)) unexplained.set(shard, []);
+      unexplained.get(shard)?.push(groupId);
     }
+    for (const [shard, groupIds] of unexplained) await this.#readDepartures(shard, groupIds);
   }
 
-  #lookUp(view: GroupView, tracked: Tracked): Promise<void> | undefined {
-    const { journal, descriptions, topics, clock } = this.#deps;
-    const { group } = view;
-    if (group.members.size === 0) {
+  /** The Kafka store loads a shard's whole journal for a read, and caches only the latest shards. */
+  async #readDepartures(shard: InspectedShard, groupIds: readonly string[]): Promise<void> {
+    const { coordinator, journal, clock } = this.#deps;
+    for (const groupId of groupIds) {
+      if (this.#isClosed || clock.monotonicMs() < (this.#journalRetryAtMs.get(shard) ?? 0)) return;
+      const group = coordinator.view(groupId)?.group;
+      if (group === undefined) continue;
+      const tracked = this.#track(groupId);
       const { departure } = tracked;
-      if (departure?.groupEpoch === group.groupEpoch) return undefined;
-      return readDeparture(group, journal).then((found) => {
+      const read = readDeparture(group, journal).then((found) => {
         // An event that arrived during the read is newer.
         if (tracked.departure === departure) tracked.departure = found;
       });
+      if (!(await this.#succeeds(groupId, read)))
+        this.#journalRetryAtMs.set(shard, clock.monotonicMs() + JOURNAL_RETRY_MS);
     }
+  }
+
+  async #succeeds(groupId: string, lookup: Promise<void>): Promise<boolean> {
+    try {
+      await lookup;
+      return true;
+    } catch (error) {
+      this.#failureLog.warn(
+        { groupId, reason: errorMessage(error) },
+        'Cannot read the journal or the topology description for a diagnosis',
+      );
+      return false;
+    } finally {
+      // A lookup may do no I/O, so the loop has to yield to the event loop explicitly.
+      await new Promise<void>((resolve) => this.#deps.clock.soon(resolve));
+    }
+  }
+
+  #checkOutputs(view: GroupView, tracked: Tracked): Promise<void> | undefined {
+    const { descriptions, topics, clock } = this.#deps;
+    const { group } = view;
     if (descriptions === undefined || !mayHaveDescription(group)) {
       tracked.outputs = undefined;
       return undefined;

@@ -6,7 +6,7 @@ import { heldTasks } from '../../../history/group-history.ts';
 import type { TaskLag } from '../../../lag/types.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import { type Context, counted, type Draft, duration } from './finding.ts';
-import { MOVE_GRACE_MS, type Move, type Observations } from './group-observer.ts';
+import { LOOP_PAUSE_MS, MOVE_GRACE_MS, type Move, type Observations } from './group-observer.ts';
 import { restoringTasks } from './restoring-tasks.ts';
 
 /** A leader election or a broker restart makes a sample or two fail. */
@@ -77,7 +77,7 @@ function* explainTasks(
   const restoring = yield* restoringTasks(context);
   const explain = (task: string): [circumstance: string | undefined, isExcused: boolean] => {
     const move = moves?.get(task);
-    if (move !== undefined && isRestartLoop(move, nowMs))
+    if (move !== undefined && isRestartLoop(move, owners.has(task), nowMs))
       return [
         `it has been assigned ${move.count} times in ${duration(nowMs - move.firstAtMs)}`,
         false,
@@ -100,12 +100,16 @@ function* explainTasks(
   return tasks.sort((a, b) => (b.records ?? 0) - (a.records ?? 0));
 }
 
-/** A task that fails at every start has always just moved, which must not excuse it. */
-function isRestartLoop({ count, firstAtMs, lastAtMs }: Move, nowMs: number): boolean {
+/** A task that fails at every start has always just moved or has no owner, which must not excuse it. */
+function isRestartLoop(
+  { count, firstAtMs, lastAtMs }: Move,
+  hasOwner: boolean,
+  nowMs: number,
+): boolean {
   return (
     count >= LOOP_ASSIGNMENTS &&
     lastAtMs - firstAtMs >= MOVE_GRACE_MS &&
-    nowMs - lastAtMs < MOVE_GRACE_MS
+    nowMs - lastAtMs < (hasOwner ? MOVE_GRACE_MS : LOOP_PAUSE_MS)
   );
 }
 

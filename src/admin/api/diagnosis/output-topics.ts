@@ -1,6 +1,7 @@
 /** Finds the output topics that a group's topology description names and that do not exist. */
 
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
+import { TOPIC_NAME_LENGTH_MAX } from '../../../cluster/topic-name.ts';
 import type { UpstreamTopics } from '../../../cluster/upstream-topics.ts';
 import type { DescriptionReader } from '../../../description/history.ts';
 import type { TopicLookup } from '../../../topology-view/view.ts';
@@ -13,6 +14,8 @@ export type OutputTopics = {
   readonly revision: string;
   readonly names: readonly string[];
   readonly missing: readonly string[];
+  /** The right to describe output topics is optional, and brokers log every request that they deny. */
+  readonly denied: readonly string[];
 };
 
 /** Changes whenever the stored description may have changed. */
@@ -29,16 +32,17 @@ export async function checkOutputTopics(
   topics: TopicLookup & Partial<Pick<UpstreamTopics, 'authorizationFailure'>>,
 ): Promise<OutputTopics> {
   const revision = descriptionRevision(view);
-  const names =
+  const all =
     previous?.revision === revision ? previous.names : await readOutputs(view, descriptions);
+  const wasDenied = new Set(previous?.denied);
+  const names = all.filter((name) => !wasDenied.has(name));
   const isAbsent = (name: string) => topics.view().topic(name) === undefined;
   const absent = names.filter(isAbsent).slice(0, LISTED_MAX);
   // A topic whose lookup fails may exist. Separate lookups keep it from hiding a missing one.
   const isKnown = await Promise.all(absent.map((name) => topics.ensureKnown([name])));
   const missing = absent.filter((name, index) => isKnown[index] && isAbsent(name));
-  // The right to describe output topics is optional, and brokers log every request that they deny.
-  const allowed = names.filter((name) => topics.authorizationFailure?.([name]) === undefined);
-  return { revision, names: allowed, missing };
+  const denied = all.filter((name) => wasDenied.has(name) || topics.authorizationFailure?.([name]));
+  return { revision, names: all, missing, denied };
 }
 
 async function readOutputs(
@@ -54,5 +58,8 @@ async function readOutputs(
   const internal = new Set(
     group.topology?.subtopologies.flatMap((sub) => sub.repartitionSinkTopics),
   );
-  return [...new Set(sinks)].filter((name) => !internal.has(name)).slice(0, OUTPUTS_MAX);
+  // The names come from a client, and end up in the request that polls every group's topics.
+  return [...new Set(sinks)]
+    .filter((name) => !internal.has(name) && name.length <= TOPIC_NAME_LENGTH_MAX)
+    .slice(0, OUTPUTS_MAX);
 }
