@@ -510,6 +510,21 @@ tests:
         eval_time: 2m
         exp_samples: [{ labels: '{alertname="HeadgateApplicationNotProcessing"}', value: 1 }]
 
+  - name: a stopped application with rare input is reported until it has members
+    interval: 1m
+    input_series:
+      - series: headgate_group_findings{group="orders",kind="emptyGroup",severity="warning"}
+        values: 1 1 stale
+      - series: headgate_group_members{group="orders"}
+        values: 0x30 1
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 30m
+        exp_samples: [{ labels: '{alertname="HeadgateApplicationNotProcessing"}', value: 1 }]
+      - expr: *firing
+        eval_time: 31m
+        exp_samples: []
+
   - name: a brief fallingBehind finding is tolerated, a lasting one names its group
     interval: 1m
     input_series:

@@ -124,7 +124,11 @@ groups:
           description: Find the group in the log. Check for missing ACLs, other consumers or a gateway with another store.
 
       - alert: HeadgateApplicationNotProcessing
-        expr: max by (job, group) (headgate_group_findings{kind=~"emptyGroup|stalledTask|repeatedRejoin"})
+        # With rare input, the lag of an empty group grows only now and then.
+        expr: >-
+          max by (job, group) (headgate_group_findings{kind=~"emptyGroup|stalledTask|repeatedRejoin"})
+          or max by (job, group) (max_over_time(headgate_group_findings{kind="emptyGroup"}[1h]))
+          and on (job, group) headgate_group_members == 0
         for: 2m
         labels:
           severity: critical

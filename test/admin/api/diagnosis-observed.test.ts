@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import type { GroupView } from '../../../actors/group-coordinator.ts';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
@@ -201,8 +202,17 @@ describe('diagnosis of lag', () => {
     ]);
   });
 
-  it('gives the reason for a lag that stays unknown', async () => {
+  it('gives the reason for a lag that stays unknown, even if another group cannot be observed', async () => {
     const observed = await ObservedGroup.start([{}]);
+    const { coordinator } = dependenciesOf(observed.group);
+    const broken = { group: { groupId: 'broken' } } as GroupView;
+    observed.restart({
+      coordinator: {
+        ...coordinator,
+        groupIds: () => ['broken', 'g'],
+        view: (groupId) => (groupId === 'g' ? coordinator.view(groupId) : broken),
+      },
+    });
     observed.setLag({}, { records: null, unknownReason: 'broker 2 is unreachable' });
     await pass(observed, 55);
     expect(observed.findings).to.deep.equal([]);

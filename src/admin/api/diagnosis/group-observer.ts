@@ -197,16 +197,24 @@ export class GroupObserver {
 
   *#scan(): Work<void> {
     for (const view of this.#views()) {
-      const tracked = this.#track(view.group.groupId);
-      const { lag, laggingTasks } = this.of(view);
-      const nowMs = this.#deps.clock.nowMs();
-      tracked.lagUnknownSinceMs =
-        lag?.records === null ? (tracked.lagUnknownSinceMs ?? nowMs) : undefined;
-      yield* updateMoves(view, tracked, laggingTasks, nowMs);
-      tracked.standbyWaits = yield* this.#standbyWaits(view, tracked, nowMs);
-      tracked.load = yield* checkLoad(view, tracked.load, this.#deps);
+      try {
+        yield* this.#observe(view);
+      } catch (err) {
+        this.#failureLog.warn({ err, groupId: view.group.groupId }, 'Failed to observe a group');
+      }
       yield;
     }
+  }
+
+  *#observe(view: GroupView): Work<void> {
+    const tracked = this.#track(view.group.groupId);
+    const { lag, laggingTasks } = this.of(view);
+    const nowMs = this.#deps.clock.nowMs();
+    tracked.lagUnknownSinceMs =
+      lag?.records === null ? (tracked.lagUnknownSinceMs ?? nowMs) : undefined;
+    yield* updateMoves(view, tracked, laggingTasks, nowMs);
+    tracked.standbyWaits = yield* this.#standbyWaits(view, tracked, nowMs);
+    tracked.load = yield* checkLoad(view, tracked.load, this.#deps);
   }
 
   #laggingTasks(groupId: string): readonly TaskLag[] {
