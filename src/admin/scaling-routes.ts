@@ -51,8 +51,9 @@ export const scalingRoutes: readonly Route[] = [
 
 type Load = Pick<ScalingResponse, 'lag' | 'tasksWithLag' | 'unknownReason'>;
 
-function unknownLoad(unknownReason: string | null): Load {
-  return { lag: null, tasksWithLag: null, unknownReason };
+/** A group token opens this route, so the reason omits its details, such as a broker's address. */
+function unknownLoad(reason: string | null): Load {
+  return { lag: null, tasksWithLag: null, unknownReason: reason?.split(/ \(|: /)[0] ?? null };
 }
 
 function loadOf(sample: LagSample, { group }: GroupView): Load {

@@ -427,6 +427,17 @@ describe('the scaling route', () => {
     expect(await scaling(observed)).to.include({ lag: 950, usefulProcessesMax: null });
   });
 
+  it("does not show a group token's holder the addresses and errors of the brokers", async () => {
+    const observed = await ObservedGroup.start([{}]);
+    for (const [reason, details] of [
+      ['broker 2 is unreachable', ' (Cannot connect to kafka-2.internal:9093)'],
+      ['No upstream broker is reachable', ': the login of user headgate failed'],
+    ]) {
+      observed.setLag({}, { records: null, unknownReason: `${reason}${details}` });
+      expect(await scaling(observed)).to.include({ lag: null, unknownReason: reason });
+    }
+  });
+
   it('is not settled while a standby is behind', async () => {
     const observed = await ObservedGroup.start([{}, {}], { numStandbyReplicas: 1 });
     expect(await scaling(observed)).to.include({ settled: true });
