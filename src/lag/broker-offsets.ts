@@ -3,6 +3,7 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { highestCommonVersion } from '../upstream/broker-versions.ts';
 import type { UpstreamConnection } from '../upstream/connection.ts';
+import { LookupCache } from '../upstream/lookup-cache.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
 import type { ResponseOf } from '../wire/apis.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
@@ -23,6 +24,8 @@ const READ_COMMITTED = 1;
 /** A broker exceeds this size if the first batch is larger. */
 const FETCH_BYTES = 64 * 1024;
 const SEARCHES_QUEUED_MAX = 64;
+/** A Fetch that brings nothing may have cost the broker a huge batch or a read from remote storage. */
+const SEARCH_RETRY_MS = 300_000;
 
 export type ErrorCode = { readonly errorCode: number };
 /** An offset, or the broker's error for it. */
@@ -41,7 +44,8 @@ const OMITTED: ErrorCode = { errorCode: ERROR_CODES.UNKNOWN_SERVER_ERROR };
 export class BrokerOffsets {
   readonly commits: Batcher<WantedCommits, readonly Answer[]>;
   readonly logs: Readonly<Record<LogPosition, Batcher<Wanted, readonly Answer[]>>>;
-  readonly #searches: Batcher<Search, RecordSearch | ErrorCode>;
+  readonly #searches: Batcher<Search, RecordSearch | ErrorCode | Unknown>;
+  readonly #failedSearches: LookupCache<Unknown>;
   readonly #nodeId: number;
   readonly #pool: Pick<UpstreamPool, 'open'>;
   readonly #clock: Clock;
@@ -63,17 +67,33 @@ export class BrokerOffsets {
     this.commits = new Batcher(clock, PARTITIONS_PER_REQUEST, (items) =>
       this.#use('offsets', (broker) => fetchCommits(broker, items)),
     );
+    this.#failedSearches = new LookupCache(clock, SEARCH_RETRY_MS);
     // Only the first partition of a Fetch request is sure to get a batch, so each has just one.
     this.#searches = new Batcher(clock, 1, async ([search]) => {
-      const result = await this.#use('log', (broker) => fetchFirst(broker, search as Search));
+      const result = await this.#use('log', (broker) => this.#fetchFirst(broker, search as Search));
       return () => result;
     });
   }
 
   async search(search: Search): Promise<RecordSearch | ErrorCode | Unknown> {
+    const failure = this.#failedSearches.get(keyOf(search));
+    if (failure !== undefined) return failure;
     const busy = { reason: `broker ${this.#nodeId} has too many searches to answer` };
     if (this.#searches.queuedSize >= SEARCHES_QUEUED_MAX) return busy;
     return (await withTimeout(this.#clock, TIMEOUT_MS, this.#searches.add(search))) ?? busy;
+  }
+
+  async #fetchFirst(
+    broker: UpstreamConnection,
+    search: Search,
+  ): Promise<RecordSearch | ErrorCode | Unknown> {
+    const failure = { reason: `broker ${this.#nodeId} returned no batch of topic ${search.topic}` };
+    // The failure is recorded in advance, which also covers a request that times out.
+    this.#failedSearches.set(keyOf(search), failure);
+    const result = await fetchFirst(broker, search);
+    if ('isRecord' in result && !result.isRecord && result.offset === search.offset) return failure;
+    this.#failedSearches.delete(keyOf(search));
+    return result;
   }
 
   async #use<T>(
@@ -101,6 +121,10 @@ export class BrokerOffsets {
     );
     return opening;
   }
+}
+
+function keyOf({ topic, partition, offset }: Search): string {
+  return `${topic} ${partition} ${offset}`;
 }
 
 async function listOffsets(

@@ -114,11 +114,7 @@ export class UpstreamOffsets implements OffsetSource {
     const nodeId = leaders[partition] ?? -1;
     if (nodeId < 0) return { reason: `a partition of topic ${topic} has no leader` };
     const result = await this.#broker(nodeId).search({ topic, partition, offset });
-    if ('reason' in result) return result;
-    if ('isRecord' in result) {
-      const isEmpty = !result.isRecord && result.offset === offset;
-      return isEmpty ? { reason: `broker ${nodeId} returned no batch of topic ${topic}` } : result;
-    }
+    if (!('errorCode' in result)) return result;
     if (result.errorCode === ERROR_CODES.TOPIC_AUTHORIZATION_FAILED)
       this.#mayRead.set(topic, false);
     return { reason: `cannot read topic ${topic} (${formatErrorCode(result.errorCode)})` };

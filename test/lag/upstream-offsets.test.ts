@@ -154,6 +154,24 @@ describe('UpstreamOffsets', () => {
     expect(received('Fetch')).to.deep.equal([]);
   });
 
+  it('repeats a Fetch that timed out or came back empty only after five minutes', async () => {
+    await open();
+    cluster.kafka.partition('in', 0).put(KEY, KEY);
+    cluster.broker(1).on('Fetch', () => new Promise(() => {}));
+    const hung = source.findRecord('in', 0, 0);
+    await waitFor('the request', () => received('Fetch').length === 1);
+    await manual.advance(5_000);
+    const failures = [await hung, await source.findRecord('in', 0, 0)];
+    const partitions = [{ partitionIndex: 1, records: Buffer.alloc(0) }];
+    cluster.broker(2).on('Fetch', () => ({ responses: [{ topic: 'in', partitions }] }));
+    for (const _ of [1, 2]) failures.push(await source.findRecord('in', 1, 0));
+    for (const failure of failures) expect(failure).to.have.property('reason');
+    expect(received('Fetch')).to.have.length(2);
+    cluster.broker(1).on('Fetch', (body) => cluster.kafka.handle('Fetch', body));
+    await manual.advance(300_000);
+    expect(await source.findRecord('in', 0, 0)).to.deep.equal({ offset: 0, isRecord: true });
+  });
+
   it('finds the first record behind markers and aborted records', async () => {
     await open();
     const partition = cluster.kafka.partition('in', 0);
