@@ -1,4 +1,4 @@
-/** Number and duration formats that the console and the command line share. */
+/** Number and duration formats that the console, the command line and the diagnosis share. */
 
 const NUMBER = new Intl.NumberFormat('en-US');
 

@@ -1,10 +1,11 @@
 import type { Group } from '../../../../machines/model/group.ts';
 import type { MemberNames } from '../../../history/member-names.ts';
+import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import type { Diagnosis, Severity } from '../types.ts';
 import { namesOf } from '../views/members.ts';
 import { drainFindings } from './drain-findings.ts';
-import { type Context, counted, type DiagnosisInput, type Draft, toFinding } from './finding.ts';
+import { type Context, type DiagnosisInput, type Draft, toFinding } from './finding.ts';
 import { groupFindings } from './group-findings.ts';
 import { lagFindings, unknownLag } from './lag-findings.ts';
 import { loadFinding } from './load-findings.ts';
@@ -83,5 +84,5 @@ function* runningFindings(context: Context): Work<readonly (Draft | undefined)[]
 }
 
 function healthyText({ members, targetTaskCount }: Group): string {
-  return `${counted(members.size, 'member')} ${members.size === 1 ? 'runs' : 'run'} ${counted(targetTaskCount, 'task')}`;
+  return `${formatCount(members.size, 'member')} ${members.size === 1 ? 'runs' : 'run'} ${formatCount(targetTaskCount, 'task')}`;
 }

@@ -9,6 +9,7 @@ import type { Behaviour } from '../../../../machines/model/profile.ts';
 import type { GroupSettings } from '../../../../machines/model/settings.ts';
 import type { Blocker } from '../../../gateway/migration/status.ts';
 import type { MemberNames } from '../../../history/member-names.ts';
+import { formatCount } from '../../../lib/format.ts';
 import type { InspectedShard } from '../../dependencies.ts';
 import type { Finding } from '../types.ts';
 import type { Observations } from './group-observer.ts';
@@ -59,11 +60,7 @@ export function who(members: readonly Pick<Member, 'memberId'>[], { names }: Con
   const first = members.slice(0, 2).map(({ memberId }) => names.nameOf(memberId));
   return members.length <= 2
     ? first.join(' and ')
-    : `${first[0]} and ${counted(members.length - 1, 'other member')}`;
-}
-
-export function counted(count: number, noun: string): string {
-  return `${String(count).replace(/\B(?=(\d{3})+$)/g, ',')} ${noun}${count === 1 ? '' : 's'}`;
+    : `${first[0]} and ${formatCount(members.length - 1, 'other member')}`;
 }
 
 export function duration(ms: number): string {

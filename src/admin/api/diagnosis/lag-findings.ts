@@ -4,8 +4,9 @@ import type { Member } from '../../../../machines/model/member.ts';
 import { forEachTask, taskKey } from '../../../../machines/model/task-list.ts';
 import { heldTasks } from '../../../history/group-history.ts';
 import type { TaskLag } from '../../../lag/types.ts';
+import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
-import { type Context, counted, type Draft, duration } from './finding.ts';
+import { type Context, type Draft, duration } from './finding.ts';
 import { LOOP_PAUSE_MS, MOVE_GRACE_MS, type Move, type Observations } from './group-observer.ts';
 import { restoringTasks } from './restoring-tasks.ts';
 
@@ -85,7 +86,7 @@ function* explainTasks(
     if (!owners.has(task)) return ['it has no owner', true];
     if (restoring.has(task)) {
       const left = restoring.get(task);
-      const rest = left === undefined ? '' : `, with ${counted(left, 'record')} to go`;
+      const rest = left === undefined ? '' : `, with ${formatCount(left, 'record')} to go`;
       return [`its state is being restored${rest}`, true];
     }
     if (move === undefined || nowMs - move.startedAtMs >= MOVE_GRACE_MS) return [undefined, false];
@@ -147,7 +148,7 @@ function fallingBehind(tasks: readonly LaggingTask[], context: Context): Draft |
   const rates =
     inputRate === null || processingRate === null
       ? ''
-      : `, processing ${Math.round(processingRate)} of ${counted(Math.round(inputRate), 'record')} per second`;
+      : `, processing ${Math.round(processingRate)} of ${formatCount(Math.round(inputRate), 'record')} per second`;
   return {
     kind: 'fallingBehind',
     severity: 'warning',
@@ -187,7 +188,8 @@ function describe(
   const clauses = [
     `${task}${owner ? ` on ${names.nameOf(owner.memberId)}` : ''} ${predicate}`,
     circumstance,
-    others > 0 && `${counted(others, 'other task')} ${others === 1 ? 'is' : 'are'} ${othersAre}`,
+    others > 0 &&
+      `${formatCount(others, 'other task')} ${others === 1 ? 'is' : 'are'} ${othersAre}`,
   ];
   return {
     text: clauses.filter(Boolean).join('; '),
@@ -199,7 +201,7 @@ function describe(
 /** Names the partition with the largest lag. */
 function behind({ records, partitions }: TaskLag): string {
   const [worst, next] = partitions.toSorted((a, b) => (b.records ?? 0) - (a.records ?? 0));
-  const total = records === null ? 'behind' : `${counted(records, 'record')} behind`;
+  const total = records === null ? 'behind' : `${formatCount(records, 'record')} behind`;
   if (worst === undefined) return total;
   return `${total}${next?.records ? ', most' : ''} in partition ${worst.partition} of ${worst.topic}`;
 }

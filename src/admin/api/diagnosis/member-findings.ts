@@ -7,10 +7,11 @@ import type { Member } from '../../../../machines/model/member.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
 import { generatedIdsIn, withNames } from '../../../history/member-names.ts';
+import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
 import { countAllRoles, countHeld } from '../views/members.ts';
-import { type Context, counted, type Draft, duration, LISTED_MAX, who } from './finding.ts';
+import { type Context, type Draft, duration, LISTED_MAX, who } from './finding.ts';
 
 const REVOCATION_OVERDUE_MS = 30_000;
 const HEARTBEAT_GRACE_MIN_MS = 2_000;
@@ -175,7 +176,7 @@ function revocation(waits: readonly Wait[], context: Context): Draft | undefined
   return {
     kind: 'revocation',
     severity: isOverdue ? 'warning' : 'info',
-    text: `waiting for ${who(members, context)} to revoke ${counted(count, 'task')}; ${firstOf(waits)} is fenced in ${duration(first.remainingMs)}`,
+    text: `waiting for ${who(members, context)} to revoke ${formatCount(count, 'task')}; ${firstOf(waits)} is fenced in ${duration(first.remainingMs)}`,
     advice: isOverdue
       ? 'Heartbeats still arrive, so the stream thread may be blocked in processing or in a commit. Take a thread dump.'
       : undefined,
@@ -203,7 +204,7 @@ function* handovers(
   const release: Draft = {
     kind: 'release',
     severity: 'info',
-    text: `waiting for ${who(holders, context)} to release ${counted(tasks.size, 'task')} to ${who([...blocked], context)}`,
+    text: `waiting for ${who(holders, context)} to release ${formatCount(tasks.size, 'task')} to ${who([...blocked], context)}`,
     members: [...holders, ...[...blocked].filter(({ memberId }) => !holderIds.has(memberId))],
     tasks: [...tasks],
   };
@@ -250,7 +251,7 @@ function firstOf(waits: readonly Wait[]): string {
 }
 
 function activeCount(members: readonly Member[]): string {
-  return counted(
+  return formatCount(
     members.reduce((sum, member) => sum + countHeld(member).active, 0),
     'active task',
   );

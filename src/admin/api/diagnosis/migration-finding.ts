@@ -1,4 +1,5 @@
-import { type Context, counted, type Draft } from './finding.ts';
+import { formatCount } from '../../../lib/format.ts';
+import type { Context, Draft } from './finding.ts';
 
 /** Reports a migration that is in progress, and the first thing that blocks it. */
 export function migrationFinding({ group, migrationBlockers = [] }: Context): Draft | undefined {
@@ -9,7 +10,7 @@ export function migrationFinding({ group, migrationBlockers = [] }: Context): Dr
   // Other findings explain a rebalance.
   const blockers = migrationBlockers.filter(({ kind }) => kind !== 'rebalancing');
   if (blockers[0] === undefined) {
-    const text = `a migration is in phase ${phase}, with ${counted(members.length, 'classic member')}`;
+    const text = `a migration is in phase ${phase}, with ${formatCount(members.length, 'classic member')}`;
     return {
       kind: 'migration',
       severity: 'info',

@@ -3,7 +3,8 @@
 import { truncateList } from '../../../../machines/lib/truncate-list.ts';
 import { formatTaskKeys } from '../../../../machines/model/task-list.ts';
 import { REJOIN_ADVICE } from '../../../history/rejoin-tracker.ts';
-import { type Context, counted, type Draft, duration } from './finding.ts';
+import { formatCount } from '../../../lib/format.ts';
+import { type Context, type Draft, duration } from './finding.ts';
 import { EMPTY_LASTS_MS, type Observations } from './group-observer.ts';
 
 /** The instances of a starting application join one after another. */
@@ -25,7 +26,7 @@ export function abandonedInput(context: Context, observed: Observations): Draft 
   return {
     kind: 'emptyGroup',
     severity: 'warning',
-    text: `the lag has grown to ${counted(lag.records, 'record')} and ${emptyText(context, observed)}`,
+    text: `the lag has grown to ${formatCount(lag.records, 'record')} and ${emptyText(context, observed)}`,
     advice: 'Start the application. If it is no longer needed, delete the group.',
   };
 }
@@ -62,7 +63,7 @@ export function unsafeChangelogs({ unsafeChangelogs: all }: Observations): Draft
   if (first === undefined) return undefined;
   const { topic, config, actual, expected } = first;
   const others = new Set(all.map((mismatch) => mismatch.topic)).size - 1;
-  const also = others === 0 ? '' : `; so can ${counted(others, 'other changelog')}`;
+  const also = others === 0 ? '' : `; so can ${formatCount(others, 'other changelog')}`;
   return {
     kind: 'unsafeChangelog',
     severity: 'warning',
@@ -82,7 +83,7 @@ export function missingStandbys(context: Context, observed: Observations): Draft
   const waits = [...standbyWaits].filter(([, wait]) => nowMs - wait.sinceMs >= lastsMs);
   if (waits.length === 0) return undefined;
   const tasks = waits.map(([task]) => task);
-  const subject = `${counted(tasks.length, 'task')} ${tasks.length === 1 ? 'has' : 'have'}`;
+  const subject = `${formatCount(tasks.length, 'task')} ${tasks.length === 1 ? 'has' : 'have'}`;
   if (new Set(Array.from(group.members.values(), ({ processId }) => processId)).size === 1) {
     return {
       kind: 'tooFewProcesses',
@@ -99,7 +100,8 @@ export function missingStandbys(context: Context, observed: Observations): Draft
     ([, { progressAtMs }]) => progressAtMs !== undefined && nowMs - progressAtMs < lastsMs,
   );
   const lagMax = waits.reduce((max, [, { lag = 0 }]) => Math.max(max, lag), 0);
-  const lag = lagMax === 0 ? '' : `; the standbys are up to ${counted(lagMax, 'record')} behind`;
+  const lag =
+    lagMax === 0 ? '' : `; the standbys are up to ${formatCount(lagMax, 'record')} behind`;
   return {
     kind: 'standbyNotReady',
     severity: isCatchingUp ? 'info' : 'warning',

@@ -2,8 +2,9 @@
 
 import type { InterimReason } from '../../../../machines/model/refinement.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
+import { formatCount } from '../../../lib/format.ts';
 import { INTERIM_REASONS, PendingTasks } from '../../pending-tasks.ts';
-import { type Context, counted, type Draft, duration, who } from './finding.ts';
+import { type Context, type Draft, duration, who } from './finding.ts';
 import { lagText, stallAdvice, stalledAfterMs } from './warmup-finding.ts';
 
 export function placementFindings(context: Context): readonly (Draft | undefined)[] {
@@ -27,7 +28,7 @@ function interimOwners(
   return {
     kind: 'interimOwner',
     severity: 'info',
-    text: `${counted(moves.length, 'task')} ${moves.length === 1 ? 'goes' : 'go'} to ${who(members, context)} for now, ${INTERIM_REASONS[reason]}`,
+    text: `${formatCount(moves.length, 'task')} ${moves.length === 1 ? 'goes' : 'go'} to ${who(members, context)} for now, ${INTERIM_REASONS[reason]}`,
     members,
     tasks: moves.map(({ subtopologyId, partition }) => taskKey(subtopologyId, partition)),
   };
@@ -40,7 +41,7 @@ function keptStandbys(kept: PendingTasks['keptStandbys'], context: Context): Dra
   const tasks = kept.map(({ subtopologyId, partition }) => taskKey(subtopologyId, partition));
   const [is, replacement] =
     kept.length === 1 ? ['is', 'its replacement has'] : ['are', 'their replacements have'];
-  const text = `${counted(kept.length, 'standby')} ${is} kept on ${who(members, context)} until ${replacement} caught up (${lagText(kept)})`;
+  const text = `${formatCount(kept.length, 'standby')} ${is} kept on ${who(members, context)} until ${replacement} caught up (${lagText(kept)})`;
   const waits = transient.cachedRefinement?.refinement.standbyWaits;
   const idleMs = (task: string) => nowMs - (waits?.get(task)?.sinceMs ?? nowMs);
   const stalled = tasks.find((task) => idleMs(task) > stalledAfterMs(settings));

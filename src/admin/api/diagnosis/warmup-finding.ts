@@ -1,9 +1,10 @@
 import type { TaskMove, WarmupStatus } from '../../../../machines/model/refinement.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
 import { mayBeSwapping } from '../../../../machines/warmup/cached-refinement.ts';
+import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
-import { type Context, counted, type Draft, duration, LISTED_MAX, who } from './finding.ts';
+import { type Context, type Draft, duration, LISTED_MAX, who } from './finding.ts';
 
 /** A warm-up counts as stalled after this many offset report intervals without progress. */
 const STALLED_AFTER_REPORTS = 3;
@@ -53,7 +54,7 @@ export function* warmupFinding(context: Context): Work<Draft | undefined> {
     text: clauses.join('; '),
     advice:
       stall === undefined
-        ? `Each task keeps running, and moves once its lag is at most ${counted(Number(context.settings.acceptableRecoveryLag), 'record')}.`
+        ? `Each task keeps running, and moves once its lag is at most ${formatCount(Number(context.settings.acceptableRecoveryLag), 'record')}.`
         : stallAdvice(context),
     members: owners,
     tasks: (restoring.length > 0 ? restoring : staged)
@@ -76,13 +77,13 @@ export function stalledAfterMs(settings: Context['settings']): number {
 }
 
 function tasksAre(count: number): string {
-  return `${counted(count, 'task')} ${count === 1 ? 'is' : 'are'}`;
+  return `${formatCount(count, 'task')} ${count === 1 ? 'is' : 'are'}`;
 }
 
 export function lagText(moves: readonly Pick<TaskMove, 'lag'>[]): string {
   const lags = moves.flatMap(({ lag }) => (lag === undefined ? [] : Math.max(0, Number(lag))));
   if (lags.length === 0) return 'no lag reported yet';
-  const total = counted(
+  const total = formatCount(
     lags.reduce((sum, lag) => sum + lag),
     'record',
   );

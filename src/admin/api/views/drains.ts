@@ -2,7 +2,8 @@
 
 import type { DrainState, DrainTask, ProcessProgress } from '../../../../machines/model/drain.ts';
 import type { MemberNames } from '../../../history/member-names.ts';
-import { counted, LISTED_MAX } from '../diagnosis/finding.ts';
+import { formatCount } from '../../../lib/format.ts';
+import { LISTED_MAX } from '../diagnosis/finding.ts';
 import type { ProcessDrain } from '../types.ts';
 
 export function drainView(progress: ProcessProgress, names: MemberNames): ProcessDrain {
@@ -48,8 +49,8 @@ function summaryOf(
       return 'keeps its tasks despite its drain, because no other process can take them';
     case 'draining': {
       const counts = [
-        ...(active > 0 ? [counted(active, 'active task')] : []),
-        ...(standby + warmup > 0 ? [counted(standby + warmup, 'replica')] : []),
+        ...(active > 0 ? [formatCount(active, 'active task')] : []),
+        ...(standby + warmup > 0 ? [formatCount(standby + warmup, 'replica')] : []),
       ];
       return counts.length === 0
         ? 'is draining, and waits for the next assignment'
@@ -63,7 +64,7 @@ function reasonOf({ status, destination, lag }: DrainTask, names: MemberNames): 
   const behind =
     lag === undefined
       ? 'no lag reported yet'
-      : `${counted(Math.max(0, Number(lag)), 'record')} behind`;
+      : `${formatCount(Math.max(0, Number(lag)), 'record')} behind`;
   switch (status) {
     case 'warmup':
       return `warming up on ${owner} (${behind})`;

@@ -5,9 +5,9 @@ import type { Group } from '../../../../machines/model/group.ts';
 import { type ChartModel, readChartModel } from '../../../charts/chart-model.ts';
 import { renderChart } from '../../../charts/render-chart.ts';
 import { recentTransitions } from '../../../history/transitions.ts';
+import { formatCount } from '../../../lib/format.ts';
 import { memberStateLabel } from '../../../lib/member-state-labels.ts';
 import type { InspectedShard } from '../../dependencies.ts';
-import { counted } from '../diagnosis/finding.ts';
 import { RecentCache } from '../recent-cache.ts';
 import type { LiveMachine, MachinesResponse } from '../types.ts';
 
@@ -73,5 +73,5 @@ function labelledModel(chart: Chart): ChartModel {
 function memberStates({ members }: Group): LiveMachine['current'] {
   const counts = new Map<string, number>();
   for (const { state } of members.values()) counts.set(state, (counts.get(state) ?? 0) + 1);
-  return Array.from(counts, ([state, count]) => ({ state, label: counted(count, 'member') }));
+  return Array.from(counts, ([state, count]) => ({ state, label: formatCount(count, 'member') }));
 }
