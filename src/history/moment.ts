@@ -30,7 +30,7 @@ export type Moment = {
   /** The first lines of the entry's explanation. */
   readonly lines: readonly string[];
   /**
-   * How well the members are known. `approximate` means that later entries are missing, and
+   * How well the members are known. `approximate` means that entries are missing, and
    * `unknown` that this entry or a later one has no events, in which case no members are listed.
    */
   readonly accuracy: 'exact' | 'approximate' | 'unknown';
@@ -58,8 +58,11 @@ export function* reconstructMoment(
   const entry = entries[index];
   const { accuracy, members: holders } = yield* holdersAfter(history, index);
   const states = yield* statesAfter(history, event?.sequence ?? Number.POSITIVE_INFINITY);
+  // Like its tasks, a member's state is derived from what followed.
   const stateOf = (id: string) =>
-    (event === null ? undefined : states.members.get(id)) ?? group?.members.get(id)?.state ?? null;
+    (states.next.has(id) ? states.next.get(id) : group?.members.get(id)?.state) ?? null;
+  const hasLostChange = ({ memberId: id }: MemberRef) =>
+    event !== null && (states.last.get(id) ?? stateOf(id)) !== stateOf(id);
 
   const members: MomentMember[] = [];
   const ids =
@@ -86,14 +89,16 @@ export function* reconstructMoment(
   ];
   for (const state of shownStates) counts.set(state, (counts.get(state) ?? 0) + 1);
   const { state = 'Dead', groupEpoch = 0, assignmentEpoch = 0 } = entry ?? group ?? {};
+  const phase = (event === null ? undefined : states.migrationPhase) ?? phaseOf(group);
   return {
     event,
     state,
-    migrationPhase: (event === null ? undefined : states.migrationPhase) ?? phaseOf(group),
+    // The creation and the deletion of a native group record no phase.
+    migrationPhase: state === 'Dead' ? 'Upstream' : phase === 'Upstream' ? 'Native' : phase,
     groupEpoch,
     assignmentEpoch,
     lines: entry === undefined ? [] : entryLines(entry).slice(0, LINES_MAX),
-    accuracy,
+    accuracy: holders.some(hasLostChange) ? 'approximate' : accuracy,
     memberStates: Array.from(counts, ([state, count]) => ({ state, count })),
     members,
   };
@@ -117,23 +122,23 @@ function* holdersAfter({ group, entries }: History, index: number) {
   };
 }
 
-/** A state is the target of the last change up to `sequence`, or else the source of the next. */
+/** Finds the target of each member's last change up to `sequence`, and the source of its next. */
 function* statesAfter({ events }: History, sequence: number) {
-  const members = new Map<string, string>();
+  const last = new Map<string, string>();
+  const next = new Map<string, string | null>();
   const removed = new Map<string, MemberRef>();
   let migrationPhase: string | undefined;
   for (const event of events) {
     const isPast = event.sequence <= sequence;
     for (const { machine, member, from, to } of event.changes) {
-      const state = isPast ? to : from;
-      if (state === null) continue;
-      if (machine === 'migration' && (isPast || migrationPhase === undefined))
-        migrationPhase = state;
+      if (machine === 'migration')
+        migrationPhase = isPast ? to : (migrationPhase ?? from ?? undefined);
       if (member === null) continue;
-      if (isPast || !members.has(member.memberId)) members.set(member.memberId, state);
-      if (state === 'removed') removed.set(member.memberId, member);
+      if (isPast) last.set(member.memberId, to);
+      else if (!next.has(member.memberId)) next.set(member.memberId, from);
+      if (isPast && to === 'removed') removed.set(member.memberId, member);
     }
     yield;
   }
-  return { members, removed, migrationPhase };
+  return { last, next, removed, migrationPhase };
 }

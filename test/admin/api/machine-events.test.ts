@@ -1,5 +1,8 @@
+import { readFileSync } from 'node:fs';
 import { expect } from 'chai';
 import type { JournalEntry } from '../../../actors/ports.ts';
+import type { SwapSide } from '../../../machines/balancing/find-swap.ts';
+import { decideSwap } from '../../../machines/balancing/install-swap.ts';
 import { taskKeys } from '../../../machines/model/task-list.ts';
 import { HistoryViews } from '../../../src/admin/api/views/history.ts';
 import type { MachineEventsQuery } from '../../../src/admin/api/views/machine-events.ts';
@@ -8,6 +11,8 @@ import { rebalanceTimeline } from '../../../src/history/rebalances.ts';
 import { TimeSlicer } from '../../../src/lib/time-slicer.ts';
 import type { Pruned } from '../../../src/store/journal/pruned-entries.ts';
 import { RecordedGroup, twoMembers } from '../../history/recorded-group.ts';
+import { topologyOf } from '../../support/machines/group-fixture.ts';
+import { SimulatedMember } from '../../support/machines/simulated-member.ts';
 
 const ID = (n: number) => `id${n}`.padEnd(22, 'x');
 const NO_FILTER = { event: undefined, member: undefined, rebalance: undefined, machine: undefined };
@@ -166,6 +171,89 @@ describe('the events of the state machines', () => {
     expect((await inspect(group, { event: target - 1 }, { entries })).moment?.accuracy).to.equal(
       'approximate',
     );
+  });
+
+  it('does not call a state exact whose last change the journal has lost', async () => {
+    const group = await twoMembers();
+    const entries = group.entries.filter(
+      ({ events }) =>
+        !events?.some((event) => event.type === 'memberStateChanged' && event.to === 'stable'),
+    );
+    await group.join(3);
+    entries.push(group.entries.at(-1) as JournalEntry);
+    const query = { event: entries.length - 1, member: ID(1) };
+    expect((await inspect(group, query, { entries })).moment).to.deep.include({
+      accuracy: 'approximate',
+      memberStates: [{ state: 'stable', count: 1 }],
+    });
+  });
+
+  it('does not take a pruned state from the time after the member rejoined', async () => {
+    const group = await twoMembers();
+    await group.join(3);
+    const entries = group.entries.slice(-1);
+    const { length } = group.entries;
+    await group.send(1, { memberEpoch: -1 });
+    group.members.set(1, new SimulatedMember(ID(1), 'p1', topologyOf('T')));
+    await group.run(3);
+    entries.push(...group.entries.slice(length));
+    const { moment } = await inspect(group, { event: 0, member: ID(1) }, { entries });
+    expect(moment?.memberStates).to.deep.equal([{ state: null, count: 1 }]);
+  });
+
+  it('shows a group as native until its deletion, which records no phase', async () => {
+    const group = await twoMembers();
+    for (const n of [1, 2]) await group.stop(n);
+    await group.harness.settle(group.harness.router.delete(['g']));
+    for (const draft of group.harness.journal.splice(0)) group.recorder.write(draft);
+    const phaseAt = async (event: number) =>
+      (await inspect(group, { event })).moment?.migrationPhase;
+    expect([await phaseAt(0), await phaseAt(group.entries.length - 1)]).to.deep.equal([
+      'Native',
+      'Upstream',
+    ]);
+  });
+
+  it('follows a takeover that an earlier release recorded', async () => {
+    const file = 'test/compatibility/fixtures/ee3d0091/gateway-level.json';
+    const { entries } = JSON.parse(readFileSync(file, 'utf8')).migration.journal;
+    const group = await RecordedGroup.start();
+    const { events } = await inspect(group, { machine: 'migration' }, { entries });
+    const moments = [];
+    for (const { sequence: event } of events)
+      moments.push((await inspect(group, { event }, { entries })).moment);
+    // The live group is missing, so the members cannot be exact.
+    expect(moments.map((moment) => `${moment?.migrationPhase} ${moment?.accuracy}`)).to.deep.equal([
+      'TakingOver approximate',
+      'Hosted approximate',
+    ]);
+  });
+
+  it('names the causes of a requested rebalance and of a swap', async () => {
+    const group = await twoMembers();
+    const { router } = group.harness;
+    await group.harness.settle(router.rebalance('g'));
+    await group.run(3);
+    const swapping = router.decide('g', 'load balancing', (entry, context) => {
+      const [busy, idle] = [ID(1), ID(2)].map((memberId) => {
+        const partition = group.live?.targets.get(memberId)?.active[0]?.partitions[0] ?? 0;
+        return { memberId, partition, taskRate: 1, memberRate: 1, processRate: 1 };
+      }) as [SwapSide, SwapSide];
+      const swap = { subtopologyId: '0', busy, idle, meanRate: 1 };
+      const { incarnation = 0 } = entry?.transient ?? {};
+      const { groupEpoch = 0 } = group.live ?? {};
+      const settings = { ...context.settings, loadWindowMs: 30_000, numWarmupReplicas: 1 };
+      const request = { groupId: 'g', incarnation, groupEpoch, swap };
+      return decideSwap(entry, request, { ...context, settings });
+    });
+    expect(await group.harness.settle(swapping)).to.equal(true);
+    await group.run(3);
+    const { events } = await inspect(group, { machine: 'group' });
+    expect(events.map(({ text }) => text)).to.include('an operator requested a rebalance');
+    const swap = events.find(({ text }) => text.startsWith('load balancing swapped'));
+    expect(swap?.text).to.contain('the input of orders-1-t1 was');
+    const { moment } = await inspect(group, { event: swap?.sequence });
+    expect(moment).to.include({ state: 'Reconciling', accuracy: 'exact' });
   });
 
   it('shows only the states of the group for entries without events', async () => {
