@@ -7,7 +7,7 @@ import { escapeLine } from '../../lib/escape.ts';
 import { formatHostPort } from '../../lib/host-port.ts';
 import { type CredentialFlags, withCredentials } from '../admin-credentials.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
-import { type AdminEndpoint, fetchAdmin, requestAdmin } from '../fetch-admin.ts';
+import { type AdminEndpoint, requestAdmin, responseError } from '../fetch-admin.ts';
 import { type AddressFlags, advertisesAny, DEFAULT_BOOTSTRAP } from './connect.ts';
 
 /** The time for all requests to an admin address that the user has not given. */
@@ -71,8 +71,14 @@ async function guessAdmin(
   const maySendToken =
     flags.adminTokenFile !== undefined || endpoint.tls !== undefined || isLoopback(host);
   const admin = { ...endpoint, ...(maySendToken && token && { token }), deadline };
-  const status = await fetchAdmin<Partial<StatusResponse> | null>(admin, '/status');
-  const addresses = status?.addresses;
+  const { status, body } = await requestAdmin(admin, '/status');
+  if (status === 401 && token !== undefined && !maySendToken) {
+    throw new CommandError(
+      `The admin server at ${formatHostPort(admin)} requires a token, and HEADGATE_ADMIN_TOKEN is sent without TLS only if you add --admin`,
+    );
+  }
+  if (status !== 200 || body === undefined) throw responseError(admin, status, body);
+  const addresses = (body as Partial<StatusResponse> | null)?.addresses;
   if (Array.isArray(addresses) && advertisesAny(addresses, await client.brokers())) return admin;
   throw new CommandError(`The admin port at ${formatHostPort(admin)} belongs to another server`);
 }

@@ -40,7 +40,9 @@ describe('groups list and describe without --admin', () => {
   function run(command: string, defaultAdminPort?: number, token = TOKEN): Promise<number> {
     io = new FakeIo();
     io.environment = { HEADGATE_ADMIN_TOKEN: token };
-    const args = ['groups', ...command.split(' '), `--bootstrap=${formatHostPort(server.address)}`];
+    const args = ['groups', ...command.split(' ')];
+    if (!command.includes('--bootstrap'))
+      args.push(`--bootstrap=${formatHostPort(server.address)}`);
     return runCommand(args, { ...io, ...(defaultAdminPort !== undefined && { defaultAdminPort }) });
   }
 
@@ -98,6 +100,24 @@ describe('groups list and describe without --admin', () => {
     }
     respond = json(500, { error: 'two\nlines\u001b[2J' });
     await expectFallback((command) => run(command, otherPort()), /two\\u000alines\\u001b/);
+  });
+
+  it("does not send the environment's token in plain text to a host that is not loopback", async () => {
+    const tokens: unknown[] = [];
+    respond = (request, response) => {
+      tokens.push(request.headers.authorization);
+      json(401, {})(request, response);
+    };
+    // This address reaches the local servers, but does not count as loopback.
+    const bootstrap = `--bootstrap=0.0.0.0:${server.address.port}`;
+    for (const command of ['list', 'describe stuck']) {
+      expect(await run(`${command} ${bootstrap}`, otherPort())).to.equal(0);
+      expect(io.errors).to.contain(
+        'HEADGATE_ADMIN_TOKEN is sent without TLS only if you add --admin',
+      );
+    }
+    await run('list', otherPort());
+    expect(tokens).to.deep.equal([undefined, undefined, `Bearer ${TOKEN}`]);
   });
 
   it('falls back if the connection fails', () => {
