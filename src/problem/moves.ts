@@ -106,6 +106,12 @@ function sortByTask<T extends TaskId>(items: readonly T[]): readonly T[] {
   );
 }
 
+/** Returns the member that has each active task in the saved target assignment, by task id. */
+export function plannedOwners({ members }: ProblemFile): ReadonlyMap<string, string | undefined> {
+  const planned = indexOwners(members.map(({ id, target }) => [id, taskListOf(target?.active)]));
+  return new Map(Array.from(planned, ([task, { memberIds }]) => [task, memberIds[0]]));
+}
+
 /** Lists the active tasks that several members claim, sorted by task and then by member id. */
 export function contestedActives({
   members,

@@ -71,7 +71,7 @@ export async function assign(options: AssignOptions, io: CommandIo): Promise<voi
   warnAboutMissingTags(problem, options.edits, io);
   warnAboutDuplicateOwners(problem, io);
   if (options.json) io.out(formatJson({ problem: summarizeProblem(problem), answers: results }));
-  else io.out(`${formatProblemHeader(problem)}\n${formatResults(results, options.limit)}`);
+  else io.out(`${formatProblemHeader(problem)}\n${formatResults(problem, results, options.limit)}`);
   const errors = completed.flatMap((result) => ('error' in result ? [result.error] : []));
   if (errors.length === 0) return;
   throw new CommandError(

@@ -4,7 +4,7 @@ import { reasonText } from '../../../machines/explain/reason-text.ts';
 import type { QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
 import { ASSIGNORS } from '../../../machines/model/assignors.ts';
 import { escapeLine } from '../../lib/escape.ts';
-import type { DropReason, Move } from '../../problem/moves.ts';
+import { type DropReason, type Move, plannedOwners } from '../../problem/moves.ts';
 import type { ProblemFile } from '../../problem/problem-file.ts';
 import { pluralize } from '../output/quality.ts';
 import { formatTable } from '../output/table.ts';
@@ -74,11 +74,17 @@ export function formatProblemHeader(problem: ProblemFile): string {
  * Formats the moves and quality metrics of one assignor, or a comparison of several followed by
  * their failures. If the only assignor failed, the text is empty and the caller reports the error.
  */
-export function formatResults(results: readonly AssignorResult[], limit: number): string {
+export function formatResults(
+  problem: ProblemFile,
+  results: readonly AssignorResult[],
+  limit: number,
+): string {
   const successes = results.filter((result) => 'figures' in result);
   const [only] = successes;
   if (results.length === 1) {
-    return only === undefined ? '' : `${formatMoves(only, limit)}\n${formatMetrics(successes)}`;
+    return only === undefined
+      ? ''
+      : `${formatMoves(problem, only, limit)}\n${formatMetrics(successes)}`;
   }
   const failed = results.flatMap((result) =>
     'error' in result ? [`${escapeLine(`${result.assignor}: ${result.error}`)}\n`] : [],
@@ -88,16 +94,25 @@ export function formatResults(results: readonly AssignorResult[], limit: number)
     .join('\n');
 }
 
-function formatMoves({ assignor, moves, figures }: AssignorSuccess, limit: number): string {
+function formatMoves(
+  problem: ProblemFile,
+  { assignor, moves, figures }: AssignorSuccess,
+  limit: number,
+): string {
   if (moves.length === 0) return 'No tasks would move\n';
   const shares = {
     statefulShare: figures.statefulTasks / figures.sharers,
     activeShare: figures.tasks / figures.sharers,
   };
-  const explainMove = ({ to, hasLeft, reason, dropped, isUnderWay }: Move): string => {
+  const planned = plannedOwners(problem);
+  const explainMove = ({ task, role, to, hasLeft, reason, dropped, isUnderWay }: Move): string => {
     if (dropped !== null) return DROP_REASONS[dropped];
     if (reason === null || to === null) return '';
-    const explanation = reasonText(reason, { ...shares, assignor, to, isSingular: true, hasLeft });
+    // A task that is being revoked has no owner in the assignor's input.
+    const receiver = role === 'active' && !hasLeft ? planned.get(task) : undefined;
+    const transit = receiver === undefined ? undefined : { to: receiver };
+    const context = { ...shares, assignor, to, isSingular: true, hasLeft, transit };
+    const explanation = reasonText(reason, context);
     return isUnderWay ? `already in progress: ${explanation}` : explanation;
   };
   const rows = moves.slice(0, limit).map((move) => {

@@ -78,6 +78,17 @@ describe('what-if', () => {
     expect(moves[0]?.reason).to.match(/^the previous owner left/);
   });
 
+  it('does not call a task ownerless while it is being revoked', async () => {
+    const group = await RecordedGroup.start();
+    await group.join(1);
+    await group.run(2);
+    await group.join(2);
+    await group.run(1);
+    const { moves } = await simulatorOf(group).run('g', { assignor: 'sticky' });
+    expect(moves).to.have.length(3);
+    for (const { reason } of moves) expect(reason).to.match(/^it was already moving; /);
+  });
+
   it('counts standbys that cannot be placed, without logging a warning', async () => {
     expect(await simulatorOf(await twoMembers()).run('g', { standbys: 3 })).to.include({
       activeMoves: 0,

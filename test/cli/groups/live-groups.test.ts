@@ -237,12 +237,18 @@ describe('headgate groups against a coordinator', () => {
 
   it('assign --group shows the moves without changing the group', async () => {
     expect(await io.run('assign', '--group', 'orders', ...admin())).to.equal(0);
-    // Task 0_1 has no owner because A is revoking it.
+    // A is revoking 0_1, so the assignor sees no owner.
     expect(rows().slice(0, 4)).to.deep.equal([
       ['Group orders at epoch 3: 2 tasks, 0 standby replicas, 2 members in 2 processes'],
       [''],
       ['TASK', 'ROLE', 'FROM', 'TO', 'REASON'],
-      ['0_1', 'active', '-', 'B', 'already in progress: it had no owner; B was below its quota'],
+      [
+        '0_1',
+        'active',
+        '-',
+        'B',
+        'already in progress: it was still on its way to B; B was below its quota',
+      ],
     ]);
     const warming = ['assign', '--group', 'warming', ...admin(), '--json'];
     await io.run(...warming, '--remove-process', 'pD', '--compare');

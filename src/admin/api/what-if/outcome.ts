@@ -129,6 +129,8 @@ function describeMove(
     activeShare: quality.tasks / quality.sharers,
     isSingular: true,
     hasLeft: from !== undefined && !problem.members.has(from),
+    // A task that is being revoked has no owner in the assignor's input.
+    transit: from !== undefined && problem.members.has(from) ? ('held' as const) : undefined,
   };
   return {
     ...move,
