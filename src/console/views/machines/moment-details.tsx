@@ -12,7 +12,7 @@ import type { Timeline } from './timeline.ts';
 
 const TASKS_SHOWN = 12;
 const CAVEATS = {
-  approximate: 'Members and tasks are approximate, because the journal lacks some later changes.',
+  approximate: 'Members and tasks are approximate, because the journal lacks some changes.',
   unknown: 'Members and tasks are unknown, because an earlier release did not record them.',
 };
 
