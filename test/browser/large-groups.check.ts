@@ -95,7 +95,7 @@ describe('console with 12 subtopologies', () => {
           label.y + label.height <= area.y + area.height;
         return (isInside && label.height >= 10) || undefined;
       });
-    await page.getByRole('searchbox').fill('VALIDATE-1');
+    await page.getByRole('searchbox').fill('Validate-1');
     await see(page, 'Match 1 of 3');
     await page.getByRole('button', { name: 'Previous' }).click();
     await expectReadable('validate-11');
