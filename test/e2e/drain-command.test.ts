@@ -81,8 +81,8 @@ describe('the drain routes and commands', () => {
     void io.run('groups', ...line.split(' ')).then((result) => {
       code = result;
     });
-    // The command's clock must not get far ahead of its real requests.
-    const pause = () => sleep(20).then(() => io.clock.advance(100));
+    // The command's clock waits for its first response, and then must not get far ahead.
+    const pause = () => sleep(20).then(() => io.clock.advance(io.errors === '' ? 0 : 100));
     const running = { pause, details: () => io.errors };
     return {
       io,

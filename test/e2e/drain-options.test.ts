@@ -1,6 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { DrainResponse } from '../../src/admin/api/types.ts';
 import { FakeIo } from '../support/fake-io.ts';
@@ -57,7 +58,9 @@ describe('headgate groups drain', () => {
     void io.run('groups', 'drain', 'orders', '--admin', admin, ...flags.split(' ')).then((exit) => {
       code = exit;
     });
-    const exited = await waitFor(flags, () => io.clock.advance(500).then(() => code));
+    // The command's clock waits for its first response, which --timeout would otherwise race.
+    const pause = () => sleep(20).then(() => io.clock.advance(io.errors === '' ? 0 : 500));
+    const exited = await waitFor(flags, () => code, { pause });
     return { code: exited, out: io.output };
   }
 
