@@ -6,6 +6,7 @@ import { INSTANCE_HOSTS, type InstanceSet } from '../support/ha/instance-set.ts'
 import { type KafkaCluster, startKafkaCluster } from '../support/kafka/cluster.ts';
 import type { CountingWorkload } from '../support/kafka/counting-workload.ts';
 import { KAFKA_VERSION } from '../support/kafka/java-program.ts';
+import { waitForLag } from '../support/kafka/lag-api.ts';
 import {
   applicationAcls,
   GATEWAY_ACLS,
@@ -18,6 +19,7 @@ import { waitFor } from '../support/wait-for.ts';
 const IS_EXTENDED = process.env['TEST_EXTENDED'] === '1';
 const GROUP_ID = 'counts';
 const THREADS = 2;
+const TASKS = 6;
 const STABLE_TIMEOUT_MS = 90_000;
 /** Longer than `group.streams.heartbeat.interval.ms`. */
 const HEARTBEAT_WAIT_MS = 5_500;
@@ -123,10 +125,26 @@ describe('an exactly-once application on three instances and three brokers', fun
     ).to.deep.equal([]);
   };
 
+  /** Checks that each running instance returns the lag of every task, from a later sample. */
+  async function expectLagSince(sinceMs: number): Promise<void> {
+    for (const host of instances.hosts) {
+      const { tasks } = await waitForLag(
+        instances.adminAddress(host),
+        GROUP_ID,
+        'a new sample',
+        ({ measuredAtMs, total }) => (measuredAtMs ?? 0) > sinceMs && total.records !== null,
+      );
+      expect(tasks).to.have.length(TASKS);
+      expect(tasks.filter(({ progress }) => progress === 'stalled')).to.deep.equal([]);
+    }
+  }
+
   async function killOwner(): Promise<void> {
     const { owner } = await instances.locate(GROUP_ID);
     await instances.stop(owner, 'SIGKILL');
+    const killedAtMs = Date.now();
     await workload.catchUp();
+    await expectLagSince(killedAtMs);
     await instances.start(owner);
     await instances.settled();
   }
@@ -180,7 +198,7 @@ describe('an exactly-once application on three instances and three brokers', fun
     {},
     () => {
       it('does not rebalance when all instances are rolled', withoutRebalance(rollInstances));
-      it('continues after the owner is killed', killOwner);
+      it('continues, and has a lag, after the owner is killed', killOwner);
       it('continues while the owner is frozen and after it resumes', freezeOwner);
       if (!IS_EXTENDED) return;
       it('continues after all instances are replaced with empty disks', replaceInstances);

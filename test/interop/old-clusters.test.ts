@@ -8,6 +8,7 @@ import { expect } from 'chai';
 import kafkajs, { type Admin, type Kafka } from 'kafkajs';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
+import { waitForLag } from '../support/kafka/lag-api.ts';
 import {
   freePorts,
   oracleEnvironment,
@@ -23,6 +24,7 @@ import { waitFor } from '../support/wait-for.ts';
 
 const RELEASES = process.env['TEST_EXTENDED'] === '1' ? ['3.5.2', '2.8.2'] : ['3.5.2'];
 const RECORD_COUNT = 100;
+const UNPROCESSED_COUNT = 7;
 const TIMEOUT_MS = 150_000;
 const GROUP_RESOURCE = 32;
 
@@ -57,6 +59,7 @@ function testClients(upstream: () => string, guarantee: string, isMapped: boolea
   const cleanUps: (() => unknown)[] = [];
   let folder: string;
   let publicPort: number;
+  let adminPort: number;
   let bootstrap: string;
   let kafka: Kafka;
   let admin: Admin;
@@ -64,10 +67,18 @@ function testClients(upstream: () => string, guarantee: string, isMapped: boolea
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), 'headgate-old-cluster-'));
     cleanUps.push(() => rmSync(folder, { recursive: true, force: true }));
-    const port = await freePorts(4);
+    const port = await freePorts(5);
+    adminPort = port + 4;
     publicPort = isMapped ? port + 2 : port;
     bootstrap = `127.0.0.1:${publicPort}`;
-    const flags = ['--port', String(port), '--upstream', upstream()];
+    const flags = [
+      '--port',
+      String(port),
+      '--admin-port',
+      String(adminPort),
+      '--upstream',
+      upstream(),
+    ];
     if (isMapped) {
       cleanUps.push(await mapPorts(publicPort, port, 2));
       flags.push('--set', `advertised.port=${publicPort}`);
@@ -134,6 +145,8 @@ function testClients(upstream: () => string, guarantee: string, isMapped: boolea
     await app.runUntil(async () => (await committedOffset(guarantee, input)) === RECORD_COUNT);
     await app.close();
     expect(counts).to.deep.equal(messages.map((_, index) => index + 1));
+    // These records stay unprocessed, for the test of the lag.
+    await producer.send({ topic: input, messages: messages.slice(0, UNPROCESSED_COUNT) });
   });
 
   it('serves kcat as a producer and as a member of a consumer group', async function () {
@@ -172,6 +185,24 @@ function testClients(upstream: () => string, guarantee: string, isMapped: boolea
       resources: [{ ...group, configurationKeys: null }],
     });
     expect(results[0]?.configs.find(({ name }) => name === config.name)).to.include(config);
+  });
+
+  it('measures the lag of the stopped application', async () => {
+    const endOffset = RECORD_COUNT + UNPROCESSED_COUNT;
+    const { tasks } = await waitForLag(
+      `127.0.0.1:${adminPort}`,
+      guarantee,
+      'the new records',
+      (lag) =>
+        lag.tasks.some(
+          ({ partitions }) =>
+            partitions[0]?.topic === input && partitions[0].endOffset === endOffset,
+        ),
+    );
+    expect(tasks.find(({ task }) => task === '0_0')?.partitions[0]).to.include({
+      committedOffset: RECORD_COUNT,
+      records: UNPROCESSED_COUNT,
+    });
   });
 }
 

@@ -6,6 +6,7 @@ import { formatHostPort } from '../../src/lib/host-port.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { Deployment, KEYS, PARTITIONS } from '../support/kafka/deployment.ts';
 import { KAFKA_VERSION } from '../support/kafka/java-program.ts';
+import { expectUnknownLag, waitForLag } from '../support/kafka/lag-api.ts';
 import {
   freePorts,
   kafkaTool,
@@ -13,6 +14,9 @@ import {
   type RealBroker,
   startKafka,
 } from '../support/oracle.ts';
+import { FINDING_SCENARIOS } from './lag/finding-scenarios.ts';
+import { LAG_SCENARIOS } from './lag/lag-scenarios.ts';
+import { startScenarios } from './lag/scenarios.ts';
 import { placementCases } from './placement-cases.ts';
 
 const GROUP_ID = 'routine';
@@ -51,6 +55,12 @@ describe('routine operations on a real application with default settings', funct
     app.start('a', 'count', 'counts');
     await app.balanced(COUNT_TASKS);
   });
+
+  const scenarioCases = startScenarios([...FINDING_SCENARIOS, ...LAG_SCENARIOS], () => ({
+    bootstrap,
+    admin: `127.0.0.1:${adminPort}`,
+    broker: kafka?.address ?? '',
+  }));
 
   after(async () => {
     await app?.destroy();
@@ -115,5 +125,23 @@ describe('routine operations on a real application with default settings', funct
 
   describe('under exactly-once', () => {
     placementCases(() => ({ bootstrap, admin: `127.0.0.1:${adminPort}` }));
+  });
+
+  describe('lag and diagnosis of the applications that ran meanwhile', () => {
+    scenarioCases();
+
+    it('shows the lag as unknown once the broker has stopped', async () => {
+      const admin = `127.0.0.1:${adminPort}`;
+      await waitForLag(admin, GROUP_ID, 'the lag', ({ total }) => total.records !== null);
+      await kafka?.stop();
+      kafka = undefined;
+      const lag = await waitForLag(
+        admin,
+        GROUP_ID,
+        'no lag',
+        ({ total }) => total.records === null,
+      );
+      expectUnknownLag(lag, /broker|cluster/);
+    });
   });
 });

@@ -12,6 +12,7 @@ import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { Deployment, KEYS, PARTITIONS } from '../../support/kafka/deployment.ts';
 import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import { KafkaTools, type ToolName } from '../../support/kafka/kafka-tools.ts';
+import { expectUnknownLag, waitForLag } from '../../support/kafka/lag-api.ts';
 import {
   applicationAcls,
   GATEWAY_ACLS,
@@ -475,6 +476,16 @@ for (const version of VERSIONS) {
       expect(
         [...markers, '-secret', tokenHeader, keyLine].filter((part) => text.includes(part)),
       ).to.deep.equal(markers);
+    });
+
+    it('shows the lag as unknown once its right to describe the input is revoked', async () => {
+      const admin = `127.0.0.1:${adminPort}`;
+      await waitForLag(admin, 'app', 'the lag', ({ total }) => total.records !== null);
+      await cluster.addAcls('headgate', [['DESCRIBE', 'TOPIC', 'in-app', 'DENY']]);
+      const lag = await waitForLag(admin, 'app', 'no lag', ({ total }) => total.records === null);
+      const tasks = lag.tasks.filter(({ subtopologyId }) => subtopologyId === '0');
+      expect(tasks).to.have.length(PARTITIONS);
+      expectUnknownLag({ ...lag, tasks }, /DESCRIBE.* in-app/);
     });
   });
 }
