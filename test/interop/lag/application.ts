@@ -155,7 +155,10 @@ export class Application {
     let firstEpoch: number | undefined;
     await this.overview('two more rejoins', ({ diagnosis, groupEpoch }) => {
       const warnings = diagnosis.findings.filter(({ severity }) => severity !== 'info');
-      expect(warnings.map((finding) => finding.kind), diagnosis.headline).to.include(kind);
+      expect(
+        warnings.map((finding) => finding.kind),
+        diagnosis.headline,
+      ).to.include(kind);
       firstEpoch ??= groupEpoch;
       return groupEpoch >= firstEpoch + 4;
     });

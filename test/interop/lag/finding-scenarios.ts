@@ -154,17 +154,20 @@ export const FINDING_SCENARIOS: readonly Scenario[] = [
   },
   {
     id: 'trailing',
-    title: 'warns about a standby that stops reading its changelog',
+    title: 'warns about a standby that stops while it is far behind its changelog',
     async run(app) {
       const options = { shape: 'keyed', config: EXACTLY_ONCE };
       await app.createTopics();
       await app.useStandby();
       await app.start('a', options);
-      await app.running();
-      await app.start('b', { ...options, blocked: 'standbys' });
-      await app.overview('the standby', ({ held }) => held.standby === 1);
       // The acceptable recovery lag is 10,000 records, and the cache merges updates of equal keys.
       await app.produce(20_000, { keys: 20_000 });
+      await app.lag(
+        'the commit',
+        ({ tasks }) => tasks[0]?.partitions[0]?.committedOffset === 20_000,
+      );
+      await app.start('b', { ...options, blocked: 'standbys' });
+      await app.overview('the standby', ({ held }) => held.standby === 1);
       expect((await app.warns('standbyNotReady')).tasks).to.deep.equal(['0_0']);
       await app.update('b', { blocked: null });
       await app.recovers();
