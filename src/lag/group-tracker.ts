@@ -52,7 +52,9 @@ export class GroupTracker {
     const assignment = this.#followAssignment(group, nowMs);
     if (nowMs - this.#commitInterval.shownAtMs > COMMIT_INTERVAL_MEMORY_MS)
       this.#commitInterval = { ms: 0, shownAtMs: nowMs };
-    const moment = { nowMs, wallMs, assignment, commitIntervalMs: this.#commitInterval.ms };
+    const isGroupEmpty = group.state === 'Empty';
+    const commitIntervalMs = this.#commitInterval.ms;
+    const moment = { nowMs, wallMs, assignment, isGroupEmpty, commitIntervalMs };
     if ('reason' in inputs) return { moment, subtopologies: [], unknown: inputs };
     const subtopologies: SubtopologyTracker[] = [];
     for (const input of inputs) {

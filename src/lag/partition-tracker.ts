@@ -27,6 +27,7 @@ export type Moment = {
   readonly wallMs: number;
   /** `new` in the first sample of a stable assignment, and `settled` once that has lasted. */
   readonly assignment: 'changing' | 'new' | 'settled';
+  readonly isGroupEmpty: boolean;
   /** The interval between commits that the group has shown, or 0. */
   readonly commitIntervalMs: number;
 };

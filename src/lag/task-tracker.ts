@@ -75,7 +75,8 @@ export class TaskTracker {
     const points = recent.of(index);
     const now = points.at(-1) as Point;
     const trend = trendOf(points, now, this.progress === 'fallingBehind');
-    this.#enter(progressOf(wait, trend), moment);
+    const isStopped = moment.isGroupEmpty && wait === 'waiting';
+    this.#enter(isStopped ? 'stopped' : progressOf(wait, trend), moment);
     this.#estimateRates(trend, backlog);
     this.#estimateAge(wait, trend, points[0] ?? now, now);
     this.isGrowing =
@@ -132,7 +133,8 @@ export class TaskTracker {
     this.#inputRate = trend.inputRate;
     // Commits reveal the processing rate only in steps. Without a backlog, it is the input rate.
     if (isCaughtUp && this.#waitedMs < COMMIT_DUE_MS) this.#processingRate = trend.inputRate;
-    else this.#processingRate = progress === 'stalled' ? 0 : trend.processingRate;
+    else if (progress === 'stalled' || progress === 'stopped') this.#processingRate = 0;
+    else this.#processingRate = trend.processingRate;
     if (progress === 'catchingUp') this.#catchUpMs = (1000 * backlog) / trend.shrinkRate;
     else this.#catchUpMs = isCaughtUp ? 0 : Number.NaN;
   }

@@ -35,6 +35,7 @@ export type PartitionLag = {
  * - `idle`: no record is waiting. Transaction markers and compacted records do not count.
  * - `keepingUp`: the lag is no more than the input between two commits, or has no clear trend.
  * - `catchingUp`, `fallingBehind`: the task commits, and a larger lag shrinks or keeps growing.
+ * - `stopped`: records wait, and the group has no members.
  * - `stalled`: records have waited for a commit for too long.
  * - `neverCommitted`: the only waiting records are old ones in partitions without a commit, as with
  *   `auto.offset.reset=latest`.
@@ -45,6 +46,7 @@ export type Progress =
   | 'keepingUp'
   | 'catchingUp'
   | 'fallingBehind'
+  | 'stopped'
   | 'stalled'
   | 'neverCommitted';
 

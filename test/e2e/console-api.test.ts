@@ -170,7 +170,9 @@ describe("the console's API", () => {
         const selected = await Promise.all(
           filters.map((each) => client.get<LagResponse>('lag', each)),
         );
-        expect(selected.map(({ history }) => history.at(-1)?.records)).to.deep.equal([10, 145, 0]);
+        const latest = selected.map(({ history }) => history.at(-1)?.records);
+        expect(latest).to.deep.equal([10, 145, undefined]);
+        expect(selected.map(({ total }) => total.records)).to.deep.equal([10, 145, null]);
       },
     ).finally(() => cluster.stop());
   });

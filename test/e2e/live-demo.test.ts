@@ -27,7 +27,7 @@ describe('headgate demo --keep', () => {
       const shell = new FakeIo();
       await waitFor('the stalled task', async () => {
         await shell.run('groups', 'lag', 'orders', `--admin=${origin}`);
-        return /^orders is not keeping up: 0_3 is stalled\.\n.*\nMeasured \d+ s ago/.test(
+        return /^orders is not keeping up: 0_3 is stalled\.\n.*\nMeasured \d+ s ago.*\n\nDiagnosis: 0_3 on /.test(
           shell.output,
         );
       });

@@ -13,6 +13,20 @@ const expectNoWarning = (seen: readonly TaskLag[]) => {
 };
 
 describe('the progress of a task', () => {
+  it('is not keeping up while records wait in a group without members', async () => {
+    const simulation = new Simulation();
+    await simulation.run(
+      120,
+      simulation.application(() => 10, { commitEvery: 1 }),
+    );
+    simulation.changeGroup({ state: 'Empty' });
+    simulation.partition().end += 5_000;
+    await simulation.run(16);
+    expect(simulation.task).to.include({ progress: 'stopped', processingRate: 0, catchUpMs: null });
+    await simulation.run(90);
+    expect(simulation.task.progress).to.equal('stalled');
+  });
+
   it('is never a warning for an application that keeps up, whatever its input', async () => {
     const segment = fc.record({
       seconds: fc.integer({ min: 1, max: 100 }),

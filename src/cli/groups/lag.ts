@@ -1,11 +1,12 @@
 /** The `groups lag` command. */
 
 import { type Command, Option } from 'commander';
-import type { LagResponse } from '../../lag/types.ts';
+import type { OverviewResponse } from '../../admin/api/types.ts';
+import type { LagResponse, Progress } from '../../lag/types.ts';
 import { escapeLine } from '../../lib/escape.ts';
 import { formatCount } from '../../lib/format.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
-import { type AdminEndpoint, requestAdmin, responseError } from '../fetch-admin.ts';
+import { type AdminEndpoint, fetchAdmin, requestAdmin, responseError } from '../fetch-admin.ts';
 import { parsePositiveInteger, parseTaskId } from '../flags.ts';
 import { formatLagSummary, LAG_GROUPINGS, type LagGrouping, lagTable } from '../output/lag.ts';
 import { formatLagChart } from '../output/lag-chart.ts';
@@ -16,6 +17,7 @@ import { requireLagRoute } from './live-details.ts';
 const DEFAULT_ROWS = 30;
 /** The most tasks that the admin API returns. */
 const TASKS_MAX = 100_000;
+const TROUBLE: readonly Progress[] = ['stalled', 'stopped', 'fallingBehind'];
 const FILTERS = ['task', 'subtopology', 'member'] as const;
 
 type LagQuery = { readonly [Name in (typeof FILTERS)[number]]?: string } & {
@@ -77,6 +79,7 @@ async function showLag(groupId: string, flags: LagFlags, io: CommandIo): Promise
   const { headings, rows } = lagTable(response, by);
   const sections = [
     formatLagSummary(filters === '' ? groupId : `${groupId} (${filters})`, response),
+    await explainTrouble(admin, groupId, response),
     formatLagChart(response),
     rows.length === 0 ? '' : formatTable(headings, rows.slice(0, limit)),
   ];
@@ -88,4 +91,23 @@ async function showLag(groupId: string, flags: LagFlags, io: CommandIo): Promise
       `Only the ${formatCount(response.tasks.length, 'task')} with the largest lag were read. Select fewer with --subtopology or --member.\n`,
     );
   }
+}
+
+/** Returns the findings that may explain why the selected tasks do not keep up, with their advice. */
+async function explainTrouble(
+  admin: AdminEndpoint,
+  groupId: string,
+  { progress, tasks }: LagResponse,
+): Promise<string> {
+  if (!TROUBLE.some((kind) => progress[kind])) return '';
+  const path = `/api/group?group=${encodeURIComponent(groupId)}`;
+  const overview = await fetchAdmin<OverviewResponse>(admin, path).catch(() => undefined);
+  const selected = new Set(tasks.map(({ task }) => task));
+  return (overview?.diagnosis.findings ?? [])
+    .filter(({ tasks, severity }) =>
+      tasks.length === 0 ? severity !== 'info' : tasks.some((task) => selected.has(task)),
+    )
+    .flatMap(({ text, advice }) => [`Diagnosis: ${text}.`, ...(advice ? [`  ${advice}`] : [])])
+    .map((line) => `${escapeLine(line)}\n`)
+    .join('');
 }

@@ -16,6 +16,7 @@ const PROGRESS_TEXT: Readonly<Record<Progress, string>> = {
   keepingUp: 'keeping up',
   catchingUp: 'catching up',
   fallingBehind: 'falling behind',
+  stopped: 'stopped',
   stalled: 'stalled',
   neverCommitted: 'never committed',
 };
@@ -66,7 +67,7 @@ function verdict(subject: string, { tasks, taskCount, total }: LagResponse): str
   };
   const being = (progress: Progress) =>
     clause(progress, `is ${PROGRESS_TEXT[progress]}`, `are ${PROGRESS_TEXT[progress]}`);
-  const trouble = [being('stalled'), being('fallingBehind')].filter(Boolean);
+  const trouble = [being('stalled'), being('stopped'), being('fallingBehind')].filter(Boolean);
   if (trouble.length > 0) return `${subject} is not keeping up: ${trouble.join('; ')}.`;
   const doubts = [
     clause('unknown', 'has no known progress', 'have no known progress'),

@@ -14,8 +14,8 @@ export function formatQualityLine({
     return `\n${label}: ${formatQuality(targetFigures)}\n`;
   }
   if (state !== 'Stable' && state !== 'Reconciling') return '';
-  // Quality metrics are transient state, so after a restart only the journal has them.
-  return `\nQuality: not available for a target assignment computed before the last restart. Try "headgate groups why ${escapeLine(groupId)}".\n`;
+  // Quality metrics are transient state, and only an assignor run computes them.
+  return `\nQuality: not available, because the target assignment is a swap by load or predates the last restart. Try "headgate groups why ${escapeLine(groupId)}".\n`;
 }
 
 /** Summarizes the quality metrics of an assignment in one line, omitting any that do not apply. */

@@ -4,6 +4,7 @@ import type { Progress } from '../../lag/types.ts';
 export const PROGRESS: Readonly<Record<Progress, readonly [label: string, tone: string]>> = {
   stalled: ['Stalled', 'error'],
   fallingBehind: ['Falling behind', 'warning'],
+  stopped: ['Stopped', 'warning'],
   unknown: ['Unknown', 'neutral'],
   catchingUp: ['Catching up', 'info'],
   neverCommitted: ['Never committed', 'neutral'],

@@ -56,8 +56,8 @@ export function* lagView(
     uncommittedPartitions += countUncommitted(task);
   }
   if (sample === undefined) total = unknownLag(lag.unsampledReason());
-  else if (selected.length === 0 && sample.unknownReason !== null)
-    total = unknownLag(sample.unknownReason);
+  else if (selected.length === 0)
+    total = unknownLag(sample.unknownReason ?? 'no task matches the selection');
   const members = yield* mapInSteps(byMember, ([owner, { lag, ...counts }]) => ({
     ...owner,
     ...lag,
@@ -81,7 +81,10 @@ export function* lagView(
     })),
     members: members.sort(byLag),
     subtopologies: subtopologies.sort(byLag),
-    history: yield* lag.history(groupId, new Set(selected.map(({ task }) => task))),
+    history:
+      selected.length === 0
+        ? []
+        : yield* lag.history(groupId, new Set(selected.map(({ task }) => task))),
   };
 }
 

@@ -29,6 +29,8 @@ export function verdictOf(lag: LagResponse, members: number): Verdict {
       tone: 'neutral',
       text: `Lag is unknown: ${total.unknownReason ?? 'it has not been measured'}.`,
     };
+  if (count('stopped') > 0)
+    return { tone: 'info', text: 'Starting: the group had no members at the latest sample.' };
   if (count('unknown') > 0)
     return {
       tone: 'neutral',
