@@ -12,6 +12,7 @@ import { offsetDeleteHandler } from './handlers/offset-deletes.ts';
 import { offsetFetchHandler } from './handlers/offset-fetches.ts';
 import { describeWaiting } from './migration/describe-waiting.ts';
 import type { Migrations } from './migration/migrations.ts';
+import { telemetryHandler } from './proxy/telemetry.ts';
 import { type ApiHandledAs, routes } from './routing.ts';
 import type { ClusterAuthorizer } from './security/cluster-authorizer.ts';
 
@@ -33,6 +34,7 @@ export function gatewayStage(deps: GatewayStageDependencies): Stage {
   const authorizer = deps.authorizer ?? allowAll;
   const forward = forwarder.opaqueHandler();
   const forwardAndRefresh = forwarder.observingHandler(() => topics.refresh());
+  const forwardTelemetry = telemetryHandler(forwarder);
   const commits = new OffsetCommits(deps);
   return (local) => [
     ...handlerEntries<ApiHandledAs<'local'>>({
@@ -72,6 +74,7 @@ export function gatewayStage(deps: GatewayStageDependencies): Stage {
     }),
     ...[...routes].flatMap(([key, { handling }]): HandlerEntry[] => {
       if (handling === 'observe') return [[key, forwardAndRefresh]];
+      if (handling === 'telemetry') return [[key, forwardTelemetry]];
       return handling === 'opaque' || handling === 'classic' ? [[key, forward]] : [];
     }),
   ];

@@ -31,6 +31,8 @@ type Forwarding =
   | 'features'
   /** Topic metadata is refreshed afterwards. */
   | 'observe'
+  /** Forwarded unchanged, once the broker knows the client's software. */
+  | 'telemetry'
   /** Forwarded unchanged. */
   | 'opaque';
 
@@ -59,13 +61,14 @@ export const KEYS_WITHOUT_CODEC = {
   UnregisterBroker: 64,
   DescribeTransactions: 65,
   ListTransactions: 66,
+  PushTelemetry: 72,
   DescribeShareGroupOffsets: 90,
   AlterShareGroupOffsets: 91,
   DeleteShareGroupOffsets: 92,
 } as const;
 
 /** The APIs that the gateway stage does not serve. The authentication stage serves SASL. */
-type UnroutedApi = 'SaslHandshake' | 'SaslAuthenticate' | 'GetTelemetrySubscriptions';
+type UnroutedApi = 'SaslHandshake' | 'SaslAuthenticate';
 type RoutedApi = Exclude<ApiName, UnroutedApi> | keyof typeof KEYS_WITHOUT_CODEC;
 export type ApiHandledAs<H extends Handling> = {
   [N in RoutedApi]: (typeof HANDLING)[N] extends H ? N : never;
@@ -115,6 +118,9 @@ const HANDLING = {
   CreateTopics: 'observe',
   DeleteTopics: 'observe',
   CreatePartitions: 'observe',
+
+  GetTelemetrySubscriptions: 'telemetry',
+  PushTelemetry: 'telemetry',
 
   ListOffsets: 'opaque',
   DeleteRecords: 'opaque',
@@ -168,12 +174,12 @@ const FORWARDS_OLD_VERSIONS: readonly RoutedApi[] = [
   'OffsetFetch',
   'DescribeConfigs',
 ];
-const NEVER_DECODED: readonly Handling[] = ['classic', 'stream', 'observe', 'opaque'];
+const NEVER_DECODED: readonly Handling[] = ['classic', 'stream', 'observe', 'telemetry', 'opaque'];
 const ANY_VERSION = 0x7fff;
 
 /**
  * The routing table, by API key. Unlisted APIs are not advertised. They include delegation token,
- * telemetry, controller and vendor APIs.
+ * controller and vendor APIs.
  */
 export const routes: ReadonlyMap<number, Route> = new Map(
   (Object.keys(HANDLING) as RoutedApi[]).map(buildRoute),

@@ -121,14 +121,12 @@ describe('GatewayApiVersions', () => {
     expect((await fetchVersions('bootstrap')).response.errorCode).to.equal(ERROR_CODES.NONE);
   });
 
-  it('omits telemetry, delegation token, controller and vendor APIs', async () => {
+  it('omits delegation token, controller and vendor APIs', async () => {
     const unroutedKeys = Object.values({
       CreateDelegationToken: 38,
       RenewDelegationToken: 39,
       ExpireDelegationToken: 40,
       DescribeDelegationToken: 41,
-      GetTelemetrySubscriptions: 71,
-      PushTelemetry: 72,
       AddRaftVoter: 80,
       RemoveRaftVoter: 81,
       unknownApi: 94,
