@@ -49,9 +49,17 @@ export function usesSasl(values: SettingValues): boolean {
   return values['security.protocol'].startsWith('SASL');
 }
 
+/** Only a cluster can verify these, so they need gateway mode. */
+export const GATEWAY_MECHANISMS: readonly string[] = ['OAUTHBEARER', 'GSSAPI'];
+
 export function supportedMechanisms(values: SettingValues): readonly string[] {
   const isGateway = values['upstream.bootstrap.servers'] !== undefined;
-  return ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', ...(isGateway ? ['OAUTHBEARER'] : [])];
+  return ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', ...(isGateway ? GATEWAY_MECHANISMS : [])];
+}
+
+/** Kerberos needs a broker listener with the gateway's principal, so it is off unless it is listed. */
+function defaultMechanisms(values: SettingValues): readonly string[] {
+  return supportedMechanisms(values).filter((name) => name !== 'GSSAPI');
 }
 
 /** @param directoryOf Returns the directory against which a setting's relative path is resolved. */
@@ -73,7 +81,7 @@ export function buildListenerSecurity(
   const tls = tlsFiles('ssl');
   const enabled = values['sasl.enabled.mechanisms'];
   const sasl = {
-    mechanisms: enabled.length > 0 ? enabled : supportedMechanisms(values),
+    mechanisms: enabled.length > 0 ? enabled : defaultMechanisms(values),
     usersFile: pathOf('sasl.users.file'),
     sessionLifetimeMs: values['connections.max.reauth.ms'],
   };

@@ -6,7 +6,7 @@ import type { Secret } from '../lib/secret.ts';
 import type { Config } from './config.ts';
 import { type SettingName, type SettingValues, settingsByName } from './definitions.ts';
 import type { Entry } from './entries.ts';
-import { supportedMechanisms, usesSasl, usesTls } from './listener-security.ts';
+import { GATEWAY_MECHANISMS, supportedMechanisms, usesSasl, usesTls } from './listener-security.ts';
 import { orList, splitList } from './setting.ts';
 
 /** The effective entry of each Kafka setting that Headgate ignores, by name. */
@@ -75,8 +75,12 @@ function* saslProblems(values: SettingValues): Iterable<Problem> {
     ];
   const supported = supportedMechanisms(values);
   const unsupported = values['sasl.enabled.mechanisms'].find((name) => !supported.includes(name));
-  if (unsupported !== undefined)
-    yield ['sasl.enabled.mechanisms', `${unsupported} is not supported. Use ${orList(supported)}.`];
+  if (unsupported === undefined) return;
+  const where = GATEWAY_MECHANISMS.includes(unsupported) ? ' in standalone mode' : '';
+  yield [
+    'sasl.enabled.mechanisms',
+    `${unsupported} is not supported${where}. Use ${orList(supported)}.`,
+  ];
 }
 
 /** A process that reaches the peer port can act as any client and read the admin API. */

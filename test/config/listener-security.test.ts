@@ -38,6 +38,7 @@ describe('listener security settings', () => {
       ['security.protocol=SASL_PLAINTEXT', 'needs sasl.users.file'],
       ['sasl.users.file=u', 'SASL is off'],
       [`${SASL} sasl.enabled.mechanisms=OAUTHBEARER`, 'OAUTHBEARER is not supported'],
+      [`${SASL} sasl.enabled.mechanisms=GSSAPI`, 'GSSAPI is not supported in standalone mode'],
       [`${SASL} ${GATEWAY}`, 'the cluster verifies credentials'],
       [`acl.file=a ${GATEWAY}`, "the cluster's ACLs apply"],
       ['acl.file=a super.users=User:a,User:b', 'semicolons'],
@@ -53,6 +54,18 @@ describe('listener security settings', () => {
     ] as const) {
       expect(() => resolve(settings), settings).to.throw(message);
     }
+  });
+
+  it('enables GSSAPI only in a gateway that lists it in its own setting', () => {
+    const gateway = `${GATEWAY} security.protocol=SASL_PLAINTEXT upstream.security.protocol=SASL_PLAINTEXT upstream.sasl.mechanism=PLAIN upstream.sasl.username=u upstream.sasl.password=p`;
+    const mechanisms = (settings: string) => resolve(settings).config.security.sasl?.mechanisms;
+    const defaults = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'];
+    expect([
+      mechanisms(gateway),
+      mechanisms(`${gateway} listener.name.client.sasl.enabled.mechanisms=GSSAPI`),
+      mechanisms(`${GATEWAY} listeners=PLAINTEXT://:1 sasl.enabled.mechanisms=GSSAPI`),
+      mechanisms(`${gateway} sasl.enabled.mechanisms=GSSAPI,PLAIN`),
+    ]).to.deep.equal([defaults, defaults, undefined, ['GSSAPI', 'PLAIN']]);
   });
 
   it('warns about exposed ports and about settings without an effect', () => {

@@ -1,8 +1,11 @@
+import type { IncomingConnection } from '../../server/dispatch.ts';
 import type { SaslBackend, SaslExchange } from '../../server/security/listener/sasl-backend.ts';
+import type { UpstreamConnection } from '../../upstream/connection.ts';
 import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import type { ReservedConnection } from '../proxy/client-link.ts';
 import type { Forwarder } from '../proxy/forward.ts';
+import { authorizationId, confirmLogin, principalRemedy } from './kerberos.ts';
 
 type Mechanism = {
   /**
@@ -10,13 +13,25 @@ type Mechanism = {
    * error with SCRAM's first challenge, and when it rejects a bearer token.
    */
   readonly isComplete: (round: number, response: string) => boolean;
-  /** Extracts the user from the client's first message. The name is used only in logs. */
-  readonly userOf: (message: string) => string | undefined;
+  /** Asks the broker, if `isComplete` is not proof. Rejects unless the client is logged in. */
+  readonly confirm?: (upstream: UpstreamConnection) => Promise<void>;
+  /** Extracts the user from the client's first or last message. The name is used only in logs. */
+  readonly userOf: (first: string, last: Buffer) => string | undefined;
+  /** Advice for a login that fails before the broker has accepted a message. */
+  readonly remedy?: (advertisedHost: string) => string;
 };
 
 const SCRAM: Mechanism = {
   isComplete: (round, response) => round === 2 && response.startsWith('v='),
   userOf: (message) => /,n=([^,]*)/.exec(message)?.[1],
+};
+
+const GSSAPI: Mechanism = {
+  // The security layer is negotiated after the ticket, so the first response is never the last.
+  isComplete: (round, response) => round > 1 && response === '',
+  confirm: confirmLogin,
+  userOf: (_, last) => authorizationId(last),
+  remedy: principalRemedy,
 };
 
 /** Other mechanisms are refused, because the gateway cannot tell when they have succeeded. */
@@ -25,6 +40,7 @@ const MECHANISMS: ReadonlyMap<string, Mechanism> = new Map([
   ['SCRAM-SHA-256', SCRAM],
   ['SCRAM-SHA-512', SCRAM],
   ['OAUTHBEARER', { isComplete: (_, response) => response === '', userOf: tokenSubject }],
+  ['GSSAPI', GSSAPI],
 ]);
 
 const HANDSHAKE_VERSION = 1;
@@ -48,7 +64,7 @@ export function saslPassThrough(forwarder: Pick<Forwarder, 'directLink'>): SaslB
       const mechanism = errorCode === ERROR_CODES.NONE ? MECHANISMS.get(name) : undefined;
       return {
         mechanisms: mechanisms.filter((offered) => MECHANISMS.has(offered)),
-        exchange: mechanism && relayExchange(mechanism, reserved),
+        exchange: mechanism && relayExchange(mechanism, reserved, connection),
       };
     },
   };
@@ -57,13 +73,16 @@ export function saslPassThrough(forwarder: Pick<Forwarder, 'directLink'>): SaslB
 function relayExchange(
   mechanism: Mechanism,
   { upstream, release }: ReservedConnection,
+  { session, listener }: IncomingConnection,
 ): SaslExchange {
+  /** The number of messages that the broker has accepted. */
   let round = 0;
-  let user: string | undefined;
+  let firstMessage: string | undefined;
   return {
-    async step(message, { connection: { session }, clientId }) {
-      round += 1;
-      if (round === 1) user = mechanism.userOf(message.toString());
+    remedy: () =>
+      round === 0 && session.generation === 0 ? mechanism.remedy?.(listener.host) : undefined,
+    async step(message, { clientId }) {
+      firstMessage ??= message.toString();
       // The client's own version may be too old to report the session lifetime, so use the latest.
       const response = await upstream.request(
         'SaslAuthenticate',
@@ -73,10 +92,13 @@ function relayExchange(
       const { errorCode, errorMessage, authBytes } = response;
       if (errorCode !== ERROR_CODES.NONE)
         return { kind: 'failed', message: errorMessage ?? formatErrorCode(errorCode) };
+      round += 1;
       if (!mechanism.isComplete(round, authBytes.toString()))
         return { kind: 'challenge', authBytes };
+      await mechanism.confirm?.(upstream);
       if (session.generation === 0) await upstream.verifyCluster();
       release();
+      const user = mechanism.userOf(firstMessage, message);
       // The broker knows the real principal, and rejects a re-authentication that changes it.
       const principal = session.generation > 0 ? session.principal : `User:${user ?? '(unknown)'}`;
       return {

@@ -6,6 +6,7 @@ import { RESOURCE_TYPES } from '../../../src/server/handlers/config-resources.ts
 import { apiByKey } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { FakeCluster } from './fake-cluster.ts';
+import { KERBEROS_EXCHANGES, type KerberosExchange } from './fake-kerberos.ts';
 
 const {
   NONE,
@@ -13,7 +14,13 @@ const {
   TOPIC_AUTHORIZATION_FAILED,
   CLUSTER_AUTHORIZATION_FAILED,
 } = ERROR_CODES;
-const MECHANISMS = ['PLAIN', 'SCRAM-SHA-512', 'OAUTHBEARER'];
+const MECHANISMS = ['PLAIN', 'SCRAM-SHA-512', 'OAUTHBEARER', 'GSSAPI'];
+
+type Login = {
+  readonly mechanism: string;
+  user?: string;
+  kerberos?: { readonly user: string; readonly responses: string[] };
+};
 
 /** The settings of a gateway in front of a cluster with {@link FakeSecurity}. */
 export const SASL_GATEWAY_SETTINGS = {
@@ -25,9 +32,9 @@ export const SASL_GATEWAY_SETTINGS = {
 };
 
 /**
- * Adds SASL to a fake cluster, and ACLs for the requests that a gateway uses as probes. Only PLAIN
- * can succeed, with the password `USER-secret`. The other mechanisms get a challenge without an
- * error code, as for SCRAM's first round or an expired token.
+ * Adds SASL to a fake cluster, and ACLs for the requests that a gateway uses as probes. PLAIN
+ * succeeds with the password `USER-secret`, and GSSAPI with the tokens of `fake-kerberos.ts`. The
+ * other mechanisms get a challenge without an error code, as for SCRAM's first round or an expired token.
  */
 export class FakeSecurity {
   /** Matches what is denied, in the form `alice READ GROUP g`. */
@@ -41,7 +48,7 @@ export class FakeSecurity {
   readonly denials: string[] = [];
   /** The requests that arrived before or during a SASL exchange. */
   readonly violations: string[] = [];
-  readonly #logins = new WeakMap<IncomingConnection, { mechanism: string; user?: string }>();
+  readonly #logins = new WeakMap<IncomingConnection, Login>();
   readonly #userWithoutLogin: string | undefined;
 
   /** @param userWithoutLogin The user of a second listener, which needs no SASL exchange. */
@@ -61,9 +68,10 @@ export class FakeSecurity {
       const errorCode = MECHANISMS.includes(mechanism)
         ? NONE
         : ERROR_CODES.UNSUPPORTED_SASL_MECHANISM;
-      return reply(api, request, { errorCode, mechanisms: [...MECHANISMS, 'GSSAPI'] });
+      return reply(api, request, { errorCode, mechanisms: MECHANISMS });
     }
     if (api === 'SaslAuthenticate') {
+      if (login?.mechanism === 'GSSAPI') return this.#kerberosStep(login, request);
       if (login?.mechanism !== 'PLAIN')
         return reply(api, request, { authBytes: Buffer.from('challenge') });
       const [, user = '', password] = decodeBody(api, request).authBytes.toString().split('\0');
@@ -79,10 +87,28 @@ export class FakeSecurity {
     const user = login === undefined ? this.#userWithoutLogin : login.user;
     if (user === undefined) {
       this.violations.push(String(api));
-      return 'close';
+      if (api !== 'Metadata' || login === undefined) return 'close';
+      // During an exchange, Kafka sends the request's error response before it disconnects.
+      setImmediate(() => request.connection.closeSoon('illegal SASL state'));
+      return reply(api, request, {});
     }
     this.requests.push(`${user} ${api}`);
     return this.#authorize(user, request, next);
+  }
+
+  #kerberosStep(login: Login, request: IncomingRequest): ReturnType<Handler> {
+    const api = 'SaslAuthenticate';
+    if (login.kerberos === undefined) {
+      const [kind, user = '', exchange] = decodeBody(api, request).authBytes.toString().split(' ');
+      if (kind !== 'ticket')
+        return reply(api, request, { errorCode: ERROR_CODES.SASL_AUTHENTICATION_FAILED });
+      login.kerberos = { user, responses: [...KERBEROS_EXCHANGES[exchange as KerberosExchange]] };
+    }
+    const { user, responses } = login.kerberos;
+    const authBytes = Buffer.from(responses.shift() ?? '');
+    if (responses.length > 0) return reply(api, request, { authBytes });
+    login.user = user;
+    return reply(api, request, { authBytes, sessionLifetimeMs: BigInt(this.sessionLifetimeMs) });
   }
 
   async #authorize(user: string, request: IncomingRequest, next: Handler) {

@@ -103,7 +103,7 @@ class ConnectionGate {
     connection.onClose(() => {
       this.#cancelDeadline();
       if (this.#state.name === 'exchanging')
-        this.#fail('protocol', 'The connection ended during the SASL exchange.');
+        this.#fail('protocol', this.#withRemedy('The connection ended during the SASL exchange.'));
     });
   }
 
@@ -252,9 +252,14 @@ class ConnectionGate {
     message: string,
     principal?: string,
   ): Promise<Buffer> {
-    this.#fail('credentials', message, principal);
+    this.#fail('credentials', this.#withRemedy(message), principal);
     const body = { errorCode: errorCode('SASL_AUTHENTICATION_FAILED'), errorMessage: message };
     return this.#respondAndClose(reply('SaslAuthenticate', request, body));
+  }
+
+  #withRemedy(detail: string): string {
+    const remedy = this.#state.name === 'exchanging' ? this.#state.exchange.remedy?.() : undefined;
+    return remedy === undefined ? detail : `${detail.replace(/\.$/, '')}. ${remedy}`;
   }
 
   async #respondAndClose(response: Buffer): Promise<Buffer> {

@@ -22,6 +22,8 @@ export type SaslHandshakeResult = {
 export interface SaslExchange {
   /** Processes the payload of one SaslAuthenticate request. */
   step(authBytes: Buffer, request: IncomingRequest): Promise<SaslStep>;
+  /** Returns advice for the log, in case the client is rejected or disconnects at this point. */
+  remedy?(): string | undefined;
 }
 
 export type SaslStep =
