@@ -130,9 +130,10 @@ export async function startKafka(
   version: string,
   settings: Record<string, string | number> = {},
   environment: Record<string, string> = {},
+  firstPort?: number,
 ): Promise<RealBroker> {
   const folder = mkdtempSync(join(tmpdir(), 'headgate-kafka-'));
-  const port = await freePorts(2);
+  const port = firstPort ?? (await freePorts(2));
   const env = { KAFKA_VERSION: version, ...environment };
   const pairs = Object.entries(settings).map(([key, value]) => `${key}=${value}`);
   const started = await runDetached(['start', folder, String(port), ...pairs], env);

@@ -35,6 +35,7 @@ type Digest = {
 export type DeploymentOptions = {
   /** The path of a client properties file, for TLS and SASL. */
   readonly clientConfig?: string;
+  readonly jvmOptions?: readonly string[];
   /** The number of input partitions, instead of {@link PARTITIONS}. */
   readonly partitions?: number;
   /** Additional Kafka Streams settings. */
@@ -57,7 +58,7 @@ export class Deployment {
     this.#bootstrap = bootstrap;
     this.#applicationId = applicationId;
     this.inputTopic = `in-${applicationId}`;
-    this.#client = new LoadClient(bootstrap, clientConfig);
+    this.#client = new LoadClient(bootstrap, clientConfig, options.jvmOptions);
   }
 
   /** Creates the input topic and the given output topics. */
@@ -134,7 +135,8 @@ export class Deployment {
       clientConfig: this.#options.clientConfig,
       config: { ...CLIENT_DEFAULTS, ...this.#options.config },
     };
-    const instance: Instance = new JavaProgram('StreamsApp', JSON.stringify(options));
+    const main = { name: 'StreamsApp', jvmOptions: this.#options.jvmOptions };
+    const instance: Instance = new JavaProgram(main, JSON.stringify(options));
     this.#instances.set(name, instance);
     return instance;
   }

@@ -16,6 +16,12 @@ const LOG_LENGTH_MAX = 4000;
 const POLL_INTERVAL_MS = 50;
 const TIMEOUT_MS = 120_000;
 
+type Main = {
+  readonly name: string;
+  readonly version?: string;
+  readonly jvmOptions?: readonly string[] | undefined;
+};
+
 /** A program from `test/oracle/src` that reads commands and prints JSON lines. */
 export class JavaProgram<Line> {
   readonly lines: Line[] = [];
@@ -23,11 +29,21 @@ export class JavaProgram<Line> {
   #log = '';
   #hasExited = false;
 
-  constructor(main: string | { name: string; version: string }, ...args: string[]) {
-    const { name, version } =
-      typeof main === 'string' ? { name: main, version: KAFKA_VERSION } : main;
+  constructor(main: string | Main, ...args: string[]) {
+    const {
+      name,
+      version = KAFKA_VERSION,
+      jvmOptions = [],
+    }: Main = typeof main === 'string' ? { name: main } : main;
     const paths = ['classes', 'lib/*'].map((path) => join(oracleHome, version, path));
-    this.#child = spawn('java', [...JVM_OPTIONS, '-cp', paths.join(delimiter), name, ...args]);
+    this.#child = spawn('java', [
+      ...JVM_OPTIONS,
+      ...jvmOptions,
+      '-cp',
+      paths.join(delimiter),
+      name,
+      ...args,
+    ]);
     const log = (text: unknown): void => {
       this.#log = `${this.#log}${text}\n`.slice(-LOG_LENGTH_MAX);
     };

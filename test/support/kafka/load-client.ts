@@ -14,8 +14,8 @@ export class LoadClient extends JavaProgram<Line> {
   #lastCallId = 0;
 
   /** @param clientConfig The path of a client properties file, for TLS and SASL. */
-  constructor(bootstrap: string, clientConfig?: string) {
-    super('LoadClient', bootstrap, ...(clientConfig ? [clientConfig] : []));
+  constructor(bootstrap: string, clientConfig?: string, jvmOptions?: readonly string[]) {
+    super({ name: 'LoadClient', jvmOptions }, bootstrap, ...(clientConfig ? [clientConfig] : []));
   }
 
   async call(op: string, fields: object): Promise<unknown> {
