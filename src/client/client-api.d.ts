@@ -1,5 +1,7 @@
 /** The public API of `headgate/client`. See docs/library.md. */
 
+import type { TopologyDescription } from '../description/plugin-api.js';
+
 export interface ClientOptions {
   /** Comma-separated `host:port` addresses of Headgate or of Kafka brokers. */
   readonly bootstrap: string;
@@ -146,15 +148,111 @@ export interface Admin {
 /** Connects to the first reachable bootstrap address. */
 export declare function connectAdmin(options: ClientOptions): Promise<Admin>;
 
+/** A task that a member runs. */
+export interface MemberTask extends Task {
+  /**
+   * The task's source topics, pattern matches and repartition source topics, sorted. If the matches
+   * change, the task is revoked and assigned again. The property is not enumerable, so a task
+   * equals its entry in a {@link GroupDescription}.
+   */
+  readonly topics: readonly string[];
+}
+
+/** A copy of a stateful task, which follows the task's changelogs and processes no input. */
+export interface ReplicaTask extends MemberTask {
+  /** A standby is kept in case the owner fails. A warm-up prepares a move to this member. */
+  readonly role: 'standby' | 'warmup';
+}
+
 /** Receives the tasks that changed, never an empty list. If it throws, the member stops. */
-export type TaskCallback = (tasks: readonly Task[], member: GroupMember) => void | Promise<void>;
+export type TaskCallback<T extends Task = MemberTask> = (
+  tasks: readonly T[],
+  member: GroupMember,
+) => void | Promise<void>;
+
+/** A topic that the coordinator creates if it is missing. */
+export interface InternalTopic extends TopicOptions {
+  readonly name: string;
+}
+
+/** `sourceTopics` may be empty if there are source patterns or repartition source topics. */
+export interface MemberSubtopology extends Subtopology {
+  /** RE2 patterns that match whole topic names. Kafka's coordinator rejects them. */
+  readonly sourcePatterns?: readonly string[];
+  /** Makes the subtopology stateful. Each changelog has one partition per task. */
+  readonly changelogTopics?: readonly Omit<InternalTopic, 'partitions'>[];
+  /** The repartition topics that it reads. By default, each is sized to fit its writers. */
+  readonly repartitionSourceTopics?: readonly InternalTopic[];
+  /** The repartition topics that it writes. */
+  readonly repartitionSinkTopics?: readonly string[];
+  /** Requires the same partition count of all its input topics, as a join does. */
+  readonly copartitioned?: boolean;
+}
+
+/** How far a task's local state has come. With several changelogs, the offsets are sums. */
+export interface TaskProgress {
+  readonly subtopologyId: string;
+  readonly partition: number;
+  /** The offset of the next changelog record to apply, which is 0 for empty state. */
+  readonly offset: bigint;
+  /** The changelog's end offset, if known. An active task counts as restoring while it is behind. */
+  readonly endOffset?: bigint | undefined;
+}
+
+/**
+ * A task has one role at a time, and its state outlives a change of role:
+ *
+ * - Promotion: `onReplicaRevoked`, `onAssigned`.
+ * - Demotion: `onRevoked`, `onReplicaAssigned`.
+ * - Removal and close: `onRevoked` or `onReplicaRevoked`, then `onReleased`.
+ * - Loss: `onLost`, `onReplicaRevoked`, `onReleased`.
+ */
+export interface StateCallbacks {
+  /** Starts following the changelogs. */
+  readonly onReplicaAssigned: TaskCallback<ReplicaTask>;
+  /** Stops following the changelogs. It must keep the state, because a promotion may follow. */
+  readonly onReplicaRevoked: TaskCallback<ReplicaTask>;
+  /** Closes the state of stateful tasks that the member no longer has in any role. */
+  readonly onReleased: TaskCallback;
+  /**
+   * Lists all local state, including that on disk of tasks that the member does not have. It is
+   * called before heartbeats and must return at once. If its first call throws, `joinGroup` rejects.
+   * Later errors and invalid entries cause a warning, and the offsets are reported as unknown.
+   */
+  readonly offsets: () => readonly TaskProgress[];
+}
+
+export interface Endpoint {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** The input partitions of the tasks at an endpoint. Warm-ups count as standbys. */
+export interface EndpointPartitions extends Endpoint {
+  readonly active: readonly TopicPartition[];
+  readonly standby: readonly TopicPartition[];
+}
 
 export interface MemberOptions extends ClientOptions {
   readonly groupId: string;
   /** All members with the same `topologyEpoch` must pass the same list. */
-  readonly subtopologies: readonly Subtopology[];
+  readonly subtopologies: readonly MemberSubtopology[];
   /** Defaults to 0. */
   readonly topologyEpoch?: number;
+  /** The processor graph (KIP-1331), sent on request. A failure causes only a warning. */
+  readonly description?: TopologyDescription | undefined;
+  /** Makes the member static: after `close()`, its tasks wait for a successor with this id. */
+  readonly instanceId?: string | undefined;
+  /**
+   * Identifies the local state, so store it with that state. Members that share it never get the
+   * same task. By default it is derived from `instanceId`, or else random.
+   */
+  readonly processId?: string | undefined;
+  readonly rackId?: string | undefined;
+  /** Tags for rack-aware assignment, such as `{ zone: 'a' }`. */
+  readonly clientTags?: Readonly<Record<string, string>> | undefined;
+  /** Where the application answers queries. See {@link GroupMember.endpoints}. */
+  readonly endpoint?: Endpoint | undefined;
   /** The time that the coordinator allows for a revocation. Defaults to 300000. */
   readonly rebalanceTimeoutMs?: number;
   /**
@@ -168,22 +266,33 @@ export interface MemberOptions extends ClientOptions {
   readonly onRevoked: TaskCallback;
   /** Stops tasks at once, without a commit. It does not wait for a running callback. */
   readonly onLost: TaskCallback;
+  /** Required if a subtopology has changelog topics, and not allowed otherwise. */
+  readonly state?: StateCallbacks | undefined;
   /** Reports conditions that the member waits out, such as an outage or a missing source topic. */
   readonly onWarning?: (message: string) => void;
 }
 
 export interface GroupMember {
   readonly memberId: string;
-  /** The tasks that the member owns, including those in a running `onAssigned` or `onRevoked`. */
-  readonly tasks: readonly Task[];
+  /** The active tasks, including those in a running `onAssigned` or `onRevoked`. */
+  readonly tasks: readonly MemberTask[];
+  /** The standbys and warm-ups, including those in a running callback. */
+  readonly replicas: readonly ReplicaTask[];
+  /** The endpoints of the group's members, as of the last heartbeat. */
+  readonly endpoints: readonly EndpointPartitions[];
   /** Settles when the member has stopped. Rejects after a permanent error or a failed callback. */
   readonly closed: Promise<void>;
   /** Commits offsets of owned tasks. Await it before committing the same partition again. */
   commit(offsets: readonly PartitionOffset[]): Promise<void>;
   /** Lists the group's committed offsets, sorted by topic and partition. */
   committed(): Promise<readonly Required<PartitionOffset>[]>;
-  /** Revokes all tasks, leaves the group and returns {@link closed}. Do not await it in a callback. */
+  /**
+   * Revokes all tasks, leaves the group and returns {@link closed}. Do not await it in a callback.
+   * A static member leaves temporarily: its tasks stay assigned until its session expires.
+   */
   close(): Promise<void>;
+  /** Like {@link close}, but a static member leaves for good. It has no effect on a closed member. */
+  leave(): Promise<void>;
 }
 
 /** Resolves when the coordinator has accepted the member. Tasks arrive through `onAssigned`. */

@@ -9,12 +9,16 @@ export type TaskIds = readonly {
   readonly partitions: readonly number[];
 }[];
 
+export function taskId(subtopologyId: string, partition: number): string {
+  return `${subtopologyId}_${partition}`;
+}
+
 export function fromTaskIds(taskIds: TaskIds): readonly Task[] {
   return taskIds.flatMap(({ subtopologyId, partitions }) =>
     partitions
       .toSorted((a, b) => a - b)
       .map((partition) =>
-        Object.freeze({ id: `${subtopologyId}_${partition}`, subtopologyId, partition }),
+        Object.freeze({ id: taskId(subtopologyId, partition), subtopologyId, partition }),
       ),
   );
 }
@@ -24,9 +28,4 @@ export function toTaskIds(tasks: readonly Task[]): TaskIds {
     subtopologyId,
     partitions: group.map(({ partition }) => partition),
   }));
-}
-
-export function subtractTasks(tasks: readonly Task[], removed: readonly Task[]): readonly Task[] {
-  const removedIds = new Set(removed.map(({ id }) => id));
-  return tasks.filter(({ id }) => !removedIds.has(id));
 }

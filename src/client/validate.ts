@@ -23,10 +23,23 @@ export function requireArray(name: string, value: readonly unknown[], lengthMin:
   throw invalidArgument(name, value, lengthMin === 0 ? 'an array' : 'a non-empty array');
 }
 
-/** Throws for an unknown option, so that a caller cannot assume that, say, `ssl` is in effect. */
-export function rejectUnknownOptions(options: object, known: readonly string[]): void {
-  if (typeof options !== 'object' || options === null)
-    throw invalidArgument('options', options, 'an object');
+export function requireObject(name: string, value: object): void {
+  if (typeof value !== 'object' || value === null) throw invalidArgument(name, value, 'an object');
+}
+
+/**
+ * Throws for an unknown option, so that a caller cannot assume that, say, `ssl` is in effect.
+ *
+ * @param path The name of the object, if it is nested in the options.
+ */
+export function rejectUnknownOptions(
+  options: object,
+  known: readonly string[],
+  path?: string,
+): void {
+  requireObject(path ?? 'options', options);
   const unknown = Object.keys(options).find((name) => !known.includes(name));
-  if (unknown !== undefined) throw invalidArgument('option', unknown, `one of ${known.join(', ')}`);
+  if (unknown === undefined) return;
+  const name = path === undefined ? unknown : `${path}.${unknown}`;
+  throw invalidArgument('option', name, `one of ${known.join(', ')}`);
 }

@@ -1,64 +1,65 @@
 import { randomUUID } from 'node:crypto';
 import { AdminClient } from '../client/admin.ts';
 import type * as api from '../client/client-api.js';
+import { throwIfError } from '../client/client-error.ts';
 import { ClusterClient } from '../client/cluster-client.ts';
 import { coordinatorLink } from '../client/membership/coordinator-link.ts';
 import { ManagedMember } from '../client/membership/managed-member.ts';
-import {
-  invalidArgument,
-  rejectUnknownOptions,
-  requireArray,
-  requireInteger,
-  requireText,
-} from '../client/validate.ts';
+import { toWire } from '../description/wire-format.ts';
 import { systemClock } from '../lib/clock.ts';
+import type { RequestOf } from '../wire/apis.ts';
 import { parseClientOptions } from './client-options.ts';
+import { MEMBER_OPTION_NAMES, validateMemberOptions } from './member-options.ts';
 
-const CALLBACKS = ['onAssigned', 'onRevoked', 'onLost', 'onWarning'] as const;
-const TIMEOUTS = ['rebalanceTimeoutMs', 'sessionTimeoutMs'] as const;
-const OPTION_NAMES = ['groupId', 'subtopologies', 'topologyEpoch', ...TIMEOUTS, ...CALLBACKS];
-const TIMEOUT_MIN_MS = 1_000;
 /** Short enough to try several bootstrap addresses within one session timeout. */
 const LOOKUP_TIMEOUT_MS = 5_000;
 
 /** Validates the options and joins a streams group. src/client/client-api.d.ts has the contract. */
 export const joinGroup: typeof api.joinGroup = async (options) => {
-  const { addresses, cluster } = parseClientOptions(options, OPTION_NAMES);
+  const { addresses, cluster } = parseClientOptions(options, MEMBER_OPTION_NAMES);
   validateMemberOptions(options);
+  const { groupId, instanceId, description } = options;
+  const topologyDescription = description && toWire(description);
   const admin = await AdminClient.connect(addresses, cluster);
   // Heartbeats have their own connections, so that a slow commit cannot delay them.
   const heartbeats = new ClusterClient(addresses, {
     ...cluster,
     requestTimeoutMs: LOOKUP_TIMEOUT_MS,
   });
+  // So does the description, whose store may be slow. They are opened only if it is sent.
+  const descriptions = new ClusterClient(addresses, cluster);
   const memberId = randomUUID();
+  const topologyEpoch = options.topologyEpoch ?? 0;
   return ManagedMember.join(options, {
     memberId,
     admin,
     clock: systemClock,
-    link: coordinatorLink(heartbeats, { groupId: options.groupId, memberId }),
+    link: coordinatorLink(heartbeats, { groupId, memberId, instanceId }),
+    sendDescription:
+      topologyDescription &&
+      (() =>
+        sendDescription(descriptions, { groupId, memberId, topologyEpoch, topologyDescription })),
     disconnect() {
       heartbeats.close();
+      descriptions.close();
       admin.close();
     },
   });
 };
 
-function validateMemberOptions(options: api.MemberOptions): void {
-  requireText('groupId', options.groupId);
-  requireInteger('topologyEpoch', options.topologyEpoch ?? 0, 0);
-  requireArray('subtopologies', options.subtopologies, 1);
-  for (const subtopology of options.subtopologies) {
-    rejectUnknownOptions(subtopology, ['subtopologyId', 'sourceTopics']);
-    requireText('subtopologyId', subtopology.subtopologyId);
-    requireArray('sourceTopics', subtopology.sourceTopics, 1);
-    for (const topic of subtopology.sourceTopics) requireText('source topic', topic);
-  }
-  for (const name of TIMEOUTS)
-    requireInteger(name, options[name] ?? TIMEOUT_MIN_MS, TIMEOUT_MIN_MS);
-  for (const name of CALLBACKS) {
-    const callback = options[name];
-    if (name === 'onWarning' && callback === undefined) continue;
-    if (typeof callback !== 'function') throw invalidArgument(name, callback, 'a function');
-  }
+function sendDescription(
+  cluster: ClusterClient,
+  body: RequestOf<'StreamsGroupTopologyDescriptionUpdate'>,
+): Promise<void> {
+  return cluster.withRetries(() =>
+    cluster.atCoordinator(
+      body.groupId,
+      'send the topology description of',
+      async (connection, action) =>
+        throwIfError(
+          await connection.request('StreamsGroupTopologyDescriptionUpdate', body),
+          action,
+        ),
+    ),
+  );
 }

@@ -14,6 +14,11 @@ import { encodeRecordBatches } from '../../src/wire/record-batch.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { KAFKA_VERSION } from '../support/kafka/java-program.ts';
 import { runLibraryScenario, waitForTasks } from '../support/library-scenario.ts';
+import {
+  runRejoinScenario,
+  runStandbyScenario,
+  runStaticScenario,
+} from '../support/member-scenarios.ts';
 import { oracleSkipReason, type RealBroker, startKafka } from '../support/oracle.ts';
 import { waitFor } from '../support/wait-for.ts';
 
@@ -34,12 +39,14 @@ describe('the client library and commands with a real broker', () => {
     folder = mkdtempSync(join(tmpdir(), 'headgate-library-'));
     kafka = await startKafka(KAFKA_VERSION, {
       'group.streams.session.timeout.ms': KAFKA_SESSION_TIMEOUT_MS,
+      'group.streams.num.standby.replicas': 1,
     });
     gateway = await startCoordinator({
       settings: {
         port: 0,
         'admin.port': 'off',
         'data.dir': folder,
+        'group.streams.num.standby.replicas': 1,
         'upstream.bootstrap.servers': kafka.address,
       },
     });
@@ -58,6 +65,11 @@ describe('the client library and commands with a real broker', () => {
       runLibraryScenario(gateway.bootstrap, 'proxied'),
       runResetScenario(kafka.address, 'direct-reset', KAFKA_SESSION_TIMEOUT_MS),
       runResetScenario(gateway.bootstrap, 'proxied-reset', 45_000),
+      runStaticScenario(kafka.address, 'direct-static'),
+      runStaticScenario(gateway.bootstrap, 'proxied-static'),
+      runRejoinScenario(kafka.address, 'direct-rejoin'),
+      runStandbyScenario(kafka.address, 'direct-standby'),
+      runStandbyScenario(gateway.bootstrap, 'proxied-standby'),
     ]);
     const failures = results.map((result) =>
       result.status === 'rejected' ? result.reason.stack : 'passed',
@@ -92,7 +104,7 @@ async function runResetScenario(
       await waitForTasks(member, 1);
       const link = coordinatorLink(cluster, { groupId: name, memberId: member.memberId });
       expect(await link.sessionTimeoutMs()).to.equal(sessionTimeoutMs);
-      expect(await link.assignment(30_000)).to.deep.equal([
+      expect((await link.describe(30_000)).assignment.activeTasks).to.deep.equal([
         { subtopologyId: '0', partitions: [0] },
       ]);
     } finally {

@@ -1,17 +1,28 @@
-import { randomUUID } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { AdminClient, Committer } from '../admin.ts';
-import type { GroupMember, MemberOptions, PartitionOffset, Task } from '../client-api.js';
+import type {
+  EndpointPartitions,
+  GroupMember,
+  MemberOptions,
+  MemberTask,
+  PartitionOffset,
+  ReplicaTask,
+} from '../client-api.js';
 import { ClientError } from '../client-error.ts';
 import { listOffsets, validateOffsets } from '../offsets.ts';
 import { partitionKey } from '../partitions.ts';
-import { Session, type SessionOptions } from './session.ts';
+import { MemberTopology, toKeyValues } from './member-topology.ts';
+import { OffsetReporter } from './offset-reporter.ts';
+import { Session, type SessionOptions, STATIC_LEAVE_EPOCH } from './session.ts';
 
 type Options = Omit<MemberOptions, 'bootstrap'>;
 
 type Dependencies = Pick<SessionOptions, 'clock' | 'link'> & {
   readonly memberId: string;
   readonly admin: Pick<AdminClient, 'commitOffsets' | 'committedOffsets'>;
+  /** Sends the topology description, with retries. Absent if there is none. */
+  readonly sendDescription?: (() => Promise<void>) | undefined;
   /** Called once, when the member has stopped. */
   disconnect(): void;
 };
@@ -20,6 +31,7 @@ const LEAVE_EPOCH = -1;
 const REBALANCE_TIMEOUT_MS = 300_000;
 const FIRST_JOIN_TIMEOUT_MS = 60_000;
 const LEAVE_TIMEOUT_MS = 5_000;
+const NOT_A_MEMBER = ['UNKNOWN_MEMBER_ID', 'FENCED_INSTANCE_ID'];
 
 /**
  * The member that `joinGroup` returns. It rejoins with a new {@link Session} whenever it loses its
@@ -28,12 +40,16 @@ const LEAVE_TIMEOUT_MS = 5_000;
 export class ManagedMember implements GroupMember {
   readonly memberId: string;
   readonly closed: Promise<void>;
-  readonly #processId = randomUUID();
+  readonly #processId: string;
+  readonly #topology: MemberTopology;
+  readonly #reporter: OffsetReporter | undefined;
   readonly #options: Options;
   readonly #dependencies: Dependencies;
   readonly #onJoined: () => void;
   #session: Session;
   #shouldRejoin = true;
+  #leaveEpoch: number;
+  #isSendingDescription = false;
 
   /** Resolves after the first accepted heartbeat. */
   static join(options: Options, dependencies: Dependencies): Promise<GroupMember> {
@@ -56,6 +72,12 @@ export class ManagedMember implements GroupMember {
     this.memberId = dependencies.memberId;
     this.#options = options;
     this.#dependencies = dependencies;
+    this.#processId = options.processId ?? defaultProcessId(options);
+    this.#leaveEpoch = options.instanceId === undefined ? LEAVE_EPOCH : STATIC_LEAVE_EPOCH;
+    this.#topology = new MemberTopology(options.topologyEpoch ?? 0, options.subtopologies);
+    this.#reporter =
+      options.state &&
+      new OffsetReporter(options.state, this.#topology, (message) => this.#warn(message));
     let hasJoined = false;
     this.#onJoined = () => {
       hasJoined = true;
@@ -71,8 +93,16 @@ export class ManagedMember implements GroupMember {
       });
   }
 
-  get tasks(): readonly Task[] {
-    return [...this.#session.tasks];
+  get tasks(): readonly MemberTask[] {
+    return this.#session.tasks;
+  }
+
+  get replicas(): readonly ReplicaTask[] {
+    return this.#session.replicas;
+  }
+
+  get endpoints(): readonly EndpointPartitions[] {
+    return this.#session.endpoints;
   }
 
   async commit(offsets: readonly PartitionOffset[]): Promise<void> {
@@ -98,52 +128,81 @@ export class ManagedMember implements GroupMember {
     return this.closed;
   }
 
+  leave(): Promise<void> {
+    this.#leaveEpoch = LEAVE_EPOCH;
+    return this.close();
+  }
+
   async #run(): Promise<void> {
     let failure = await this.#session.run();
     while (failure === undefined && this.#shouldRejoin) {
       this.#session = this.#createSession(undefined);
       failure = await this.#session.run();
     }
+    this.#shouldRejoin = false;
     if (this.#session.memberEpoch > 0) await this.#leave();
     if (failure !== undefined) throw failure.error;
   }
 
   async #leave(): Promise<void> {
     const send = () =>
-      this.#dependencies.link.heartbeat({ memberEpoch: LEAVE_EPOCH }, LEAVE_TIMEOUT_MS);
+      this.#dependencies.link.heartbeat({ memberEpoch: this.#leaveEpoch }, LEAVE_TIMEOUT_MS);
     try {
       // The second attempt reaches a coordinator that has moved since the last heartbeat.
       await send().catch(send);
     } catch (error) {
-      if (error instanceof ClientError && error.error === 'UNKNOWN_MEMBER_ID') return;
+      if (error instanceof ClientError && NOT_A_MEMBER.includes(error.error ?? '')) return;
       this.#warn(`The member stays in the group until its session expires. ${errorMessage(error)}`);
     }
   }
 
   #createSession(joinTimeoutMs: number | undefined): Session {
     const options = this.#options;
-    const subtopologies = options.subtopologies.map(({ subtopologyId, sourceTopics }) => ({
-      subtopologyId,
-      sourceTopics,
-    }));
+    const { state } = options;
+    this.#reporter?.reset();
+    this.#topology.expireMatches();
     return new Session({
       clock: this.#dependencies.clock,
       link: this.#dependencies.link,
+      topology: this.#topology,
+      reporter: this.#reporter,
       join: {
-        topology: { epoch: options.topologyEpoch ?? 0, subtopologies },
+        topology: this.#topology.wire,
         rebalanceTimeoutMs: options.rebalanceTimeoutMs ?? REBALANCE_TIMEOUT_MS,
         processId: this.#processId,
-        clientTags: [],
+        rackId: options.rackId ?? null,
+        userEndpoint: options.endpoint ?? null,
+        clientTags: toKeyValues(options.clientTags),
       },
       sessionTimeoutMs: options.sessionTimeoutMs,
       joinTimeoutMs,
       onAssigned: (tasks) => options.onAssigned(tasks, this),
       onRevoked: (tasks) => options.onRevoked(tasks, this),
       onLost: (tasks) => options.onLost(tasks, this),
+      state: state && {
+        isStateful: (task) => this.#topology.isStateful(task.subtopologyId),
+        onReplicaAssigned: (tasks) => state.onReplicaAssigned(tasks, this),
+        onReplicaRevoked: (tasks) => state.onReplicaRevoked(tasks, this),
+        onReleased: (tasks) => state.onReleased(tasks, this),
+      },
       onJoined: this.#onJoined,
+      onDescriptionRequired: () => void this.#sendDescription(),
       onShutdownRequested: () => void this.close(),
       onWarning: (message) => this.#warn(message),
     });
+  }
+
+  /** Heartbeats do not wait for this. The coordinator asks again if it still needs the description. */
+  async #sendDescription(): Promise<void> {
+    if (this.#isSendingDescription) return;
+    this.#isSendingDescription = true;
+    try {
+      await this.#dependencies.sendDescription?.();
+    } catch (error) {
+      if (this.#shouldRejoin) this.#warn(errorMessage(error));
+    } finally {
+      this.#isSendingDescription = false;
+    }
   }
 
   #warn(message: string): void {
@@ -158,13 +217,10 @@ export class ManagedMember implements GroupMember {
    * Rejects offsets of tasks that the member does not own. The coordinator does not check this: it
    * accepts any partition from a member whose epoch is current.
    */
-  #requireOwnership(tasks: readonly Task[], offsets: readonly PartitionOffset[]): void {
-    const topics = new Map(
-      this.#options.subtopologies.map((entry) => [entry.subtopologyId, entry.sourceTopics]),
-    );
+  #requireOwnership(tasks: readonly MemberTask[], offsets: readonly PartitionOffset[]): void {
     const owned = new Set(
-      tasks.flatMap(({ subtopologyId, partition }) =>
-        (topics.get(subtopologyId) ?? []).map((topic) => partitionKey({ topic, partition })),
+      tasks.flatMap(({ topics, partition }) =>
+        topics.map((topic) => partitionKey({ topic, partition })),
       ),
     );
     const foreign = offsets.map(partitionKey).find((key) => !owned.has(key));
@@ -175,4 +231,13 @@ export class ManagedMember implements GroupMember {
       );
     }
   }
+}
+
+/** A static member keeps its process id, because a new one would make its return a rebalance. */
+function defaultProcessId({ groupId, instanceId }: Options): string {
+  if (instanceId === undefined) return randomUUID();
+  const hash = createHash('sha256')
+    .update(JSON.stringify([groupId, instanceId]))
+    .digest('hex');
+  return hash.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
 }

@@ -2,15 +2,20 @@ import { backOffMs } from '../../../machines/lib/back-off.ts';
 import type { systemClock } from '../../lib/clock.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import type { RequestInput, ResponseOf } from '../../wire/apis.ts';
-import type { Task } from '../client-api.js';
+import type { EndpointPartitions, MemberTask, ReplicaTask } from '../client-api.js';
 import { ClientError, isRetriable } from '../client-error.ts';
-import { fromTaskIds, subtractTasks, toTaskIds } from '../tasks.ts';
+import { type Claims, fromWireAssignment, isSubset, toWireAssignment } from './claims.ts';
 import type { CoordinatorLink } from './coordinator-link.ts';
+import type { MemberTopology } from './member-topology.ts';
+import type { OffsetReporter } from './offset-reporter.ts';
 import { type TaskCallbacks, TaskReconciler } from './task-reconciler.ts';
 
 export type SessionOptions = TaskCallbacks & {
   readonly clock: typeof systemClock;
   readonly link: CoordinatorLink;
+  readonly topology: MemberTopology;
+  /** Undefined if the topology is stateless. */
+  readonly reporter: OffsetReporter | undefined;
   /** The fields that only a join carries. */
   readonly join: RequestInput<'StreamsGroupHeartbeat'> & { readonly rebalanceTimeoutMs: number };
   /** If undefined, the session timeout is read from the group's configuration. */
@@ -18,6 +23,7 @@ export type SessionOptions = TaskCallbacks & {
   /** If undefined, the join is retried until the session is closed. */
   readonly joinTimeoutMs: number | undefined;
   onJoined(): void;
+  onDescriptionRequired(): void;
   onShutdownRequested(): void;
   onWarning(message: string): void;
 };
@@ -25,6 +31,10 @@ export type SessionOptions = TaskCallbacks & {
 type Deadline = 'session' | 'revocation' | 'close';
 
 const JOIN_EPOCH = 0;
+export const STATIC_LEAVE_EPOCH = -2;
+const NO_ENDPOINT_EPOCH = -1;
+/** A member waits this many session timeouts for the holder of its instance id to expire. */
+const INSTANCE_WAIT_SHARE = 1.25;
 /**
  * The member gives up its tasks after this fraction of a session or rebalance timeout, which leaves
  * time for `onLost` to run before the coordinator reassigns them.
@@ -55,7 +65,12 @@ export class Session {
   #state: 'open' | 'closing' | 'ended' = 'open';
   #memberEpoch = JOIN_EPOCH;
   #sessionTimeoutMs: number | undefined;
-  #assigned: readonly Task[] = [];
+  #hasJoined = false;
+  #assigned: Claims = new Map();
+  #endpoints: readonly EndpointPartitions[] = [];
+  #endpointEpoch = NO_ENDPOINT_EPOCH;
+  /** When a join first found the instance id in use. */
+  #unreleasedSinceMs: number | undefined;
   #statusDetails: readonly string[] = [];
   /** When the first heartbeat since the last successful one was sent. */
   #unconfirmedSinceMs: number | undefined;
@@ -67,7 +82,7 @@ export class Session {
     this.#options = options;
     this.#sessionTimeoutMs = options.sessionTimeoutMs;
     this.#tasks = new TaskReconciler(options, {
-      onReleased: () => this.#wake(),
+      onChanged: () => this.#wake(),
       onFailure: (error) => this.fail(error),
     });
   }
@@ -76,8 +91,16 @@ export class Session {
     return this.#memberEpoch;
   }
 
-  get tasks(): readonly Task[] {
-    return this.#tasks.owned;
+  get tasks(): readonly MemberTask[] {
+    return this.#tasks.active;
+  }
+
+  get replicas(): readonly ReplicaTask[] {
+    return this.#tasks.replicas;
+  }
+
+  get endpoints(): readonly EndpointPartitions[] {
+    return this.#endpoints;
   }
 
   /**
@@ -104,7 +127,7 @@ export class Session {
     this.#state = 'closing';
     this.#tasks.setTarget([]);
     this.#setDeadline('close', clock.monotonicMs(), join.rebalanceTimeoutMs);
-    if (this.tasks.length === 0) this.#wake();
+    if (this.#tasks.isEmpty) this.#wake();
   }
 
   fail(error: unknown): void {
@@ -116,7 +139,7 @@ export class Session {
     const { clock, joinTimeoutMs = Number.POSITIVE_INFINITY } = this.#options;
     const joinDeadlineMs = clock.monotonicMs() + joinTimeoutMs;
     let failures = 0;
-    while (this.#state === 'open' || this.tasks.length > 0) {
+    while (this.#state === 'open' || (this.#state === 'closing' && !this.#tasks.isEmpty)) {
       const woken = new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
@@ -129,8 +152,15 @@ export class Session {
         const isJoining = this.#memberEpoch === JOIN_EPOCH;
         if (!isJoining && REMOVAL_ERRORS.includes(error.error ?? ''))
           return this.#lose(error.message);
-        if (!isRetriable(error) || (isJoining && clock.monotonicMs() >= joinDeadlineMs))
-          throw error;
+        const isOverdue = !this.#hasJoined && clock.monotonicMs() >= joinDeadlineMs;
+        const isUnreleased = error.error === 'UNRELEASED_INSTANCE_ID';
+        if (isUnreleased && this.#unreleasedSinceMs === undefined) failures = 0;
+        const canRetry = isUnreleased
+          ? await this.#awaitInstanceId()
+          : isRetriable(error) && !isOverdue;
+        if (!canRetry) throw error;
+        this.#options.reporter?.reset();
+        this.#endpointEpoch = NO_ENDPOINT_EPOCH;
         if (failures === 0) this.#options.onWarning(`${error.message}; retrying`);
         delayMs = backOffMs(BACK_OFF, failures++);
       }
@@ -138,9 +168,26 @@ export class Session {
     }
   }
 
+  /**
+   * Returns whether a join should keep waiting for its instance id. The holder may be a predecessor
+   * that has crashed, or this member, whose second join Kafka accepts only after a leave. The
+   * coordinator rejects that leave if another member holds the id.
+   */
+  async #awaitInstanceId(): Promise<boolean> {
+    const { clock, link } = this.#options;
+    if (this.#unreleasedSinceMs === undefined) {
+      this.#unreleasedSinceMs = clock.monotonicMs();
+      await link
+        .heartbeat({ memberEpoch: STATIC_LEAVE_EPOCH }, HEARTBEAT_TIMEOUT_MS)
+        .catch(() => {});
+    }
+    const waitedMs = clock.monotonicMs() - this.#unreleasedSinceMs;
+    return waitedMs < INSTANCE_WAIT_SHARE * (this.#sessionTimeoutMs ?? 0);
+  }
+
   /** Sends one heartbeat, applies its response and returns the delay until the next. */
   async #heartbeat(): Promise<number> {
-    const { clock, link, join } = this.#options;
+    const { clock, link, join, topology, reporter } = this.#options;
     this.#sessionTimeoutMs ??= await link.sessionTimeoutMs();
     // A lost response may have requested a revocation, so the rebalance timeout also limits how
     // long the member may go without a response.
@@ -154,25 +201,29 @@ export class Session {
     const request = {
       ...(isJoining && join),
       memberEpoch: this.#memberEpoch,
-      activeTasks: toTaskIds(reported),
-      standbyTasks: [],
-      warmupTasks: [],
+      endpointInformationEpoch: this.#endpointEpoch,
+      ...toWireAssignment(reported),
+      ...reporter?.next(this.#tasks.roles, sentMs),
     };
     const response = await link.heartbeat(request, HEARTBEAT_TIMEOUT_MS);
     this.#memberEpoch = response.memberEpoch;
+    reporter?.configure(response);
+    this.#applyEndpoints(response);
+    if (response.topologyDescriptionRequired) this.#options.onDescriptionRequired();
+    let assigned = response.activeTasks === null ? this.#assigned : fromWireAssignment(response);
     // Kafka sends an assignment only once, so it may have been in a response that was lost.
-    const taskIds =
-      response.activeTasks ??
-      (isRetry && !isJoining ? await link.assignment(HEARTBEAT_TIMEOUT_MS) : null);
+    const mayBeLost = response.activeTasks === null && isRetry && !isJoining;
+    if (mayBeLost || topology.needsMatches(assigned, response.memberEpoch)) {
+      const described = await link.describe(HEARTBEAT_TIMEOUT_MS);
+      topology.setMatches(described.topology, response.memberEpoch);
+      if (mayBeLost) assigned = fromWireAssignment(described.assignment);
+    }
     this.#unconfirmedSinceMs = undefined;
     if (this.#state === 'ended') return 0;
-    if (isJoining) this.#options.onJoined();
+    if (!this.#hasJoined) this.#options.onJoined();
+    this.#hasJoined = true;
     this.#setDeadline('session', sentMs, silenceMaxMs);
-    this.#applyAssignment(
-      taskIds === null ? this.#assigned : fromTaskIds(taskIds),
-      reported,
-      firstSentMs,
-    );
+    this.#applyAssignment(assigned, reported, firstSentMs);
     this.#applyStatus(response.status);
     const intervalMs = Math.min(
       response.heartbeatIntervalMs,
@@ -181,18 +232,32 @@ export class Session {
     return Math.max(0, sentMs + intervalMs - clock.monotonicMs());
   }
 
-  #applyAssignment(assigned: readonly Task[], reported: readonly Task[], sentMs: number): void {
-    const { clock, join } = this.#options;
-    const wasAcknowledged = subtractTasks(reported, this.#assigned).length === 0;
+  #applyAssignment(assigned: Claims, reported: Claims, sentMs: number): void {
+    const { clock, join, topology } = this.#options;
+    const wasAcknowledged = isSubset(reported, this.#assigned);
     if (wasAcknowledged) this.#clearDeadline('revocation');
-    if (subtractTasks(reported, assigned).length > 0 && !this.#deadlines.has('revocation')) {
+    if (!isSubset(reported, assigned) && !this.#deadlines.has('revocation')) {
       this.#setDeadline('revocation', sentMs, join.rebalanceTimeoutMs);
     }
     this.#assigned = assigned;
     // Do not start tasks if a deadline has passed, for example during a long process pause. The
     // coordinator may have reassigned them since it sent this response.
     const isOverdue = [...this.#deadlines.values()].some(({ atMs }) => atMs <= clock.monotonicMs());
-    if (this.#state === 'open' && !isOverdue) this.#tasks.setTarget(assigned);
+    if (this.#state === 'open' && !isOverdue) this.#tasks.setTarget(topology.withTopics(assigned));
+  }
+
+  #applyEndpoints(response: ResponseOf<'StreamsGroupHeartbeat'>): void {
+    const flatten = (topics: readonly { topic: string; partitions: readonly number[] }[]) =>
+      topics.flatMap(({ topic, partitions }) =>
+        partitions.map((partition) => ({ topic, partition })),
+      );
+    this.#endpointEpoch = response.endpointInformationEpoch;
+    this.#endpoints =
+      response.partitionsByUserEndpoint?.map((entry) => ({
+        ...entry.userEndpoint,
+        active: flatten(entry.activePartitions),
+        standby: flatten(entry.standbyPartitions),
+      })) ?? this.#endpoints;
   }
 
   #applyStatus(statuses: ResponseOf<'StreamsGroupHeartbeat'>['status']): void {

@@ -31,12 +31,20 @@ class FakeLink implements CoordinatorLink {
       memberEpoch: 1,
       heartbeatIntervalMs: INTERVAL_MS,
       status: this.status,
-      activeTasks: isNew ? await this.assignment() : null,
+      activeTasks: null,
+      ...(isNew && (await this.describe()).assignment),
     };
     await this.deliver();
     return response as Response;
   };
-  assignment = async () => [{ subtopologyId: '0', partitions: this.partitions }];
+  describe = async () => ({
+    assignment: {
+      activeTasks: [{ subtopologyId: '0', partitions: this.partitions }],
+      standbyTasks: [],
+      warmupTasks: [],
+    },
+    topology: null,
+  });
   sessionTimeoutMs = async () => 45_000;
 
   failNext(error: Error, count = 1): void {
