@@ -1,7 +1,5 @@
 /** The public API of `headgate/client`. See docs/library.md. */
 
-import type { TopologyDescription } from '../description/plugin-api.js';
-
 export interface ClientOptions {
   /** Comma-separated `host:port` addresses of Headgate or of Kafka brokers. */
   readonly bootstrap: string;
@@ -233,13 +231,32 @@ export interface EndpointPartitions extends Endpoint {
   readonly standby: readonly TopicPartition[];
 }
 
+/** The processor graph of an application (KIP-1331). */
+export interface TopologyDescription {
+  readonly subtopologies: readonly {
+    readonly id: string;
+    readonly nodes: readonly TopologyNode[];
+  }[];
+  readonly globalStores: readonly {
+    readonly source: TopologyNode & { readonly type: 'source' };
+    readonly processor: TopologyNode & { readonly type: 'processor' };
+  }[];
+}
+
+export type TopologyNode = { readonly name: string; readonly successors: readonly string[] } & (
+  | { readonly type: 'source'; readonly topics: readonly string[] }
+  | { readonly type: 'processor'; readonly stores: readonly string[] }
+  /** The topic is null if it is chosen for each record. */
+  | { readonly type: 'sink'; readonly topic: string | null }
+);
+
 export interface MemberOptions extends ClientOptions {
   readonly groupId: string;
   /** All members with the same `topologyEpoch` must pass the same list. */
   readonly subtopologies: readonly MemberSubtopology[];
   /** Defaults to 0. */
   readonly topologyEpoch?: number;
-  /** The processor graph (KIP-1331), sent on request. A failure causes only a warning. */
+  /** Sent when the coordinator asks for it. A failure causes only a warning. */
   readonly description?: TopologyDescription | undefined;
   /** Makes the member static: after `close()`, its tasks wait for a successor with this id. */
   readonly instanceId?: string | undefined;

@@ -7,7 +7,6 @@ import {
   requireArray,
   requireInteger,
 } from '../client/validate.ts';
-import type { TopologyDescription, TopologyNode } from '../description/plugin-api.js';
 
 const CALLBACKS = ['onAssigned', 'onRevoked', 'onLost'] as const;
 const STATE_CALLBACKS = ['onReplicaAssigned', 'onReplicaRevoked', 'onReleased', 'offsets'] as const;
@@ -112,7 +111,7 @@ function validateState({ subtopologies, state }: api.MemberOptions): void {
   for (const name of STATE_CALLBACKS) requireFunction(`state.${name}`, state[name]);
 }
 
-function validateDescription(description: TopologyDescription, ids: ReadonlySet<string>): void {
+function validateDescription(description: api.TopologyDescription, ids: ReadonlySet<string>): void {
   rejectUnknownOptions(description, ['subtopologies', 'globalStores'], 'description');
   each('description.subtopologies', description.subtopologies, (path, subtopology) => {
     rejectUnknownOptions(subtopology, ['id', 'nodes'], path);
@@ -129,7 +128,7 @@ function validateDescription(description: TopologyDescription, ids: ReadonlySet<
   });
 }
 
-function validateNode(path: string, node: TopologyNode, types: readonly string[]): void {
+function validateNode(path: string, node: api.TopologyNode, types: readonly string[]): void {
   if (!types.includes(node?.type))
     throw invalidArgument(`${path}.type`, node?.type, types.join(' or '));
   rejectUnknownOptions(node, ['type', 'name', 'successors', NODE_FIELDS[node.type]], path);

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
-import { isLagAcceptable, lagBetween, NOT_STARTED } from '../../../machines/model/lag.ts';
 import type { RequestInput, RequestOf, ResponseOf } from '../../wire/apis.ts';
 import type { StateCallbacks, TaskProgress } from '../client-api.js';
+import { OFFSET_MAX } from '../offsets.ts';
 import { taskId } from '../tasks.ts';
 import { invalidArgument, rejectUnknownOptions, requireInteger } from '../validate.ts';
 import type { Claims } from './claims.ts';
@@ -17,6 +17,8 @@ export type OffsetReport = Pick<
 type TaskOffset = NonNullable<RequestOf<'StreamsGroupHeartbeat'>['taskOffsets']>[number];
 type Lists = { readonly taskOffsets: TaskOffset[]; readonly taskEndOffsets: TaskOffset[] };
 
+/** Stands for an offset or an end offset that is not known yet. */
+const UNKNOWN = OFFSET_MAX;
 /** Keeps a report far below the size at which the coordinator rejects the heartbeat. */
 const DISK_TASKS_MAX = 10_000;
 /** A coordinator can lose the offsets in a failover that the member does not notice. */
@@ -76,7 +78,8 @@ export class OffsetReporter {
     const isWarm = [...progress].some(
       ([id, { offset, endOffset }]) =>
         started.get(id)?.role === 'warmup' &&
-        isLagAcceptable(lagBetween(offset, endOffset), this.#acceptableLag),
+        endOffset !== undefined &&
+        endOffset - offset <= this.#acceptableLag,
     );
     if (!hasNewRoles && !isWarm && nowMs - last.sentMs < this.#intervalMs) return {};
     const { taskOffsets, taskEndOffsets } = lists;
@@ -149,18 +152,18 @@ export class OffsetReporter {
 }
 
 function requireOffset(name: string, value: bigint): void {
-  if (typeof value === 'bigint' && value >= 0n && value < NOT_STARTED) return;
-  throw invalidArgument(name, value, `a bigint from 0 to ${NOT_STARTED - 1n}`);
+  if (typeof value === 'bigint' && value >= 0n && value < UNKNOWN) return;
+  throw invalidArgument(name, value, `a bigint from 0 to ${UNKNOWN - 1n}`);
 }
 
 function toLists(started: Claims, progress: ReadonlyMap<string, TaskProgress>): Lists {
   const lists: Lists = { taskOffsets: [], taskEndOffsets: [] };
   for (const [id, { task, role }] of started) {
     const { subtopologyId, partition } = task;
-    const { offset = NOT_STARTED, endOffset } = progress.get(id) ?? {};
+    const { offset = UNKNOWN, endOffset } = progress.get(id) ?? {};
     if (role === 'active' && (endOffset === undefined || offset >= endOffset)) continue;
     lists.taskOffsets.push({ subtopologyId, partition, offset });
-    lists.taskEndOffsets.push({ subtopologyId, partition, offset: endOffset ?? NOT_STARTED });
+    lists.taskEndOffsets.push({ subtopologyId, partition, offset: endOffset ?? UNKNOWN });
   }
   const onDisk = [...progress].filter(([id]) => !started.has(id)).slice(0, DISK_TASKS_MAX);
   for (const [, { subtopologyId, partition, offset }] of onDisk)
