@@ -4,7 +4,6 @@ import { delimiter, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { projectRoot } from '../oracle.ts';
 
-const CONFIG_FILE = join(projectRoot, 'docs/examples/deployment/haproxy.cfg');
 const PATH = [process.env['PATH'], '/usr/sbin'].join(delimiter);
 
 export type Haproxy = {
@@ -28,17 +27,21 @@ export function startHaproxy(addresses: {
   readonly metricsPort: number;
   readonly instanceHosts: readonly [string, string, string];
 }): Haproxy {
-  const env = {
-    PATH,
+  return runHaproxy('haproxy.cfg', {
     LISTEN_HOST: addresses.host,
     KAFKA_PORTS: addresses.ports.join('-'),
     METRICS_PORT: String(addresses.metricsPort),
     ...Object.fromEntries(
       addresses.instanceHosts.map((host, index) => [`INSTANCE_${index + 1}`, host]),
     ),
-  };
-  const child = spawn('haproxy', ['-db', '-f', CONFIG_FILE], {
-    env,
+  });
+}
+
+/** Runs HAProxy with an example file. `variables` override its `presetenv` lines. */
+export function runHaproxy(example: string, variables: Readonly<Record<string, string>>): Haproxy {
+  const file = join(projectRoot, 'docs/examples/deployment', example);
+  const child = spawn('haproxy', ['-db', '-f', file], {
+    env: { PATH, ...variables },
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   const log: string[] = [];

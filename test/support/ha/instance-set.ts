@@ -62,6 +62,10 @@ export class InstanceSet {
     return this.#port + PORT_OFFSETS.lastBroker;
   }
 
+  get metricsPort(): number {
+    return this.#port + PORT_OFFSETS.metrics;
+  }
+
   /** The value of `bootstrap.servers`. */
   get bootstrap(): string {
     return this.bootstrapAddresses.map(formatHostPort).join();

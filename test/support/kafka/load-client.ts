@@ -1,4 +1,4 @@
-import { JavaProgram } from './java-program.ts';
+import { JavaProgram, KAFKA_VERSION } from './java-program.ts';
 
 /** A response, or an event of an application that the client runs. */
 type Line = {
@@ -7,6 +7,9 @@ type Line = {
   readonly failure?: string;
   readonly event?: string;
   readonly applicationId?: string;
+  /** A changelog partition, and the number of records restored from it. */
+  readonly partition?: string;
+  readonly records?: number;
 };
 
 /** Runs the commands of `test/oracle/src/LoadClient.java`. */
@@ -14,8 +17,17 @@ export class LoadClient extends JavaProgram<Line> {
   #lastCallId = 0;
 
   /** @param clientConfig The path of a client properties file, for TLS and SASL. */
-  constructor(bootstrap: string, clientConfig?: string, jvmOptions?: readonly string[]) {
-    super({ name: 'LoadClient', jvmOptions }, bootstrap, ...(clientConfig ? [clientConfig] : []));
+  constructor(
+    bootstrap: string,
+    clientConfig?: string,
+    jvmOptions?: readonly string[],
+    version = KAFKA_VERSION,
+  ) {
+    super(
+      { name: 'LoadClient', version, jvmOptions },
+      bootstrap,
+      ...(clientConfig ? [clientConfig] : []),
+    );
   }
 
   async call(op: string, fields: object): Promise<unknown> {
