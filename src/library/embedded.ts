@@ -1,6 +1,5 @@
 /** The entry point `headgate`. Its types are declared in embedded-api.d.ts. */
 
-import { startCoordinator as start } from '../app/coordinator.ts';
 import { rejectUnknownOptions } from '../client/validate.ts';
 import { ConfigError, resolveConfig } from '../config/resolve.ts';
 import { formatHostPort } from '../lib/host-port.ts';
@@ -14,6 +13,8 @@ export const startCoordinator: typeof api.startCoordinator = async (options = {}
   signal?.throwIfAborted();
   const { config, warnings } = resolveSettings(settings);
   for (const warning of warnings) log.warn({}, warning);
+  // The server's modules use top-level await, so a static import would break `require('headgate')`.
+  const { startCoordinator: start } = await import('../app/coordinator.ts');
   const running = await start(config, { log, signal, processMetrics: false });
   let stopping: Promise<void> | undefined;
   return {
