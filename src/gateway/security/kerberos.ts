@@ -3,7 +3,7 @@
 import type { UpstreamConnection } from '../../upstream/connection.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 
-/** The layout of a Wrap token (RFC 4121, section 4.2.6.2). */
+/** The layout of a Wrap token (RFC 4121). */
 const WRAP = { id: 0x0504, flags: 2, checksumBytes: 4, rotation: 6, payload: 16 } as const;
 const SEALED_FLAG = 0x02;
 /** The security layer and the buffer size precede the name. */
