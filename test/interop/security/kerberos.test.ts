@@ -223,18 +223,27 @@ describeExtended('a gateway in front of Kafka with Kerberos and a telemetry rece
     await expectExactRound();
   });
 
-  for (const [problem, listener, serviceName] of [
-    ["the listener has the broker's own principal", 'usual', 'kafka'],
-    ['the KDC lacks the principal', 'gateway', 'missing'],
-  ] as const) {
-    it(`logs the remedy if ${problem}`, async () => {
-      const { port, logged } = listener === 'gateway' ? gateway : await startGateway(listener);
-      const client = deploy(port, 'alice', serviceName);
-      const error = await rejectionOf(client.createTopics());
-      await client.destroy();
-      expect(String(error)).to.include('SaslAuthenticationException');
-      const line = await waitFor('the log line', async () => logged('Authentication failed')[0]);
-      expect(line).to.include(`Create the principal ${GATEWAY_PRINCIPAL}`);
-    });
+  async function expectRemedy({ logged }: typeof gateway): Promise<void> {
+    const line = await waitFor(
+      'the log line',
+      async () => logged('Authentication failed')[0],
+      WAIT,
+    );
+    expect(line).to.include(`Create the principal ${GATEWAY_PRINCIPAL}`);
   }
+
+  it("logs the remedy if the listener has the broker's own principal", async () => {
+    const misconfigured = await startGateway('usual');
+    const error = await rejectionOf(deploy(misconfigured.port, 'alice').createTopics());
+    expect(String(error)).to.include('SaslAuthenticationException');
+    await expectRemedy(misconfigured);
+  });
+
+  it('logs the remedy if the KDC lacks the principal', async () => {
+    // The client keeps retrying, so its call ends only when it is stopped.
+    deploy(gateway.port, 'alice', 'missing')
+      .createTopics()
+      .catch(() => undefined);
+    await expectRemedy(gateway);
+  });
 });
