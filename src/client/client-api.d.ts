@@ -213,9 +213,10 @@ export interface StateCallbacks {
   /** Closes the state of stateful tasks that the member no longer has in any role. */
   readonly onReleased: TaskCallback;
   /**
-   * Lists all local state, including that on disk of tasks that the member does not have. It is
-   * called before heartbeats and must return at once. If its first call throws, `joinGroup` rejects.
-   * Later errors and invalid entries cause a warning, and the offsets are reported as unknown.
+   * Lists all local state, including that on disk of tasks that the member does not have, of which
+   * the first 10,000 are reported. It is called before each heartbeat and must return at once. If its
+   * first call throws, `joinGroup` rejects. Later errors and invalid entries cause a warning, and
+   * those offsets are reported as unknown.
    */
   readonly offsets: () => readonly TaskProgress[];
 }

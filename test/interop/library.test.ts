@@ -78,6 +78,18 @@ describe('the client library and commands with a real broker', () => {
   });
 });
 
+describe('the Node member with a broker that has only heartbeat version 0', () => {
+  it('runs active and standby tasks', async function () {
+    if (process.env['TEST_EXTENDED'] !== '1' || oracleSkipReason() !== undefined) this.skip();
+    const kafka = await startKafka('4.2.2', { 'group.streams.num.standby.replicas': 1 });
+    try {
+      await runStandbyScenario(kafka.address, 'old', { reportsOffsets: false });
+    } finally {
+      await kafka.stop();
+    }
+  });
+});
+
 async function runResetScenario(
   bootstrap: string,
   name: string,

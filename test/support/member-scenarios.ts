@@ -190,7 +190,11 @@ export function runRejoinScenario(bootstrap: string, name: string): Promise<void
 }
 
 /** Promotes a standby when the owner leaves. The group must have one standby replica. */
-export function runStandbyScenario(bootstrap: string, name: string): Promise<void> {
+export function runStandbyScenario(
+  bootstrap: string,
+  name: string,
+  { reportsOffsets = true } = {},
+): Promise<void> {
   return TestGroup.run({ bootstrap, name, partitions: 1 }, async (group, admin) => {
     const offsets = () => [{ subtopologyId: '0', partition: 0, offset: 7n, endOffset: 7n }];
     const owner = await group.joinStateful('a', offsets);
@@ -201,7 +205,8 @@ export function runStandbyScenario(bootstrap: string, name: string): Promise<voi
       replicationFactor: 1,
     });
     const standby = await group.joinStateful('b', offsets);
-    await group.until('the offsets of the standby', async () => {
+    await group.until('the standby', async () => {
+      if (!reportsOffsets) return standby.replicas.length === 1;
       const described = (await group.describe()).members.find(({ clientId }) => clientId === 'b');
       return described?.taskEndOffsets[0]?.offset === 7n;
     });
