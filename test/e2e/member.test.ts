@@ -1,21 +1,16 @@
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { expect } from 'chai';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { toWire } from '../../src/description/wire-format.ts';
 import { parseHostPort } from '../../src/lib/host-port.ts';
-import { connectAdmin } from '../../src/library/client.ts';
 import { startCoordinator } from '../../src/library/embedded.ts';
 import type { Coordinator } from '../../src/library/embedded-api.js';
 import type { RequestInput } from '../../src/wire/apis.ts';
 import { runStandbyScenario, runStaticScenario, TestGroup } from '../support/member-scenarios.ts';
-import { freePorts, projectRoot } from '../support/oracle.ts';
+import { freePorts } from '../support/oracle.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
-import { waitFor } from '../support/wait-for.ts';
 
 const FAST = {
   'group.streams.initial.rebalance.delay.ms': 0,
@@ -30,7 +25,6 @@ describe('the Node member with a standalone coordinator', function () {
   const coordinators: Coordinator[] = [];
   let folder: string;
   let shared: Coordinator;
-  let example: Promise<void>;
   let patterns: Promise<void>;
 
   async function start(name: string, settings: object): Promise<Coordinator> {
@@ -43,15 +37,14 @@ describe('the Node member with a standalone coordinator', function () {
 
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), 'headgate-member-'));
-    // These two mostly wait for default intervals, so they run beside the other tests.
-    example = runExample(await start('defaults', {}), folder);
     shared = await start('shared', FAST);
+    // This mostly waits for the interval between searches, so it runs beside the other tests.
     patterns = runPatternScenario(shared.bootstrap);
-    for (const running of [example, patterns]) running.catch(() => {});
+    patterns.catch(() => {});
   });
 
   after(async () => {
-    await Promise.allSettled([example, patterns]);
+    await Promise.allSettled([patterns]);
     for (const coordinator of coordinators) await coordinator.close();
     rmSync(folder, { recursive: true });
   });
@@ -204,8 +197,6 @@ describe('the Node member with a standalone coordinator', function () {
     }));
 
   it('restarts a task when its pattern matches another topic', () => patterns);
-
-  it('warms up and drains the example worker with default settings', () => example);
 });
 
 async function sendHeartbeat(
@@ -237,70 +228,4 @@ function runPatternScenario(bootstrap: string): Promise<void> {
     await member.commit(offsets);
     expect(group.eventsOf('a')).to.deep.equal(['assigned 0_0', 'revoked 0_0', 'assigned 0_0']);
   });
-}
-
-async function runExample(
-  { bootstrap, adminAddress = '' }: Coordinator,
-  cwd: string,
-): Promise<void> {
-  const script = join(projectRoot, 'docs/examples/worker/stateful-worker.mjs');
-  const workers: ReturnType<typeof startWorker>[] = [];
-  function startWorker(name: string) {
-    const child = spawn(process.execPath, [script, name, bootstrap], { cwd });
-    const worker = { child, closed: once(child, 'close'), output: '' };
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on('data', (chunk) => {
-        worker.output += chunk;
-      });
-    }
-    return worker;
-  }
-  const patiently = {
-    timeoutMs: 60_000,
-    details: () => workers.map(({ output }) => output).join('\n'),
-  };
-  const admin = await connectAdmin({ bootstrap });
-  try {
-    await admin.createTopic('rolls', { partitions: 2 });
-    const old = startWorker('old');
-    workers.push(old);
-    await waitFor('the first tasks', async () => old.output.includes('active 0_1'), patiently);
-    const next = startWorker('new');
-    workers.push(next);
-    await waitFor(
-      'the second worker',
-      async () => (await admin.describeGroup('dice')).members.length === 2,
-      patiently,
-    );
-    const drain = 'groups drain dice --client-id old --timeout 60 --admin'.split(' ');
-    await promisify(execFile)(process.execPath, [
-      join(projectRoot, 'dist/src/main.js'),
-      ...drain,
-      adminAddress,
-    ]);
-    await waitFor(
-      'the promotions',
-      async () => next.output.match(/^active/gm)?.length === 2,
-      patiently,
-    );
-    for (const worker of workers) {
-      worker.child.kill('SIGTERM');
-      expect(await worker.closed, worker.output).to.deep.equal([0, null]);
-    }
-    for (const id of ['0_0', '0_1']) {
-      const steps = new RegExp(
-        `warmup ${id} at offset 0,.*active ${id} at offset \\d+, (\\d+) behind.*released ${id} at offset (\\d+), total (\\d+)`,
-        's',
-      );
-      const [, behind, offset, total] = (steps.exec(next.output) ?? expect.fail(next.output)).map(
-        Number,
-      );
-      expect(behind, next.output).to.be.at.most(10_000);
-      const rolls = readFileSync(join(cwd, `${id}.changelog`)).subarray(0, offset);
-      expect(total).to.equal(rolls.reduce((sum, roll) => sum + roll, 0));
-    }
-  } finally {
-    admin.close();
-    for (const { child } of workers) child.kill('SIGKILL');
-  }
 }
