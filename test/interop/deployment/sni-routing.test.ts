@@ -38,7 +38,7 @@ function exampleFlags(port: number, folder: string): string[] {
     .replaceAll(/\\\n# +/g, '')
     .replaceAll('headgate.example.com', DOMAIN)
     .replaceAll(/\b443\b/g, String(port))
-    .replaceAll('/etc/headgate', folder);
+    .replaceAll('/run/credentials/headgate.service', folder);
   return [...text.matchAll(/^# {3}(\S+)$/gm)].flatMap(([, setting = '']) => ['--set', setting]);
 }
 
