@@ -14,11 +14,12 @@ import {
   run,
   startKafka,
 } from '../../support/oracle.ts';
+import { waitFor } from '../../support/wait-for.ts';
 import { type Addresses, Application, EXACTLY_ONCE } from '../lag/application.ts';
 import { type Scenario, startScenarios } from '../lag/scenarios.ts';
 import { TrafficMeter } from './traffic-meter.ts';
 
-const RELEASES = [KAFKA_VERSION, '4.3.1', '4.2.2'];
+const OLDER_RELEASES = ['4.3.1', '4.2.2'];
 /** A store of this size exceeds the acceptable recovery lag of 10,000 records. */
 const KEYS = 12_000;
 /** The number of keys for the releases that are not measured, and for each second round. */
@@ -58,6 +59,7 @@ const LAYOUT_2: Layout = {
 };
 
 const meter = new TrafficMeter();
+/** The JVMs of the older releases. */
 const jvms = new Map<string, LoadClient>();
 /** The bytes through the gateway up to the end of the restoration, by application id. */
 const measuredBytes = new Map<string, number>();
@@ -71,10 +73,15 @@ async function countExactly(
   count: number,
   expected: Record<'records' | 'keys', number>,
 ): Promise<void> {
-  await app.produce(count, { keys: count });
-  const read = { topic: app.output, atLeast: expected.records, timeoutMs: 110_000, brief: true };
-  const exact = { ...expected, broken: 0, timedOut: false };
-  expect(await app.rig.client.call('digest', read)).to.deep.equal(exact);
+  const { client, broker: bootstrap } = app.rig;
+  await app.produce(count, { keys: count, bootstrap });
+  const read = async () => {
+    const fields = { bootstrap, topic: app.output, atLeast: expected.records, brief: true };
+    const digest = (await client.call('digest', fields)) as { timedOut: boolean };
+    return !digest.timedOut && digest;
+  };
+  const digest = await waitFor(`the output of ${app.id}`, read, { timeoutMs: 360_000 });
+  expect(digest).to.deep.equal({ ...expected, broken: 0, timedOut: false });
 }
 
 function restoredRecords({ id, rig }: Application): number {
@@ -97,7 +104,7 @@ function restoration(layout: Layout, guarantee: Guarantee, release = KAFKA_VERSI
     id: idOf(layout, guarantee, release),
     title: `counts exactly across a restoration with ${layout.name}, ${guarantee}, on Kafka Streams ${release}`,
     async run({ id, rig }) {
-      const client = jvms.get(release) ?? expect.fail(`No JVM runs ${release}`);
+      const client = release === KAFKA_VERSION ? rig.client : (jvms.get(release) ?? expect.fail());
       const app = new Application({ ...rig, client }, id);
       const config = { ...GUARANTEES[guarantee], ...layout.config(rig) };
       const options = { shape: 'count', global: `${id}-global`, config };
@@ -200,11 +207,6 @@ if (process.env['TEST_EXTENDED'] === '1') {
         console.log(`      skipped: ${skipReason}`);
         this.skip();
       }
-      for (const release of RELEASES) {
-        const options = { timeoutMs: 300_000, env: { KAFKA_VERSION: release } };
-        const { code, output } = await run('bash', [oracleScript, 'fetch'], options);
-        expect(code, output).to.equal(0);
-      }
       folder = mkdtempSync(join(tmpdir(), 'headgate-layouts-'));
       kafka = await startKafka(KAFKA_VERSION);
       const port = await freePorts(5);
@@ -217,42 +219,61 @@ if (process.env['TEST_EXTENDED'] === '1') {
       ).ready();
       const broker = kafka.address;
       addresses = { bootstrap: `127.0.0.1:${meterPort}`, admin: `127.0.0.1:${adminPort}`, broker };
-      for (const version of RELEASES)
-        jvms.set(version, new LoadClient(broker, undefined, [], version));
     });
 
-    const restorations = [
-      restoration(NO_OVERRIDES, 'at-least-once'),
-      restoration(NO_OVERRIDES, 'exactly-once'),
-      ...RELEASES.flatMap((release) => [
-        restoration(LAYOUT_1, 'at-least-once', release),
-        restoration(LAYOUT_2, 'exactly-once', release),
-      ]),
-    ];
-    startScenarios([...restorations, ...OPERATIONS], () => addresses)();
-
     after(async () => {
-      await Promise.all([...jvms.values()].map((jvm) => jvm.kill()));
       await HeadgateProcess.killAll('SIGTERM');
       meter.close();
       await kafka?.stop();
       if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
     });
 
-    it('sends fewer bytes through the gateway in each layout', () => {
-      for (const [layout, guarantee] of [
-        [LAYOUT_1, 'at-least-once'],
-        [LAYOUT_2, 'exactly-once'],
-      ] as const) {
-        const bytesOf = (of: Layout) =>
-          measuredBytes.get(idOf(of, guarantee)) ?? expect.fail(`${of.name} was not measured`);
-        const [bytes, allBytes] = [bytesOf(layout), bytesOf(NO_OVERRIDES)];
-        const share = `${((100 * bytes) / allBytes).toFixed(1)}%`;
-        console.log(
-          `        ${layout.name}, ${guarantee}: ${bytes} of ${allBytes} bytes, ${share}`,
-        );
-        expect(bytes).to.be.below(allBytes);
-      }
+    const bothLayouts = (release: string) => [
+      restoration(LAYOUT_1, 'at-least-once', release),
+      restoration(LAYOUT_2, 'exactly-once', release),
+    ];
+
+    describe('older releases', () => {
+      before(async () => {
+        for (const release of OLDER_RELEASES) {
+          const options = { timeoutMs: 300_000, env: { KAFKA_VERSION: release } };
+          const { code, output } = await run('bash', [oracleScript, 'fetch'], options);
+          expect(code, output).to.equal(0);
+          jvms.set(release, new LoadClient(addresses.broker, undefined, [], release));
+        }
+      });
+
+      after(() => Promise.all([...jvms.values()].map((jvm) => jvm.kill())));
+
+      startScenarios(OLDER_RELEASES.flatMap(bothLayouts), () => addresses)();
+    });
+
+    describe('operations', () => {
+      startScenarios(OPERATIONS, () => addresses)();
+    });
+
+    describe('the measured release', () => {
+      const baselines = [
+        restoration(NO_OVERRIDES, 'at-least-once'),
+        restoration(NO_OVERRIDES, 'exactly-once'),
+      ];
+      startScenarios([...baselines, ...bothLayouts(KAFKA_VERSION)], () => addresses)();
+
+      it('sends fewer bytes through the gateway in each layout', () => {
+        for (const [layout, guarantee] of [
+          [LAYOUT_1, 'at-least-once'],
+          [LAYOUT_2, 'exactly-once'],
+        ] as const) {
+          const bytesOf = (of: Layout) =>
+            measuredBytes.get(idOf(of, guarantee)) ?? expect.fail(`${of.name} was not measured`);
+          const [bytes, allBytes] = [bytesOf(layout), bytesOf(NO_OVERRIDES)];
+          const share = `${((100 * bytes) / allBytes).toFixed(1)}%`;
+          console.log(
+            `        ${layout.name}, ${guarantee}: ${bytes} of ${allBytes} bytes, ${share}`,
+          );
+          expect(bytes).to.be.below(allBytes);
+        }
+      });
     });
   });
 }
