@@ -9,7 +9,7 @@ import { parseRequest, requireGroup } from '../../../src/admin/route.ts';
 import { scalingRoutes } from '../../../src/admin/scaling-routes.ts';
 import { losesState } from '../../../src/cluster/internal-topic-check.ts';
 import type { DescriptionReader } from '../../../src/description/history.ts';
-import { dependenciesOf } from './api-fixture.ts';
+import { dependenciesOf, overviewOf } from './api-fixture.ts';
 import { ObservedGroup } from './diagnosis-fixture.ts';
 
 /** The clock moves in steps that are shorter than the silence that the diagnosis tolerates. */
@@ -256,6 +256,13 @@ describe('diagnosis of rejoins', () => {
       expect(observed.findings).to.deep.equal([]);
     });
   }
+
+  it('advises bootstrap.servers, because Kafka Streams ignores an override for the producer', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    await rejoin(observed, 3);
+    const [finding] = overviewOf(observed.group, observed.views).diagnosis.findings;
+    expect(finding?.advice).to.include('set bootstrap.servers to Headgate');
+  });
 
   it('keeps the finding while the group is empty between rejoins, but not after a failover', async () => {
     const observed = await ObservedGroup.start([{}]);
