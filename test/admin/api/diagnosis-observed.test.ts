@@ -261,7 +261,7 @@ describe('diagnosis of rejoins', () => {
     const observed = await ObservedGroup.start([{}]);
     await rejoin(observed, 3);
     const [finding] = overviewOf(observed.group, observed.views).diagnosis.findings;
-    expect(finding?.advice).to.include('set bootstrap.servers to Headgate');
+    expect(finding?.advice).to.include('so bootstrap.servers must name Headgate');
   });
 
   it('keeps the finding while the group is empty between rejoins, but not after a failover', async () => {
