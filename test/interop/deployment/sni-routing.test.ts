@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
@@ -152,6 +153,7 @@ if (process.env['TEST_EXTENDED'] === '1') {
       writeIdentity(directory, 'wildcard', authority.issue(DOMAIN, { hosts: [`*.${DOMAIN}`] }));
       const listen = await freePorts(1);
       const flags = ['--upstream', cluster.bootstrap, ...exampleFlags(listen, directory)];
+      flags.push('--set', `ha.peer.secret=${randomBytes(32).toString('hex')}`);
       flags.push('--set', 'offsets.topic.num.partitions=6');
       instances = await InstanceSet.create({ flags, hasBalancer: false });
       await instances.start(...INSTANCE_HOSTS);
