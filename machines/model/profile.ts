@@ -28,11 +28,15 @@ export type Behaviour = {
   /** Resolve source topic patterns instead of rejecting them. Setting: `source.topic.regex`. */
   readonly resolveSourceTopicRegex: boolean;
   /**
-   * Let a join with the next topology epoch, or the first join of an empty group, replace the
-   * topology, and reject other mismatches with STREAMS_INVALID_TOPOLOGY_EPOCH. If false, every
-   * mismatch gets INVALID_REQUEST.
+   * Let a join with the next topology epoch replace the topology, and reject a mismatch with
+   * STREAMS_INVALID_TOPOLOGY_EPOCH. If false, a mismatch gets INVALID_REQUEST.
    */
   readonly topologyUpdates: boolean;
+  /**
+   * Let the first join of an empty group replace the topology without a new topology epoch.
+   * Setting: `empty.group.adopts.topology`.
+   */
+  readonly emptyGroupAdoptsTopology: boolean;
   /** Run all structural checks on a topology up front, instead of only the essential ones. */
   readonly validateWholeTopology: boolean;
   /**
@@ -118,6 +122,7 @@ export type BehaviourSwitches = {
   readonly fenceRemovesMember?: boolean | undefined;
   readonly restartRemovesMember?: boolean | undefined;
   readonly acceptStaleTopologyJoin?: boolean | undefined;
+  readonly emptyGroupAdoptsTopology?: boolean | undefined;
   readonly resolveSourceTopicRegex?: boolean | undefined;
   readonly drains?: boolean | undefined;
   readonly migrationPolicy?: MigrationPolicy | undefined;
@@ -136,6 +141,7 @@ export function resolveBehaviour(profile: Profile, switches: BehaviourSwitches =
     placeAsKafka: !kip,
     resolveSourceTopicRegex: switches.resolveSourceTopicRegex ?? kip,
     topologyUpdates: kip,
+    emptyGroupAdoptsTopology: switches.emptyGroupAdoptsTopology ?? kip,
     validateWholeTopology: kip,
     fixedCountsPerCopartitionGroup: kip,
     rejectOverlappingTasks: kip,

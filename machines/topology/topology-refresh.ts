@@ -19,8 +19,8 @@ import { sameTopology } from './topology.ts';
  * Stores the topology of a join if the group has none. Otherwise compares the topology epochs:
  *
  * - An older epoch is fenced, or accepted without comparison with `acceptStaleTopologyJoin`.
- * - The same epoch must have the same topology. With `topologyUpdates`, an empty group adopts a
- *   different one, because released clients always send epoch 0.
+ * - The same epoch must have the same topology. With `emptyGroupAdoptsTopology`, an empty group
+ *   adopts a different one, because released clients always send epoch 0.
  * - The next epoch replaces the group's topology if `topologyUpdates` is set.
  * - Any other epoch is rejected.
  *
@@ -69,7 +69,7 @@ export function adoptTopology(
  * Replaces the topology of an empty group without changing the topology epoch.
  *
  * @returns The reason to bump the group epoch.
- * @throws ApiError if the group had members or the profile has no topology updates.
+ * @throws ApiError if the group had members or may not adopt a topology.
  */
 function replaceTopology(
   builder: DecisionBuilder,
@@ -79,8 +79,8 @@ function replaceTopology(
 ): string {
   const { behaviour, settings, freshIncarnation } = builder.context;
   const difference = describeDifference(current, topology);
-  if (!wasEmpty || !behaviour.topologyUpdates) {
-    const remedy = behaviour.topologyUpdates
+  if (!wasEmpty || !behaviour.emptyGroupAdoptsTopology) {
+    const remedy = behaviour.emptyGroupAdoptsTopology
       ? 'Stop all instances, then start the new version. Static members and crashed instances ' +
         `stay in the group until their session expires (${settings.sessionTimeoutMs} ms).`
       : 'Use a new application.id, or stop all instances and delete the group and its offsets.';

@@ -173,6 +173,7 @@ export function buildConfig(
       fenceRemovesMember: values['fence.removes.member'],
       restartRemovesMember: values['restart.removes.member'],
       acceptStaleTopologyJoin: values['join.with.stale.topology'],
+      emptyGroupAdoptsTopology: values['empty.group.adopts.topology'],
       resolveSourceTopicRegex: values['source.topic.regex'],
       drains: values['drain.enable'],
       migrationPolicy: values['group.streams.migration.policy'],

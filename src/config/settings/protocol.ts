@@ -30,6 +30,11 @@ export const protocolSettings = {
     {},
     "Whether a member may join with a topology epoch lower than the group's.",
   ),
+  'empty.group.adopts.topology': flag(
+    { kip: true, kafka: false },
+    { listedOnlyWhenSet: true },
+    'Whether the first member to join an empty group may change its topology without a new topology epoch.',
+  ),
   'group.streams.migration.policy': choice(
     MIGRATION_POLICIES,
     { kip: 'bidirectional', kafka: 'disabled' },
