@@ -72,7 +72,8 @@ export class GroupAdminHandlers {
       DescribeGroups: this.splitRoute('DescribeGroups', {
         requestField: 'groups',
         responseField: 'groups',
-        ...byGroup,
+        isLocal: async (groupId) =>
+          (await isStreamsGroup(groupId)) && !(await this.mayRunUpstream(groupId)),
       }),
       ConsumerGroupDescribe: this.splitRoute('ConsumerGroupDescribe', {
         requestField: 'groupIds',
@@ -91,6 +92,20 @@ export class GroupAdminHandlers {
   private async isStreamsGroup(groupId: string): Promise<boolean> {
     const { error, state } = await this.deps.coordinator().streamsGroup(groupId);
     return error !== 'NONE' || state !== undefined;
+  }
+
+  /**
+   * Whether an application may be running under an empty streams group's id as a classic group, which
+   * happens if it connects to the brokers directly. The cluster then describes it, so that tools do
+   * not take it for stopped.
+   */
+  private async mayRunUpstream(groupId: string): Promise<boolean> {
+    const { coordinator, upstream } = this.deps;
+    if ((await coordinator().streamsGroup(groupId)).state !== 'Empty') return false;
+    return describeUpstreamGroup(upstream, groupId).then(
+      (group) => group?.hasApplicationMembers === true,
+      () => true,
+    );
   }
 
   private splitRoute<

@@ -2,10 +2,15 @@ import type { BrokerRequester, UpstreamClient } from '../../upstream/client.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { rejection } from './failure.ts';
-import { readPlaceholder } from './protocols.ts';
+import { INSTANCE_ID_PREFIX, readPlaceholder } from './protocols.ts';
 
 /** The classic group that holds a streams group's offsets in the cluster. */
-export type UpstreamGroup = { readonly hasMembers: boolean; readonly mayDelete: boolean };
+export type UpstreamGroup = {
+  readonly hasMembers: boolean;
+  /** Whether it has members other than placeholders. */
+  readonly hasApplicationMembers: boolean;
+  readonly mayDelete: boolean;
+};
 
 /** The bit of the DELETE operation in a set of authorized operations (KIP-430). */
 const DELETE_OPERATION = 1 << 6;
@@ -30,6 +35,9 @@ export async function describeUpstreamGroup(
   const reportsOperations = authorizedOperations > 0;
   return {
     hasMembers: members.length > 0,
+    hasApplicationMembers: members.some(
+      ({ groupInstanceId }) => !groupInstanceId?.startsWith(INSTANCE_ID_PREFIX),
+    ),
     mayDelete: !reportsOperations || (authorizedOperations & DELETE_OPERATION) !== 0,
   };
 }
