@@ -15,10 +15,13 @@ import type { CommandIo } from './command-io.ts';
 import { type DemoFlags, demo } from './demo.ts';
 import { adminOption, applyAddressVariables, listOption, rejectDuplicateOptions } from './flags.ts';
 import { addClientCommand, type ClientFlags, withAdminClient } from './groups/client-command.ts';
+import { addDeleteInternalTopicsCommand } from './groups/delete-internal-topics.ts';
+import { addDeleteOffsetsCommand } from './groups/delete-offsets.ts';
 import { addDrainCommand } from './groups/drain.ts';
 import { configureGroup, type GroupConfigFlags, parseChanges } from './groups/group-config.ts';
 import {
   deleteGroups,
+  describeAllGroups,
   describeGroup,
   type LiveStateOptions,
   type OutputOptions,
@@ -26,7 +29,7 @@ import {
   showOffsets,
 } from './groups/groups.ts';
 import { addLagCommand } from './groups/lag.ts';
-import { listGroups } from './groups/list.ts';
+import { listGroups, parseStates } from './groups/list.ts';
 import { addMigrationCommand } from './groups/migration.ts';
 import { addRebalanceCommand } from './groups/rebalance.ts';
 import { addResetOffsetsCommand } from './groups/reset-offsets.ts';
@@ -139,17 +142,32 @@ function addGroups(program: Command, io: CommandIo): void {
     );
   addSubcommand('list', 'list streams groups with their lag and diagnosis')
     .option('--all', 'include other group types')
-    .action((flags: ClientFlags & { all?: true }) =>
+    .option('--state [states]', 'only groups in these states, such as Stable,NotReady', parseStates)
+    .action((flags: ClientFlags & { all?: true; state?: true | readonly string[] }) =>
       withClient(flags, ({ client, ...options }) =>
-        listGroups(client, { ...options, flags, all: flags.all === true }),
+        listGroups(client, {
+          ...options,
+          flags,
+          all: flags.all === true,
+          states: flags.state === true ? undefined : flags.state,
+        }),
       ),
     );
-  addSubcommand('describe <group>', "show a group's state, diagnosis, lag and topology").action(
-    (group: string, flags: ClientFlags) =>
-      withClient(flags, ({ client, ...options }) =>
-        describeGroup(client, group, { ...options, flags }),
-      ),
-  );
+  addSubcommand('describe [group]', "show a group's state, diagnosis, lag and topology")
+    .option('--all-groups', 'describe every streams group')
+    .action(
+      (group: string | undefined, flags: ClientFlags & { allGroups?: true }, command: Command) => {
+        if (group === undefined && !flags.allGroups)
+          command.error("error: missing required argument 'group' (or use --all-groups)");
+        if (group !== undefined && flags.allGroups)
+          command.error("error: option '--all-groups' cannot be used with a group");
+        return withClient(flags, ({ client, ...options }) =>
+          group === undefined
+            ? describeAllGroups(client, { ...options, flags })
+            : describeGroup(client, group, { ...options, flags }),
+        );
+      },
+    );
   addSubcommand('members <group>', 'show members and their tasks').action(
     (group: string, flags: ClientFlags) =>
       withClient(flags, ({ client, ...options }) => showMembers(client, group, options)),
@@ -160,6 +178,8 @@ function addGroups(program: Command, io: CommandIo): void {
   );
   addLagCommand(groups, io);
   addResetOffsetsCommand(groups, io);
+  addDeleteOffsetsCommand(groups, io);
+  addDeleteInternalTopicsCommand(groups, io);
   addSubcommand('delete <group...>', 'delete empty groups and their offsets').action(
     (ids: string[], flags: ClientFlags) =>
       withClient(flags, ({ client, ...options }) => deleteGroups(client, ids, options)),

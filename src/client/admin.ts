@@ -10,10 +10,13 @@ import {
   type ClusterOptions,
   type CoordinatorRequest,
 } from './cluster-client.ts';
+import type { ClientConnection } from './connection.ts';
+import { fetchSubscriptions, type Subscriptions } from './fetch-subscriptions.ts';
 import {
   type ConfigsByTopic,
   type FetchedTopicConfigs,
   fetchTopicConfigs,
+  REPLICATION_FACTOR,
 } from './fetch-topic-configs.ts';
 import { groupBy, nestByTopic, partitionKey, throwIfPartitionError } from './partitions.ts';
 
@@ -49,6 +52,12 @@ export type DeletedGroup = {
   readonly message: string | null;
 };
 
+export type DeletedTopic = {
+  readonly topic: string;
+  readonly error: WireErrorName;
+  readonly message: string | null;
+};
+
 type Metadata = ResponseOf<'Metadata'>;
 
 /** As a partition count or replication factor, selects the server's default. */
@@ -58,7 +67,11 @@ export const GROUP_RESOURCE = 32;
 export const REPLICATION_FACTOR_MAX = 2 ** 15 - 1;
 
 const NO_MEMBER: Committer = { memberId: '', memberEpoch: -1 };
-const CREATE_TIMEOUT_MS = 20_000;
+const CONTROLLER_TIMEOUT_MS = 20_000;
+/** The bit of the DESCRIBE operation in a set of authorized operations (KIP-430). */
+const DESCRIBE_OPERATION = 1 << 8;
+/** DeleteTopics has another list, for names or ids, from version 6. */
+const DELETE_BY_NAME_MAX = 5;
 /** The operation codes of IncrementalAlterConfigs. */
 const SET = 0;
 const DELETE = 1;
@@ -110,9 +123,13 @@ export class AdminClient {
 
   /** Reads the effective values of the topic configs named in `wanted`. */
   async topicConfigs(wanted: ConfigsByTopic): Promise<FetchedTopicConfigs> {
-    return fetchTopicConfigs(wanted, (request) =>
-      this.#cluster.requestAny('DescribeConfigs', request),
+    if (await this.storesRecords()) return fetchTopicConfigs(wanted, this.#cluster);
+    // A standalone coordinator's topics have no replicas to compare.
+    const configs = [...wanted].map(
+      ([topic, values]) =>
+        [topic, new Map([...values].filter(([key]) => key !== REPLICATION_FACTOR))] as const,
     );
+    return fetchTopicConfigs(new Map(configs), this.#cluster);
   }
 
   /** Lists the groups of all brokers, sorted by id. An empty `types` selects all types. */
@@ -130,10 +147,38 @@ export class AdminClient {
     return [...byId.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1));
   }
 
-  /** Describes a streams group. Rejects with GROUP_ID_NOT_FOUND for any other id. */
-  async describe(groupId: string): Promise<{ group: DescribedGroup; coordinator: BrokerNode }> {
+  /** Whether the user has DESCRIBE on the cluster, without which {@link listGroups} omits groups. */
+  async seesAllGroups(): Promise<boolean> {
+    const response = await this.#cluster.requestAny('DescribeCluster', {
+      includeClusterAuthorizedOperations: true,
+    });
+    throwIfError(response, 'describe the cluster');
+    return (response.clusterAuthorizedOperations & DESCRIBE_OPERATION) !== 0;
+  }
+
+  /** Describes the members of a classic, consumer or share group. An unknown group has none. */
+  async subscriptions(groupId: string, groupType: string): Promise<Subscriptions> {
+    return this.#withCoordinator(groupId, 'describe', (connection, action) =>
+      fetchSubscriptions(connection, { groupId, groupType }, action),
+    );
+  }
+
+  /**
+   * Describes a streams group. Rejects with GROUP_ID_NOT_FOUND for any other id.
+   *
+   * @param include The optional parts to request. A broker that is too old omits the description.
+   */
+  async describe(
+    groupId: string,
+    include: { readonly operations?: boolean; readonly description?: boolean } = {},
+  ): Promise<{ group: DescribedGroup; coordinator: BrokerNode }> {
     return this.#withCoordinator(groupId, 'describe', async (connection, action, coordinator) => {
-      const response = await connection.request('StreamsGroupDescribe', { groupIds: [groupId] });
+      const response = await connection.request('StreamsGroupDescribe', {
+        groupIds: [groupId],
+        includeAuthorizedOperations: include.operations === true,
+        includeTopologyDescription:
+          include.description === true && connection.version('StreamsGroupDescribe') > 0,
+      });
       const group = firstEntry(response.groups, 'StreamsGroupDescribe');
       throwIfError(group, action);
       return { group, coordinator };
@@ -309,17 +354,45 @@ export class AdminClient {
   ): Promise<void> {
     const entries = Object.entries(configs).map(([key, value]) => ({ name: key, value }));
     await this.#cluster.withRetries(async () => {
-      const { brokers, controllerId } = await this.#metadata([]);
-      const controller = brokers.find(({ nodeId }) => nodeId === controllerId);
-      const connection = await (controller === undefined
-        ? this.#cluster.anyBroker()
-        : this.#cluster.connectionTo(controller));
+      const connection = await this.#controller();
       const response = await connection.request('CreateTopics', {
         topics: [{ name, numPartitions, replicationFactor, configs: entries }],
-        timeoutMs: CREATE_TIMEOUT_MS,
+        timeoutMs: CONTROLLER_TIMEOUT_MS,
       });
       throwIfError(firstEntry(response.topics, 'CreateTopics'), `create topic "${name}"`);
     });
+  }
+
+  /**
+   * Deletes topics in one request and returns the result of each. It never retries, because a topic
+   * may have been created again in the meantime.
+   *
+   * @param confirm Runs immediately before the request, and can prevent it by rejecting.
+   */
+  async deleteTopics(
+    topicNames: readonly string[],
+    confirm: () => Promise<void>,
+  ): Promise<readonly DeletedTopic[]> {
+    const connection = await this.#controller();
+    await confirm();
+    const { responses } = await connection.request(
+      'DeleteTopics',
+      { topicNames: [...topicNames], timeoutMs: CONTROLLER_TIMEOUT_MS },
+      { version: connection.version('DeleteTopics', DELETE_BY_NAME_MAX) },
+    );
+    return responses.map(({ name, errorCode, errorMessage }) => ({
+      topic: name ?? '',
+      error: errorName(errorCode),
+      message: errorMessage,
+    }));
+  }
+
+  async #controller(): Promise<ClientConnection> {
+    const { brokers, controllerId } = await this.#metadata([]);
+    const controller = brokers.find(({ nodeId }) => nodeId === controllerId);
+    return controller === undefined
+      ? this.#cluster.anyBroker()
+      : this.#cluster.connectionTo(controller);
   }
 
   /** Fetches the metadata of the given topics, or of all topics if `topics` is null. */

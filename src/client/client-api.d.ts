@@ -100,14 +100,61 @@ export interface MemberDescription {
   readonly clientHost: string;
   readonly assignment: Assignment;
   readonly targetAssignment: Assignment;
+  readonly rackId: string | null;
+  readonly topologyEpoch: number;
+  /** The address for interactive queries. */
+  readonly userEndpoint: { readonly host: string; readonly port: number } | null;
+  readonly clientTags: Readonly<Record<string, string>>;
+  /** The sum of each task's changelog positions, as the member last reported it. */
+  readonly taskOffsets: readonly DescribedTaskOffset[];
+  /** The sum of each task's changelog end offsets, as the member last reported it. */
+  readonly taskEndOffsets: readonly DescribedTaskOffset[];
+  /** Whether the member uses the classic protocol, during a migration. */
+  readonly isClassic: boolean;
+}
+
+export interface DescribedTaskOffset extends Task {
+  readonly offset: bigint;
+}
+
+export interface DescribedInternalTopic {
+  readonly name: string;
+  /** 0 if the count has not been derived yet. */
+  readonly partitions: number;
+  /** 0 or -1 selects the broker's default. */
+  readonly replicationFactor: number;
+  readonly configs: Readonly<Record<string, string>>;
+}
+
+export interface DescribedSubtopology {
+  readonly subtopologyId: string;
+  /** Includes the topics that source patterns match. */
+  readonly sourceTopics: readonly string[];
+  readonly repartitionSinkTopics: readonly string[];
+  readonly repartitionSourceTopics: readonly DescribedInternalTopic[];
+  readonly stateChangelogTopics: readonly DescribedInternalTopic[];
 }
 
 export interface GroupDescription extends GroupListing {
   readonly groupEpoch: number;
   readonly assignmentEpoch: number;
   readonly topologyEpoch: number | null;
+  /** The source topics of each subtopology. `topology` also has the internal topics. */
   readonly subtopologies: readonly Subtopology[];
+  readonly topology: {
+    readonly epoch: number;
+    readonly subtopologies: readonly DescribedSubtopology[];
+  } | null;
   readonly members: readonly MemberDescription[];
+  readonly coordinator: { readonly nodeId: number; readonly host: string; readonly port: number };
+  /** Null if the broker is too old to report it. */
+  readonly assignorName: string | null;
+  /** What the caller may do with the group, such as `READ`. Null if the broker does not say. */
+  readonly authorizedOperations: readonly string[] | null;
+  /** The processor graph (KIP-1331). Null unless its status is `AVAILABLE`. */
+  readonly topologyDescription: TopologyDescription | null;
+  /** `NOT_REQUESTED` means that the broker is too old to have descriptions. */
+  readonly topologyDescriptionStatus: 'NOT_REQUESTED' | 'NOT_STORED' | 'ERROR' | 'AVAILABLE';
 }
 
 export interface TopicListing {

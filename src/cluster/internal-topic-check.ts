@@ -1,8 +1,12 @@
-/** Compares the configs of existing internal topics with those that a topology requests. */
+/** Compares the configs and replication factors of internal topics with a topology's requests. */
 
 import { errorMessage } from '../../machines/lib/error-message.ts';
-import type { Subtopology } from '../../machines/model/topology.ts';
-import type { ConfigsByTopic, FetchedTopicConfigs } from '../client/fetch-topic-configs.ts';
+import type { Subtopology, TopicInfo } from '../../machines/model/topology.ts';
+import {
+  type ConfigsByTopic,
+  type FetchedTopicConfigs,
+  REPLICATION_FACTOR,
+} from '../client/fetch-topic-configs.ts';
 import { topicConfigs } from './topic-configs.ts';
 
 /** By default, a window store asks for this much more retention than its windows need. */
@@ -54,6 +58,19 @@ export function mismatchText(mismatch: ConfigMismatch): string {
     : text;
 }
 
+/** Whether retention, or the loss of a single broker, can destroy the state in a changelog. */
+export function isUnsafe(
+  mismatch: ConfigMismatch,
+  subtopologies: readonly SubtopologyTopics[],
+): boolean {
+  const { topic, config, actual } = mismatch;
+  if (config !== REPLICATION_FACTOR) return losesState(mismatch);
+  return (
+    actual === '1' &&
+    subtopologies.some((each) => each.stateChangelogTopics.some(({ name }) => name === topic))
+  );
+}
+
 /** Whether retention can delete changelog records that a restoration needs. */
 export function losesState({ config, expected, actual }: ConfigMismatch): boolean {
   if (config === 'cleanup.policy') return actual.includes('delete') && !expected.includes('delete');
@@ -74,12 +91,16 @@ function requestedConfigs(subtopologies: readonly SubtopologyTopics[]): ConfigsB
         ...subtopology.stateChangelogTopics,
         ...subtopology.repartitionSourceTopics,
       ])
-      .filter((topic) => topic.topicConfigs.length > 0 && !sources.has(topic.name))
-      .map((topic) => [
-        topic.name,
-        new Map(topic.topicConfigs.map(({ key, value }) => [key, value])),
-      ]),
+      .map((topic) => [topic.name, configsOf(topic)] as const)
+      .filter(([name, configs]) => configs.size > 0 && !sources.has(name)),
   );
+}
+
+function configsOf(topic: TopicInfo): ReadonlyMap<string, string> {
+  const configs = new Map(topic.topicConfigs.map(({ key, value }) => [key, value]));
+  // A factor of -1 or 0 selects the broker's default.
+  if (topic.replicationFactor > 0) configs.set(REPLICATION_FACTOR, String(topic.replicationFactor));
+  return configs;
 }
 
 function* findMismatches(

@@ -5,7 +5,7 @@ import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import {
   type ConfigMismatch,
   checkInternalTopics,
-  losesState,
+  isUnsafe,
   mismatchText,
   type TopicConfigReader,
 } from './internal-topic-check.ts';
@@ -90,10 +90,8 @@ export class InternalTopicMonitor {
 
   async #check({ groupId, topology, metadataHash }: Group): Promise<void> {
     const { readTopicConfigs, clock, log } = this.#deps;
-    const { mismatches, error } = await checkInternalTopics(
-      topology?.subtopologies ?? [],
-      readTopicConfigs,
-    );
+    const subtopologies = topology?.subtopologies ?? [];
+    const { mismatches, error } = await checkInternalTopics(subtopologies, readTopicConfigs);
     if (this.#isStopped) return;
     const previous = this.#lastChecks.get(groupId)?.warnings ?? new Set<string>();
     const current = mismatches.map(mismatchText);
@@ -110,7 +108,9 @@ export class InternalTopicMonitor {
     // Keep the previous warnings after a failed check, because the mismatches may still exist.
     const hasFailed = error !== null && current.length === 0;
     const remaining = hasFailed ? previous : current.filter((text) => previous.has(text));
-    const unsafe = hasFailed ? this.unsafeChangelogs(groupId) : mismatches.filter(losesState);
+    const unsafe = hasFailed
+      ? this.unsafeChangelogs(groupId)
+      : mismatches.filter((mismatch) => isUnsafe(mismatch, subtopologies));
     const warnings = new Set([...remaining, ...added]);
     const atMs = clock.monotonicMs();
     this.#lastChecks.set(groupId, { topology, metadataHash, atMs, warnings, unsafe });

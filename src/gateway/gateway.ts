@@ -210,8 +210,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     listeners,
     topics,
     topicCreator: security?.topicCreator ?? topicCreator,
-    readTopicConfigs: (wanted) =>
-      fetchTopicConfigs(wanted, (request) => upstream.requestAny('DescribeConfigs', request)),
+    readTopicConfigs: (wanted) => fetchTopicConfigs(wanted, upstream),
     changelogs,
     offsetSource: new UpstreamOffsets(connected),
     migrations,

@@ -1,13 +1,7 @@
-import {
-  AdminClient,
-  type DescribedGroup,
-  REPLICATION_FACTOR_MAX,
-  SERVER_DEFAULT,
-} from '../client/admin.ts';
+import { AdminClient, REPLICATION_FACTOR_MAX, SERVER_DEFAULT } from '../client/admin.ts';
 import type * as api from '../client/client-api.js';
 import { throwIfError } from '../client/client-error.ts';
 import { listOffsets, validateOffsets, validatePartitions } from '../client/offsets.ts';
-import { fromTaskIds } from '../client/tasks.ts';
 import {
   invalidArgument,
   rejectUnknownOptions,
@@ -16,6 +10,7 @@ import {
 } from '../client/validate.ts';
 import { errorCode } from '../wire/errors.ts';
 import { parseClientOptions } from './client-options.ts';
+import { toGroupDescription } from './group-description.ts';
 
 /** Creates the public admin client, which validates its arguments and calls {@link AdminClient}. */
 export const connectAdmin: typeof api.connectAdmin = async (options) => {
@@ -27,7 +22,8 @@ export const connectAdmin: typeof api.connectAdmin = async (options) => {
       return groups.map(({ groupId, groupState }) => ({ groupId, state: groupState }));
     },
     async describeGroup(groupId) {
-      return toDescription((await client.describe(requireText('groupId', groupId))).group);
+      const include = { operations: true, description: true };
+      return toGroupDescription(await client.describe(requireText('groupId', groupId), include));
     },
     async deleteGroup(groupId) {
       const { error, message } = await client.deleteGroup(requireText('groupId', groupId));
@@ -69,37 +65,4 @@ function validateTopicOptions(options: api.TopicOptions): void {
   for (const [name, value] of Object.entries(options.configs ?? {})) {
     if (typeof value !== 'string') throw invalidArgument(name, value, 'a string');
   }
-}
-
-function toDescription(group: DescribedGroup): api.GroupDescription {
-  const subtopologies = group.topology?.subtopologies ?? [];
-  return {
-    groupId: group.groupId,
-    state: group.groupState,
-    groupEpoch: group.groupEpoch,
-    assignmentEpoch: group.assignmentEpoch,
-    topologyEpoch: group.topology?.epoch ?? null,
-    subtopologies: subtopologies.map(({ subtopologyId, sourceTopics }) => ({
-      subtopologyId,
-      sourceTopics,
-    })),
-    members: group.members.map((member) => ({
-      memberId: member.memberId,
-      memberEpoch: member.memberEpoch,
-      instanceId: member.instanceId,
-      processId: member.processId,
-      clientId: member.clientId,
-      clientHost: member.clientHost,
-      assignment: toAssignment(member.assignment),
-      targetAssignment: toAssignment(member.targetAssignment),
-    })),
-  };
-}
-
-function toAssignment(tasks: DescribedGroup['members'][number]['assignment']): api.Assignment {
-  return {
-    active: fromTaskIds(tasks.activeTasks),
-    standby: fromTaskIds(tasks.standbyTasks),
-    warmup: fromTaskIds(tasks.warmupTasks),
-  };
 }

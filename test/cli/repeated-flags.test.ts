@@ -5,7 +5,7 @@ import { buildProgram } from '../../src/cli/program.ts';
 import { FakeIo } from '../support/fake-io.ts';
 
 /** Every option accepts at least one of these values. */
-const VALUES = ['1', '127.0.0.1:1', '0_1', 'a=1', 'svg', '1h', 'task'];
+const VALUES = ['1', '127.0.0.1:1', '0_1', 'a=1', 'svg', '1h', 'task', 'Stable'];
 
 type CommandOption = { readonly path: readonly string[]; readonly option: Option };
 
@@ -65,6 +65,9 @@ describe('repeated options', () => {
       'config --set',
       'groups config --set',
       'groups config --unset',
+      'groups delete-internal-topics --topic',
+      'groups delete-offsets --input-topic',
+      'groups delete-offsets --topic',
       'groups drain --client-id',
       'groups drain --host',
       'groups drain --instance-id',

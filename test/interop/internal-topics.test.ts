@@ -1,5 +1,10 @@
 import { expect } from 'chai';
+import { parseAddress } from '../../src/cli/flags.ts';
+import { AdminClient } from '../../src/client/admin.ts';
+import { ScriptedMember } from '../../src/client/member.ts';
+import { FakeIo } from '../support/fake-io.ts';
 import { JavaProgram, KAFKA_VERSION } from '../support/kafka/java-program.ts';
+import { sourceSubtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
 import { oracleSkipReason, type RealBroker, startKafka } from '../support/oracle.ts';
 import { enableCompaction, withDefaultCoordinator } from '../support/server/default-coordinator.ts';
 import { createTopics } from '../support/server/open-coordinator.ts';
@@ -24,7 +29,7 @@ describe('the topology of a real application behind a gateway', function () {
   });
   after(() => broker?.stop());
 
-  it('prints as in the application, with a warning only for the uncompacted changelog', () =>
+  it('prints as in the application, warns only of the uncompacted changelog, and is deleted once stopped', () =>
     inTemporaryFolder((stateDir) =>
       withDefaultCoordinator(
         { 'upstream.bootstrap.servers': broker?.address ?? '' },
@@ -69,6 +74,14 @@ describe('the topology of a real application behind a gateway', function () {
             expect(await check()).to.deep.equal({ mismatches: [], error: null });
             expect(warnings()).to.have.length(1);
             expect(warnings()[0]).to.contain(`${CHANGELOG} has cleanup.policy=delete`);
+            await checkDeletion(app, bootstrap, broker?.address ?? '');
+
+            const stateChangelogTopics = [topicInfo('in2', { replicationFactor: 3 })];
+            const replicated = topology(sourceSubtopology('0', { stateChangelogTopics }));
+            await new ScriptedMember(connection, { groupId: 'g', topology: replicated }).join();
+            await waitFor('the warning', () =>
+              warnings().find((text) => text.includes('in2 has replication.factor=1')),
+            );
           } finally {
             await app.kill();
           }
@@ -76,3 +89,45 @@ describe('the topology of a real application behind a gateway', function () {
       ),
     ));
 });
+
+/** Stops the running application, and deletes its offsets and internal topics through the gateway. */
+async function checkDeletion(app: JavaProgram<object>, gateway: string, broker: string) {
+  const io = new FakeIo();
+  const run = (...args: string[]) => io.run('groups', ...args, '--bootstrap', gateway);
+  const connect = (address: string) =>
+    AdminClient.connect([parseAddress(address)], { clientId: 'test' });
+  const [client, direct] = await Promise.all([connect(gateway), connect(broker)]);
+  const topics = async () =>
+    (await direct.listTopics()).map(({ name }) => name).filter((name) => !name.startsWith('__'));
+  try {
+    expect(await run('delete-internal-topics', 'app', '--execute')).to.equal(1);
+    expect(io.errors).to.contain('it still has members');
+    app.send('close-leave');
+    await waitFor(
+      'the group to be empty',
+      async () => (await client.describe('app')).group.groupState === 'Empty' || undefined,
+      { timeoutMs: 60_000 },
+    );
+
+    await client.commitOffsets('app', [{ topic: 'in', partition: 0, offset: 0n }]);
+    expect(await run('delete-offsets', 'app', '--all-topics'), io.errors).to.equal(0);
+    expect(await direct.committedOffsets('app')).to.not.be.empty;
+    expect(await run('delete-offsets', 'app', '--all-topics', '--execute'), io.errors).to.equal(0);
+    expect(await direct.committedOffsets('app')).to.deep.equal([]);
+
+    const before = await topics();
+    expect(before.filter((name) => name.startsWith('app-'))).to.have.length(4);
+    await direct.commitOffsets('reader', [{ topic: CHANGELOG, partition: 0, offset: 0n }]);
+    expect(await run('delete-internal-topics', 'app', '--execute')).to.equal(1);
+    expect(io.output, io.errors).to.contain('group "reader" reads it');
+    await direct.deleteGroup('reader');
+    expect(await run('delete-internal-topics', 'app'), io.errors).to.equal(0);
+    expect(await topics()).to.deep.equal(before);
+    expect(await run('delete-internal-topics', 'app', '--execute'), io.errors).to.equal(0);
+    await waitFor('the deletion', async () => (await topics()).length <= 2 || undefined);
+    expect(await topics()).to.deep.equal(['in', 'in2']);
+  } finally {
+    client.close();
+    direct.close();
+  }
+}

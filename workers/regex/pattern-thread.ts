@@ -58,7 +58,7 @@ type PatternSet = InstanceType<Re2['Set']>;
  * Compiles patterns for full matches, using RE2's anchor option. Wrapping a pattern in `^(?:...)$`
  * would be unreliable, because syntax such as an unterminated `\Q` can swallow the anchors.
  */
-function compile(re2: Re2, patterns: readonly string[]): PatternSet {
+export function compile(re2: Re2, patterns: readonly string[]): PatternSet {
   // Compile a single pattern on its own first, because a set's errors do not describe the cause.
   if (patterns.length === 1) new re2(patterns[0] ?? '', 'u');
   return new re2.Set(patterns, 'u', { anchor: 'both' });

@@ -47,43 +47,96 @@ const NOT_READY_HINT =
 
 const IDENTITY_HEADINGS = ['MEMBER', 'NAME', 'HOST', 'CLIENT', 'PROCESS'];
 
+type DescribeOptions = OutputOptions & { readonly flags: DetailsFlags };
+type GroupReport = Awaited<ReturnType<typeof readGroup>>;
+
 /** Prints state, epochs and topology. The admin API adds a diagnosis, lag and pending work. */
 export async function describeGroup(
   client: AdminClient,
   groupId: string,
-  { json, io, flags }: OutputOptions & { readonly flags: DetailsFlags },
+  options: DescribeOptions,
 ): Promise<void> {
+  const report = await readGroup(client, groupId, options);
+  if (options.json) options.io.out(formatJson(reportJson(report)));
+  else printReport(report, options.io);
+}
+
+/** Describes every streams group, and fails afterwards if any could not be described. */
+export async function describeAllGroups(
+  client: AdminClient,
+  options: DescribeOptions,
+): Promise<void> {
+  const { json, io, flags } = options;
+  const groups = await client.listGroups(['streams']);
+  if (groups.length === 0 && !json) io.err('No streams groups\n');
+  // Look for the admin API once, so that its absence costs one timeout and prints one hint.
+  const mayGuess = groups.length > 0 && !json && flags.admin === undefined;
+  const guessesAdmin = mayGuess && (await tryReadDetails({ client, flags, io }, async () => true));
+  const entries: object[] = [];
+  let failed = 0;
+  for (const [index, { groupId }] of groups.entries()) {
+    try {
+      const report = await readGroup(client, groupId, options, guessesAdmin === true);
+      if (json) entries.push(reportJson(report));
+      else {
+        if (index > failed) io.out('\n');
+        printReport(report, io);
+      }
+    } catch (error) {
+      if (!(error instanceof ClientError || error instanceof CommandError)) throw error;
+      failed += 1;
+      entries.push({ groupId, error: error.message });
+      io.err(`${escapeLine(`${groupId}: ${error.message}`)}\n`);
+    }
+  }
+  if (json) io.out(formatJson(entries));
+  if (failed > 0)
+    throw new CommandError(`Failed to describe ${failed} of ${pluralize(groups.length, 'group')}`);
+}
+
+async function readGroup(
+  client: AdminClient,
+  groupId: string,
+  { json, io, flags }: DescribeOptions,
+  // The shape of the JSON depends on the flags alone, so it never has details from a guessed address.
+  guessesAdmin = !json,
+) {
   const { group, coordinator } = await client.describe(groupId);
   const readDetails = async (admin: HostPort) => ({
     live: await fetchGroupState(admin, groupId),
     ...(await readOverview(admin, groupId)),
   });
-  // The shape of the JSON depends on the flags alone, so it never has details from a guessed address.
   const details = flags.admin
     ? await readDetails(flags.admin)
-    : json
-      ? undefined
-      : await tryReadDetails({ client, flags, io }, readDetails);
-  const subtopologies = group.topology?.subtopologies ?? [];
-  const internalTopics = await checkInternalTopics(subtopologies, (wanted) =>
+    : guessesAdmin
+      ? await tryReadDetails({ client, flags, io }, readDetails)
+      : undefined;
+  const internalTopics = await checkInternalTopics(group.topology?.subtopologies ?? [], (wanted) =>
     client.topicConfigs(wanted),
   );
-  if (json) {
-    io.out(
-      formatJson({
-        ...group,
-        coordinator,
-        internalTopics,
-        ...(details && {
-          live: details.live,
-          diagnosis: details.overview?.diagnosis,
-          lag: details.lag,
-        }),
-      }),
-    );
-    return;
-  }
-  const { groupState, groupEpoch, assignmentEpoch, members, assignorName, topology } = group;
+  return { group, coordinator, internalTopics, details };
+}
+
+function reportJson({ group, coordinator, internalTopics, details }: GroupReport): object {
+  return {
+    ...group,
+    coordinator,
+    internalTopics,
+    ...(details && {
+      live: details.live,
+      diagnosis: details.overview?.diagnosis,
+      lag: details.lag,
+    }),
+  };
+}
+
+function printReport(
+  { group, coordinator, internalTopics, details }: GroupReport,
+  io: CommandIo,
+): void {
+  const subtopologies = group.topology?.subtopologies ?? [];
+  const { groupId, groupState, groupEpoch, assignmentEpoch, members, assignorName, topology } =
+    group;
   io.out(
     formatTable(
       [

@@ -1,5 +1,6 @@
 /** The `groups list` command. */
 
+import { InvalidArgumentError } from 'commander';
 import type { GroupListResponse, GroupRow } from '../../admin/api/types.ts';
 import type { AdminClient, ListedGroup } from '../../client/admin.ts';
 import { NO_STREAMS_GROUPS } from '../../client/connection.ts';
@@ -14,14 +15,47 @@ const DETAILED_GROUPS_MAX = 10_000;
 const HEADINGS = ['GROUP', 'TYPE', 'STATE'];
 const DETAIL_HEADINGS = ['FOR', 'MEMBERS', 'LAG', 'DIAGNOSIS'];
 
-type ListOptions = OutputOptions & { readonly all: boolean; readonly flags: DetailsFlags };
+/** The states of streams groups, followed by those that only classic groups have. */
+const STATES = [
+  'Empty',
+  'NotReady',
+  'Assigning',
+  'Reconciling',
+  'Stable',
+  'Dead',
+  'PreparingRebalance',
+  'CompletingRebalance',
+];
+
+type ListOptions = OutputOptions & {
+  readonly all: boolean;
+  /** If set, only groups in these states are listed. */
+  readonly states: readonly string[] | undefined;
+  readonly flags: DetailsFlags;
+};
+
+/** Parses `--state`. As in Kafka's tool, the option without a value selects every state. */
+export function parseStates(text: string): readonly string[] {
+  return text.split(',').map((name) => {
+    const state = STATES.find((known) => isSameState(known, name.trim()));
+    if (state !== undefined) return state;
+    throw new InvalidArgumentError(`Expected a comma-separated list of ${STATES.join(', ')}.`);
+  });
+}
+
+/** Kafka spells one state both `NotReady` and `not_ready`. */
+function isSameState(a: string, b: string): boolean {
+  return a.replaceAll('_', '').toLowerCase() === b.replaceAll('_', '').toLowerCase();
+}
 
 /** Lists streams groups, or groups of every type if `all` is set. */
 export async function listGroups(
   client: AdminClient,
-  { all, json, io, flags }: ListOptions,
+  { all, states, json, io, flags }: ListOptions,
 ): Promise<void> {
-  const groups = await client.listGroups(all ? [] : ['streams']);
+  const groups = (await client.listGroups(all ? [] : ['streams'])).filter(
+    ({ groupState }) => states?.some((state) => isSameState(state, groupState)) ?? true,
+  );
   if (!all && !(await client.hasStreamsGroups())) io.err(`Warning: ${NO_STREAMS_GROUPS}\n`);
   // The shape of the JSON depends on the flags alone, so it never has details from a guessed address.
   const wantsDetails = groups.some(isStreams) && (!json || flags.admin !== undefined);
@@ -36,8 +70,10 @@ export async function listGroups(
     overview: isStreams(group) ? rows.get(group.groupId) : undefined,
   }));
   if (json) io.out(formatJson(listed));
-  else if (groups.length === 0) io.err(all ? 'No groups\n' : 'No streams groups\n');
-  else {
+  else if (groups.length === 0) {
+    const condition = states === undefined ? '' : ` in state ${states.join(' or ')}`;
+    io.err(`No ${all ? '' : 'streams '}groups${condition}\n`);
+  } else {
     const cells = listed.map(({ groupId, groupType, groupState, overview }) => [
       groupId,
       groupType,

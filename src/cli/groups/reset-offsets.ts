@@ -1,30 +1,23 @@
 import { type Command, Option } from 'commander';
 import type { CommandIo } from '../command-io.ts';
-import { listOption } from '../flags.ts';
 import { formatJson, formatTable } from '../output/table.ts';
 import { addClientCommand, type ClientFlags, withAdminClient } from './client-command.ts';
 import { type PlannedReset, planReset } from './reset-plan.ts';
-import { parseResetRequest, type ResetFlags } from './reset-request.ts';
+import { addScopeOptions, parseResetRequest, type ResetFlags } from './reset-request.ts';
 
 type Flags = ClientFlags & ResetFlags & { readonly execute?: true; readonly export?: true };
 
 /** Registers `groups reset-offsets`, which previews or commits new offsets for an empty group. */
 export function addResetOffsetsCommand(groups: Command, io: CommandIo): void {
-  addClientCommand(
+  const command = addClientCommand(
     groups,
     'reset-offsets <group>',
     "reset an empty group's offsets (a dry run unless --execute)",
   )
     .option('--execute', 'commit the new offsets')
     .addOption(new Option('--dry-run', 'only print them (the default)').conflicts('execute'))
-    .addOption(new Option('--export', 'print CSV for --from-file').conflicts('json'))
-    .optionsGroup('Partitions (choose one):')
-    .option('--all-input-topics', "the source topics of the group's topology")
-    .option('--all-topics', 'every partition that has a committed offset')
-    .addOption(
-      listOption('--topic <topic[:0,1]>', 'a topic or some of its partitions (repeatable)'),
-    )
-    .addOption(listOption('--input-topic <topic[:0,1]>', 'the same as --topic'))
+    .addOption(new Option('--export', 'print CSV for --from-file').conflicts('json'));
+  addScopeOptions(command)
     .optionsGroup('New offset (choose one):')
     .option('--to-earliest', 'the start of the log')
     .option('--to-latest', 'the end of the log')

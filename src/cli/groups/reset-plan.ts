@@ -89,7 +89,7 @@ async function describeEmptyGroup(
   }
 }
 
-function selectTopics(
+export function selectTopics(
   scope: ResetScope,
   group: DescribedGroup | undefined,
   committed: readonly TopicPartition[],

@@ -1,18 +1,21 @@
-/** Parses the options of `groups reset-offsets`. */
+/** Parses the options of `groups reset-offsets` and `groups delete-offsets`. */
 
-import { readFileSync } from 'node:fs';
+import type { Command } from 'commander';
 import { OFFSET_MAX } from '../../client/offsets.ts';
 import { partitionKey } from '../../client/partitions.ts';
-import { decodeText } from '../../lib/decode-text.ts';
-import { describeReadError } from '../../lib/file-errors.ts';
 import { CommandError, EXIT_USAGE } from '../command-io.ts';
+import { listOption } from '../flags.ts';
 import { parseIsoDuration, parseIsoTime } from '../parse-time.ts';
+import { readOffsetsFile } from './offsets-file.ts';
 
-export type ResetFlags = {
+export type ScopeFlags = {
   readonly allInputTopics?: true;
   readonly allTopics?: true;
   readonly topic?: readonly string[];
   readonly inputTopic?: readonly string[];
+};
+
+export type ResetFlags = ScopeFlags & {
   readonly toEarliest?: true;
   readonly toLatest?: true;
   readonly toCurrent?: true;
@@ -62,16 +65,41 @@ export function parseResetRequest(flags: ResetFlags, nowMs: number): ResetReques
       kind: 'time',
       timeMs: Math.max(0, nowMs - parseDuration(byDuration)),
     },
-    '--from-file': file && { kind: 'file', offsets: file.offsets },
+    '--from-file': file && {
+      kind: 'file',
+      offsets: new Map(file.map((entry) => [partitionKey(entry), entry.offset])),
+    },
   });
-  const topics = [...(flags.topic ?? []), ...(flags.inputTopic ?? [])];
   const scope = exactlyOne<ResetScope>({
+    ...scopeChoices(flags),
+    '--from-file': file?.map(({ topic, partition }) => ({ topic, partitions: [partition] })),
+  });
+  return { scope, target };
+}
+
+export function addScopeOptions(command: Command): Command {
+  return command
+    .optionsGroup('Partitions (choose one):')
+    .option('--all-input-topics', "the source topics of the group's topology")
+    .option('--all-topics', 'every partition that has a committed offset')
+    .addOption(
+      listOption('--topic <topic[:0,1]>', 'a topic or some of its partitions (repeatable)'),
+    )
+    .addOption(listOption('--input-topic <topic[:0,1]>', 'the same as --topic'));
+}
+
+/** @throws {CommandError} Unless the flags give exactly one valid scope. */
+export function parseScope(flags: ScopeFlags): ResetScope {
+  return exactlyOne<ResetScope>(scopeChoices(flags));
+}
+
+function scopeChoices(flags: ScopeFlags): Record<string, ResetScope | false | undefined> {
+  const topics = [...(flags.topic ?? []), ...(flags.inputTopic ?? [])];
+  return {
     '--all-input-topics': flags.allInputTopics && 'input',
     '--all-topics': flags.allTopics && 'committed',
     '--topic': topics.length > 0 && topics.map(parseTopicSelection),
-    '--from-file': file?.selections,
-  });
-  return { scope, target };
+  };
 }
 
 function exactlyOne<T>(choices: Readonly<Record<string, T | false | undefined>>): T {
@@ -106,31 +134,6 @@ function parseDuration(text: string): number {
   const durationMs = parseIsoDuration(text);
   if (durationMs !== undefined) return durationMs;
   throw invalid('--by-duration', text, 'PnDTnHnMnS, such as PT30M or P1DT12H');
-}
-
-/** Reads the CSV format of `--export`. Kafka's tools put some topic names in quotes. */
-function readOffsetsFile(path: string) {
-  let text: string;
-  try {
-    text = decodeText(readFileSync(path));
-  } catch (error) {
-    throw usageError(`Cannot read ${path}: ${describeReadError(error)}`);
-  }
-  const offsets = new Map<string, bigint>();
-  const selections: TopicSelection[] = [];
-  for (const [index, line] of text.split('\n').entries()) {
-    if (line.trim() === '') continue;
-    const location = `${path}, line ${index + 1}`;
-    const [, , topic, partition, offset = ''] =
-      /^("?)([\w.-]+)\1,(\d{1,9}),(\d+)$/.exec(line.trim()) ?? [];
-    if (topic === undefined) throw usageError(`${location}: expected TOPIC,PARTITION,OFFSET`);
-    const key = partitionKey({ topic, partition: Number(partition) });
-    if (offsets.has(key)) throw usageError(`${location}: ${key} is listed twice`);
-    offsets.set(key, parseInt64(`offset (${location})`, offset, 0n));
-    selections.push({ topic, partitions: [Number(partition)] });
-  }
-  if (offsets.size === 0) throw usageError(`${path} contains no offsets`);
-  return { offsets, selections };
 }
 
 function invalid(name: string, text: string, expected: string): CommandError {

@@ -2,6 +2,7 @@
 
 import { truncateList } from '../../../../machines/lib/truncate-list.ts';
 import { formatTaskKeys } from '../../../../machines/model/task-list.ts';
+import { REPLICATION_FACTOR } from '../../../client/fetch-topic-configs.ts';
 import { REJOIN_ADVICE } from '../../../history/rejoin-tracker.ts';
 import { formatCount } from '../../../lib/format.ts';
 import { type Context, type Draft, duration } from './finding.ts';
@@ -68,7 +69,10 @@ export function unsafeChangelogs({ unsafeChangelogs: all }: Observations): Draft
     kind: 'unsafeChangelog',
     severity: 'warning',
     text: `the changelog ${topic} can lose state, because it has ${config}=${actual}${also}`,
-    advice: `Set ${config}=${expected} on the topic. Records that retention has deleted are missing from the next restoration.`,
+    advice:
+      config === REPLICATION_FACTOR
+        ? `Reassign its partitions to ${expected} replicas, as the topology requests. Until then, the loss of one broker loses the changelog.`
+        : `Set ${config}=${expected} on the topic. Records that retention has deleted are missing from the next restoration.`,
   };
 }
 

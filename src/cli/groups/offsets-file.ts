@@ -1,0 +1,111 @@
+/** Reads the CSV of `groups reset-offsets --export`, also after a spreadsheet has saved it. */
+
+import { readFileSync } from 'node:fs';
+import type { PartitionOffset } from '../../client/client-api.js';
+import { OFFSET_MAX } from '../../client/offsets.ts';
+import { partitionKey } from '../../client/partitions.ts';
+import { decodeText } from '../../lib/decode-text.ts';
+import { describeReadError } from '../../lib/file-errors.ts';
+import { CommandError, EXIT_USAGE } from '../command-io.ts';
+
+const COLUMNS = ['topic', 'partition', 'offset'];
+const PARTITION_MAX = 2n ** 31n - 1n;
+const VALUE_SHOWN_MAX = 60;
+
+/** @throws {CommandError} If the file is unreadable, invalid or empty. */
+export function readOffsetsFile(path: string): readonly PartitionOffset[] {
+  let text: string;
+  try {
+    text = decodeText(readFileSync(path));
+  } catch (error) {
+    throw usageError(`Cannot read ${path}: ${describeReadError(error)}`);
+  }
+  return parseOffsets(text, path);
+}
+
+/** Parses one partition per line. With a header row, columns may be reordered or added. */
+export function parseOffsets(text: string, path: string): readonly PartitionOffset[] {
+  const entries = new Map<string, PartitionOffset>();
+  let header: readonly string[] | undefined;
+  for (const [index, line] of text.split(/\r\n?|\n/).entries()) {
+    const cells = splitCells(line);
+    // Excel reads the separator from a first line such as "sep=;".
+    if (cells.length === 0 || (index === 0 && /^"?sep=.?"?$/i.test(line))) continue;
+    const location = `${path}, line ${index + 1}`;
+    const names = cells.map((cell) => cell.toLowerCase().replace(/^new[ _-]?/, ''));
+    if (entries.size === 0 && COLUMNS.every((name) => names.includes(name))) {
+      if (COLUMNS.some((name) => names.indexOf(name) !== names.lastIndexOf(name)))
+        throw usageError(`${location}: more than one column is a topic, partition or offset`);
+      if (names.includes('group'))
+        throw usageError(`${location}: remove the group column and the rows of other groups`);
+      header = names;
+      continue;
+    }
+    const columns = header ?? COLUMNS;
+    const row = header ? cells : cells.slice(cells.findIndex(Boolean));
+    if (header ? row.length > header.length : row.length !== COLUMNS.length)
+      throw usageError(`${location}: expected TOPIC,PARTITION,OFFSET, found ${quote(line)}`);
+    const [topic = '', partition = '', offset = ''] = COLUMNS.map(
+      (name) => row[columns.indexOf(name)],
+    );
+    if (!/^[\w.-]+$/.test(topic))
+      throw usageError(`${location}: ${quote(topic)} is not a topic name`);
+    const entry = {
+      topic,
+      partition: Number(parseInteger(partition, PARTITION_MAX, `${location}: the partition`)),
+      offset: parseInteger(offset, OFFSET_MAX, `${location}: the offset`),
+    };
+    const key = partitionKey(entry);
+    if (entries.has(key)) throw usageError(`${location}: ${key} is listed twice`);
+    entries.set(key, entry);
+  }
+  if (entries.size === 0) throw usageError(`${path} contains no offsets`);
+  return [...entries.values()];
+}
+
+/**
+ * Returns a line's cells without quotes, padding and trailing empty cells. No topic or number
+ * contains a line break or a separator, so the first separator is the line's separator.
+ */
+function splitCells(line: string): readonly string[] {
+  const separator = /[,;\t]/.exec(line.trim())?.[0];
+  const cells: string[] = [];
+  let cell = '';
+  let isQuoted = false;
+  for (const character of line) {
+    if (character === '"') isQuoted = !isQuoted;
+    if (character === separator && !isQuoted) {
+      cells.push(cell);
+      cell = '';
+    } else cell += character;
+  }
+  const values = [...cells, cell].map((each) =>
+    each
+      .trim()
+      .replace(/^"([^"]*)"$/, '$1')
+      .trim(),
+  );
+  return values.slice(0, values.findLastIndex(Boolean) + 1);
+}
+
+function parseInteger(text: string, max: bigint, subject: string): bigint {
+  // Three zeros after a point or comma may be a group of thousands, so they are not accepted.
+  const digits = /^(\d{1,19})(?:[.,]00?)?$/.exec(text)?.[1];
+  if (digits !== undefined && BigInt(digits) <= max) return BigInt(digits);
+  let problem = `is not an integer from 0 to ${max}`;
+  if (/^\d+([.,]\d+)?e[+-]?\d+$/i.test(text)) {
+    problem =
+      'was rounded by a spreadsheet, which has lost its last digits. Export the offsets again, and import that column as text';
+  } else if (/^\d{1,3}([.,'’\s]\d{3})+([.,]00?)?$/.test(text)) {
+    problem = 'has a thousands separator or decimals. Save the column as plain digits';
+  }
+  throw usageError(`${subject} ${quote(text)} ${problem}`);
+}
+
+function quote(text: string): string {
+  return JSON.stringify(text.slice(0, VALUE_SHOWN_MAX));
+}
+
+function usageError(message: string): CommandError {
+  return new CommandError(message, { exitCode: EXIT_USAGE });
+}

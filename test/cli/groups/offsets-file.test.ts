@@ -1,0 +1,61 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { CommandError } from '../../../src/cli/command-io.ts';
+import { parseOffsets, readOffsetsFile } from '../../../src/cli/groups/offsets-file.ts';
+import { fc } from '../../support/fast-check.ts';
+import { inTemporaryFolder } from '../../support/temporary-folder.ts';
+
+const OFFSETS = [
+  { topic: 'in', partition: 0, offset: 9007199254740993n },
+  { topic: 'a.b', partition: 1, offset: 20n },
+];
+
+describe('an offsets file', () => {
+  for (const [form, text] of Object.entries({
+    'quotes and spaces': ' "in" , "0","9007199254740993"\r"a.b",1, " 20 "',
+    'semicolons and empty cells': 'sep=;\r\nin;0;9007199254740993;;\r\n;;;;\r\na.b;1;20,00;;\r\n',
+    'other columns': ',topic,partition,offset,note\n,in,0,9007199254740993,"a, b"\n,a.b,1,20,',
+    'a header in another order': 'Topic,New offset,Partition\nin,9007199254740993,0\na.b,20.0,1',
+  })) {
+    it(`may have ${form}`, () => expect(parseOffsets(text, 'f')).to.deep.equal(OFFSETS));
+  }
+
+  it('may be tab-separated UTF-16 or UTF-8 with a byte order mark', () =>
+    inTemporaryFolder(async (folder) => {
+      const text = '\ufeffTOPIC\tPARTITION\tOFFSET\r\nin\t0\t9007199254740993\r\na.b\t1\t20\t\r\n';
+      for (const encoding of ['utf16le', 'utf8'] as const) {
+        writeFileSync(join(folder, 'f'), text, encoding);
+        expect(readOffsetsFile(join(folder, 'f'))).to.deep.equal(OFFSETS);
+      }
+    }));
+
+  for (const [line, message] of [
+    ['in,1,1.23E+15', 'was rounded by a spreadsheet'],
+    ['in;1;1,23E+15', 'was rounded by a spreadsheet'],
+    ['in;1;1.000', 'thousands separator'],
+    ['in,1,"1,234"', 'thousands separator'],
+    ['in,1,1,234', 'expected TOPIC,PARTITION,OFFSET'],
+    ['in,,5', 'the partition "" is not an integer'],
+    ['in,1,"5', 'is not an integer'],
+    ['topic,partition,offset', 'is not an integer'],
+  ] as const) {
+    it(`is rejected for the line ${line}`, () => {
+      expect(() => parseOffsets(`in,0,1\n${line}`, 'f')).to.throw(
+        new RegExp(`^f, line 2: .*${message}`),
+      );
+    });
+  }
+
+  it('gives a usage error or an offset that is written in it', () => {
+    const unit = fc.constantFrom('in,0,', 'in;1;', '12', '0', ...',;\t". E\r\n');
+    const property = fc.property(fc.string({ unit, maxLength: 8 }), (text) => {
+      try {
+        return parseOffsets(text, 'f').every(({ offset }) => text.includes(String(offset)));
+      } catch (error) {
+        return error instanceof CommandError;
+      }
+    });
+    fc.assert(property, { numRuns: 500 });
+  });
+});
