@@ -1,21 +1,40 @@
 // Installs Headgate outside the checkout and runs its commands. Needs Git and the npm registry.
+// `TEST_NODE=/path/to/node npm run test:install` installs and runs it with that Node.js binary.
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { cp, mkdir, mkdtemp, realpath, rm, symlink, writeFile } from 'node:fs/promises';
+import {
+  chmod,
+  cp,
+  mkdir,
+  mkdtemp,
+  readFile,
+  realpath,
+  rm,
+  symlink,
+  writeFile,
+} from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { expect } from 'chai';
 import { BENCHMARKS } from '../../src/cli/bench.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
+import { ScriptedMember } from '../../src/client/member.ts';
 import { VERSION } from '../../src/lib/version.ts';
-import { Build } from '../compatibility/build.ts';
+import { Build, SERVER_WAIT } from '../compatibility/build.ts';
 import { projectRoot } from '../support/oracle.ts';
+import { createTopics } from '../support/server/open-coordinator.ts';
+import { waitFor } from '../support/wait-for.ts';
 import { checkWorkerTakeover } from './worker-takeover.ts';
+
+// npm and the installed executable find Node.js on the PATH.
+process.env['PATH'] = `${dirname(process.execPath)}${delimiter}${process.env['PATH']}`;
 
 const COMMAND_TIMEOUT_MS = 540_000;
 const NPM_INSTALL = ['install', '--no-audit', '--no-fund', '--prefer-offline'];
+const TYPESCRIPT_5 = 'typescript@5.9.3';
 const STALE_OUTPUT = 'dist/src/removed/module.js';
 
 /** Arguments for a short run of each benchmark, and a line that it must print. */
@@ -31,7 +50,7 @@ const SHORT_RUNS: Readonly<Record<string, readonly [args: string, output: RegExp
 
 type Installation = { readonly executable: string; readonly packageRoot: string };
 
-describe('installation', () => {
+describe(`installation on Node.js ${process.versions.node}`, () => {
   let workspace: string;
   let installation: Installation;
   let project: string;
@@ -68,6 +87,31 @@ describe('installation', () => {
       await new Build(installation.packageRoot).serve({ store: 'memory' }, async (server) => {
         expect((await server.request('/groups?match=a%2B')).status).to.equal(200);
         expect((await server.request('/groups?match=(')).status).to.equal(400);
+      });
+    });
+
+    it('assigns the topics that match a source pattern', async () => {
+      const settings = { store: 'memory', 'group.streams.initial.rebalance.delay.ms': 0 };
+      await new Build(installation.packageRoot).serve(settings, async ({ port }) => {
+        const address = { host: '127.0.0.1', port };
+        const connection = await ClientConnection.open(address, { clientId: 'install' });
+        try {
+          await createTopics(connection, { 'in-a': 2, 'xin-b': 8 });
+          const subtopologies = [{ subtopologyId: '0', sourceTopicRegex: ['in-.*'] }];
+          const topology = { epoch: 0, subtopologies };
+          const member = new ScriptedMember(connection, { groupId: 'g', memberId: 'm', topology });
+          await waitFor('the join', async () => (await member.join()).errorCode === 0, SERVER_WAIT);
+          const hasTasks = async () => {
+            await member.heartbeat();
+            return member.assigned.activeTasks.length > 0;
+          };
+          await waitFor('the assignment', hasTasks, SERVER_WAIT);
+          expect(member.assigned.activeTasks).to.deep.equal([
+            { subtopologyId: '0', partitions: [0, 1] },
+          ]);
+        } finally {
+          connection.close();
+        }
       });
     });
 
@@ -118,7 +162,38 @@ describe('installation', () => {
     testCommands();
   });
 
+  // Each of these forms builds the package again.
+  for (const [form, install] of [
+    ['globally from a Git URL', installGloballyFromGit],
+    ['in a clone, with --omit=optional', installInClone],
+  ] as const) {
+    (process.env['TEST_EXTENDED'] === '1' ? describe : describe.skip)(form, () => {
+      before(async () => {
+        installation = await install(workspace);
+      });
+
+      testCommands();
+    });
+  }
+
   describe('as a library', () => {
+    it('compiles with TypeScript 5 and runs as CommonJS and as an ES module', async () => {
+      const source = join(projectRoot, 'test/install/consumer.ts');
+      const files = ['consumer.ts', 'consumer.mts'];
+      for (const file of files) await cp(source, join(project, file));
+      const tsc = ['node_modules/typescript/bin/tsc', '--strict', '--module', 'nodenext', ...files];
+      await run(project, process.execPath, tsc).catch((error) =>
+        expect.fail(`${error}${error.stdout}`),
+      );
+      expect(await readFile(join(project, 'consumer.js'), 'utf8')).to.contain(
+        'require("headgate")',
+      );
+      for (const program of ['consumer.js', 'consumer.mjs']) {
+        const output = await run(project, process.execPath, [program]);
+        expect(output, program).to.deep.equal({ stdout: 'done\n', stderr: '' });
+      }
+    });
+
     it('ships declarations that pass a strict type check', async () => {
       const flags =
         '--noEmit --strict --allowJs --checkJs --module nodenext --lib es2023 --types node';
@@ -140,13 +215,15 @@ describe('installation', () => {
   });
 });
 
-/** Creates a project that depends on the installed package. */
+/** Creates a default npm project that depends on the installed package. */
 async function createLibraryProject(
   workspace: string,
   { packageRoot }: Installation,
 ): Promise<string> {
   const project = join(workspace, 'library');
-  await mkdir(join(project, 'node_modules'), { recursive: true });
+  await mkdir(project);
+  await run(project, 'npm', ['init', '-y']);
+  await run(project, 'npm', [...NPM_INSTALL, TYPESCRIPT_5]);
   await symlink(packageRoot, join(project, 'node_modules/headgate'));
   await cp(join(packageRoot, 'docs/examples/worker/worker.mjs'), join(project, 'worker.mjs'));
   await cp(join(projectRoot, 'test/install/embedded.mjs'), join(project, 'embedded.mjs'));
@@ -172,34 +249,60 @@ async function installFromTarball(workspace: string): Promise<Installation> {
     '--ignore-scripts',
     tarball,
   ]);
+  return globalInstallation(prefix);
+}
+
+async function installFromGit(workspace: string): Promise<Installation> {
+  const project = join(workspace, 'project');
+  await mkdir(project);
+  await writeFile(join(project, 'package.json'), '{}');
+  await installRepository(project, []);
+  return {
+    executable: join(project, 'node_modules/.bin/headgate'),
+    packageRoot: join(project, 'node_modules/headgate'),
+  };
+}
+
+async function installGloballyFromGit(workspace: string): Promise<Installation> {
+  const prefix = join(workspace, 'global-git');
+  await mkdir(prefix);
+  await installRepository(prefix, ['--global', `--prefix=${prefix}`, '--install-links']);
+  return globalInstallation(prefix);
+}
+
+async function installInClone(workspace: string): Promise<Installation> {
+  const clone = join(workspace, 'clone');
+  await copyWorkingTree(clone);
+  const lockFile = await readFile(join(clone, 'package-lock.json'), 'utf8');
+  await run(clone, 'npm', [...NPM_INSTALL, '--omit=optional']);
+  expect(await readFile(join(clone, 'package-lock.json'), 'utf8')).to.equal(lockFile);
+  const executable = join(clone, 'dist/src/main.js');
+  await chmod(executable, 0o755);
+  return { executable, packageRoot: clone };
+}
+
+function globalInstallation(prefix: string): Installation {
   return {
     executable: join(prefix, 'bin/headgate'),
     packageRoot: join(prefix, 'lib/node_modules/headgate'),
   };
 }
 
-async function installFromGit(workspace: string): Promise<Installation> {
-  const repository = join(workspace, 'repository');
+/** Commits the working tree to a temporary repository, and runs `npm install` on its URL. */
+async function installRepository(cwd: string, flags: readonly string[]): Promise<void> {
+  const repository = `${cwd}-repository`;
   await copyWorkingTree(repository);
   const author = ['-c', 'user.name=Test', '-c', 'user.email=test@example.com'];
   await run(repository, 'git', ['init']);
   await run(repository, 'git', ['add', '--all']);
   await run(repository, 'git', [...author, 'commit', '--no-gpg-sign', '--message=Snapshot']);
-
-  const project = join(workspace, 'project');
-  await mkdir(project);
-  await writeFile(join(project, 'package.json'), '{}');
   // A Git dependency needs its scripts, so re2 cannot be skipped. Without a prebuilt binary and
   // Node.js headers, its optional build fails immediately instead of taking minutes.
-  await run(project, 'npm', [...NPM_INSTALL, `git+${pathToFileURL(repository)}`], {
+  await run(cwd, 'npm', [...NPM_INSTALL, ...flags, `git+${pathToFileURL(repository)}`], {
     DEVELOPMENT_SKIP_GETTING_ASSET: 'true',
-    npm_config_nodedir: join(workspace, 'missing-headers'),
+    npm_config_nodedir: join(cwd, 'missing-headers'),
   });
   await rm(repository, { recursive: true });
-  return {
-    executable: join(project, 'node_modules/.bin/headgate'),
-    packageRoot: join(project, 'node_modules/headgate'),
-  };
 }
 
 /** Copies every file that Git does not ignore, so that uncommitted changes are tested too. */

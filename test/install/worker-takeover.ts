@@ -19,7 +19,7 @@ export async function checkWorkerTakeover(
   executable: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const options = { cwd: project, env: ambientEnvironment };
+  const options = { cwd: project, env: { ...ambientEnvironment, PATH: process.env['PATH'] } };
   const started: { kill(signal: NodeJS.Signals): Promise<unknown[]> }[] = [];
   let output = '';
 
