@@ -13,6 +13,15 @@ function npm(args) {
   if (status !== 0) process.exit(status ?? 1);
 }
 
+// Without --install-links, npm 11.19 links a global Git package to a temporary clone, deletes the
+// clone and reports success. It sets _PACOTE_NO_PREPARE_ while it prepares such a clone.
+const { env } = process;
+const isGlobal = env.npm_config_global === 'true' || env.npm_config_location === 'global';
+if (env._PACOTE_NO_PREPARE_ && isGlobal && env.npm_config_install_links !== 'true') {
+  process.stderr.write('To install Headgate globally from Git, add --install-links.\n');
+  process.exit(1);
+}
+
 const compiler = spawnSync(process.execPath, ['node_modules/typescript/bin/tsc', '--version']);
 if (compiler.status !== 0) {
   process.stderr.write('Installing the tools that build Headgate.\n');
