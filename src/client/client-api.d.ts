@@ -257,7 +257,10 @@ export interface StateCallbacks {
   readonly onReplicaAssigned: TaskCallback<ReplicaTask>;
   /** Stops following the changelogs. It must keep the state, because a promotion may follow. */
   readonly onReplicaRevoked: TaskCallback<ReplicaTask>;
-  /** Closes the state of stateful tasks that the member no longer has in any role. */
+  /**
+   * Closes the state of stateful tasks that the member no longer has in any role. Keep the files: a
+   * task can return, and Kafka 4.2's coordinator removes a standby before it makes the task active.
+   */
   readonly onReleased: TaskCallback;
   /**
    * Lists all local state, including that on disk of tasks that the member does not have, of which

@@ -83,7 +83,7 @@ describe('the Node member with a broker that has only heartbeat version 0', () =
     if (process.env['TEST_EXTENDED'] !== '1' || oracleSkipReason() !== undefined) this.skip();
     const kafka = await startKafka('4.2.2', { 'group.streams.num.standby.replicas': 1 });
     try {
-      await runStandbyScenario(kafka.address, 'old', { reportsOffsets: false });
+      await runStandbyScenario(kafka.address, 'old', { isKafka42: true });
     } finally {
       await kafka.stop();
     }

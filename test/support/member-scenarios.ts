@@ -193,7 +193,7 @@ export function runRejoinScenario(bootstrap: string, name: string): Promise<void
 export function runStandbyScenario(
   bootstrap: string,
   name: string,
-  { reportsOffsets = true } = {},
+  { isKafka42 = false } = {},
 ): Promise<void> {
   return TestGroup.run({ bootstrap, name, partitions: 1 }, async (group, admin) => {
     const offsets = () => [{ subtopologyId: '0', partition: 0, offset: 7n, endOffset: 7n }];
@@ -206,13 +206,20 @@ export function runStandbyScenario(
     });
     const standby = await group.joinStateful('b', offsets);
     await group.until('the standby', async () => {
-      if (!reportsOffsets) return standby.replicas.length === 1;
+      if (isKafka42) return standby.replicas.length === 1;
       const described = (await group.describe()).members.find(({ clientId }) => clientId === 'b');
       return described?.taskEndOffsets[0]?.offset === 7n;
     });
     await owner.close();
     await group.until('the promotion', () => standby.tasks.length === 1);
     expect(group.eventsOf('a')).to.deep.equal(['assigned 0_0', 'revoked 0_0', 'released 0_0']);
-    expect(group.eventsOf('b')).to.deep.equal(['standby 0_0', 'stopped 0_0', 'assigned 0_0']);
+    // Kafka 4.2 has no promotion. It assigns the task after the standby's revocation is acknowledged.
+    const between = isKafka42 ? ['released 0_0'] : [];
+    expect(group.eventsOf('b')).to.deep.equal([
+      'standby 0_0',
+      'stopped 0_0',
+      ...between,
+      'assigned 0_0',
+    ]);
   });
 }
