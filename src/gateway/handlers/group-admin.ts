@@ -23,7 +23,7 @@ import { encodeResponseFrame } from '../../wire/headers.ts';
 import type { BrokerListeners } from '../broker-listeners.ts';
 import { groupErrorCode } from '../placeholder/failure.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
-import { describeUpstreamGroup } from '../placeholder/upstream-group.ts';
+import { describeUpstreamGroup, hasNoApplication } from '../placeholder/upstream-group.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { respondLocally } from '../proxy/local-response.ts';
 import type { ApiHandledAs } from '../routing.ts';
@@ -42,7 +42,10 @@ export type GroupAdminDependencies = {
 type Split<N extends ApiName, Q extends keyof RequestOf<N>, A extends keyof ResponseOf<N>> = {
   readonly requestField: Q;
   readonly responseField: A;
-  readonly isLocal: (item: ItemOf<RequestOf<N>[Q]>) => boolean | Promise<boolean>;
+  readonly areLocal: (
+    items: readonly ItemOf<RequestOf<N>[Q]>[],
+    request: IncomingRequest,
+  ) => Promise<readonly boolean[]>;
 };
 type ItemOf<L> = L extends readonly (infer I)[] ? I : never;
 type Listing = Pick<ResponseOf<'ListGroups'>, 'errorCode' | 'groups'>;
@@ -52,6 +55,8 @@ const CLASSIC_TYPE = 'classic';
 /** The first ListGroups versions that can filter by group type and by group state. */
 const TYPES_SINCE = 5;
 const STATES_SINCE = 4;
+/** The first DescribeGroups version that shows instance ids, which identify placeholders. */
+const INSTANCE_IDS_SINCE = 4;
 const DELETED_CODES: readonly number[] = [ERROR_CODES.NONE, ERROR_CODES.GROUP_ID_NOT_FOUND];
 
 /**
@@ -66,19 +71,16 @@ export class GroupAdminHandlers {
   }
 
   handlers(): HandlerEntry[] {
-    const isStreamsGroup = (groupId: string) => this.isStreamsGroup(groupId);
-    const byGroup = { isLocal: isStreamsGroup };
     return handlerEntries<ApiHandledAs<'groups'>>({
       DescribeGroups: this.splitRoute('DescribeGroups', {
         requestField: 'groups',
         responseField: 'groups',
-        isLocal: async (groupId) =>
-          (await isStreamsGroup(groupId)) && !(await this.mayRunUpstream(groupId)),
+        areLocal: (ids, request) => this.areDescribedLocally(ids, request),
       }),
       ConsumerGroupDescribe: this.splitRoute('ConsumerGroupDescribe', {
         requestField: 'groupIds',
         responseField: 'groups',
-        ...byGroup,
+        areLocal: (ids) => Promise.all(ids.map((id) => this.isStreamsGroup(id))),
       }),
       ListGroups: this.route('ListGroups', (request, body) => this.listGroups(request, body)),
       DeleteGroups: this.route('DeleteGroups', (request, body) => this.deleteGroups(request, body)),
@@ -95,16 +97,28 @@ export class GroupAdminHandlers {
   }
 
   /**
-   * Whether an application may be running under an empty streams group's id as a classic group, which
-   * happens if it connects to the brokers directly. The cluster then describes it, so that tools do
-   * not take it for stopped.
+   * An application that connects to the brokers directly can run as a classic group under an empty
+   * streams group's id. The cluster then describes it, so that tools do not take it for stopped.
+   *
+   * The check is one request on the client's own connection. A request per group could fill
+   * Headgate's shared connections, which running groups depend on.
    */
-  private async mayRunUpstream(groupId: string): Promise<boolean> {
-    const { coordinator, upstream } = this.deps;
-    if ((await coordinator().streamsGroup(groupId)).state !== 'Empty') return false;
-    return describeUpstreamGroup(upstream, groupId).then(
-      (group) => group?.hasApplicationMembers === true,
-      () => true,
+  private async areDescribedLocally(
+    ids: readonly string[],
+    request: IncomingRequest,
+  ): Promise<readonly boolean[]> {
+    const { coordinator, forwarder } = this.deps;
+    const found = await Promise.all(ids.map((id) => coordinator().streamsGroup(id)));
+    const mayRunUpstream = new Set(ids.filter((_, index) => found[index]?.state === 'Empty'));
+    if (mayRunUpstream.size > 0) {
+      const body = { groups: [...mayRunUpstream] };
+      const version = Math.max(request.apiVersion, INSTANCE_IDS_SINCE);
+      const { groups } = await forwarder.request(request, 'DescribeGroups', body, version);
+      for (const { groupId } of groups.filter(hasNoApplication)) mayRunUpstream.delete(groupId);
+    }
+    return found.map(
+      ({ error, state }, index) =>
+        error !== 'NONE' || (state !== undefined && !mayRunUpstream.has(ids[index] ?? '')),
     );
   }
 
@@ -122,7 +136,7 @@ export class GroupAdminHandlers {
       const { apiVersion, correlationId } = request;
       const body = decodeBody(name, request);
       const items = body[split.requestField] as readonly ItemOf<RequestOf<N>[Q]>[];
-      const isLocal = await Promise.all(items.map(split.isLocal));
+      const isLocal = await split.areLocal(items, request);
       const subRequest = (forLocal: boolean) => {
         const chosen = items.filter((_, index) => isLocal[index] === forLocal);
         return { ...body, [split.requestField]: chosen } as RequestInput<N>;

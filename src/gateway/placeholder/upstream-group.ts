@@ -5,12 +5,7 @@ import { rejection } from './failure.ts';
 import { INSTANCE_ID_PREFIX, readPlaceholder } from './protocols.ts';
 
 /** The classic group that holds a streams group's offsets in the cluster. */
-export type UpstreamGroup = {
-  readonly hasMembers: boolean;
-  /** Whether it has members other than placeholders. */
-  readonly hasApplicationMembers: boolean;
-  readonly mayDelete: boolean;
-};
+export type UpstreamGroup = { readonly hasMembers: boolean; readonly mayDelete: boolean };
 
 /** The bit of the DELETE operation in a set of authorized operations (KIP-430). */
 const DELETE_OPERATION = 1 << 6;
@@ -35,11 +30,17 @@ export async function describeUpstreamGroup(
   const reportsOperations = authorizedOperations > 0;
   return {
     hasMembers: members.length > 0,
-    hasApplicationMembers: members.some(
-      ({ groupInstanceId }) => !groupInstanceId?.startsWith(INSTANCE_ID_PREFIX),
-    ),
     mayDelete: !reportsOperations || (authorizedOperations & DELETE_OPERATION) !== 0,
   };
+}
+
+/** Whether a description proves that the group has no members other than placeholders. */
+export function hasNoApplication({
+  errorCode,
+  members,
+}: ResponseOf<'DescribeGroups'>['groups'][number]): boolean {
+  if (errorCode !== ERROR_CODES.NONE) return errorCode === ERROR_CODES.GROUP_ID_NOT_FOUND;
+  return members.every(({ groupInstanceId }) => groupInstanceId?.startsWith(INSTANCE_ID_PREFIX));
 }
 
 /**

@@ -138,6 +138,28 @@ describe('Gateway group and topic administration', () => {
     ]);
   });
 
+  it('DescribeGroups checks any number of empty streams groups with one upstream request', async () => {
+    // This is more than Headgate's shared upstream connection can have in flight.
+    const ids = Array.from({ length: 1_100 }, (_, index) => `g${index}`);
+    for (const id of ids) running.groups.states.set(id, 'Empty');
+    cluster.group('g1').setMember({ memberId: 'application' });
+    cluster.group('g2').setMember({ memberId: 'own', groupInstanceId: 'headgate-shard-3' });
+    const { groups } = await client.call('DescribeGroups', 3, { groups: ids });
+    const alive = groups.filter(({ groupState }) => groupState !== 'Dead');
+    expect(alive.map(({ groupId }) => groupId)).to.deep.equal(['g1']);
+    const requests = cluster.broker(1).requests('DescribeGroups');
+    expect(requests.length).to.equal(2);
+    expect(requests.map((request) => request.groups)).to.deep.equal([ids, ['g1']]);
+  });
+
+  it("DescribeGroups returns the broker's error for an empty streams group", async () => {
+    running.groups.states.set('g', 'Empty');
+    const errorCode = ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS;
+    cluster.broker(1).on('DescribeGroups', () => ({ groups: [{ groupId: 'g', errorCode }] }));
+    const { groups } = await client.call('DescribeGroups', 6, { groups: ['g'] });
+    expect(groups.map((group) => group.errorCode)).to.deep.equal([errorCode]);
+  });
+
   it('ConsumerGroupDescribe returns GROUP_ID_NOT_FOUND for a streams group', async () => {
     await createGroups();
     cluster.broker(1).on('ConsumerGroupDescribe', ({ groupIds }) => ({
