@@ -143,8 +143,13 @@ export class AdminClient {
     const lists = await this.#cluster.withRetries(async () =>
       Promise.all((await this.brokers()).map(listAt)),
     );
-    const byId = new Map(lists.flat().map((group) => [group.groupId, group]));
-    return [...byId.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1));
+    // A gateway and its cluster can each have a group with one id. An empty one must not hide the other.
+    const distinct = new Map<string, ListedGroup>();
+    for (const group of lists.flat()) {
+      const key = `${group.groupType} ${group.groupId}`;
+      if (!distinct.has(key) || group.groupState !== 'Empty') distinct.set(key, group);
+    }
+    return [...distinct.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1));
   }
 
   /** Whether the user has DESCRIBE on the cluster, without which {@link listGroups} omits groups. */

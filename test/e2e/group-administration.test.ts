@@ -365,6 +365,18 @@ describe('group administration through a gateway', () => {
     expect(await server.topics()).to.deep.equal(['in']);
   });
 
+  it("deletes no topic while the application runs on the brokers' own coordinator", async () => {
+    await server.stopped('n', changelogs('n-s-changelog'));
+    const listAs = (groupState: string) =>
+      cluster.broker(1).on('ListGroups', () => ({
+        groups: [{ groupId: 'n', protocolType: 'streams', groupType: 'streams', groupState }],
+      }));
+    listAs('Stable');
+    await expectRefusal(server, 'n', 'is running');
+    listAs('Empty');
+    expect(await server.run('delete-internal-topics n --execute'), io.errors).to.equal(0);
+  });
+
   it('deletes no topic that a classic group reads, may read or may own', async () => {
     await server.stopped('b-v2', changelogs('b-v2-s-changelog'));
     subscribe('reader', 'b-v2-s-changelog');

@@ -104,7 +104,13 @@ async function otherObjections(
     throw failure('The user needs DESCRIBE on the cluster to list all groups.');
   const objections: Objection[] = [];
   for (const other of await client.listGroups([])) {
-    if (other.groupId === groupId) continue;
+    if (other.groupId === groupId) {
+      // Only the listing shows an application that has moved to the brokers' own coordinator.
+      if (other.groupState === 'Empty') continue;
+      throw new CommandError(
+        `Nothing was deleted, because a group named ${JSON.stringify(groupId)} is running (state: ${other.groupState}). It may connect to the brokers directly. Stop the application and try again.`,
+      );
+    }
     try {
       objections.push(await objectionOf(client, other, { groupId, admin }));
     } catch (error) {

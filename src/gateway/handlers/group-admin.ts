@@ -178,7 +178,8 @@ export class GroupAdminHandlers {
 
   /**
    * Merges the local and upstream group lists. The upstream classic groups that hold the offsets of
-   * streams groups are always hidden.
+   * streams groups are always hidden. A running group of another type belongs to an application that
+   * connects to the brokers directly, so it is listed beside the streams group with the same id.
    */
   private async listGroups(
     request: IncomingRequest,
@@ -190,7 +191,11 @@ export class GroupAdminHandlers {
       pendingUpstream,
     ]);
     const streams = new Set(this.deps.coordinator().groupIds());
-    const otherGroups = upstreamResponse.groups.filter(({ groupId }) => !streams.has(groupId));
+    const otherGroups = upstreamResponse.groups.filter(
+      ({ groupId, groupType, groupState }) =>
+        !streams.has(groupId) ||
+        (groupType.toLowerCase() !== CLASSIC_TYPE && groupState !== 'Empty'),
+    );
     return {
       errorCode:
         localResponse.errorCode === ERROR_CODES.NONE
