@@ -55,6 +55,9 @@ export function parseOffsets(text: string, path: string): readonly PartitionOffs
       partition: Number(parseInteger(partition, PARTITION_MAX, `${location}: the partition`)),
       offset: parseInteger(offset, OFFSET_MAX, `${location}: the offset`),
     };
+    // The rest of such a cell would be read as further rows.
+    if (line.split('"').length % 2 === 0)
+      throw usageError(`${location}: a quote is not closed. Remove line breaks from the cells`);
     const key = partitionKey(entry);
     if (entries.has(key)) throw usageError(`${location}: ${key} is listed twice`);
     entries.set(key, entry);

@@ -47,6 +47,11 @@ describe('an offsets file', () => {
     });
   }
 
+  it('is rejected if a cell continues on a line that could pass for a row', () => {
+    const text = 'topic,partition,offset,note\nin,0,5,"before:\nin,1,7,rejected"';
+    expect(() => parseOffsets(text, 'f')).to.throw(/^f, line 2: a quote is not closed/);
+  });
+
   it('gives a usage error or an offset that is written in it', () => {
     const unit = fc.constantFrom('in,0,', 'in;1;', '12', '0', ...',;\t". E\r\n');
     const property = fc.property(fc.string({ unit, maxLength: 8 }), (text) => {
