@@ -210,7 +210,7 @@ export interface ReplicaTask extends MemberTask {
 }
 
 /** Receives the tasks that changed, never an empty list. If it throws, the member stops. */
-export type TaskCallback<T extends Task = MemberTask> = (
+export type TaskCallback<T extends Task = Task> = (
   tasks: readonly T[],
   member: GroupMember,
 ) => void | Promise<void>;
@@ -261,7 +261,7 @@ export interface StateCallbacks {
    * Closes the state of stateful tasks that the member no longer has in any role. Keep the files: a
    * task can return, and Kafka 4.2's coordinator removes a standby before it makes the task active.
    */
-  readonly onReleased: TaskCallback;
+  readonly onReleased: TaskCallback<MemberTask>;
   /**
    * Lists all local state, including that on disk of tasks that the member does not have, of which
    * the first 10,000 are reported. It is called before each heartbeat and must return at once. If its
@@ -329,11 +329,11 @@ export interface MemberOptions extends ClientOptions {
    */
   readonly sessionTimeoutMs?: number;
   /** Starts tasks. */
-  readonly onAssigned: TaskCallback;
+  readonly onAssigned: TaskCallback<MemberTask>;
   /** Stops tasks and may commit their offsets. The member releases them when this has finished. */
-  readonly onRevoked: TaskCallback;
+  readonly onRevoked: TaskCallback<MemberTask>;
   /** Stops tasks at once, without a commit. It does not wait for a running callback. */
-  readonly onLost: TaskCallback;
+  readonly onLost: TaskCallback<MemberTask>;
   /** Required if a subtopology has changelog topics, and not allowed otherwise. */
   readonly state?: StateCallbacks | undefined;
   /** Reports conditions that the member waits out, such as an outage or a missing source topic. */
@@ -342,8 +342,11 @@ export interface MemberOptions extends ClientOptions {
 
 export interface GroupMember {
   readonly memberId: string;
-  /** The active tasks, including those in a running `onAssigned` or `onRevoked`. */
-  readonly tasks: readonly MemberTask[];
+  /**
+   * The active tasks, including those in a running `onAssigned` or `onRevoked`. The second type lets
+   * `includes` take a plain {@link Task}.
+   */
+  readonly tasks: readonly MemberTask[] & readonly Task[];
   /** The standbys and warm-ups, including those in a running callback. */
   readonly replicas: readonly ReplicaTask[];
   /** The endpoints of the group's members, as of the last heartbeat. */

@@ -1,5 +1,10 @@
 import { expect } from 'chai';
-import type { GroupMember, MemberOptions, TaskCallback } from '../../../src/client/client-api.js';
+import type {
+  GroupMember,
+  MemberOptions,
+  MemberTask,
+  TaskCallback,
+} from '../../../src/client/client-api.js';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { CoordinatorLink } from '../../../src/client/membership/coordinator-link.ts';
 import { ManagedMember } from '../../../src/client/membership/managed-member.ts';
@@ -73,7 +78,7 @@ describe('ManagedMember', () => {
 
   function startJoin(options: Partial<MemberOptions> = {}): Promise<GroupMember> {
     const record =
-      (name: string, callback?: TaskCallback): TaskCallback =>
+      (name: string, callback?: TaskCallback<MemberTask>): TaskCallback<MemberTask> =>
       (tasks, member) => {
         events.push(`${name} ${tasks.map(({ partition }) => partition)}`);
         return callback?.(tasks, member);
