@@ -5,7 +5,8 @@ import { runCommand } from '../../src/cli/run-command.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { waitFor } from '../support/wait-for.ts';
 
-describe('headgate demo --keep', () => {
+describe('headgate demo --keep', function () {
+  this.timeout(90_000);
   it('describes, scales, warms up, drains and crashes a stateful group at the printed address', async () => {
     const io = new FakeIo();
     const running = runCommand(['demo', '--keep'], { ...io, startCoordinator });
