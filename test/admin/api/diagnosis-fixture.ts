@@ -7,20 +7,11 @@ import { GroupViews } from '../../../src/admin/api/views/groups.ts';
 import type { ConfigMismatch } from '../../../src/cluster/internal-topic-check.ts';
 import { HistoryRecorder } from '../../../src/history/recorder.ts';
 import type { LagReader } from '../../../src/lag/ports.ts';
-import type { Lag, LagSample, Progress, TaskLag } from '../../../src/lag/types.ts';
+import { NO_LAG } from '../../../src/lag/totals.ts';
+import type { LagSample, Progress, TaskLag } from '../../../src/lag/types.ts';
 import { RecordedGroup } from '../../history/recorded-group.ts';
 import { noLag } from '../../lag/no-lag.ts';
 import { dependenciesOf, overviewOf } from './api-fixture.ts';
-
-const NO_LAG: Lag = {
-  records: 0,
-  inputRate: 0,
-  processingRate: 0,
-  behindMs: 0,
-  catchUpMs: 0,
-  committedAtMs: null,
-  unknownReason: null,
-};
 
 /** A recorded group with an observer, and with lag and topic configs that the test sets. */
 export class ObservedGroup {
