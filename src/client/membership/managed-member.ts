@@ -140,7 +140,10 @@ export class ManagedMember implements GroupMember {
       failure = await this.#session.run();
     }
     this.#shouldRejoin = false;
-    if (this.#session.memberEpoch > 0) await this.#leave();
+    // A static member can still hold its instance id while it rejoins.
+    const releasesInstanceId =
+      this.#options.instanceId !== undefined && this.#leaveEpoch === LEAVE_EPOCH;
+    if (this.#session.memberEpoch > 0 || releasesInstanceId) await this.#leave();
     if (failure !== undefined) throw failure.error;
   }
 
@@ -206,10 +209,11 @@ export class ManagedMember implements GroupMember {
   }
 
   #warn(message: string): void {
+    const fail = (error: unknown) => this.#session.fail(error);
     try {
-      this.#options.onWarning?.(message);
+      Promise.resolve(this.#options.onWarning?.(message)).catch(fail);
     } catch (error) {
-      this.#session.fail(error);
+      fail(error);
     }
   }
 

@@ -69,7 +69,7 @@ export class Session {
   #assigned: Claims = new Map();
   #endpoints: readonly EndpointPartitions[] = [];
   #endpointEpoch = NO_ENDPOINT_EPOCH;
-  /** When a join first found the instance id in use. */
+  /** Since when every join has found the instance id in use. */
   #unreleasedSinceMs: number | undefined;
   #statusDetails: readonly string[] = [];
   /** When the first heartbeat since the last successful one was sent. */
@@ -154,7 +154,9 @@ export class Session {
           return this.#lose(error.message);
         const isOverdue = !this.#hasJoined && clock.monotonicMs() >= joinDeadlineMs;
         const isUnreleased = error.error === 'UNRELEASED_INSTANCE_ID';
-        if (isUnreleased && this.#unreleasedSinceMs === undefined) failures = 0;
+        // A coordinator that restarts renews the holder's session, so the wait starts again.
+        if (!isUnreleased) this.#unreleasedSinceMs = undefined;
+        else if (this.#unreleasedSinceMs === undefined) failures = 0;
         const canRetry = isUnreleased
           ? await this.#awaitInstanceId()
           : isRetriable(error) && !isOverdue;

@@ -397,6 +397,39 @@ describe('ManagedMember with state, an instance id or patterns', () => {
       await clock.advance(65_000);
       expect(await failure).to.include({ error: 'UNRELEASED_INSTANCE_ID' });
     });
+
+    it("waits again if the coordinator restarts, which renews the holder's session", async () => {
+      const member = await join({ active: [0] }, { instanceId: 'i' });
+      const inUse = Array(45).fill('UNRELEASED_INSTANCE_ID');
+      coordinator.errors = [
+        'UNKNOWN_MEMBER_ID',
+        ...inUse,
+        'COORDINATOR_LOAD_IN_PROGRESS',
+        ...inUse,
+      ];
+      await clock.advance(100_000);
+      expect(member.tasks).to.have.length(1);
+    });
+
+    it('leaves for good during a rejoin, because it may still hold its instance id', async () => {
+      const member = await join({ active: [0] }, { instanceId: 'i' });
+      coordinator.errors = Array(100).fill('COORDINATOR_NOT_AVAILABLE');
+      await clock.advance(40_000);
+      expect(epochs().at(-1)).to.equal(0);
+      coordinator.errors = [];
+      await Promise.all([member.leave(), clock.settle()]);
+      expect(epochs()).to.deep.equal([-1]);
+    });
+  });
+
+  it('fails if an asynchronous onWarning rejects', async () => {
+    const error = new Error('the log is full');
+    const member = await join({ active: [0] }, { onWarning: () => Promise.reject(error) });
+    const failure = rejectionOf(member.closed);
+    coordinator.errors = ['COORDINATOR_NOT_AVAILABLE'];
+    await clock.advance(INTERVAL_MS);
+    expect(events).to.include('lost 0');
+    expect(await failure).to.equal(error);
   });
 
   describe('source patterns', () => {
