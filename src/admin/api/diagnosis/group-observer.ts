@@ -12,39 +12,19 @@ import { type AdminDependencies, type InspectedShard, shardFor } from '../../dep
 import { departureIn, type LastDeparture, readDeparture } from './last-departure.ts';
 import { checkLoad, type LoadCheck } from './load-findings.ts';
 import { checkOutputTopics, descriptionRevision, type OutputTopics } from './output-topics.ts';
-import { restoringTasks } from './restoring-tasks.ts';
-import { standbyGaps } from './standbys.ts';
+import { type StandbyWait, standbyWaits } from './standbys.ts';
+import { type Move, type RecentMoves, recordMove, updateMoves } from './task-moves.ts';
 
 const SCAN_INTERVAL_MS = 10_000;
 const LOOKUP_INTERVAL_MS = 2_000;
 const OUTPUT_CHECK_INTERVAL_MS = 30_000;
 const JOURNAL_RETRY_MS = 300_000;
-/** The time that a new owner gets for its first commit. It is twice the default commit interval. */
-export const MOVE_GRACE_MS = 60_000;
 /** An application with one instance is empty during each restart. */
 export const EMPTY_LASTS_MS = 30_000;
 /** The longest pause in a crash loop. Kubernetes waits up to five minutes before a restart. */
 export const LOOP_PAUSE_MS = 360_000;
 
 const NOTABLE: readonly Progress[] = ['stalled', 'fallingBehind', 'neverCommitted'];
-
-/** The recent assignments of an active task. They are kept for as long as the task is stalled. */
-export type Move = {
-  readonly count: number;
-  readonly firstAtMs: number;
-  readonly lastAtMs: number;
-  /** When the task was last assigned or seen restoring. */
-  readonly startedAtMs: number;
-};
-
-/** A task without a caught-up standby. `lag` is undefined if it has no standby at all. */
-export type StandbyWait = {
-  readonly sinceMs: number;
-  readonly lag: number | undefined;
-  readonly minLag: number;
-  /** When the lag last fell below its minimum. */
-  readonly progressAtMs: number | undefined;
-};
 
 /** What a diagnosis needs besides a group's state. Times are wall-clock times. */
 export type Observations = {
@@ -64,12 +44,11 @@ export type Observations = {
   readonly load: LoadCheck | undefined;
 };
 
-type Tracked = {
+type Tracked = RecentMoves & {
   sinceMs: number;
   departure?: LastDeparture | undefined;
   lagUnknownSinceMs?: number | undefined;
   load?: LoadCheck | undefined;
-  moves?: Map<string, Move> | undefined;
   standbyWaits?: ReadonlyMap<string, StandbyWait> | undefined;
   outputs?: OutputTopics | undefined;
   /** The latest attempt, which may have failed. */
@@ -167,11 +146,7 @@ export class GroupObserver {
       }
     } else if (event.type === 'tasksChanged' && this.#deps.lag.total(groupId) !== undefined) {
       const tracked = this.#track(groupId);
-      for (const task of event.added.active ?? []) {
-        tracked.moves ??= new Map();
-        const { count = 0, firstAtMs = atMs } = tracked.moves.get(task) ?? {};
-        tracked.moves.set(task, { count: count + 1, firstAtMs, lastAtMs: atMs, startedAtMs: atMs });
-      }
+      for (const task of event.added.active ?? []) recordMove(tracked, task, atMs);
     }
   }
 
@@ -213,7 +188,8 @@ export class GroupObserver {
     tracked.lagUnknownSinceMs =
       lag?.records === null ? (tracked.lagUnknownSinceMs ?? nowMs) : undefined;
     yield* updateMoves(view, tracked, laggingTasks, nowMs);
-    tracked.standbyWaits = yield* this.#standbyWaits(view, tracked, nowMs);
+    const settings = this.#deps.settings.group(view.group.groupId);
+    tracked.standbyWaits = yield* standbyWaits(view, settings, tracked.standbyWaits, nowMs);
     tracked.load = yield* checkLoad(view, tracked.load, this.#deps);
   }
 
@@ -222,30 +198,6 @@ export class GroupObserver {
     const counts = lag.total(groupId)?.progress;
     if (!NOTABLE.some((progress) => counts?.[progress])) return [];
     return lag.sample(groupId)?.tasks.filter(({ progress }) => NOTABLE.includes(progress)) ?? [];
-  }
-
-  *#standbyWaits(view: GroupView, tracked: Tracked, nowMs: number): Work<Tracked['standbyWaits']> {
-    let waits: Map<string, StandbyWait> | undefined;
-    const settings = this.#deps.settings.group(view.group.groupId);
-    for (const [task, gap] of yield* standbyGaps(view, settings)) {
-      if (gap === 'unopened') continue;
-      const lag = gap === 'none' ? undefined : gap;
-      const {
-        sinceMs = nowMs,
-        minLag = Number.POSITIVE_INFINITY,
-        progressAtMs,
-      } = tracked.standbyWaits?.get(task) ?? {};
-      const hasGained = lag !== undefined && lag < minLag && Number.isFinite(minLag);
-      waits ??= new Map();
-      waits.set(task, {
-        sinceMs,
-        lag,
-        minLag: Math.min(minLag, lag ?? minLag),
-        progressAtMs: hasGained ? nowMs : progressAtMs,
-      });
-      yield;
-    }
-    return waits;
   }
 
   async #lookUpAll(): Promise<void> {
@@ -317,30 +269,4 @@ export class GroupObserver {
       tracked.outputs = outputs;
     });
   }
-}
-
-/** Drops the moves that no longer matter, and renews the grace of tasks that are being restored. */
-function* updateMoves(
-  view: GroupView,
-  tracked: Tracked,
-  laggingTasks: readonly TaskLag[],
-  nowMs: number,
-): Work<void> {
-  const stalled = new Set(
-    laggingTasks.filter(({ progress }) => progress === 'stalled').map(({ task }) => task),
-  );
-  if (tracked.moves === undefined && stalled.size === 0) return;
-  tracked.moves ??= new Map();
-  const { moves } = tracked;
-  for (const [task, { startedAtMs }] of moves) {
-    if (nowMs - startedAtMs > MOVE_GRACE_MS && !stalled.has(task)) moves.delete(task);
-    yield;
-  }
-  if (stalled.size > 0) {
-    for (const task of (yield* restoringTasks(view)).keys()) {
-      const move = moves.get(task) ?? { count: 0, firstAtMs: nowMs, lastAtMs: nowMs };
-      if (stalled.has(task)) moves.set(task, { ...move, startedAtMs: nowMs });
-    }
-  }
-  if (moves.size === 0) tracked.moves = undefined;
 }

@@ -7,8 +7,9 @@ import type { TaskLag } from '../../../lag/types.ts';
 import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import { type Context, type Draft, duration } from './finding.ts';
-import { LOOP_PAUSE_MS, MOVE_GRACE_MS, type Move, type Observations } from './group-observer.ts';
+import { LOOP_PAUSE_MS, type Observations } from './group-observer.ts';
 import { restoringTasks } from './restoring-tasks.ts';
+import { MOVE_GRACE_MS, type Move } from './task-moves.ts';
 
 /** A leader election or a broker restart makes a sample or two fail. */
 const UNKNOWN_LASTS_MS = 60_000;

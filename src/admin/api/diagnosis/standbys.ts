@@ -48,3 +48,41 @@ export function* standbyGaps(
   }
   return gaps;
 }
+
+/** A task without a caught-up standby. `lag` is undefined if it has no standby at all. */
+export type StandbyWait = {
+  readonly sinceMs: number;
+  readonly lag: number | undefined;
+  readonly minLag: number;
+  /** When the lag last fell below its minimum. */
+  readonly progressAtMs: number | undefined;
+};
+
+/** Continues the `previous` waits with the current gaps. Returns undefined if no task waits. */
+export function* standbyWaits(
+  view: GroupView,
+  settings: GroupSettings,
+  previous: ReadonlyMap<string, StandbyWait> | undefined,
+  nowMs: number,
+): Work<ReadonlyMap<string, StandbyWait> | undefined> {
+  let waits: Map<string, StandbyWait> | undefined;
+  for (const [task, gap] of yield* standbyGaps(view, settings)) {
+    if (gap === 'unopened') continue;
+    const lag = gap === 'none' ? undefined : gap;
+    const {
+      sinceMs = nowMs,
+      minLag = Number.POSITIVE_INFINITY,
+      progressAtMs,
+    } = previous?.get(task) ?? {};
+    const hasGained = lag !== undefined && lag < minLag && Number.isFinite(minLag);
+    waits ??= new Map();
+    waits.set(task, {
+      sinceMs,
+      lag,
+      minLag: Math.min(minLag, lag ?? minLag),
+      progressAtMs: hasGained ? nowMs : progressAtMs,
+    });
+    yield;
+  }
+  return waits;
+}
