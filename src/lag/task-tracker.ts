@@ -77,7 +77,7 @@ export class TaskTracker {
     const trend = trendOf(points, now, this.progress === 'fallingBehind');
     const isStopped = moment.isGroupEmpty && wait === 'waiting';
     this.#enter(isStopped ? 'stopped' : progressOf(wait, trend), moment);
-    this.#estimateRates(trend, backlog);
+    this.#estimateRates(trend, backlog, moment);
     this.#estimateAge(wait, trend, points[0] ?? now, now);
     this.isGrowing =
       this.progress === 'fallingBehind' ||
@@ -127,13 +127,18 @@ export class TaskTracker {
     this.progressSinceMs = progress === 'stalled' ? wallMs - this.#waitedMs : wallMs;
   }
 
-  #estimateRates(trend: Trend, backlog: number): void {
+  #estimateRates(trend: Trend, backlog: number, { commitIntervalMs }: Moment): void {
     const { progress } = this;
-    const isCaughtUp = progress === 'idle' || (progress === 'keepingUp' && !trend.isBehind);
     this.#inputRate = trend.inputRate;
+    const isCommitOverdue = this.#waitedMs >= Math.max(COMMIT_DUE_MS, 1.5 * commitIntervalMs);
+    if (isCommitOverdue || progress === 'stalled' || progress === 'stopped') {
+      this.#processingRate = 0;
+      this.#catchUpMs = Number.NaN;
+      return;
+    }
+    const isCaughtUp = progress === 'idle' || (progress === 'keepingUp' && !trend.isBehind);
     // Commits reveal the processing rate only in steps. Without a backlog, it is the input rate.
     if (isCaughtUp && this.#waitedMs < COMMIT_DUE_MS) this.#processingRate = trend.inputRate;
-    else if (progress === 'stalled' || progress === 'stopped') this.#processingRate = 0;
     else this.#processingRate = trend.processingRate;
     if (progress === 'catchingUp') this.#catchUpMs = (1000 * backlog) / trend.shrinkRate;
     else this.#catchUpMs = isCaughtUp ? 0 : Number.NaN;

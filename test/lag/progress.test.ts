@@ -123,6 +123,22 @@ describe('the progress of a task', () => {
     });
   }
 
+  it('shows no processing once it has missed a commit, even before it is stalled', async () => {
+    for (const commitEvery of [1, 10, 30]) {
+      const simulation = new Simulation();
+      await simulation.run(
+        121,
+        simulation.application(() => 100, { commitEvery }),
+      );
+      const seen = await simulation.run(100, () => {
+        simulation.partition().end += 100;
+      });
+      const first = secondsTo('stalled', seen);
+      for (const task of seen.slice(first - 15, first))
+        expect(task).to.include({ progress: 'keepingUp', processingRate: 0, catchUpMs: null });
+    }
+  });
+
   it('is stalled by a single record, which is looked for once', async () => {
     const simulation = new Simulation();
     await simulation.run(16);

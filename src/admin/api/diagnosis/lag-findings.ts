@@ -123,7 +123,12 @@ function stall(tasks: readonly LaggingTask[], context: Context): Draft | undefin
   return {
     kind: 'stalledTask',
     severity: first.isExcused ? 'info' : 'warning',
-    ...describe(tasks, `has not committed for ${waited} and is ${behind(first)}`, others, context),
+    ...describe(
+      tasks,
+      `has left records uncommitted for ${waited} and is ${behind(first)}`,
+      others,
+      context,
+    ),
     advice: first.isExcused ? undefined : stallAdvice(first, context),
   };
 }
