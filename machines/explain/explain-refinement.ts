@@ -3,6 +3,7 @@
  * owner now, and "staged" if it must wait. `machines/warmup/refine.ts` defines the other terms.
  */
 
+import { isLagAcceptable } from '../model/lag.ts';
 import type { GrantReason, InterimReason, TaskMove, WarmupStatus } from '../model/refinement.ts';
 import { appendTask, type MutableTaskList } from '../model/task-list.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
@@ -179,7 +180,9 @@ const WAIT_TEXT: Readonly<Record<WarmupStatus, Phrase>> = {
   warmup: (move, limits) =>
     `until the warm-up on ${move.owner} catches up (${lagText(move, limits)})`,
   standby: (move, limits) =>
-    `until the standby on the process of ${move.owner} catches up (${lagText(move, limits)})`,
+    isLagAcceptable(move.lag, limits.settings.acceptableRecoveryLag)
+      ? `until ${move.owner} has opened the state on its process as a standby (${lagText(move, limits)})`
+      : `until the standby on the process of ${move.owner} catches up (${lagText(move, limits)})`,
   noRoom: ({ owner }, { settings }) =>
     `until a warm-up slot is free for ${owner} (num.warmup.replicas is ${settings.numWarmupReplicas})`,
   measuring: ({ owner }) => `until the changelog size shows whether ${owner} needs a warm-up`,

@@ -156,8 +156,8 @@ function describeConnectionError(error: unknown, { tls }: AdminEndpoint): string
   if (!(error instanceof Error)) return String(error);
   const code = 'code' in error ? String(error.code) : '';
   if (code.startsWith('HPE_') || code === 'ECONNRESET') {
-    const hint = tls === undefined ? '. If it uses TLS, give an https:// address' : '';
-    return `the server did not send an HTTP response${hint}`;
+    const hint = tls === undefined ? ', and an https:// address if it uses TLS' : '';
+    return `the server did not send an HTTP response. Give the admin port, not the Kafka port${hint}`;
   }
   if (code === 'CERT_SIGNATURE_FAILURE')
     return `its certificate ${describeSignatureFailure('--admin-ca')}`;

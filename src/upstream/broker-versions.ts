@@ -1,4 +1,4 @@
-import type { ApiName, ResponseOf } from '../wire/apis.ts';
+import { type ApiName, apis, type ResponseOf } from '../wire/apis.ts';
 import { advertisedRanges, chooseVersion, type VersionRange } from '../wire/versions.ts';
 import { UpstreamError } from './upstream-error.ts';
 
@@ -50,10 +50,10 @@ export function highestCommonVersion(
   name: ApiName,
   cap?: number,
 ): number {
-  return chooseVersion(
-    versions.ranges,
-    name,
-    cap,
-    (reason) => new UpstreamError('unsupported', `Cannot send ${name} upstream: ${reason}`),
-  );
+  return chooseVersion(versions.ranges, name, cap, (reason) => {
+    const hint = versions.ranges.has(apis.Metadata.key)
+      ? ''
+      : ". This looks like a controller. Use the address of a broker's listener";
+    return new UpstreamError('unsupported', `Cannot send ${name} upstream: ${reason}${hint}`);
+  });
 }

@@ -117,7 +117,7 @@ describe('admin port with TLS and a token', () => {
       [url, caFile, `${TOKEN}x`, /rejected the token/],
       [url, caFile, `${TOKEN}\nx`, /Invalid admin token/],
       [url, '', TOKEN, /not trusted.*--admin-ca/],
-      [url.replace('https', 'http'), '', TOKEN, /give an https:/],
+      [url.replace('https', 'http'), '', TOKEN, /an https:\/\/ address if it uses TLS/],
       [url.replace('127.0.0.1', 'localhost'), caFile, TOKEN, /for another host/],
     ] as const) {
       io.environment = { HEADGATE_ADMIN_CA: ca, HEADGATE_ADMIN_TOKEN: token };

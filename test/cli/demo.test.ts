@@ -82,7 +82,9 @@ describe('headgate demo', () => {
         await shell.run('groups', 'describe', ...first.slice(2));
         return shell.output.includes('planned to move') ? true : undefined;
       });
-      expect(shell.output).to.contain('Quality when the target was computed: 0 of 4 active tasks');
+      expect(shell.output).to.match(
+        /Quality when the target was computed: .*0 of the other 4 planned/,
+      );
     });
 
     /** Creates a member of the demo group on a separate connection. */

@@ -69,7 +69,7 @@ describe('fetchAdmin()', () => {
       expect(await rejectionOf(fetchAdmin(address, '/'))).to.include(
         connectionError(
           address.port,
-          'the server did not send an HTTP response. If it uses TLS, give an https:// address',
+          'the server did not send an HTTP response. Give the admin port, not the Kafka port, and an https:// address if it uses TLS',
         ),
       );
     }

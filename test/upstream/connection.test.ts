@@ -143,6 +143,13 @@ describe('UpstreamConnection', () => {
     expect(await faultOf(connection.request('Heartbeat', HEARTBEAT))).to.equal('unsupported');
   });
 
+  it('recognizes the listener of a controller, which has no Metadata API', async () => {
+    broker.versions = new Map([...broker.versions].filter(([key]) => key !== apis.Metadata.key));
+    connection = await open(broker.port);
+    const failure = await connection.request('Metadata', { topics: [] }).catch(String);
+    expect(failure).to.contain("Use the address of a broker's listener");
+  });
+
   it('rejects requests beyond the in-flight limit', async () => {
     broker.on('Heartbeat', () => new Promise(() => undefined));
     connection = await open(broker.port);

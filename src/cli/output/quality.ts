@@ -29,14 +29,15 @@ function formatMoves(metrics: QualityMetrics): string {
   const { tasks, held, moved, leastMoved, statefulHeld, statefulMoved, leastStatefulMoved } =
     metrics;
   if (held === 0) return `${pluralize(tasks, 'active task')} without a current owner`;
-  const phrases = [
-    `${moved} of ${pluralize(held, 'active task')} planned to move (minimum for balance: ${leastMoved})`,
-  ];
+  // The assignor sees no owner for a task that is being revoked or whose process is draining.
+  const counted =
+    tasks > held
+      ? `${pluralize(tasks - held, 'active task')} to place (unowned, in transit or being drained); ${moved} of the other ${held}`
+      : `${moved} of ${pluralize(held, 'active task')}`;
+  const phrases = [`${counted} planned to move (minimum for balance: ${leastMoved})`];
   if (statefulHeld > 0 && statefulHeld < held) {
     phrases.push(`${statefulMoved} of ${statefulHeld} stateful (minimum: ${leastStatefulMoved})`);
   }
-  // The assignor sees no owner for a task that is being revoked or whose process is draining.
-  if (tasks > held) phrases.push(`${tasks - held} more unowned, in transit or being drained`);
   return phrases.join(', ');
 }
 

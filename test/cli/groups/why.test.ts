@@ -210,8 +210,9 @@ describe('commands that use the admin API', () => {
       return io.output.split('\n').filter((line) => line.startsWith('    Quality: '));
     };
     expect(await qualityOf({})).to.deep.equal([
-      '    Quality: 4 of 8 active tasks planned to move (minimum for balance: 4), 3 of 6 stateful (minimum: 2), ' +
-        '1 more unowned, in transit or being drained; 5 replicas to build, 1 of 2 kept, 2 of 3 on-disk states reused; ' +
+      '    Quality: 1 active task to place (unowned, in transit or being drained); ' +
+        '4 of the other 8 planned to move (minimum for balance: 4), 3 of 6 stateful (minimum: 2); ' +
+        '5 replicas to build, 1 of 2 kept, 2 of 3 on-disk states reused; ' +
         'spread: active tasks 1, stateful 0, process load 0.50; replica diversity: zone 0.75',
     ]);
     const none = { held: 0, statefulTasks: 0, statefulHeld: 0, tagDiversity: [], unassigned: 8 };

@@ -50,6 +50,14 @@ describe('explainRefinement()', () => {
     ]);
   });
 
+  it('does not say that state within the acceptable lag has to catch up', () => {
+    const moves = [50_000n, 2_000n].map((lag, index) => staged(index, { warming: 'standby', lag }));
+    expect(linesFor(moves)).to.deep.equal([
+      'Warm-ups of epoch 7: 0_0 stays with A until the standby on the process of B catches up (lag 50000, acceptable lag 10000)',
+      'Warm-ups of epoch 7: 0_1 stays with A until B has opened the state on its process as a standby (lag 2000, acceptable lag 10000)',
+    ]);
+  });
+
   it('skips tasks whose outcome is unchanged, even if the lag differs', () => {
     const before = [staged(1), staged(2, { warming: 'warmup' }), staged(4), staged(9)];
     const moves = [

@@ -5,7 +5,7 @@ import { formatDuration } from '../../lib/format.ts';
 export function PhaseBars({ rebalance }: { readonly rebalance: Rebalance }) {
   const phases = [
     { label: 'Assignment', tone: 'info', ms: rebalance.assignmentMs },
-    { label: 'Revocation', tone: 'warning', ms: rebalance.revocationMs },
+    { label: 'Reconciliation', tone: 'warning', ms: rebalance.revocationMs },
     { label: 'Warm-up', tone: 'warmup', ms: rebalance.warmupMs },
   ];
   return (
