@@ -42,9 +42,9 @@ describe('docs/getting-started.md', function () {
   this.timeout(SCRIPT_TIMEOUT_MS + 30_000);
   // The installation step is skipped because it would replace the build that is under test.
   const steps = codeBlocks('sh').filter((step) => !step.startsWith('npm install'));
-  // Two read-only steps before the instances stop collect output that does not depend on wording.
+  // Two read-only steps before the drain collect output that does not depend on wording.
   steps.splice(
-    steps.findIndex((step) => step.startsWith('kill')),
+    steps.findIndex((step) => step.includes('groups drain')),
     0,
     'headgate groups why word-count --admin 127.0.0.1:10093 --json\n',
     "grep 'Active tasks' quickstart-data/second.log | tail -n 1\n",
@@ -107,6 +107,10 @@ describe('docs/getting-started.md', function () {
     expect(moves.flatMap(({ tasks }) => tasks)).to.have.members(movedTasks());
     for (const { said } of moves) expect(said).to.include(first).and.include(second);
     for (const task of movedTasks()) expect(outputOf('groups why')).to.include(task);
+  });
+
+  it('leaves all tasks with the first instance after the drain', () => {
+    expect(outputOf('groups drain')).to.include('0_0 0_1 1_0 1_1');
   });
 
   it('shows the records that wait for the stopped application', () => {
