@@ -130,6 +130,8 @@ export class TaskTracker {
   #estimateRates(trend: Trend, backlog: number, { commitIntervalMs }: Moment): void {
     const { progress } = this;
     this.#inputRate = trend.inputRate;
+    // Earlier commits say nothing about a task that may have hung since. The margin over the commit
+    // interval allows for sampling, and is shorter than the wait after which a task is stalled.
     const isCommitOverdue = this.#waitedMs >= Math.max(COMMIT_DUE_MS, 1.5 * commitIntervalMs);
     if (isCommitOverdue || progress === 'stalled' || progress === 'stopped') {
       this.#processingRate = 0;

@@ -69,7 +69,7 @@ export class Session {
   #assigned: Claims = new Map();
   #endpoints: readonly EndpointPartitions[] = [];
   #endpointEpoch = NO_ENDPOINT_EPOCH;
-  /** Since when every join has found the instance id in use. */
+  /** When the current run of UNRELEASED_INSTANCE_ID responses began. */
   #unreleasedSinceMs: number | undefined;
   #statusDetails: readonly string[] = [];
   /** When the first heartbeat since the last successful one was sent. */

@@ -17,7 +17,7 @@ export type Move = {
   readonly startedAtMs: number;
 };
 
-/** Most groups have no recent moves, and then no map. */
+/** The map is absent while a group has no recent moves, which saves memory. */
 export type RecentMoves = { moves?: Map<string, Move> | undefined };
 
 export function recordMove(tracked: RecentMoves, task: string, atMs: number): void {
