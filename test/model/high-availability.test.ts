@@ -112,6 +112,7 @@ describe('several instances under random faults', () => {
     ['serve heartbeats after a reload that interrupted a takeover', 'migration', 279_833_092],
     ['spare a member whose late heartbeat follows its reconnection', 'members', 279_833_160],
     ['count a classic member whose join is lost until a hand-back ends', 'direct', 655_100_148],
+    ['drop a join that a receiver held for a whole hand-back', 'direct', 372_600_072],
     ['keep upstream sessions alive during a slow takeover', 'migration', 340_874_591],
   ] as const) {
     it(title, async () => {

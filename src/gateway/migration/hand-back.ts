@@ -27,6 +27,8 @@ type Expected = { readonly member: Member; heardAtMs: number; upstreamId?: strin
 export class HandBack {
   /** True once the wait for members has ended. Those that have not rejoined are being fenced. */
   hasStoppedWaiting = false;
+  /** The hosted ids of the members whose joins have been forwarded with another id, or none. */
+  readonly replacedIds = new Set<string>();
   readonly #run: MigrationRun;
   readonly #expected = new Map<string, Expected>();
   /** The members that the cluster has listed at any time, by instance id or new member id. */
@@ -83,7 +85,8 @@ export class HandBack {
    * one and keeps its tasks. That is safe only while the placeholder holds the rebalance open.
    * Afterwards the cluster must check that the member has not expired.
    */
-  upstreamId(hostedId: string): string {
+  replaceId(hostedId: string): string {
+    this.replacedIds.add(hostedId);
     return this.#expected.get(hostedId)?.upstreamId ?? '';
   }
 

@@ -42,6 +42,7 @@ type Response = ReturnType<Handler>;
 /** This covers the broker's initial rebalance delay, and is below Streams' transaction timeout. */
 const HOLD_MAX_MS = 8_000;
 const HEARTBEAT_WAIT_MS = 500;
+const REMEMBERED_HAND_BACKS_MAX = 1_000;
 
 /**
  * Routes each classic group request and offset commit to the coordinator of its sender, which is
@@ -54,6 +55,8 @@ export function migrationStage(deps: MigrationStageDependencies): Stage {
 
 class ClassicRouter {
   readonly #deps: MigrationStageDependencies & Handlers;
+  /** The replaced ids of the latest hand-back of each group with static members, oldest first. */
+  readonly #replacedIds = new Map<string, ReadonlySet<string>>();
 
   constructor(deps: MigrationStageDependencies & Handlers) {
     this.#deps = deps;
@@ -70,8 +73,34 @@ class ClassicRouter {
     const { migrations, forwarder } = this.#deps;
     const { api, groupId, request } = call;
     const isOrdinary = isCommit(api) || migrations.isUpstream(groupId);
-    if (isOrdinary && !migrations.isMigrating(groupId)) return this.#send(call, 'ordinary');
-    return forwarder.inOrder(request, (releaseNext) => this.#routeWhenReady(call, releaseNext));
+    const response =
+      isOrdinary && !migrations.isMigrating(groupId)
+        ? this.#send(call, 'ordinary')
+        : forwarder.inOrder(request, (releaseNext) => this.#routeWhenReady(call, releaseNext));
+    return api === 'JoinGroup' ? this.#spareReplacedId(call, response) : response;
+  }
+
+  /**
+   * A static member that missed the response with its new id repeats its hosted id, even after the
+   * hand-back. The cluster fences it in favour of its own earlier join, which must not stop the client.
+   */
+  async #spareReplacedId({ groupId, request }: Call, pending: Response): Promise<HandlerResult> {
+    const response = await pending;
+    const replacedIds = this.#replacedIds.get(groupId);
+    if (replacedIds === undefined || response === 'close') return response;
+    const isSpared =
+      isDecodable('JoinGroup', request) &&
+      responseBody('JoinGroup', request, response).errorCode === ERROR_CODES.FENCED_INSTANCE_ID &&
+      replacedIds.has(decodeBody('JoinGroup', request).memberId);
+    return isSpared
+      ? replyWithError('JoinGroup', request, ERROR_CODES.UNKNOWN_MEMBER_ID)
+      : response;
+  }
+
+  #remember(groupId: string, { replacedIds }: HandBack): void {
+    this.#replacedIds.delete(groupId);
+    const [oldest = groupId] = this.#replacedIds.set(groupId, replacedIds).keys();
+    if (this.#replacedIds.size > REMEMBERED_HAND_BACKS_MAX) this.#replacedIds.delete(oldest);
   }
 
   async #routeWhenReady(call: Call, releaseNext: () => void): Promise<HandlerResult> {
@@ -147,14 +176,12 @@ class ClassicRouter {
   /** The cluster would answer the hosted id with UNKNOWN_MEMBER_ID, and the client would drop its tasks. */
   async #rejoinUpstream(call: Call, handBack: HandBack): Promise<HandlerResult> {
     const body = decodeBody('JoinGroup', call.request);
-    const memberId = handBack.upstreamId(body.memberId);
+    const memberId = handBack.replaceId(body.memberId);
+    if (body.groupInstanceId !== null) this.#remember(call.groupId, handBack);
     const request = withBody('JoinGroup', call.request, { ...body, memberId });
     const response = await this.#joinOpenGroup({ ...call, request });
     if (response === 'close') return response;
     const { errorCode, memberId: newId } = responseBody('JoinGroup', request, response);
-    const dropTasks = () => replyWithError('JoinGroup', request, ERROR_CODES.UNKNOWN_MEMBER_ID);
-    // An earlier attempt of the same member may have replaced its id, which must not stop the client.
-    if (errorCode === ERROR_CODES.FENCED_INSTANCE_ID && memberId !== '') return dropTasks();
     const issuesId = errorCode === ERROR_CODES.NONE || errorCode === ERROR_CODES.MEMBER_ID_REQUIRED;
     if (memberId !== '' || !issuesId) return response;
     const check = handBack.wasIssuedInTime(newId).catch(() => undefined);
@@ -162,7 +189,9 @@ class ClassicRouter {
     // A static member must not repeat its hosted id, because the cluster would fence it by now.
     if (isInTime === undefined && body.groupInstanceId === null)
       return retryLater('JoinGroup', request);
-    return isInTime ? response : dropTasks();
+    return isInTime
+      ? response
+      : replyWithError('JoinGroup', request, ERROR_CODES.UNKNOWN_MEMBER_ID);
   }
 
   /**

@@ -70,6 +70,7 @@ export class PeerChannel {
   #lastCallId = 0;
   #callsBeingServed = 0;
   #silentTicks = 0;
+  #tickedAtMs: number;
   #cancelTick: () => void;
   #resolveClosed: (reason: string) => void = () => undefined;
 
@@ -80,6 +81,7 @@ export class PeerChannel {
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
     });
+    this.#tickedAtMs = options.clock.monotonicMs();
     this.#cancelTick = options.clock.after(TICK_MS, () => this.#tick());
     socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('error', (error) => this.close(error.message));
@@ -161,6 +163,7 @@ export class PeerChannel {
   }
 
   #receive(chunk: Buffer): void {
+    if (this.#closesAfterPause()) return;
     this.#silentTicks = 0;
     try {
       for (const bytes of this.#splitter.push(chunk)) {
@@ -201,8 +204,21 @@ export class PeerChannel {
     }
   }
 
-  /** Silence is counted in ticks, so that a pause of this process is not blamed on the peer. */
+  /**
+   * Closes the channel if this process has been paused for so long that the peer has given up on it.
+   * The calls that arrived meanwhile, such as a join to forward, must no longer take effect.
+   */
+  #closesAfterPause(): boolean {
+    const { clock, silenceMaxMs } = this.#options;
+    const pauseMs = Math.round(clock.monotonicMs() - this.#tickedAtMs - TICK_MS);
+    if (pauseMs <= silenceMaxMs) return false;
+    this.close(`This instance was paused for ${pauseMs} ms`);
+    return true;
+  }
+
+  /** Silence is counted in ticks, so that a short pause of this process is not blamed on the peer. */
   #tick(): void {
+    if (this.#closesAfterPause()) return;
     const { clock, silenceMaxMs } = this.#options;
     if (this.#silentTicks * TICK_MS >= silenceMaxMs) {
       this.close(`The peer has sent nothing for ${silenceMaxMs} ms`);
@@ -212,6 +228,7 @@ export class PeerChannel {
     this.#cancelTick = clock.after(TICK_MS, () => this.#tick());
     this.notify('ping', {});
     const nowMs = clock.monotonicMs();
+    this.#tickedAtMs = nowMs;
     for (const [callId, { deadlineMs, reject }] of this.#pending) {
       if (deadlineMs > nowMs) continue;
       this.#pending.delete(callId);

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { shardOf } from '../../../machines/model/ids.ts';
+import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import {
@@ -172,6 +173,26 @@ describe('members whose group changes its coordinator while they are away', () =
     );
     await commitsAgain(late, other);
     expect(tasksBefore).not.to.include([...late.tasks.values()][0]);
+  });
+
+  it('lets a static member join again if such a late join also loses its response', async () => {
+    const [late, other] = await startClassicMembers();
+    world.clientTimeoutMs = WAIT_MS_MAX;
+    const { clientLink } = instance.link;
+    const forward = clientLink.forward.bind(clientLink);
+    clientLink.forward = async (request) => {
+      if (!request.frame.includes(late.clientId) || request.apiKey !== apis.JoinGroup.key)
+        return forward(request);
+      clientLink.forward = forward;
+      await instance.process.sleep((3 * REBALANCE_TIMEOUT_MS) / 2);
+      await forward(request);
+      throw new UpstreamError('lost', 'The connection was reset');
+    };
+    await advanceUntil(
+      'the hand-back',
+      () => group() === undefined && upstreamMembers().length === 2,
+    );
+    await commitsAgain(late, other);
   });
 
   for (const [title, pauseMs, keepsTask] of [

@@ -62,6 +62,26 @@ describe('PeerChannel', () => {
     expect(await call(0)).to.equal('unsent: The peer is not connected');
   });
 
+  for (const [title, pauseMs, served] of [
+    ['serves a call that arrived during a short pause of its process', SILENCE_MAX_MS / 2, 1],
+    ['drops a call that the peer gave up on during a long pause', 2 * SILENCE_MAX_MS, 0],
+  ] as const) {
+    for (const first of ['timers', 'sockets']) {
+      it(`${title}, if ${first} resume first`, async () => {
+        const clock = new ManualClock();
+        let calls = 0;
+        const { far } = channelPair(clock, {}, { revision: () => ({ revision: `${++calls}` }) });
+        await clock.settle();
+        clock.pause(pauseMs);
+        if (first === 'timers') await clock.advance(0);
+        const body = { groupId: 'g' };
+        far.socket.emit('data', encodeFrame({ type: 'call', method: 'revision', callId: 1, body }));
+        await clock.advance(500);
+        expect(calls).to.equal(served);
+      });
+    }
+  }
+
   it('refuses calls beyond the limit until earlier ones have ended', async () => {
     const { near, clock, call } = open();
     near.socket.cork();
