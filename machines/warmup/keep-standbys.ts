@@ -19,7 +19,7 @@ import {
   taskOf,
 } from './find-movements.ts';
 import type { Planner } from './plan-movement.ts';
-import { reportDeadlineMs } from './thread-moves.ts';
+import { mayLoseState, reportDeadlineMs } from './thread-moves.ts';
 import { timeoutAtMs, updateWait } from './waits.ts';
 
 export type KeptStandbys = {
@@ -214,15 +214,20 @@ function currentCopies(
 
 /** Whether a replacement protects the task as well as the `best` dropped copy does. */
 function isReady(
-  { index, reports }: Planner,
+  planner: Planner,
   movement: number,
   { member, replica }: Replacement,
   best: Dropped,
 ): boolean {
+  const { index, reports } = planner;
   if (index.members[member]?.reportsOffsets === 'no') return true;
   if (processOf(index, member) === processOf(index, index.holders[movement] ?? NONE))
     return reports.isHolderRunning(movement);
   if (replica === NONE) return false;
+  // A replica that has yet to move to the target owner's thread will start again if it is in memory.
+  const changesThread =
+    member === index.targetOwners[movement] && index.replicas.members[replica] !== member;
+  if (changesThread && mayLoseState(planner, movement, reports.offsetOf(replica))) return false;
   if (reports.lagOf(movement, replica) !== undefined) return reports.isCaughtUp(movement, replica);
   if (reports.awaitsMeasurement(movement)) return false;
   // Without an end offset, as for an empty changelog, the two copies can still be compared.

@@ -96,6 +96,14 @@ describe('placement model', () => {
     simulateOrThrow(generateScenario('stalls', 785_320_106), excuses);
   });
 
+  it('keeps a standby until an in-memory replica has caught up on its new thread', () => {
+    simulateOrThrow(generateScenario('planned', 540_900_075), excuses);
+  });
+
+  it('waits for a standby of a busy changelog that is still gaining', () => {
+    simulateOrThrow(generateScenario('lies', 540_900_035), excuses);
+  });
+
   it('rescues several tasks in turn without waiting for regular heartbeats', () => {
     simulateOrThrow(generateScenario('drains', 785_320_113), excuses);
   });

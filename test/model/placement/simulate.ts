@@ -192,17 +192,38 @@ class Operator {
     while (this.#cluster.nowMs < untilMs) this.#tick();
   }
 
+  /** The deadline does not end a restoration that is still gaining on a busy changelog. */
   #settle(): void {
-    const deadlineMs = this.#cluster.nowMs + SETTLE_MS_MAX;
-    for (let obstacle: string | undefined = ''; obstacle !== undefined; ) {
-      if (this.#cluster.nowMs > deadlineMs)
-        throw new Error(`The group does not reach its target: ${obstacle}`);
+    const cluster = this.#cluster;
+    let deadlineMs = cluster.nowMs + SETTLE_MS_MAX;
+    let lagAtDeadline = Number.POSITIVE_INFINITY;
+    for (;;) {
       this.#wait(10_000);
-      obstacle = this.#findObstacle();
+      const lag = this.#totalLag();
+      const obstacle = this.#findObstacle() ?? (lag > 0 ? `${lag} records are unrestored` : '');
+      if (obstacle === '') return;
+      if (cluster.nowMs <= deadlineMs) continue;
+      if (lag === 0 || lag >= lagAtDeadline)
+        throw new Error(`The group does not reach its target: ${obstacle}`);
+      lagAtDeadline = lag;
+      deadlineMs += 120_000;
     }
   }
 
-  /** Returns why the group has not settled, if it has not. */
+  /** Adds up the lags of the open tasks that are still restoring. */
+  #totalLag(): number {
+    const cluster = this.#cluster;
+    let total = 0;
+    for (const process of cluster.processes) {
+      for (const task of process.threads.flatMap(({ tasks }) => [...tasks.keys()])) {
+        const lag = cluster.lagOn(process, task);
+        if (lag > 200) total += lag;
+      }
+    }
+    return total;
+  }
+
+  /** Returns why the group has not reached its target, if it has not. */
   #findObstacle(): string | undefined {
     const cluster = this.#cluster;
     const { group, processes, nowMs } = cluster;
@@ -218,11 +239,9 @@ class Operator {
       if (nowMs < Math.max(outageEndMs, stalledUntilMs, liesUntilMs + IDLE_MS))
         return `${processId} is faulty`;
       if (cluster.drainState(process) === 'draining') return `${processId} is still draining`;
-      for (const { memberId, owned, tasks, epoch } of threads) {
+      for (const { memberId, owned, epoch } of threads) {
         if (epoch === 0 || !sameTasksByRole(owned, group.targets.get(memberId) ?? NO_TASKS_BY_ROLE))
           return `${memberId} is off target`;
-        for (const task of tasks.keys())
-          if (cluster.lagOn(process, task) > 200) return `${memberId} is restoring 0_${task}`;
       }
     }
     return undefined;
