@@ -245,8 +245,11 @@ function planWithoutReplica(planner: Planner, movement: number): MovementPlan {
   if (reportsOffsets === 'unknown') return withInterim(AWAITING_HEARTBEAT, interim);
   const lag = reports.lagAt(movement, diskOffset);
   // Opening a store takes time, so current state is opened as a standby while the task keeps running.
-  if (isLagAcceptable(lag, limits.acceptableRecoveryLag) && diskOffset !== 0n)
-    return plan('staged', { interim, lag, warming: 'standby', standbyHost: targetOwner });
+  if (isLagAcceptable(lag, limits.acceptableRecoveryLag) && diskOffset !== 0n) {
+    const opening = plan('staged', { lag, warming: 'standby', standbyHost: targetOwner });
+    // A drain waits for that, because a move to an interim runner would pause the task twice.
+    return interim?.reason === 'drain' ? opening : withInterim(opening, interim);
+  }
   const isRescued =
     prefersBestCopy &&
     interim !== undefined &&

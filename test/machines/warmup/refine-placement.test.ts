@@ -186,6 +186,12 @@ describe('refine(): a running task', () => {
       MEASURED,
     ],
     [
+      'moves only once if the target owner of a draining holder has current state on disk',
+      { A: { ...HOLDER, isDraining: true }, B: standby(9000), T: { ...OWNER, ...disk(8990) } },
+      'stays A, standby',
+      MEASURED,
+    ],
+    [
       'leaves a draining holder for a caught-up replica',
       { A: { ...HOLDER, isDraining: true }, B: standby(9000), T: OWNER },
       'runs on B, warmup',
