@@ -8,7 +8,7 @@
  */
 
 import { ownedTasks } from '../membership/owned.ts';
-import { findClosedPredecessor } from '../membership/predecessor.ts';
+import { findSupersededMembers } from '../membership/predecessor.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import { LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
@@ -18,6 +18,9 @@ import type { HeartbeatDecision } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { sessionTimerEffect } from '../state/session-timer.ts';
 import { isReportLost } from './lost-report.ts';
+
+/** Processes with copies of one state directory may join at once. Any further ones are not asked. */
+const SUCCESSORS_MAX = 16;
 
 /**
  * Answers the first heartbeat or join of a known member on a new connection with a retriable error.
@@ -86,7 +89,7 @@ export function awaitStaticPredecessor(
 
 /**
  * Asks a new Java member to repeat a join that would replace a member of its thread. The join could
- * be a late one from an earlier run, and that member could be about to reconnect.
+ * be a late one from an earlier run, and that member could be reconnecting or awaiting a response.
  *
  * @returns Undefined if the join may be processed.
  */
@@ -98,10 +101,15 @@ export function confirmSuccessor(
   const { connectionId } = client;
   if (connectionId === undefined || !builder.context.behaviour.toleratesLateRequests)
     return undefined;
-  const { memberId } = findClosedPredecessor(builder, request, client) ?? {};
-  if (memberId === undefined) return undefined;
-  if (builder.transientOf(memberId).successorConnectionId === connectionId) return undefined;
-  builder.updateMemberTransient(memberId, { successorConnectionId: connectionId });
+  const memberIds = findSupersededMembers(builder, request, client).map((entry) => entry.memberId);
+  const asked = memberIds.flatMap((id) => builder.transientOf(id).successorConnectionIds ?? []);
+  const [memberId] = memberIds;
+  if (memberId === undefined || asked.includes(connectionId) || asked.length >= SUCCESSORS_MAX)
+    return undefined;
+  const { successorConnectionIds = [] } = builder.transientOf(memberId);
+  builder.updateMemberTransient(memberId, {
+    successorConnectionIds: [...successorConnectionIds, connectionId],
+  });
   const text = `The join would replace member "${memberId}", so it must be sent again`;
   const value = heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', text);
   return builder.build({ kind: 'response', value });

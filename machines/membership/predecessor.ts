@@ -73,18 +73,17 @@ function supersedeThread(builder: DecisionBuilder, successor: Member, client: Cl
   return [`it replaces ${closedId}, whose process has restarted`];
 }
 
-/** Returns the member that the join of a Java thread would remove at once. */
-export function findClosedPredecessor(
+/** Returns the members that the join of a Java thread would supersede. */
+export function findSupersededMembers(
   builder: DecisionBuilder,
   request: HeartbeatRequest,
   { clientId }: Client,
-): Member | undefined {
-  if (!builder.context.behaviour.restartRemovesMember) return undefined;
-  for (const member of builder.group.members.values()) {
-    const isSameThread = member.clientId === clientId && mayPrecede(member, request);
-    if (isSameThread && isClosedByClient(builder, member.memberId)) return member;
-  }
-  return undefined;
+): Member[] {
+  const superseded: Member[] = [];
+  if (!builder.context.behaviour.restartRemovesMember) return superseded;
+  for (const member of builder.group.members.values())
+    if (member.clientId === clientId && mayPrecede(member, request)) superseded.push(member);
+  return superseded;
 }
 
 function mayPrecede(

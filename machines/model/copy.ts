@@ -121,7 +121,7 @@ export function copyMemberTransient(
     connection: state.connection,
     heard: state.heard,
     unconfirmedConnectionId: state.unconfirmedConnectionId,
-    successorConnectionId: state.successorConnectionId,
+    successorConnectionIds: state.successorConnectionIds,
     hasRejoined: state.hasRejoined,
     isDirect: state.isDirect,
     acknowledged: state.acknowledged,

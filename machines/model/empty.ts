@@ -77,7 +77,7 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   connection: undefined,
   heard: undefined,
   unconfirmedConnectionId: undefined,
-  successorConnectionId: undefined,
+  successorConnectionIds: undefined,
   hasRejoined: undefined,
   isDirect: undefined,
   acknowledged: true,

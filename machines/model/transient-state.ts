@@ -43,8 +43,8 @@ export type MemberTransientState = {
     | undefined;
   /** Another connection, on which the member has been asked to repeat its heartbeat. */
   readonly unconfirmedConnectionId?: number | undefined;
-  /** The connection of a join that would replace the member, and has been asked to repeat. */
-  readonly successorConnectionId?: number | undefined;
+  /** The connections of the joins that would replace the member, and have been asked to repeat. */
+  readonly successorConnectionIds?: readonly number[] | undefined;
   /** Whether the member has joined again while it was in the group. */
   readonly hasRejoined?: boolean | undefined;
   /** True if the last heartbeat came from a client in direct mode. */

@@ -221,14 +221,15 @@ function freeze(
   let needsNewTarget = isTargetOutdated;
   for (const move of moves) {
     if (move.kind !== 'staged') continue;
-    const { warming, owner = '' } = move;
+    const { warming, interim, owner = '' } = move;
+    // A warm-up may have begun before the holder reported that it is restoring.
+    if (warming === 'replanning' || interim === 'onDisk') needsNewTarget = true;
     // The size is also measured while the owner has not been heard, as after a load.
     if (warming === 'measuring' || (warming === 'unheard' && changelogSizes !== undefined))
       awaitingSizes.add(owner);
     else if (warming === 'handover') takingOver.add(owner);
     else if (warming === 'warmup' || warming === 'standby' || warming === 'sameThread')
       catchingUp.add(owner);
-    else if (warming === 'replanning') needsNewTarget = true;
   }
   builder.updateTransient({
     intermediate: {

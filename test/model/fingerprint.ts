@@ -109,15 +109,15 @@ function putConnections(
   { coordinator, connections, late }: ModelState,
   index: number,
 ): void {
-  const { connection, unconfirmedConnectionId, successorConnectionId, hasRejoined } =
+  const { connection, unconfirmedConnectionId, successorConnectionIds, hasRejoined } =
     coordinator.entry.transient.members.get(MEMBERS[index] ?? '') ?? {};
   const code = (id: number | undefined) =>
     id === undefined ? 0 : id === connections[index] ? 1 : id === late?.connectionId ? 2 : 3;
   out.push(
     code(connection?.id),
     code(unconfirmedConnectionId),
-    connections.indexOf(successorConnectionId ?? -1) + 1,
-    code(successorConnectionId),
+    successorConnectionIds?.length ?? 0,
+    ...(successorConnectionIds ?? []).flatMap((id) => [connections.indexOf(id) + 1, code(id)]),
     flags(connection?.state === 'open', connection?.state === 'lost', hasRejoined === true),
   );
 }

@@ -113,6 +113,13 @@ describe('several instances under random faults', () => {
     ['spare a member whose late heartbeat follows its reconnection', 'members', 279_833_160],
     ['count a classic member whose join is lost until a hand-back ends', 'direct', 655_100_148],
     ['drop a join that a receiver held for a whole hand-back', 'direct', 372_600_072],
+    [
+      'give a rejoining member no tasks from an owner whose clock stopped',
+      'instances',
+      272_214_396,
+    ],
+    ['spare a silent member when a late join of its previous run arrives', 'members', 272_214_456],
+    ['remove a late placeholder that waits beside a dead classic member', 'direct', 237_831_848],
     ['keep upstream sessions alive during a slow takeover', 'migration', 340_874_591],
   ] as const) {
     it(title, async () => {

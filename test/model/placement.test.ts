@@ -64,6 +64,7 @@ describe('placement model', () => {
     ['a standby between two threads that a new target overtakes', 'planned', 340_874_378],
     ['such a standby in a drain', 'stalls', 340_874_495],
     ['no drained process as safe while it is the only one', 'drains', 340_874_370],
+    ['a copy closed after a slightly misjudged handover, standalone', 'threads', 237_831_672],
     ['a standby released beside an expired changelog, standalone', 'stalls', 785_320_107],
   ] as const) {
     it(`counts ${title}`, () => {
@@ -102,6 +103,11 @@ describe('placement model', () => {
 
   it('waits for a standby of a busy changelog that is still gaining', () => {
     simulateOrThrow(generateScenario('lies', 540_900_035), excuses);
+  });
+
+  it('runs the assignor again for a rescued task that had no owner, or whose warm-up has begun', () => {
+    for (const seed of [41, 237_831_630])
+      simulateOrThrow(generateScenario('restarts', seed), excuses);
   });
 
   it('rescues several tasks in turn without waiting for regular heartbeats', () => {

@@ -171,14 +171,20 @@ export class HeartbeatGuard {
 
   /**
    * An instance learns only by writing that another one has taken its shard. It must know that before
-   * it rejects a member or an epoch that the other instance may have added.
+   * it rejects a member or an epoch that the other instance may have added, and before it returns
+   * tasks to a rejoining member that the other instance may have removed.
    */
-  private async prepareHeartbeat(groupId: string, mayBeStale: boolean): Promise<Outcome> {
+  private async isStillOwner(groupId: string): Promise<boolean> {
     try {
-      if (mayBeStale) await this.deps.ownership?.confirm(groupId);
+      await this.deps.ownership?.confirm(groupId);
+      return true;
     } catch {
-      return WAITING;
+      return false;
     }
+  }
+
+  private async prepareHeartbeat(groupId: string, mayBeStale: boolean): Promise<Outcome> {
+    if (mayBeStale && !(await this.isStillOwner(groupId))) return WAITING;
     return this.loadStoredTopics(groupId);
   }
 
@@ -186,6 +192,8 @@ export class HeartbeatGuard {
     const join = decodeBody('StreamsGroupHeartbeat', request);
     // Let the local handler reject an invalid join, without creating a group upstream.
     if (!isValidJoin(join, this.deps.config)) return 'ready';
+    const isRejoin = this.deps.coordinator().view(groupId)?.group.members.has(join.memberId);
+    if (isRejoin && !(await this.isStillOwner(groupId))) return WAITING;
     const topics = await this.refreshTopics(groupId, topicsOf(join.topology));
     if (topics === WAITING) return WAITING;
     if (topics === 'ready') {

@@ -341,6 +341,8 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     const group = await describeGroup(this.#deps, groupId);
     if (!isClassicApplication(group, this.observer.members(groupId))) {
       this.#setbacks.delete(groupId);
+      const isStray = group.placeholder?.isForeign === false && group.members.length > 0;
+      if (isStray && this.#mayTakeOver(groupId)) this.#removeStrayPlaceholder(groupId);
       return;
     }
     const inspection = inspectClassicGroup(group, this.observer.members(groupId));
@@ -356,6 +358,19 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
       const run = new MigrationRun(groupId, this.#deps);
       this.#start(run, takeOver(run, join), 'takeover');
     }
+  }
+
+  /**
+   * A paused instance can join a placeholder to a classic group. It never rejoins, so it would hold
+   * the next rebalance open, and with it the takeover.
+   */
+  #removeStrayPlaceholder(groupId: string): void {
+    const run = new MigrationRun(groupId, this.#deps);
+    const removal = run.removePlaceholder('The cluster coordinates this group');
+    this.#start(
+      run,
+      removal.then(() => COMPLETED),
+    );
   }
 
   /** Makes a `consumer` placeholder subscribe to the group's current topics. */

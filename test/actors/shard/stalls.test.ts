@@ -117,7 +117,9 @@ describe('a shard that stalls', () => {
       const { clock, harness, heartbeat, members } = await open({ settings });
       clock.pause(3 * INTERVAL_MS);
       const copy = { ...joinHeartbeat('g', 'B'), processId: 'pA' };
-      await harness.heartbeat(copy, { ...someClient, connectionId: 2 });
+      const join = async () =>
+        (await harness.heartbeat(copy, { ...someClient, connectionId: 2 })).error;
+      expect([await join(), await join()]).to.deep.equal(['COORDINATOR_LOAD_IN_PROGRESS', 'NONE']);
       await clock.advance(INTERVAL_MS - MARGIN_MS);
       if (isAlive) await harness.heartbeat(heartbeat);
       await clock.advance(2 * MARGIN_MS);

@@ -123,6 +123,15 @@ describe('members whose group changes its coordinator while they are away', () =
     await commitsAgain(world.addThread(GROUP, 'classic'));
   });
 
+  it('removes such a placeholder for a streams member, if the classic member has died', async () => {
+    void instance.placeholders.joiner.joinOpen(GROUP);
+    await advanceUntil('one upstream member', () => upstreamMembers().length === 1);
+    const dead = { ...classicJoin(), groupId: GROUP, groupInstanceId: 'dead' };
+    void world.kafka.execute('JoinGroup', { ...dead, sessionTimeoutMs: MEMBER_SESSION_MS });
+    await advanceUntil('two upstream members', () => upstreamMembers().length === 2);
+    await commitsAgain(world.addThread(GROUP));
+  });
+
   it('keeps waiting in a hand-back after a previous owner has replaced the placeholder', async () => {
     const members = await startClassicMembers();
     const tasksOf = () => members.flatMap(({ tasks }) => [...tasks.values()]);

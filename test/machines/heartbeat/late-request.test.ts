@@ -182,6 +182,21 @@ describe('a late request', () => {
     expect(group.join('B', { with: { instanceId: 'i' } })?.error).to.equal('NONE');
   });
 
+  it('adds no member if it is the join of an earlier run, but admits copies that join in turns', () => {
+    const group = groupOfA();
+    const { processId } = group.coordinator.entry.group?.members.get('A') ?? {};
+    const copies = Array.from({ length: 20 }, (_, index) => ({
+      ...group.member('A').join(),
+      memberId: `copy-${index}`,
+      processId: processId ?? null,
+    }));
+    const joinAll = (count: number) => {
+      for (const [index, join] of copies.slice(0, count).entries()) group.arrive(join, index + 2);
+      return group.coordinator.entry.group?.members.size;
+    };
+    expect([joinAll(3), joinAll(3), joinAll(20), joinAll(20)]).to.deep.equal([1, 4, 8, 21]);
+  });
+
   it('does not extend the session of a dead member if its epoch is outdated', () => {
     const group = groupOfA();
     const late = group.member('A').request('silent');

@@ -92,9 +92,10 @@ export const MUTANTS: readonly Mutant[] = [
     expectedFailure: /waited for a replica that was not stalled/,
   },
   {
-    rule: 'the second assignor run for a task that had no owner',
-    edit: ['warmup/plan-movement', "interim.reason === 'onDisk'", 'false'],
-    start: ['restarts', 41],
+    rule: 'the second assignor run for a task that runs on state from disk',
+    edit: ['warmup/intermediate', "interim === 'onDisk'", 'false'],
+    start: ['restarts', 237_831_630],
+    needsStores: true,
     expectedFailure: /is being taken away again/,
   },
   {

@@ -167,9 +167,10 @@ export class PromiseChecker {
       move.hasOpened = true;
       this.coverage[isThreadMove ? 'threadMoves' : isDrain ? 'drainHandovers' : 'handovers']++;
       const hasTimedOut = (cluster.timedOutAtMs.get(task) ?? 0) >= epochAtMs;
+      const isTakenForIdle = !scenario.isGateway && (cluster.idleAtMs.get(task) ?? 0) >= epochAtMs;
       const exception = hasTimedOut
         ? this.#explainTimeout(move, owner)
-        : lag > STALE_LAG
+        : lag > (isTakenForIdle ? ACCEPTABLE_LAG : STALE_LAG)
           ? this.#explainLag(move, owner)
           : null;
       const place = `${owner.memberId}, lag ${lag}`;
