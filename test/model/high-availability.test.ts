@@ -120,6 +120,7 @@ describe('several instances under random faults', () => {
     ],
     ['spare a silent member when a late join of its previous run arrives', 'members', 272_214_456],
     ['remove a late placeholder that waits beside a dead classic member', 'direct', 237_831_848],
+    ['keep waiting in a hand-back whose rebalance a late placeholder ends', 'direct', 446_911_248],
     ['keep upstream sessions alive during a slow takeover', 'migration', 340_874_591],
   ] as const) {
     it(title, async () => {

@@ -110,6 +110,11 @@ describe('placement model', () => {
       simulateOrThrow(generateScenario('restarts', seed), excuses);
   });
 
+  it('does not take a restoration for the rest of a handover whose receiver has gone', () => {
+    simulateOrThrow(generateScenario('faults', 129_327_427), excuses);
+    simulateOrThrow(generateScenario('drains', 446_911_247), excuses);
+  });
+
   it('rescues several tasks in turn without waiting for regular heartbeats', () => {
     simulateOrThrow(generateScenario('drains', 785_320_113), excuses);
   });

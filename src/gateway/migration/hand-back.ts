@@ -160,11 +160,15 @@ export class HandBack {
     const identity = run.group?.migration?.placeholder;
     const { placeholder, members } = await run.describe();
     if (placeholder === undefined || placeholder.isForeign) return true;
-    if (identity?.memberId !== placeholder.memberId) {
+    if (identity?.memberId === placeholder.memberId) {
+      // The heartbeat only extends the session. The placeholder must ignore the request to rejoin.
+      await deps.upstream.withCoordinator(groupId, (broker) =>
+        sendPlaceholderHeartbeat(broker, groupId, identity),
+      );
+    } else if (members.length === 0) {
       // A previous owner of the shard has rejoined the placeholder, perhaps with a protocol that keeps
-      // classic members out. It can be opened again only until a member has arrived, because its
-      // join would then complete the rebalance.
-      if (members.length > 0) return true;
+      // classic members out. Once a member has arrived, the protocol is open, and the placeholder still
+      // holds the group because it is the leader and sends no assignment.
       return deps.gate.hold(groupId, async () => {
         const reopened = await this.#open();
         if ('kind' in reopened) return true;
@@ -172,10 +176,6 @@ export class HandBack {
         return undefined;
       });
     }
-    // The heartbeat only extends the session. The placeholder must ignore the request to rejoin.
-    await deps.upstream.withCoordinator(groupId, (broker) =>
-      sendPlaceholderHeartbeat(broker, groupId, identity),
-    );
     for (const member of members)
       this.#arrived.set(member.groupInstanceId ?? member.memberId, member);
     return this.#awaitsNone(this.#missing());

@@ -149,6 +149,18 @@ describe('members whose group changes its coordinator while they are away', () =
     expect(tasksOf()).to.have.members(tasksBefore);
   });
 
+  it('also keeps waiting if such a join ends the rebalance after the first member has arrived', async () => {
+    const [late, other] = await startClassicMembers();
+    const tasksBefore = [...late.tasks.values()];
+    await advanceUntil('the hand-back', () => group()?.migration?.phase === 'HandingBack');
+    late.process.pause(MEMBER_SESSION_MS * 0.6);
+    await advanceUntil('two upstream members', () => upstreamMembers().length === 2);
+    void instance.placeholders.joiner.joinOpen(GROUP);
+    await advanceUntil('the end', () => group() === undefined && upstreamMembers().length === 2);
+    await commitsAgain(late, other);
+    expect([...late.tasks.values()]).to.have.members(tasksBefore);
+  });
+
   it('does not extend the session of a member that a hand-back is fencing', async () => {
     const [late] = await startClassicMembers();
     await world.time.advance(MEMBER_SESSION_MS / 2);

@@ -21,7 +21,7 @@ type Move = Revocation & {
   /** Whether the receiver's last report gave no current end offset for the task. */
   readonly lacksCurrentEnd: boolean;
   stoppedAtMs?: number;
-  hasOpened?: true;
+  openedBy?: StreamThread;
 };
 
 /**
@@ -125,7 +125,7 @@ export class PromiseChecker {
     const { changelogs, scenario } = this.#cluster;
     const open = subtopologyId === '0' ? from.tasks.get(partition) : undefined;
     // A task that moves on before it has started counts as running, and begins another move.
-    if (open !== undefined && this.#moves.get(partition)?.hasOpened !== true) {
+    if (open !== undefined && this.#moves.get(partition)?.openedBy !== from) {
       const { runningSinceMs = Number.POSITIVE_INFINITY, restoredRecords } = open;
       const isReportDue =
         restoredRecords > ACCEPTABLE_LAG && runningSinceMs > epochAtMs - REPORT_DELAY_MS;
@@ -163,8 +163,8 @@ export class PromiseChecker {
     );
     const lag = changelogs.lagOf(task, open.positions);
     const isThreadMove = from !== owner && from.process === owner.process;
-    if (move.hasOpened === undefined) {
-      move.hasOpened = true;
+    if (move.openedBy === undefined) {
+      move.openedBy = owner;
       this.coverage[isThreadMove ? 'threadMoves' : isDrain ? 'drainHandovers' : 'handovers']++;
       const hasTimedOut = (cluster.timedOutAtMs.get(task) ?? 0) >= epochAtMs;
       const isTakenForIdle = !scenario.isGateway && (cluster.idleAtMs.get(task) ?? 0) >= epochAtMs;
