@@ -128,6 +128,12 @@ describe('several instances under random faults', () => {
     });
   }
 
+  it('lose no commit if a receiver falls silent while its commit is late', async () => {
+    const plan = { scenario: 'relay', fault: ['outbound partition', 'late commits'] } as const;
+    for (const seed of seeds(5))
+      expect([...(await randomRun(plan, seed)).violations], `seed ${seed}`).to.deep.equal([]);
+  });
+
   it('behave identically for the same seed', async () => {
     const run = () => randomRun({ scenario: 'migration' }, 1);
     expect(await run()).to.deep.equal(await run());

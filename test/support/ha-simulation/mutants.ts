@@ -71,10 +71,11 @@ export const MUTANTS: readonly Mutant[] = [
     },
   },
   {
-    protection: 'a fence for the commit of a frozen receiver',
+    protection: 'a fence for the commit of a silent receiver',
     violation: 'lost commit',
     scenario: 'relay',
-    fault: 'freeze',
+    // A frozen receiver drops its calls, so this one keeps running and sends the commit.
+    fault: ['outbound partition', 'late commits'],
     mutate({ forwarder }) {
       const request = forwarder.request.bind(forwarder);
       forwarder.request = (...args) =>

@@ -22,8 +22,8 @@ export type Plan = {
   /** Replaces the random choice of the scenario that `direct` extends. */
   readonly base?: (typeof GATEWAY_SCENARIOS)[number];
   readonly mutate?: Mutation;
-  /** Replaces the random choice of each round's fault. */
-  readonly fault?: string;
+  /** Replaces the random choice of each round's fault. Several faults strike together. */
+  readonly fault?: string | readonly string[];
   /** The run looks only for this violation. */
   readonly violation?: Violation;
 };
@@ -83,7 +83,7 @@ export function describeFailure({ violations, faults, history }: RunResult): str
 class RandomRun {
   readonly #world: World;
   readonly #scenario: (typeof GATEWAY_SCENARIOS)[number];
-  readonly #fault: string | undefined;
+  readonly #fault: Plan['fault'];
   readonly #violation: Violation | undefined;
   readonly #applications: readonly Application[];
   readonly #faults: string[] = [];
@@ -186,13 +186,15 @@ class RandomRun {
     const target = this.#targets.find(({ steps }) => steps.includes(step));
     if (target === undefined || target.skipped-- > 0) return;
     this.#targets = this.#targets.filter((other) => other !== target);
-    const name = this.#fault ?? world.pick(target.faults) ?? '';
+    const names = [this.#fault ?? world.pick(target.faults) ?? ''].flat();
     const durationMs = Math.min(world.random.below(3 * LONG_FAULT_MS), LONG_FAULT_MS);
-    const fault = `${name} after ${step}: ${instance.id} for ${durationMs} ms`;
-    this.#faults.push(`${world.time.nowMs} ${fault}`);
-    world.trace.add(undefined, fault);
-    world.steps.add(`${name} after ${step}`).add(name);
-    ALL_FAULTS[name]?.(world, instance, durationMs);
+    for (const name of names) {
+      const fault = `${name} after ${step}: ${instance.id} for ${durationMs} ms`;
+      this.#faults.push(`${world.time.nowMs} ${fault}`);
+      world.trace.add(undefined, fault);
+      world.steps.add(`${name} after ${step}`).add(name);
+      ALL_FAULTS[name]?.(world, instance, durationMs);
+    }
   }
 
   #chooseTarget(): Target {
