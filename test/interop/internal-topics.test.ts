@@ -5,10 +5,12 @@ import { ScriptedMember } from '../../src/client/member.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { JavaProgram, KAFKA_VERSION } from '../support/kafka/java-program.ts';
 import { sourceSubtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
+import { classicJoin } from '../support/migration/scripted-members.ts';
 import { type RealBroker, startKafka } from '../support/oracle.ts';
 import { requireKafka } from '../support/prerequisites.ts';
 import { enableCompaction, withDefaultCoordinator } from '../support/server/default-coordinator.ts';
 import { createTopics } from '../support/server/open-coordinator.ts';
+import { WireClient } from '../support/server/wire-client.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 
@@ -87,6 +89,15 @@ describe('the topology of a real application behind a gateway', function () {
     ));
 });
 
+/** Joins a classic group without syncing, so that it rebalances until the member's session ends. */
+async function startRebalance(broker: string, groupId: string) {
+  const client = await WireClient.connect(parseAddress(broker).port);
+  const { errorCode } = await client
+    .call('JoinGroup', 3, { groupId, ...classicJoin() })
+    .finally(() => client.destroy());
+  expect(errorCode).to.equal(0);
+}
+
 /** Stops the running application, and deletes its offsets and internal topics through the gateway. */
 async function checkDeletion(app: JavaProgram<object>, gateway: string, broker: string) {
   const io = new FakeIo();
@@ -119,8 +130,14 @@ async function checkDeletion(app: JavaProgram<object>, gateway: string, broker: 
     expect(io.output, io.errors).to.contain('group "reader" reads it');
     await direct.deleteGroup('reader');
     expect(await run('delete-internal-topics', 'app'), io.errors).to.equal(0);
+    await startRebalance(broker, 'busy');
+    expect(await run('delete-internal-topics', 'app', '--execute')).to.equal(1);
+    expect(io.errors).to.contain('group "busy" are unknown while it rebalances');
     expect(await topics()).to.deep.equal(before);
-    expect(await run('delete-internal-topics', 'app', '--execute'), io.errors).to.equal(0);
+    expect(
+      await run('delete-internal-topics', 'app', '--skip-subscriptions', 'busy', '--execute'),
+      io.errors,
+    ).to.equal(0);
     await waitFor('the deletion', async () => (await topics()).length <= 2 || undefined);
     expect(await topics()).to.deep.equal(['in', 'in2']);
   } finally {
