@@ -51,7 +51,7 @@ const LAST_RELEASE = 'ac4f76cc';
  * come first, so that the others fill the room that they leave.
  */
 const RELEASE_ROWS: readonly (readonly [title: string, groups: number])[] = [
-  ['rolling-restart:headgate+threads=2+store=memory+drain=true', 1],
+  ['rolling-restart:headgate+threads=2+store=memory+drain=true', 3],
   ['rolling-restart:headgate+standbys=1+static=true+drain=true', 2],
   ['rolling-restart:headgate+standbys=1', 2],
   ['surge:headgate+drain=true', 1],
