@@ -187,30 +187,64 @@ for (const mode of ['standalone', 'gateway']) {
     });
 
     extended(() => {
-      it('rejects a join or commit that would create one group too many', async () => {
-        const topics = [{ name: 'in', partitions: [{ committedOffset: 1n }] }];
-        const existing = (await connection.request('ListGroups', {})).groups.length;
-        const client = await WireClient.connect((await server.ready()).port);
-        const commits = names(100_000 - existing).map((groupId) =>
-          client.request('OffsetCommit', 9, { groupId, topics }),
-        );
-        while (commits.length > 0) {
-          const batch = commits.splice(0, 10_000);
-          client.write(Buffer.concat(batch));
-          await client.take(batch.length);
-          await bystander.heartbeat();
-        }
-        const errorCode = ERROR_CODES.GROUP_MAX_SIZE_REACHED;
-        expect(await joinGroup(connection, {})).to.include({
-          errorCode,
-          errorMessage:
-            'Cannot create the group: there would be 100001 groups, but the limit is 100000 (groups.max)',
-        });
-        const response = await client.call('OffsetCommit', 9, { groupId: 'new', topics });
-        expect(response.topics[0]?.partitions[0]).to.include({ errorCode });
-      });
+      it('rejects a join or commit when 100,000 groups would exceed the memory budget', () =>
+        checkGroupTooMany(server, /but the limit is \d+ \(group.state.max.bytes\)$/, () =>
+          bystander.heartbeat(),
+        ));
     });
   });
+}
+
+extended(() => {
+  describe('default limits with a 1 GB heap', function () {
+    this.timeout(120_000);
+
+    it('rejects a join or commit that would create one group too many', () =>
+      inTemporaryFolder(async (folder) => {
+        const args = ['serve', '--data-dir', folder, '--port', '0', '--admin-port', 'off'];
+        const server = new HeadgateProcess(args, ['--max-old-space-size=1024']);
+        try {
+          const address = await server.ready();
+          await createTopics(await ClientConnection.open(address, { clientId: 'large' }), {
+            in: 2,
+          });
+          await checkGroupTooMany(
+            server,
+            /^Cannot create the group: there would be 100001 groups, but the limit is 100000 \(groups.max\)$/,
+          );
+        } finally {
+          await server.kill('SIGKILL');
+        }
+      }));
+  });
+});
+
+/** Commits offsets for up to 100,000 groups, and expects that one more group is refused. */
+async function checkGroupTooMany(
+  server: HeadgateProcess,
+  message: RegExp,
+  afterBatch?: () => Promise<unknown>,
+) {
+  const address = await server.ready();
+  const connection = await ClientConnection.open(address, { clientId: 'large' });
+  const client = await WireClient.connect(address.port);
+  const topics = [{ name: 'in', partitions: [{ committedOffset: 1n }] }];
+  const existing = (await connection.request('ListGroups', {})).groups.length;
+  const commits = names(100_000 - existing).map((groupId) =>
+    client.request('OffsetCommit', 9, { groupId, topics }),
+  );
+  while (commits.length > 0) {
+    const batch = commits.splice(0, 10_000);
+    client.write(Buffer.concat(batch));
+    await client.take(batch.length);
+    await afterBatch?.();
+  }
+  const errorCode = ERROR_CODES.GROUP_MAX_SIZE_REACHED;
+  const refusal = await joinGroup(connection, {});
+  expect(refusal).to.include({ errorCode });
+  expect(refusal.errorMessage).to.match(message);
+  const response = await client.call('OffsetCommit', 9, { groupId: 'new', topics });
+  expect(response.topics[0]?.partitions[0]).to.include({ errorCode });
 }
 
 describe('lowered limits', () => {
