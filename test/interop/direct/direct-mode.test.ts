@@ -122,9 +122,15 @@ extended(() => {
     });
     const cluster = useCluster('4.4.0', '4.4.0', '4.3.1');
     const onOlderClient = ['frozen', 'poll-timeout', 'ticks-alos'];
+    const all = [...PUNCTUATORS, ...LONG_SCENARIOS, FIFTY_LEAVES, SPRING_BOOT];
 
-    defineScenarios([...PUNCTUATORS, ...LONG_SCENARIOS, FIFTY_LEAVES, SPRING_BOOT], ({ id }) =>
-      cluster(onOlderClient.includes(id) ? 1 : 0),
-    );
+    // Every scenario starts its own Headgate. All of them at once starve the JVMs on two cores.
+    for (const part of [0, 1]) {
+      describe(`part ${part + 1}`, () =>
+        defineScenarios(
+          all.filter((_, index) => index % 2 === part),
+          ({ id }) => cluster(onOlderClient.includes(id) ? 1 : 0),
+        ));
+    }
   });
 });
