@@ -54,8 +54,9 @@ export const CASES: readonly (ApplicationCase & { readonly title: string })[] = 
     id: 'dead-receiver',
     mode: 'direct',
     subtopologies: [[onDisk('keyValue', 'large')], []],
-    partitions: 3,
-    standbys: 1,
+    partitions: 4,
+    // Without standbys, the killed instance stays in the group for its whole session.
+    standbys: 0,
     instances: ['a', 'b', 'c'],
     rounds: [[], [after(1, 'kill', 'b'), after(2, 'drainAndStop', 'a')]],
   },

@@ -23,6 +23,7 @@ const RESTORE_RATES = { setup: 10_000_000, operations: 6000 };
 const DOWNTIME_MS = 3000;
 /** A group has settled if nothing has happened for longer than a heartbeat interval. */
 const QUIET_MS = 7000;
+const DRAIN_REQUEST_TIMEOUT_MS = 5000;
 /** No timeout of the clients or of Headgate explains such a long wait without any activity. */
 const STALL_MS = 120_000;
 const WAIT_MS_MAX = 600_000;
@@ -252,6 +253,16 @@ export class CaseRun {
     const log = `${id}-${instance}-drain`;
     const flags = ['--client-id', `${id}-${instance}`, '--admin', admin];
     this.#note('drain', instance);
+    // On a busy machine the command starts too late to meet the preceding operation, so a request
+    // begins the drain. The command repeats that request, and reports its errors.
+    await fetch(`http://${admin}/groups/${id}/drain`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ clientIds: [`${id}-${instance}`] }),
+      signal: AbortSignal.timeout(DRAIN_REQUEST_TIMEOUT_MS),
+    })
+      .then((response) => response.text())
+      .catch(() => undefined);
     const child = testbed.launch(log, process.execPath, [
       mainFile,
       'groups',
