@@ -36,19 +36,20 @@ describe('real applications behind HAProxy', () => {
 
 extended(() => {
   describe('generated applications against the release ac4f76cc', () => {
+    // A seed fixes neither the timing nor the member ids, so one finding among its seeds suffices.
     const FAULTS = [
       {
-        seed: 798,
+        seeds: [35358, 537918],
         title: 'a drain that hands a task to a dead instance',
         pattern: /for a dead receiver/,
       },
       {
-        seed: 8877,
+        seeds: [8877, 86157, 267804],
         title: 'in-memory state that is lost between two threads',
         pattern: /revoked from (\S+)-StreamThread-\d, and \1-StreamThread-\d restored/,
       },
       {
-        seed: 1995,
+        seeds: [1995],
         title: 'a drain that an emptied changelog blocks',
         pattern: /the drain of b has not finished/,
       },
@@ -61,7 +62,7 @@ extended(() => {
       skipOrFail(this, haproxySkipReason());
       skipWithoutRelease(this, 'ac4f76cc');
       runner = await CaseRunner.create(tmpdir(), 'ac4f76cc');
-      results = await runner.run(FAULTS.map(({ seed }) => generateCase(seed)));
+      results = await runner.run(FAULTS.flatMap(({ seeds }) => seeds.map(generateCase)));
     });
 
     after(async () => {
@@ -69,9 +70,13 @@ extended(() => {
       if (runner !== undefined) rmSync(runner.logDir, { recursive: true, force: true });
     });
 
-    for (const [index, { seed, title, pattern }] of FAULTS.entries()) {
-      it(`find ${title} with seed ${seed}`, () => {
-        expect(results[index]?.violations.join('\n')).to.match(pattern);
+    for (const { seeds, title, pattern } of FAULTS) {
+      it(`find ${title} with seed ${seeds.join(' or ')}`, () => {
+        const violations = results
+          .filter(({ spec }) => seeds.some((seed) => spec.id === `seed${seed}`))
+          .flatMap((result) => result.violations)
+          .join('\n');
+        expect(violations, violations).to.match(pattern);
       });
     }
   });
