@@ -1,5 +1,7 @@
 import { expect } from 'chai';
 import { fastify } from 'fastify';
+import type { Population } from '../../bench/checkout/admin/population.ts';
+import { requestsByRoute } from '../../bench/checkout/admin/requests.ts';
 import { shardOf } from '../../machines/model/ids.ts';
 import { ConsoleApi } from '../../src/admin/api/console-api.ts';
 import type { AdminDependencies } from '../../src/admin/dependencies.ts';
@@ -113,6 +115,13 @@ describe('admin routes', () => {
       '503',
       'default',
     );
+  });
+
+  it('each have a request in the benchmark of the event loop', async () => {
+    await fixture.open({ apiRoutes });
+    const { paths } = JSON.parse((await fixture.request('/openapi.json')).body);
+    const requests = requestsByRoute({ processIds: [], oldest: {} } as unknown as Population);
+    expect(Object.keys(requests)).to.include.members(Object.keys(paths));
   });
 
   it('send drain responses that match their schema in /openapi.json', async () => {

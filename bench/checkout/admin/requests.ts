@@ -45,11 +45,13 @@ export function requestsByRoute({
   const drained = processIds.slice(0, 100);
   const clientIds = drained.map((_, index) => `app-${index}`);
   const plain = ['/', '/openapi.json', '/metrics', '/health/live', '/health/ready', '/status'];
+  const drain = { processIds: drained, clientIds };
   return {
     '/groups/{groupId}/drain': [
-      { url: `${large}/drain`, body: { processIds: drained, clientIds } },
+      { url: `${large}/drain`, body: drain },
       { url: `${large}/drain`, body: { processIds: drained, checkOnly: true } },
     ],
+    '/groups/drain': [{ url: `/groups/drain?group=${LARGE}`, body: drain }],
     ...Object.fromEntries(
       [...plain, '/instances', '/api/instances', '/store/backup'].map((url) => [url, get(url)]),
     ),
@@ -88,6 +90,9 @@ export function requestsByRoute({
     '/groups/{groupId}/topology/diff': get(
       ...['json', 'text'].map((format) => `/groups/${WIDE}/topology/diff?format=${format}`),
     ),
+    '/groups/topology': get(`/groups/topology?group=${WIDE}&version=1`),
+    '/groups/topology/versions': get(`/groups/topology/versions?group=${WIDE}`),
+    '/groups/topology/diff': get(`/groups/topology/diff?group=${WIDE}`),
     '/api/groups': get('/api/groups?limit=10000'),
     '/api/classic-groups': get('/api/classic-groups?limit=10000'),
     '/api/events': get('/api/events', `/api/events?group=${LARGE}`),
@@ -110,9 +115,8 @@ export function requestsByRoute({
       { addInstances: 100, threads: 40, standbys: 9 },
       { removeProcesses: processIds.slice(-100), assignor: 'balanced' },
     ].map((body) => ({ url: `/api/what-if?group=${LARGE}`, body })),
-    '/groups/{groupId}/undrain': [
-      { url: `${large}/undrain`, body: { processIds: drained, clientIds } },
-    ],
+    '/groups/{groupId}/undrain': [{ url: `${large}/undrain`, body: drain }],
+    '/groups/undrain': [{ url: `/groups/undrain?group=${LARGE}`, body: drain }],
     '/groups/{groupId}/rebalance': [{ url: `${large}/rebalance`, body: {} }],
     '/groups/{groupId}/migration/hand-back': [LARGE, SMALL].map((id) => ({
       url: `/groups/${id}/migration/hand-back`,
