@@ -17,6 +17,8 @@ export const TRANSACTION_TIMEOUT_MS = 60_000;
 const COMMIT_INTERVAL_MS = 30_000;
 /** A live receiver hears of a revoked task within one heartbeat interval. */
 const HANDOVER_MS_MAX = 2 * HEARTBEAT_INTERVAL_MS;
+/** A restoring member reports every second, and a busy thread applies the response a little later. */
+const REPORT_AGE_MS_MAX = 2000;
 const LIFECYCLE = ['start', 'stop', 'removeThread', 'threadReplaced'];
 
 type ThreadFailure = Extract<Observation, { readonly message: string }>;
@@ -150,6 +152,8 @@ class Judge {
       this.#excuse('a store grew beyond the acceptable lag after its move was planned');
     else if (!waitsForDead && this.#hasCommittedBacklog(close))
       this.#excuse('a source table committed its history after its move was planned');
+    else if (!waitsForDead && this.#wasStillRestoring(close))
+      this.#excuse('a task finished restoring after its revocation was sent');
     else if (waitsForDead) {
       const waitS = Math.round((assignedAt - close.at) / 1000);
       const text = `Promise 4: ${prefix} for a dead receiver, and had no owner for ${waitS} s.`;
@@ -213,6 +217,19 @@ class Judge {
       stores.some(({ kind, history }) => kind === 'sourceTable' && history === 'large') &&
       at - (firstOpen?.at ?? Number.NEGATIVE_INFINITY) < COMMIT_INTERVAL_MS + HANDOVER_MS_MAX
     );
+  }
+
+  /** Whether a long restoration ended too late for the owner to report that the task was running. */
+  #wasStillRestoring({ task, name, at }: Close): boolean {
+    let restored = 0;
+    let openedAt = Number.NEGATIVE_INFINITY;
+    for (const event of this.#events) {
+      if (event.at >= at || !('name' in event) || event.name !== name) continue;
+      if (event.type === 'restoreBatch' && restoredTask(event) === task) restored += event.records;
+      else if (event.type === 'open' && event.task === task) openedAt = event.at;
+      else if (event.type === 'close' && event.task === task) restored = 0;
+    }
+    return restored > ACCEPTABLE_LAG && at - openedAt < REPORT_AGE_MS_MAX;
   }
 
   /**

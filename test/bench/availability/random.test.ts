@@ -218,6 +218,19 @@ describe('the judge of applications', () => {
       expect(violations.join()).to.include('restored 15000 records');
   });
 
+  it('counts the move of a task that was still being restored when it was revoked', () => {
+    const move = (restored: number, seconds: number) =>
+      judge(spec, [
+        ...[restore('a', 10, restored), open('a', 10), close('a', seconds)],
+        ...[assign('b', seconds + 1), restore('b', seconds + 1, 15_000), open('b', seconds + 2)],
+      ]);
+    expect(move(15_000, 11).excused).to.deep.equal({
+      'a task finished restoring after its revocation was sent': 1,
+    });
+    for (const { violations } of [move(15_000, 12), move(100, 11)])
+      expect(violations.join()).to.include('restored 15000 records');
+  });
+
   it('counts a task that is lost while a gateway fails', () => {
     expect(verdictOf([...outage, close('a', 20, 'lost')])).to.deep.equal({
       violations: [],
