@@ -2,6 +2,7 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { GroupStateResponse } from '../../src/admin/views.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { post, RunningDrain } from './running-drain.ts';
 import { withDeployment } from './scenario.ts';
@@ -40,10 +41,11 @@ export const OPERATION_PROBES: Record<string, Probe> = {
             const { history } = await get<{ history: unknown[] }>('/api/lag?group=g');
             return history.length > 0;
           });
-          await drain.group.until(
-            'the target of the drain',
-            async () => (await get<{ state: string }>('/groups/g/state')).state === 'Stable',
-          );
+          // A task waits for a warm-up slot only after its changelog has been measured.
+          await drain.group.until('the plan of the drain', async () => {
+            const { state, pending } = await get<GroupStateResponse>('/groups/g/state');
+            return state === 'Stable' && pending.staged.some(({ warming }) => warming === 'noRoom');
+          });
           const views = ['group', 'members', 'tasks', 'config', 'lag', 'machine-events'];
           const paths = ['/groups/g/state', '/groups/g/scaling', '/api/groups'];
           return {
