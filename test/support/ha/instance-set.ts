@@ -218,6 +218,7 @@ export class InstanceSet {
     // The first instances create a hundred partitions, which can take a busy cluster a long time.
     const hasOutput = waitFor(`${host} to start`, async () => child.out[0], {
       timeoutMs: SETTLE_TIMEOUT_MS,
+      details: () => child.err.slice(-20).join('\n'),
     });
     await Promise.race([hasOutput, child.exited]);
     await child.ready();
