@@ -104,6 +104,13 @@ final class CoordinatorLink {
     }
   }
 
+  /** Fails every request as a disconnect, so that the client sends it to the router again. */
+  void abort(long nowMs) {
+    reset();
+    waiting.forEach(request -> respond.accept(Requests.disconnect(request, nowMs)));
+    waiting.clear();
+  }
+
   /** Lets the next attempt start at once, however often the previous ones have failed. */
   void endBackoff() {
     bootstrap.forEach(Connection::endBackoff);

@@ -63,8 +63,10 @@ public final class DirectClientSupplier implements KafkaClientSupplier, Configur
     List<InetSocketAddress> servers = validate(config);
     String clientId = String.valueOf(config.get(ProducerConfig.CLIENT_ID_CONFIG));
     members.values().removeIf(Member::isClosed);
+    long holdMaxMs = DirectConfig.holdMaxMs(config);
     Member member =
-        members.computeIfAbsent(clientId, id -> new Member(id.replaceFirst("-producer$", "")));
+        members.computeIfAbsent(
+            clientId, id -> new Member(id.replaceFirst("-producer$", ""), holdMaxMs));
     Producer<byte[], byte[]> producer = supplier.getProducer(config);
     try {
       KafkaInternals.route(producer, client -> new ProducerRouter(client, member, servers));

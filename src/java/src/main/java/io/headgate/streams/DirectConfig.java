@@ -7,11 +7,14 @@ import java.net.InetSocketAddress;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Properties;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import org.apache.kafka.clients.producer.ProducerConfig;
 import org.apache.kafka.common.Node;
+import org.apache.kafka.common.config.ConfigDef;
 import org.apache.kafka.common.config.ConfigException;
 
 /** Validates the properties of direct mode. Each error says how to correct them. */
@@ -20,6 +23,9 @@ final class DirectConfig {
       Pattern.compile("(?:\\[([0-9a-zA-Z:.%]+)]|([0-9a-zA-Z._-]+)):([0-9]{1,5})");
   private static final Pattern SUPPORTED_VERSION = Pattern.compile("4\\.[234]\\..*");
   private static final int PORT_MAX = 65_535;
+
+  /** Three quarters of the default {@code max.block.ms}. */
+  private static final long HOLD_MAX_MS = 45_000;
 
   private DirectConfig() {}
 
@@ -49,6 +55,17 @@ final class DirectConfig {
       servers.add(InetSocketAddress.createUnresolved(host, port));
     }
     return servers;
+  }
+
+  /** Returns how long writes may be held. A transaction must fail before its commit times out. */
+  static long holdMaxMs(Map<String, ?> producerConfig) {
+    String name = ProducerConfig.MAX_BLOCK_MS_CONFIG;
+    Object value = producerConfig.get(name);
+    if (value == null || producerConfig.get(ProducerConfig.TRANSACTIONAL_ID_CONFIG) == null) {
+      return HOLD_MAX_MS;
+    }
+    long blockMs = (Long) ConfigDef.parseType(name, value, ConfigDef.Type.LONG);
+    return Math.min(HOLD_MAX_MS, blockMs / 4 * 3);
   }
 
   /** Kafka's own accessor is in a package that differs between releases. */

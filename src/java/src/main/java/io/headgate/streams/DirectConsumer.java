@@ -14,6 +14,8 @@ import org.apache.kafka.streams.internals.ConsumerWrapper;
  * it before the consumer subscribes, so that no heartbeat can reach a broker.
  */
 public final class DirectConsumer extends ConsumerWrapper {
+  private Member member;
+
   /** Kafka Streams creates the wrapper that {@code __internal.consumer.wrapper__} names. */
   public DirectConsumer() {}
 
@@ -25,7 +27,7 @@ public final class DirectConsumer extends ConsumerWrapper {
     super.wrapConsumer(consumer, config, rebalanceData);
     try {
       String clientId = String.valueOf(config.get(ConsumerConfig.CLIENT_ID_CONFIG));
-      Member member = DirectClientSupplier.takeMember(clientId.replaceFirst("-consumer$", ""));
+      member = DirectClientSupplier.takeMember(clientId.replaceFirst("-consumer$", ""));
       List<InetSocketAddress> servers =
           DirectConfig.parseServers(config.get(Headgate.BOOTSTRAP_SERVERS_CONFIG));
       member.attach(String.valueOf(config.get(ConsumerConfig.GROUP_ID_CONFIG)));
@@ -36,6 +38,16 @@ public final class DirectConsumer extends ConsumerWrapper {
     } catch (RuntimeException e) {
       consumer.close();
       throw e;
+    }
+  }
+
+  @Override
+  public void unsubscribe() {
+    member.setUnsubscribing(true);
+    try {
+      super.unsubscribe();
+    } finally {
+      member.setUnsubscribing(false);
     }
   }
 }

@@ -20,7 +20,7 @@ final class Member {
     OPEN,
     /** Headgate is silent and may have removed the member, so writes wait. */
     HELD,
-    /** The member is not in the group, so writes fail. */
+    /** The member is not in the group or has given up waiting, so writes fail. */
     FENCED
   }
 
@@ -28,6 +28,7 @@ final class Member {
   private static final long GRACE_MS = 3_000;
 
   private final String threadName;
+  private final long holdMaxMs;
   private final LongSupplier monotonicMs;
   private String groupId;
   private String memberId = "";
@@ -40,8 +41,10 @@ final class Member {
 
   private boolean hasJoined;
   private boolean isClosed;
+  private boolean isUnsubscribing;
   private long silentFromMs = Long.MAX_VALUE;
   private long confirmedUntilMs = Long.MIN_VALUE;
+  private long rejectedAtMs = Long.MIN_VALUE;
   private Identity identity;
 
   /** The member epoch of the first response that carried the identity. */
@@ -49,12 +52,13 @@ final class Member {
 
   private int failovers;
 
-  Member(String threadName) {
-    this(threadName, () -> TimeUnit.NANOSECONDS.toMillis(System.nanoTime()));
+  Member(String threadName, long holdMaxMs) {
+    this(threadName, holdMaxMs, () -> TimeUnit.NANOSECONDS.toMillis(System.nanoTime()));
   }
 
-  Member(String threadName, LongSupplier monotonicMs) {
+  Member(String threadName, long holdMaxMs, LongSupplier monotonicMs) {
     this.threadName = threadName;
+    this.holdMaxMs = holdMaxMs;
     this.monotonicMs = monotonicMs;
   }
 
@@ -86,6 +90,14 @@ final class Member {
     return isClosed;
   }
 
+  synchronized void setUnsubscribing(boolean isUnsubscribing) {
+    this.isUnsubscribing = isUnsubscribing;
+  }
+
+  synchronized boolean isUnsubscribing() {
+    return isUnsubscribing;
+  }
+
   synchronized boolean hasJoined() {
     return hasJoined;
   }
@@ -111,11 +123,20 @@ final class Member {
 
   /** An identity shows that the member has not been removed, until the broker rejects it. */
   synchronized Access access() {
-    if (memberEpoch == 0) {
+    if (memberEpoch == 0 || hasGivenUp()) {
       return Access.FENCED;
     }
     boolean isConfirmed = silenceMs() < 0 || monotonicMs.getAsLong() < confirmedUntilMs;
     return identity != null || isConfirmed ? Access.OPEN : Access.HELD;
+  }
+
+  /**
+   * Whether writes have been held for so long that the member must drop its tasks and rejoin. Kafka
+   * Streams recovers from fencing, whereas the timeouts of its clients can end the stream thread.
+   */
+  synchronized boolean hasGivenUp() {
+    long heldFromMs = Math.max(silentFromMs, Math.max(confirmedUntilMs, rejectedAtMs));
+    return memberEpoch > 0 && identity == null && monotonicMs.getAsLong() - holdMaxMs >= heldFromMs;
   }
 
   /**
@@ -143,6 +164,7 @@ final class Member {
       return;
     }
     identity = null;
+    rejectedAtMs = monotonicMs.getAsLong();
     if (silenceMs() >= 0) {
       failovers++;
     }

@@ -68,6 +68,12 @@ final class OutageMonitor {
     }
   }
 
+  void gaveUp() {
+    LOG.warn(
+        "[{}] This thread cannot commit without Headgate, so it drops its tasks and waits to rejoin.",
+        member.threadName());
+  }
+
   private String consequence() {
     if (member.access() == Member.Access.FENCED) {
       return "This thread cannot join its group until then. Check "

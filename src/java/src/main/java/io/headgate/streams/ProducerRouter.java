@@ -71,7 +71,11 @@ final class ProducerRouter extends Router {
         }
         break;
       case TXN_OFFSET_COMMIT:
-        commitOffsets(request);
+        if (member.access() == Member.Access.FENCED) {
+          respond(Requests.error(request, Errors.PRODUCER_FENCED, nowMs));
+        } else {
+          commitOffsets(request);
+        }
         break;
       case END_TXN:
         if (((EndTxnRequestData) Requests.inspect(request).data()).committed()) {
@@ -93,6 +97,9 @@ final class ProducerRouter extends Router {
 
   @Override
   long runTimers(long nowMs) {
+    if (member.access() == Member.Access.FENCED) {
+      headgate.abort(nowMs);
+    }
     if (held != null) {
       advance(held, nowMs);
     }

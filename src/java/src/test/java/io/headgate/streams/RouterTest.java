@@ -13,6 +13,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.Random;
 import java.util.Set;
 import java.util.stream.Collectors;
@@ -30,6 +31,8 @@ import org.apache.kafka.common.message.ProduceRequestData;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatResponseData;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
+import org.apache.kafka.common.message.TxnOffsetCommitRequestData.TxnOffsetCommitRequestPartition;
+import org.apache.kafka.common.message.TxnOffsetCommitRequestData.TxnOffsetCommitRequestTopic;
 import org.apache.kafka.common.message.TxnOffsetCommitResponseData;
 import org.apache.kafka.common.metrics.Metrics;
 import org.apache.kafka.common.protocol.ApiKeys;
@@ -56,8 +59,10 @@ final class RouterTest {
   /** The heartbeat interval and the grace period. */
   private static final int SILENT_AFTER_MS = 8_000;
 
+  private static final int HOLD_MAX_MS = 45_000;
+
   private final FakeNetwork network = new FakeNetwork();
-  private final Member member = new Member("thread", () -> network.nowMs);
+  private final Member member = new Member("thread", HOLD_MAX_MS, () -> network.nowMs);
   private final OutageMonitor monitor = new OutageMonitor(member, SERVERS);
   private final Router router =
       new ConsumerRouter(FakeNetwork.clientOf(network), member, SERVERS, monitor);
@@ -230,6 +235,74 @@ final class RouterTest {
   }
 
   @Test
+  void givesUpItsTasksOnceWritesHaveBeenHeldForTooLong() {
+    accept(0, 1, null);
+    network.frozen.addAll(Set.of("hg1", "hg2"));
+    advance(SILENT_AFTER_MS + HOLD_MAX_MS - 2_000);
+    send(producer, txnCommit(1));
+    assertEquals(List.of(), responses);
+    advance(2_000);
+    assertTrue(responses.get(0).wasDisconnected());
+    assertNull(send(producer, txnCommit(1)));
+    assertError(Errors.PRODUCER_FENCED);
+    assertNull(send(producer, produce()));
+    assertError(Errors.INVALID_PRODUCER_EPOCH);
+    assertNull(send(consumer, heartbeat(1)));
+    assertError(Errors.UNKNOWN_MEMBER_ID);
+    network.frozen.clear();
+    accept(0, 2, null);
+    assertEquals("broker", send(producer, produce()).host);
+  }
+
+  @Test
+  void countsTheHoldFromTheRejectionOfTheIdentity() {
+    accept(0, 1, "first");
+    Sent check = advance(10 * HOLD_MAX_MS);
+    assertEquals(Member.Access.OPEN, member.access());
+    check.answer(Errors.FENCED_INSTANCE_ID);
+    advance(HOLD_MAX_MS - 1_000);
+    assertEquals(Member.Access.HELD, member.access());
+    advance(1_000);
+    assertEquals(Member.Access.FENCED, member.access());
+  }
+
+  @Test
+  void givesUpBeforeTheCommitOfATransactionTimesOut() {
+    assertEquals(45_000, DirectConfig.holdMaxMs(Map.of("transactional.id", "t")));
+    assertEquals(45_000, DirectConfig.holdMaxMs(Map.of("max.block.ms", "20000")));
+    assertEquals(
+        15_000, DirectConfig.holdMaxMs(Map.of("transactional.id", "t", "max.block.ms", "20000")));
+    assertEquals(
+        45_000,
+        DirectConfig.holdMaxMs(Map.of("transactional.id", "t", "max.block.ms", Long.MAX_VALUE)));
+  }
+
+  @Test
+  void doesNotFenceAConsumerThatIsUnsubscribing() {
+    for (Errors error : List.of(Errors.UNKNOWN_MEMBER_ID, Errors.FENCED_MEMBER_EPOCH)) {
+      accept(0, 1, "first");
+      Sent heartbeat = send(consumer, heartbeat(1));
+      member.setUnsubscribing(true);
+      heartbeat.answer(error);
+      assertError(Errors.COORDINATOR_LOAD_IN_PROGRESS);
+      assertEquals(Member.Access.FENCED, member.access());
+      member.setUnsubscribing(false);
+      send(consumer, heartbeat(1)).answer(error);
+      assertError(error);
+    }
+  }
+
+  @Test
+  void fetchesTheOffsetsOfARemovedMemberFromTheBroker() {
+    accept(0, 1, null);
+    send(consumer, fetch()).answer(Errors.UNKNOWN_MEMBER_ID);
+    assertEquals("broker", advance(200).host);
+    assertEquals(List.of(), responses);
+    send(consumer, fetch()).answer(Errors.STALE_MEMBER_EPOCH);
+    assertError(Errors.STALE_MEMBER_EPOCH);
+  }
+
+  @Test
   void checksTheMemberBeforeItCommitsATransactionWithoutOffsets() {
     accept(0, 1, "first");
     Sent check = send(producer, endTxn(true));
@@ -269,8 +342,8 @@ final class RouterTest {
       assertEquals(List.of(1.0, 0.0, 0.0), valuesOf(metrics));
       advance(60_000);
       assertEquals(List.of(0.0, 1.0, 0.0), valuesOf(metrics));
-      accept(1, 1, null);
-      accept(1, 1, null);
+      accept(0, 2, null);
+      accept(2, 2, null);
       assertEquals(List.of(1.0, 1.0, 1.0), valuesOf(metrics));
     }
   }
@@ -372,6 +445,9 @@ final class RouterTest {
   /** Kafka's own builder differs between releases. */
   private static AbstractRequest.Builder<?> txnCommit(int epoch) {
     TxnOffsetCommitRequestData data = new TxnOffsetCommitRequestData().setMemberId("member");
+    TxnOffsetCommitRequestTopic topic = new TxnOffsetCommitRequestTopic().setName("in");
+    topic.partitions().add(new TxnOffsetCommitRequestPartition());
+    data.topics().add(topic);
     KafkaInternals.setGeneration(data, epoch);
     return new AbstractRequest.Builder<AbstractRequest>(ApiKeys.TXN_OFFSET_COMMIT, (short) 5) {
       @Override
