@@ -15,10 +15,12 @@ import { rejectionOf } from '../../support/rejection-of.ts';
 import { RELEASES, skipWithoutRelease } from '../../support/released-build.ts';
 import { LATE_COMMIT } from './late-commit.ts';
 import {
+  BESIDE_RELEASES,
   CUT_OFF,
   defineScenarios,
   FIFTY_LEAVES,
   KILLED,
+  LONG_CUT_OFFS,
   LONG_SCENARIOS,
   PUNCTUATORS,
   SWITCHED,
@@ -132,5 +134,11 @@ extended(() => {
           ({ id }) => cluster(onOlderClient.includes(id) ? 1 : 0),
         ));
     }
+
+    // The first instance creates a Kafka store, which is too slow while other scenarios start.
+    describe('several instances', () => defineScenarios(BESIDE_RELEASES, () => cluster()));
+
+    describe('long outages', () =>
+      defineScenarios(LONG_CUT_OFFS, ({ id }) => cluster(id === 'late-no-lending' ? 1 : 0)));
   });
 });

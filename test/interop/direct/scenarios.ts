@@ -29,6 +29,8 @@ export type Scenario = {
 
 /** This outlasts a session, also if Headgate has extended it once. */
 const OUTAGE_MS = 65_000;
+/** This outlasts `delivery.timeout.ms`, and `max.block.ms` twice. */
+const CLIENT_TIMEOUTS_MS = 135_000;
 /** On a busy test machine, a transaction can exceed the default timeout without any fault. */
 export const EOS = { config: { ...EXACTLY_ONCE, ...LONG_TRANSACTIONS } };
 
@@ -65,6 +67,9 @@ async function runScenario({ id, options, flags = [], run }: Scenario, cluster: 
   try {
     await run(app, gateway);
     expect(app.events('uncaught')).to.deep.equal([]);
+  } catch (error) {
+    console.log(`      ${id} failed:\n${app.problems().join('\n')}`);
+    throw error;
   } finally {
     await app.stop().finally(() => gateway.close());
   }
@@ -122,6 +127,7 @@ function silencesPunctuator(id: string, guarantee: string, options: Options): Sc
       await Promise.all([app.start('a'), app.start('b')]);
       await app.settled(2);
       await app.borrows('a', 'b');
+      await app.ticksAgain('b', 0);
       await cutOff(app, gateway);
       const removedAtMs = Date.now();
       await sleep(15_000);
@@ -214,6 +220,71 @@ export const SWITCHED: Scenario = {
 export const PUNCTUATORS: readonly Scenario[] = [
   silencesPunctuator('ticks-eos', 'exactly-once', { config: EXACTLY_ONCE }),
   silencesPunctuator('ticks-alos', 'at-least-once', {}),
+];
+
+/** The removed member cannot learn of its removal before the timeouts of its clients expire. */
+function rejoinsLate(id: string, application: string, options: Options): Scenario {
+  return {
+    id,
+    title: `rejoins after a cut-off that outlasts the timeouts of ${application}`,
+    options,
+    async run(app, gateway) {
+      const hasInput = options['shape'] !== 'ticks';
+      await app.createTopics();
+      if (hasInput) await app.feed(4);
+      await Promise.all([app.start('a'), app.start('b')]);
+      await app.settled(2);
+      await app.borrows('a', 'b');
+      await cutOff(app, gateway);
+      await sleep(CLIENT_TIMEOUTS_MS);
+      gateway.meter.restore();
+      await app.settled(2);
+      await (hasInput ? app.progresses() : app.ticksAgain('b', Date.now()));
+      if (hasInput && options.config !== undefined) await app.expectExactOutput();
+    },
+  };
+}
+
+export const LONG_CUT_OFFS: readonly Scenario[] = [
+  rejoinsLate('late-eos', 'an exactly-once application', { config: EXACTLY_ONCE }),
+  rejoinsLate('late-alos', 'an at-least-once application', {}),
+  rejoinsLate('late-ticks', 'an exactly-once punctuator', { config: EXACTLY_ONCE, shape: 'ticks' }),
+  {
+    id: 'late-no-lending',
+    title: 'resumes after an outage that outlasts its timeouts if direct commits are turned off',
+    options: { config: EXACTLY_ONCE },
+    flags: ['--set', 'gateway.direct.commits.enable=false'],
+    async run(app, gateway) {
+      await app.run('a', 'b');
+      gateway.signal('SIGSTOP');
+      await sleep(CLIENT_TIMEOUTS_MS);
+      gateway.signal('SIGCONT');
+      await app.progresses();
+      await app.settled(2);
+      await app.expectExactOutput();
+    },
+  },
+  {
+    id: 'removed-restoring',
+    title: 'rejoins if it is removed before it has fetched the offsets of a restored task',
+    options: { config: EXACTLY_ONCE },
+    async run(app, gateway) {
+      await app.run('a');
+      await app.close('a');
+      await app.start('b', { blocked: 'restoration' });
+      await app.cluster.client.waitFor('the restoration', () => app.events('blocked').length > 0);
+      await app.borrows('b');
+      gateway.meter.cutOff(`${app.id}-b`);
+      await app.group('no member', ({ members }) => members.length === 0);
+      await app.metricBecomes('b', 'direct-commits-available', 0);
+      await app.update('b', { blocked: null });
+      await sleep(10_000);
+      gateway.meter.restore();
+      await app.settled(1);
+      await app.progresses();
+      await app.expectExactOutput();
+    },
+  },
 ];
 
 export const LONG_SCENARIOS: readonly Scenario[] = [
@@ -313,46 +384,47 @@ export const LONG_SCENARIOS: readonly Scenario[] = [
       },
     }),
   ),
-  ...RELEASES.map(
-    (release): Scenario => ({
-      id: `beside-${release}`,
-      title: `lends nothing and keeps exactly-once output exact beside an instance of ${release}`,
-      options: EOS,
-      async run({ id, cluster }) {
-        const [current, earlier] = INSTANCE_HOSTS;
-        const flags = ['--upstream', cluster.brokers, '--set', `ha.name=${id}`];
-        const instances = await InstanceSet.create({ flags, hasBalancer: false });
-        try {
-          await instances.start(current);
-          const { bootstrap } = instances;
-          const app = new DirectApplication(
-            id,
-            cluster,
-            { bootstrap, admin: instances.adminAddress(current) },
-            EOS,
-          );
-          await app.run('a');
-          await app.borrows('a');
-          await instances.startReleased(release, earlier);
-          await app.metricBecomes('a', 'direct-commits-available', 0);
-          await app.start('b');
-          await app.group(
-            'both members with a task',
-            ({ members }) =>
-              members.filter(({ assigned }) => assigned.active.length === 1).length === 2,
-          );
-          await app.progresses();
-          await instances.stop(earlier, 'SIGTERM');
-          await app.borrows('a', 'b');
-          await app.expectExactOutput();
-          await app.stop();
-        } finally {
-          await instances.destroy();
-        }
-      },
-    }),
-  ),
 ];
+
+export const BESIDE_RELEASES = RELEASES.map(
+  (release): Scenario => ({
+    id: `beside-${release}`,
+    title: `lends nothing and keeps exactly-once output exact beside an instance of ${release}`,
+    options: EOS,
+    async run({ id, cluster }) {
+      const [current, earlier] = INSTANCE_HOSTS;
+      const flags = ['--upstream', cluster.brokers, '--set', `ha.name=${id}`];
+      const instances = await InstanceSet.create({ flags, hasBalancer: false });
+      try {
+        await instances.start(current);
+        const { bootstrap } = instances;
+        const app = new DirectApplication(
+          id,
+          cluster,
+          { bootstrap, admin: instances.adminAddress(current) },
+          EOS,
+        );
+        await app.run('a');
+        await app.borrows('a');
+        await instances.startReleased(release, earlier);
+        await app.metricBecomes('a', 'direct-commits-available', 0);
+        await app.start('b');
+        await app.group(
+          'both members with a task',
+          ({ members }) =>
+            members.filter(({ assigned }) => assigned.active.length === 1).length === 2,
+        );
+        await app.progresses();
+        await instances.stop(earlier, 'SIGTERM');
+        await app.borrows('a', 'b');
+        await app.expectExactOutput();
+        await app.stop();
+      } finally {
+        await instances.destroy();
+      }
+    },
+  }),
+);
 
 export const FIFTY_LEAVES: Scenario = {
   id: 'leaves',

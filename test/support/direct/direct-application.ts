@@ -134,6 +134,14 @@ export class DirectApplication {
     return lines.filter((line) => line.event === event && line.applicationId === this.id);
   }
 
+  /** What the instances threw, and their last warnings other than those of failed connections. */
+  problems(): readonly string[] {
+    const warnings = this.cluster.client.log.filter(
+      (line) => line.includes(`${this.id}-`) && !line.includes('NetworkClient'),
+    );
+    return [...this.events('uncaught').map((line) => JSON.stringify(line)), ...warnings.slice(-40)];
+  }
+
   group(description: string, accepts: (group: GroupStateResponse) => boolean) {
     const url = `http://${this.#coordinator.admin}/groups/${this.id}/state`;
     return waitForResponse(`${this.id}: ${description}`, url, accepts);
