@@ -184,7 +184,12 @@ export function kafkaStoreCases(cluster: () => ClusterAccess): void {
     const next = await open('store-expired');
     expect(String(await rejectionOf(loadRecords(next.recordLog, 0)))).to.include('is damaged');
     expect((await repairStore(client).next()).value).to.equal(0);
-    expect(await loadRecords(next.recordLog, 0)).to.deep.equal([]);
+    // The broker writes the repair's commit marker after it has acknowledged the commit.
+    const load = () =>
+      loadRecords(next.recordLog, 0).catch((error) => {
+        if (!String(error).includes('is damaged')) throw error;
+      });
+    expect(await waitFor('the repair', load, { timeoutMs: 30_000 })).to.deep.equal([]);
   });
 
   it('exports a running store and imports it under another name', () =>
