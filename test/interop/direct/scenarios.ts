@@ -116,6 +116,15 @@ async function cutOff(app: DirectApplication, gateway: MeteredGateway): Promise<
   await app.settled(1);
 }
 
+/** Replaces `a` with `b`, and blocks the restoration of the tasks on `b`. */
+async function blockRestoration(app: DirectApplication): Promise<void> {
+  await app.run('a');
+  await app.close('a');
+  await app.start('b', { blocked: 'restoration' });
+  await app.cluster.client.waitFor('the restoration', () => app.events('blocked').length > 0);
+  await app.borrows('b');
+}
+
 /** The cut-off instance keeps a task whose punctuator writes five records a second. */
 function silencesPunctuator(id: string, guarantee: string, options: Options): Scenario {
   return {
@@ -269,11 +278,7 @@ export const LONG_CUT_OFFS: readonly Scenario[] = [
     title: 'rejoins if it is removed before it has fetched the offsets of a restored task',
     options: { config: EXACTLY_ONCE },
     async run(app, gateway) {
-      await app.run('a');
-      await app.close('a');
-      await app.start('b', { blocked: 'restoration' });
-      await app.cluster.client.waitFor('the restoration', () => app.events('blocked').length > 0);
-      await app.borrows('b');
+      await blockRestoration(app);
       gateway.meter.cutOff(`${app.id}-b`);
       await app.group('no member', ({ members }) => members.length === 0);
       await app.metricBecomes('b', 'direct-commits-available', 0);
@@ -305,11 +310,7 @@ export const LONG_SCENARIOS: readonly Scenario[] = [
     title: 'starts a task whose restoration ends while Headgate is down',
     options: EOS,
     async run(app, gateway) {
-      await app.run('a');
-      await app.close('a');
-      await app.start('b', { blocked: 'restoration' });
-      await app.cluster.client.waitFor('the restoration', () => app.events('blocked').length > 0);
-      await app.borrows('b');
+      await blockRestoration(app);
       await gateway.kill();
       await app.update('b', { blocked: null });
       await app.progresses();
