@@ -31,6 +31,8 @@ export type Scenario = {
 const OUTAGE_MS = 65_000;
 /** This outlasts `delivery.timeout.ms`, and `max.block.ms` twice. */
 const CLIENT_TIMEOUTS_MS = 135_000;
+const IN_MEMORY_STORES =
+  'org.apache.kafka.streams.state.BuiltInDslStoreSuppliers$InMemoryDslStoreSuppliers';
 /** On a busy test machine, a transaction can exceed the default timeout without any fault. */
 export const EOS = { config: { ...EXACTLY_ONCE, ...LONG_TRANSACTIONS } };
 
@@ -110,10 +112,10 @@ async function journalOf(app: DirectApplication, { admin }: MeteredGateway): Pro
   return entries.flatMap(({ because }) => because).join('\n');
 }
 
-/** Cuts `b` off from Headgate alone, and waits until `a` has its task. */
-async function cutOff(app: DirectApplication, gateway: MeteredGateway): Promise<void> {
+/** Cuts `b` off from Headgate alone, and waits until the threads of `a` have its tasks. */
+async function cutOff(app: DirectApplication, gateway: MeteredGateway, threads = 1): Promise<void> {
   gateway.meter.cutOff(`${app.id}-b`);
-  await app.settled(1);
+  await app.settled(threads);
 }
 
 /** Replaces `a` with `b`, and blocks the restoration of the tasks on `b`. */
@@ -239,15 +241,16 @@ function rejoinsLate(id: string, application: string, options: Options): Scenari
     options,
     async run(app, gateway) {
       const hasInput = options['shape'] !== 'ticks';
+      const threads = Number(options['threads'] ?? 1);
       await app.createTopics();
       if (hasInput) await app.feed(4);
       await Promise.all([app.start('a'), app.start('b')]);
-      await app.settled(2);
+      await app.settled(2 * threads);
       await app.borrows('a', 'b');
-      await cutOff(app, gateway);
+      await cutOff(app, gateway, threads);
       await sleep(CLIENT_TIMEOUTS_MS);
       gateway.meter.restore();
-      await app.settled(2);
+      await app.settled(2 * threads);
       await (hasInput ? app.progresses() : app.ticksAgain('b', Date.now()));
       if (hasInput && options.config !== undefined) await app.expectExactOutput();
     },
@@ -258,6 +261,11 @@ export const LONG_CUT_OFFS: readonly Scenario[] = [
   rejoinsLate('late-eos', 'an exactly-once application', { config: EXACTLY_ONCE }),
   rejoinsLate('late-alos', 'an at-least-once application', {}),
   rejoinsLate('late-ticks', 'an exactly-once punctuator', { config: EXACTLY_ONCE, shape: 'ticks' }),
+  rejoinsLate('late-threads', 'two threads with a repartition topic and in-memory stores', {
+    config: { ...EXACTLY_ONCE, 'dsl.store.suppliers.class': IN_MEMORY_STORES },
+    shape: 'count',
+    threads: 2,
+  }),
   {
     id: 'late-no-lending',
     title: 'resumes after an outage that outlasts its timeouts if direct commits are turned off',
