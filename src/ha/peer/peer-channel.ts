@@ -59,6 +59,8 @@ const COMBINED_BYTES_MAX = 1024 * 1024;
 export class PeerChannel {
   /** Resolves to the reason once the channel has closed. */
   readonly closed: Promise<string>;
+  /** Resolves once the channel has started to drain, or has closed. */
+  readonly closing: Promise<void>;
   readonly #socket: Duplex;
   readonly #options: ChannelOptions;
   readonly #callsMax: number;
@@ -73,6 +75,7 @@ export class PeerChannel {
   #tickedAtMs: number;
   #cancelTick: () => void;
   #resolveClosed: (reason: string) => void = () => undefined;
+  #resolveClosing: () => void = () => undefined;
 
   constructor(socket: Duplex, options: ChannelOptions) {
     this.#socket = socket;
@@ -80,6 +83,9 @@ export class PeerChannel {
     this.#callsMax = options.callsMax ?? DEFAULT_CALLS_MAX;
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
+    });
+    this.closing = new Promise((resolve) => {
+      this.#resolveClosing = resolve;
     });
     this.#tickedAtMs = options.clock.monotonicMs();
     this.#cancelTick = options.clock.after(TICK_MS, () => this.#tick());
@@ -114,6 +120,7 @@ export class PeerChannel {
   /** Closes the channel as soon as no call is in flight, or after `graceMs`. */
   async drain(graceMs: number): Promise<void> {
     if (this.#state === 'open') this.#state = 'draining';
+    this.#resolveClosing();
     const cancel = this.#options.clock.after(graceMs, () =>
       this.close('One of the instances has left'),
     );
@@ -131,6 +138,7 @@ export class PeerChannel {
     const error = new PeerError('lost', reason);
     for (const { reject } of this.#pending.values()) reject(error);
     this.#pending.clear();
+    this.#resolveClosing();
     this.#resolveClosed(reason);
   }
 

@@ -39,7 +39,7 @@ export class AdvertisedBrokers {
     return this.#cached.chosen.get(nodeId);
   }
 
-  /** Includes a peer's addresses for as long as its channel is open. */
+  /** Includes a peer's addresses until it leaves. Its channel can take longer to close. */
   async follow(channel: PeerChannel): Promise<void> {
     let cancelPoll = (): void => undefined;
     const poll = async () => {
@@ -54,7 +54,7 @@ export class AdvertisedBrokers {
     };
     this.#peerAddresses.set(channel, new Map());
     void poll();
-    await channel.closed;
+    await channel.closing;
     cancelPoll();
     this.#peerAddresses.delete(channel);
     this.#cached = undefined;

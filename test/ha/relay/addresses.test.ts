@@ -1,6 +1,10 @@
 import { expect } from 'chai';
 import { resolveConfig } from '../../../src/config/resolve.ts';
+import { DRAIN_MS } from '../../../src/ha/peer/peers.ts';
+import { AdvertisedBrokers } from '../../../src/ha/relay/advertised-brokers.ts';
 import { spreadBrokers } from '../../../src/ha/relay/spread-brokers.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+import { channelPair } from '../channel-pair.ts';
 
 const range = (length: number) => Array.from({ length }, (_, index) => index);
 const instance = (host: string, nodeIds: number[]) =>
@@ -23,6 +27,29 @@ describe('spreadBrokers', () => {
     const balancer = instance('balancer', [1, 2, 3]);
     expect(spreadBrokers([1, 2, 3], [balancer, new Map(), balancer])).to.deep.equal(balancer);
   });
+});
+
+describe('AdvertisedBrokers', () => {
+  for (const event of ['has left the group', 'has disconnected']) {
+    it(`stops advertising a frozen instance as soon as it ${event}`, async () => {
+      const clock = new ManualClock();
+      const nodeIds = [1, 2];
+      const brokersOn = (host: string) =>
+        new AdvertisedBrokers(() => instance(host, nodeIds), clock);
+      const brokers = brokersOn('own');
+      const hosts = () => nodeIds.map((nodeId) => brokers.choose(nodeId, nodeIds)?.host).sort();
+      const { near, far } = channelPair(clock, {}, brokersOn('peer').handlers());
+      void brokers.follow(near.channel);
+      await clock.advance(100);
+      far.socket.cork();
+      await clock.advance(2_000);
+      expect(hosts()).to.deep.equal(['own', 'peer']);
+      if (event === 'has left the group') void near.channel.drain(DRAIN_MS);
+      else near.channel.close('The connection was reset');
+      await clock.advance(1);
+      expect(hosts()).to.deep.equal(['own', 'own']);
+    });
+  }
 });
 
 describe('settings of instances', () => {
