@@ -1,4 +1,5 @@
 import { writeFileSync } from 'node:fs';
+import { format } from 'node:util';
 import Mocha from 'mocha';
 import { readProcess } from '../mocha/process-tree.ts';
 import { nameOf, type Tally, type Times } from '../mocha/summary.ts';
@@ -34,7 +35,11 @@ export class TallyReporter extends Mocha.reporters.Spec {
     const errors: string[] = [];
     runner.on('fail', (test, error: unknown) => {
       const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      errors.push(`${test.fullTitle()}\n${text.slice(0, ERROR_LENGTH_MAX)}`);
+      // Chai shortens the values in its messages, so that a list may appear as `[ Array(1) ]`.
+      const { actual } = Object(error);
+      const parts = actual === undefined ? [text] : [text, format('Actual value:', actual)];
+      const details = parts.map((part) => part.slice(0, ERROR_LENGTH_MAX));
+      errors.push([test.fullTitle(), ...details].join('\n'));
     });
     runner.once('end', () => {
       const file = process.env['TEST_TALLY'];
