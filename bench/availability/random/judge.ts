@@ -164,9 +164,9 @@ class Judge {
         `Promises 4 and 5: ${prefix}, and ${receiver} restored ${records} records.`,
       );
     else {
-      // A failover forgets the receiver of a handover that has begun.
+      // A failover forgets the receiver of a handover, which lasts until the task is assigned again.
       const text = `Promise 3: ${prefix}, and did not move.`;
-      this.#violateUnlessGatewayFailed(close, close.at - HANDOVER_MS_MAX, close.at, text);
+      this.#violateUnlessGatewayFailed(close, close.at - HANDOVER_MS_MAX, assignedAt, text);
     }
   }
 

@@ -231,6 +231,17 @@ describe('the judge of applications', () => {
       expect(violations.join()).to.include('restored 15000 records');
   });
 
+  it('counts a task that returns only if a gateway fails before it is assigned again', () => {
+    const returnsAt = (seconds: number) =>
+      verdictOf([...outage, close('a', 3), assign('a', seconds), open('a', 17)]);
+    expect(returnsAt(16)).to.deep.equal({
+      violations: [],
+      excused: { 'a pause during the failure of a gateway': 1 },
+      moves: 1,
+    });
+    expect(returnsAt(4).violations.join()).to.include('did not move');
+  });
+
   it('counts a task that is lost while a gateway fails', () => {
     expect(verdictOf([...outage, close('a', 20, 'lost')])).to.deep.equal({
       violations: [],
