@@ -9,13 +9,14 @@
 
 import { explainKeptStandbys } from '../explain/explain-kept-standbys.ts';
 import { explainRefinement } from '../explain/explain-refinement.ts';
+import { offsetsByTask } from '../model/lag.ts';
 import {
   type GrantReason,
   type Refinement,
   type TaskMove,
   UNREFINED,
 } from '../model/refinement.ts';
-import { intersectTasks, sameTasksByRole, subtractTasks } from '../model/task-list.ts';
+import { intersectTasks, sameTasksByRole, subtractTasks, taskKey } from '../model/task-list.ts';
 import { NO_TASKS, NO_TASKS_BY_ROLE, type TaskList, type TasksByRole } from '../model/tasks.ts';
 import type { IntermediateAssignment } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
@@ -94,8 +95,8 @@ function reasonToAdvance(builder: DecisionBuilder, memberId: string): string | u
     if (moves.length + keptStandbys.length > 0)
       return 'Warm-ups were replanned after the group was loaded';
   }
-  if (hasFinishedRestoring(builder, memberId))
-    return `${memberId} finished restoring a task that was about to move`;
+  if (isMoveOutdated(builder, memberId))
+    return `${memberId} made progress in restoring a task that was about to move`;
   return canStartWarmup(builder, memberId)
     ? `A warm-up slot became free for ${memberId}`
     : undefined;
@@ -123,8 +124,8 @@ function hasReleasedStandby(builder: DecisionBuilder): boolean {
   return kept > 0 && currentRefinement(builder).keptStandbys.length < kept;
 }
 
-/** Whether the member has yet to revoke a task that was granted only because it was not running. */
-function hasFinishedRestoring(builder: DecisionBuilder, memberId: string): boolean {
+/** Whether the member has yet to revoke a task that was to move only because it was not restored. */
+function isMoveOutdated(builder: DecisionBuilder, memberId: string): boolean {
   const frozen = frozenAssignment(builder);
   if (frozen?.restoring.has(memberId) !== true) return false;
   if (!builder.context.behaviour.placement.tracksLag) return false;
@@ -241,7 +242,7 @@ function freeze(
       catchingUp,
       takingOver,
       receivers: findReceivers(refinement.moves),
-      restoring: findRestoringHolders(refinement.moves),
+      restoring: findRestoringHolders(builder, refinement.moves),
       needsNewTarget,
       interruptions: countInterruptions(builder, refinement.moves),
       changelogSizes,
@@ -266,11 +267,21 @@ function findReceivers(moves: readonly TaskMove[]): ReadonlySet<string> {
   return receivers;
 }
 
-function findRestoringHolders(moves: readonly TaskMove[]): ReadonlySet<string> {
+/** Clients report the end offset of an active task only while they restore it. */
+function findRestoringHolders(
+  builder: DecisionBuilder,
+  moves: readonly TaskMove[],
+): ReadonlySet<string> {
   const holders = new Set<string>();
+  const endsByHolder = new Map<string, ReadonlyMap<string, bigint>>();
   for (const move of moves) {
-    if (move.kind === 'staged' || move.holder === undefined) continue;
-    if (move.reason === 'cold' || move.reason === 'onDisk') holders.add(move.holder);
+    const { holder, subtopologyId, partition } = move;
+    if (holder === undefined || (move.kind === 'staged' && move.runner === holder)) continue;
+    const ends =
+      endsByHolder.get(holder) ??
+      offsetsByTask(builder.transientOf(holder).taskEndOffsets, () => true);
+    endsByHolder.set(holder, ends);
+    if (ends.has(taskKey(subtopologyId, partition))) holders.add(holder);
   }
   return holders;
 }

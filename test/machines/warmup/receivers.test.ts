@@ -9,6 +9,14 @@ import { GroupFixture } from '../../support/machines/group-fixture.ts';
 import { COORDINATOR_SETTINGS } from '../../support/machines/in-memory-coordinator.ts';
 import { readTasks } from '../../support/machines/task-notation.ts';
 
+/** Reports both tasks at an offset of 90,000 records. Without one, the member restores nothing. */
+function restoredTo(offset: bigint | undefined) {
+  const partitions = offset === undefined ? [] : [0, 1];
+  const at = (value = 0n) =>
+    partitions.map((partition) => ({ subtopologyId: '0', partition, offset: value }));
+  return { with: { taskOffsets: at(offset), taskEndOffsets: at(90_000n) } };
+}
+
 /** Gives each member a connection, which `kill` closes. */
 class ConnectedGroup extends DrainFixture {
   constructor(options: ConstructorParameters<typeof DrainFixture>[0]) {
@@ -165,20 +173,43 @@ describe('the receiver of a running task', () => {
   ] as const) {
     it(`gets it without a warm-up only if nothing runs it: the holder ${holder}`, () => {
       const group = new ConnectedGroup({ topology: 'T', settings: { numWarmupReplicas: 2 } });
-      const at = (value: bigint) =>
-        [0, 1].map((partition) => ({ subtopologyId: '0', partition, offset: value }));
-      const report = (value: bigint) => ({
-        with: { taskOffsets: at(value), taskEndOffsets: at(90_000n) },
-      });
-      group.start('A').heartbeat('A', 'told', report(0n));
+      group.start('A').heartbeat('A', 'told', restoredTo(0n));
       group.target({ A: '0:[0]', B: '0:[1]' });
       group.join('B');
       group.heartbeat('B', 'told', { with: group.member('B').offsetReport(0) });
-      group.heartbeat(
-        'A',
-        'told',
-        isRunning ? { with: { taskOffsets: [], taskEndOffsets: [] } } : report(0n),
-      );
+      group.heartbeat('A', 'told', restoredTo(isRunning ? undefined : 0n));
+      expect(group.activeOf('A')).to.equal(kept);
+    });
+  }
+
+  for (const [holder, offset, kept] of [
+    ['has barely begun to restore it', 1_000n, '0:[0]'],
+    ['has restored much of it since the move was planned', 50_000n, '0:[0-1]'],
+    ['has finished restoring it since the move was planned', undefined, '0:[0-1]'],
+  ] as const) {
+    it(`gets it from another thread only if no in-memory state is lost: the holder ${holder}`, () => {
+      const group = new ConnectedGroup({ topology: 'T', settings: { numWarmupReplicas: 2 } });
+      group.start('A').heartbeat('A', 'told', restoredTo(0n));
+      group.target({ A: '0:[0]', B: '0:[1]' });
+      group.join('B', { processId: 'pA' });
+      group.heartbeat('B', 'told', restoredTo(undefined));
+      expect(group.group.members.get('B')?.state).to.equal('unreleasedTasks');
+      group.heartbeat('A', 'told', restoredTo(offset));
+      expect(group.activeOf('A')).to.equal(kept);
+    });
+  }
+
+  for (const [holder, offset, kept] of [
+    ['is still restoring it', 1_000n, '[]'],
+    ['has finished restoring it since the move was planned', undefined, '0:[0-1]'],
+  ] as const) {
+    it(`gets it for its partial copy only if nothing runs it: the holder ${holder}`, () => {
+      const group = new ConnectedGroup({ topology: 'T', settings: { numWarmupReplicas: 2 } });
+      group.target({ A: '0:[0-1]' });
+      group.start('A', 'B').heartbeat('A', 'told', restoredTo(0n));
+      group.heartbeat('B', 'told', { with: { ...restoredTo(60_000n).with, taskEndOffsets: [] } });
+      expect(group.group.members.get('B')?.state).to.equal('unreleasedTasks');
+      group.heartbeat('A', 'told', restoredTo(offset));
       expect(group.activeOf('A')).to.equal(kept);
     });
   }
