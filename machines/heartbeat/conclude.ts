@@ -18,7 +18,6 @@ import { assignmentOf } from '../state/member-fields.ts';
 import { sessionTimerEffect } from '../state/session-timer.ts';
 import { invalidateRefinement } from '../warmup/cached-refinement.ts';
 import { intermediateTarget, isIntermediateKnown } from '../warmup/intermediate.ts';
-import { promotesReplica } from '../warmup/isolate-handover.ts';
 import {
   expectsTasksSoon,
   handoverIntervalOf,
@@ -27,6 +26,7 @@ import {
   taskOffsetIntervalOf,
 } from '../warmup/pace.ts';
 import { gateRevocations, recordHeartbeat, repeatPlan } from '../warmup/receivers.ts';
+import { changesRole, trackRoleChange } from '../warmup/role-changes.ts';
 import { awaitsAcknowledgement } from './acknowledgement.ts';
 import { endpointMap } from './endpoints.ts';
 import { remainingIntervalMs } from './initial-delay.ts';
@@ -64,6 +64,7 @@ export function concludeHeartbeat(
   const before = heartbeat.resumed ? resumeStaticMember(stored) : stored;
   const isUnconfirmed =
     context.behaviour.toleratesLateRequests && isEpochUnconfirmed(before, request.memberEpoch);
+  if (owned !== undefined) trackRoleChange(builder, before, owned);
   const after = isUnconfirmed ? before : reconcileMember(builder, before, owned, heartbeat);
   builder.addEffect(sessionTimerEffect(after, context.settings));
 
@@ -221,7 +222,7 @@ function recordTaskChange(builder: DecisionBuilder, before: Member, after: Membe
   if (!builder.transient.configured?.subtopologies.some(({ stateful }) => stateful)) return;
   builder.updateMemberTransient(after.memberId, {
     tasksChangedAtMs: builder.context.nowMs,
-    hasPromoted: promotesReplica(before.assigned, after.assigned),
+    roleChange: changesRole(before.assigned, after.assigned) ? 'sent' : undefined,
   });
 }
 

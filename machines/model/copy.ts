@@ -116,7 +116,7 @@ export function copyMemberTransient(
     reportedAtMs: state.reportedAtMs,
     hasLaggingReplica: state.hasLaggingReplica,
     tasksChangedAtMs: state.tasksChangedAtMs,
-    hasPromoted: state.hasPromoted,
+    roleChange: state.roleChange,
     heartbeatVersion: state.heartbeatVersion,
     connection: state.connection,
     heard: state.heard,

@@ -72,7 +72,7 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   reportedAtMs: undefined,
   hasLaggingReplica: false,
   tasksChangedAtMs: undefined,
-  hasPromoted: undefined,
+  roleChange: undefined,
   heartbeatVersion: undefined,
   connection: undefined,
   heard: undefined,

@@ -25,8 +25,8 @@ export type MemberTransientState = {
   readonly hasLaggingReplica: boolean;
   /** Wall-clock time at which the member's tasks last changed, in a stateful topology. */
   readonly tasksChangedAtMs: number | undefined;
-  /** Whether that change turned a replica into an active task. */
-  readonly hasPromoted?: boolean | undefined;
+  /** Set if that change promoted or demoted a task. Its acknowledgement updates the time. */
+  readonly roleChange?: 'sent' | 'applied' | undefined;
   /** The API version of the last heartbeat. Clients report replica offsets from version 1 on. */
   readonly heartbeatVersion: number | undefined;
   /** Whether the member has reported back the task lists that it was last sent. */
@@ -122,7 +122,7 @@ export type IntermediateAssignment = {
   readonly takingOver: ReadonlySet<string>;
   /** The ids of the members that are granted a task that is running elsewhere. */
   readonly receivers: ReadonlySet<string>;
-  /** The ids of the holders that lose a task without a warm-up because they are still restoring it. */
+  /** The ids of the holders that lose a task that they were still restoring. */
   readonly restoring: ReadonlySet<string>;
   /** Whether the assignor must run again once all members have reconciled. */
   readonly needsNewTarget: boolean;

@@ -5,37 +5,12 @@
  */
 
 import type { Member } from '../model/member.ts';
-import { intersectTasks, sameTasksByRole, subtractTasks, unionTasks } from '../model/task-list.ts';
+import { subtractTasks, unionTasks } from '../model/task-list.ts';
 import type { TaskList, TasksByRole } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 
 /** The time that a client needs to promote a caught-up replica, with a margin. */
 const PROMOTION_MS = 1_000;
-/** The time within which a stream thread applies an assignment and returns from its poll. */
-const OPENING_MS = 500;
-
-/**
- * Whether a member's assignment must stay as it is, because it has just been told to promote a replica.
- * Any assignment closes the tasks that a thread has yet to initialize, which discards in-memory state.
- */
-export function isOpeningTask(
-  builder: DecisionBuilder,
-  { memberId, state, assigned }: Member,
-  target: TasksByRole,
-): boolean {
-  const { connection, hasPromoted, tasksChangedAtMs = Number.NaN } = builder.transientOf(memberId);
-  return (
-    hasPromoted === true &&
-    connection !== undefined &&
-    state !== 'unrevokedTasks' &&
-    Math.abs(builder.context.nowMs - tasksChangedAtMs) < OPENING_MS &&
-    !sameTasksByRole(assigned, target)
-  );
-}
-
-export function promotesReplica(before: TasksByRole, after: TasksByRole): boolean {
-  return intersectTasks(replicasOf(before), after.active).length > 0;
-}
 
 /** Returns the tasks that a member should reconcile to now, or undefined if it should wait. */
 export function isolateHandover(

@@ -12,6 +12,7 @@ import { JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import {
   forEachTask,
+  sameTasksByRole,
   selectTasks,
   subtractTasks,
   taskKey,
@@ -21,7 +22,8 @@ import { NO_TASKS, type TaskList, type TasksByRole } from '../model/tasks.ts';
 import type { GroupTransientState, IntermediateAssignment } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { advanceEpoch, frozenAssignment } from './intermediate.ts';
-import { isOpeningTask, isolateHandover } from './isolate-handover.ts';
+import { isolateHandover } from './isolate-handover.ts';
+import { isOpeningTask } from './role-changes.ts';
 
 type GroupSnapshot = { readonly group: Group; readonly transient: GroupTransientState };
 
@@ -129,7 +131,10 @@ export function gateRevocations(
   // A member that is joining runs nothing yet, and must leave epoch 0.
   const runsTasks = member.classic === undefined && member.memberEpoch !== JOIN_EPOCH;
   if (!behaviour.placement.tracksLag || !runsTasks) return target;
-  if (isOpeningTask(builder, member, target)) return undefined;
+  if (isOpeningTask(builder, member.memberId) && !sameTasksByRole(member.assigned, target)) {
+    // A revocation is confirmed without delay, because its task stands still until then.
+    return member.state === 'unrevokedTasks' ? member.assigned : undefined;
+  }
   const withheld = selectTasks(
     subtractTasks(member.assigned.active, target.active),
     (id, partition) =>
@@ -166,13 +171,16 @@ function delaysUnownedTask({ holders }: Group, member: Member, target: TasksByRo
 
 /**
  * Repeats the plan in a new epoch, because a member has reached the current one with tasks that it
- * has yet to revoke. A member that is reconciled would never revoke them, even after a failover.
+ * has yet to revoke or receive. A member that is reconciled would never do so, even after a failover.
  */
 export function repeatPlan(builder: DecisionBuilder, memberId: string): void {
   const frozen = frozenAssignment(builder);
   // If a new target is due, its epoch serves the same purpose.
   if (frozen === undefined || builder.group.assignmentEpoch < builder.group.groupEpoch) return;
-  advanceEpoch(builder, `${memberId} keeps tasks until their next owners have sent a heartbeat`);
+  const reason = isOpeningTask(builder, memberId)
+    ? 'gets its next assignment once it has opened the tasks that changed their role'
+    : 'keeps tasks until their next owners have sent a heartbeat';
+  advanceEpoch(builder, `${memberId} ${reason}`);
   const { assignmentEpoch } = builder.group;
   builder.updateTransient({ intermediate: { ...frozen, assignmentEpoch } });
 }

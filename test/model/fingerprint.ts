@@ -272,6 +272,7 @@ function putWarmups(
       isCurrent && intermediate.needsNewTarget,
       transient.restoringMembers.has(memberId),
       memberTransient?.tasksChangedAtMs === undefined,
+      memberTransient?.connection !== undefined && memberTransient.roleChange === 'sent',
     ),
   );
   if (slice !== undefined) putTasks(out, slice);

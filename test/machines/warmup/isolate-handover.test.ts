@@ -89,6 +89,86 @@ describe('a handover between Java clients', () => {
     });
   }
 
+  describe('with a busy receiver', () => {
+    /** B has been sent a promotion that it has yet to apply, and another task is free for it. */
+    function withUnappliedPromotion(): JavaGroup {
+      const group = new JavaGroup();
+      group.coordinator.settings = { ...group.coordinator.settings, numWarmupReplicas: 0 };
+      for (const targets of [
+        { A: '0:[0]|[]', B: '0:[1-2]|[]' },
+        { A: '[]|[]', B: '0:[0-2]|[]' },
+      ]) {
+        group.retarget(targets);
+        for (let round = 0; round < 5; round++) {
+          group.heartbeat('A', 'told');
+          group.heartbeat('B', 'silent');
+        }
+      }
+      expect([group.tasksOf('A'), group.tasksOf('B')]).to.deep.equal(['[]|[]', '0:[1-2]|[]']);
+      return group;
+    }
+
+    it('counts the 500 ms from the acknowledgement of the promotion', () => {
+      const group = withUnappliedPromotion();
+      group.advance(3_000, 'silent', 'A', 'B');
+      expect(group.stepsOf('B')).to.deep.equal(['0:[1-2]|[]']);
+      group.coordinator.advance(499);
+      expect(group.stepsOf('B')).to.deep.equal(['0:[1-2]|[]']);
+      group.coordinator.advance(1);
+      expect(group.stepsOf('B').at(-1)).to.equal('0:[0-2]|[]');
+    });
+
+    it('learns of the promotion from the task lists after a failover', () => {
+      const group = withUnappliedPromotion();
+      group.coordinator.failOver();
+      const lists = { activeTasks: readTasks('0:[2]'), standbyTasks: readTasks('0:[1]') };
+      const request = {
+        ...group.member('B').request('all'),
+        ...lists,
+        taskOffsets: [],
+        taskEndOffsets: [],
+      };
+      // The first heartbeat on an unknown connection must be repeated.
+      for (let attempt = 0; attempt < 2; attempt++)
+        group.coordinator.heartbeat(request, {
+          clientId: 'client-B',
+          clientHost: '/127.0.0.1',
+          apiVersion: 1,
+        });
+      expect(group.stepsOf('B')).to.deep.equal(['0:[1-2]|[]']);
+      group.coordinator.advance(500);
+      expect(group.stepsOf('B').at(-1)).to.equal('0:[0-2]|[]');
+    });
+
+    it('waits for that acknowledgement for at most the session timeout', () => {
+      const group = withUnappliedPromotion();
+      group.advance(group.coordinator.settings.sessionTimeoutMs - 1, 'silent', 'A', 'B');
+      expect(group.tasksOf('B')).to.equal('0:[1-2]|[]');
+      group.advance(1, 'silent', 'A', 'B');
+      expect(group.tasksOf('B')).to.equal('0:[0-2]|[]');
+    });
+  });
+
+  for (const [change, targets] of [
+    ['loses a standby', { A: '0:[0]|0:[1]', B: '0:[1-2]|[]' }],
+    ['receives a task', { A: '0:[0,2]|0:[1]', B: '0:[1]|[]' }],
+  ] as const) {
+    it(`releases a demoted task at once, and lets its holder open it before it ${change}`, () => {
+      const group = new JavaGroup();
+      group.coordinator.settings = { ...group.coordinator.settings, numWarmupReplicas: 0 };
+      const { epoch } = group.member('A');
+      group.retarget(targets);
+      expect(group.stepsOf('A')).to.deep.equal(['0:[0-1]|0:[2]', '0:[0]|0:[1-2]']);
+      expect(group.tasksOf('B')).to.equal(targets.B);
+      expect(group.member('A').epoch, 'the epoch that fences a late commit').to.be.above(epoch);
+      group.coordinator.advance(499);
+      expect(group.stepsOf('A')).to.deep.equal(['0:[0]|0:[1-2]']);
+      group.coordinator.advance(1);
+      expect(group.stepsOf('A').at(-1)).to.equal(targets.A);
+      expect(group.group.state).to.equal('Stable');
+    });
+  }
+
   it('does not make a receiver that had no replica wait for another active task', () => {
     const group = new JavaGroup();
     group.coordinator.settings = { ...group.coordinator.settings, numWarmupReplicas: 0 };

@@ -100,6 +100,8 @@ export class StreamThread {
   readonly #scenario: Scenario;
   readonly #instanceId: string | null;
   #received = NO_TASKS_BY_ROLE;
+  /** The tasks whose role the last assignment changed. They are initialized after that poll. */
+  #recycled = { tasks: new Set<number>(), atMs: 0 };
   #sent: { owned?: TasksByRole; offsets?: Offsets; ends?: Offsets; atMs?: number } = {};
   #taskOffsetIntervalMs = 0;
 
@@ -195,10 +197,14 @@ export class StreamThread {
     const { stores } = this.#scenario;
     const before = new Map(this.tasks);
     this.tasks.clear();
+    // An assignment in the same poll closes the tasks that are not initialized yet.
+    const closed = nowMs - this.#recycled.atMs <= TICK_MS ? this.#recycled.tasks : undefined;
+    this.#recycled = { tasks: new Set(), atMs: nowMs };
     for (const role of ROLES) {
       for (const task of statefulTasks(this.owned[role])) {
-        const open = before.get(task);
+        const open = closed?.has(task) ? undefined : before.get(task);
         const isKept = open !== undefined && (open.role === 'active') === (role === 'active');
+        if (open !== undefined && !isKept) this.#recycled.tasks.add(task);
         const positions = disk.get(task) ?? stores.map(() => 0);
         disk.set(task, positions);
         // A task that changes its role on one thread keeps its stores open.
@@ -214,7 +220,7 @@ export class StreamThread {
       }
     }
     for (const [task, { positions }] of before) {
-      if (this.tasks.has(task)) continue;
+      if (this.tasks.has(task) && !closed?.has(task)) continue;
       stores.forEach(({ isPersistent }, store) => {
         if (!isPersistent) positions[store] = 0;
       });
