@@ -331,7 +331,7 @@ export class Reports {
   /**
    * Every member reports the whole state directory of its process. Only the latest reports count,
    * because earlier ones can list state that has since been deleted. A task that is being revoked is
-   * the exception: its holder omits it until it is closed.
+   * the exception: its holder omits it or counts its in-memory stores too, so the other members decide.
    */
   #indexDisk(process: number): void {
     if (this.#isDiskIndexed[process] === 1) return;
@@ -340,10 +340,11 @@ export class Reports {
     const members = membersIn(index, process).flatMap((member) => index.members[member] ?? []);
     const latestMs = members.reduce((max, { reportedAtMs = 0 }) => Math.max(max, reportedAtMs), 0);
     const revoked = members.map(({ revokedActives = [] }) => revokedActives).reduce(unionTasks, []);
-    for (const { reportedAtMs = 0, taskOffsets } of members) {
+    for (const { reportedAtMs = 0, taskOffsets, revokedActives = [] } of members) {
       if (reportedAtMs !== latestMs && revoked.length === 0) continue;
       for (const { subtopologyId, partition, offset } of taskOffsets) {
         if (reportedAtMs !== latestMs && !hasTask(revoked, subtopologyId, partition)) continue;
+        if (members.length > 1 && hasTask(revokedActives, subtopologyId, partition)) continue;
         const movement = movementOf(index, subtopologyId, partition);
         if (movement === NONE || offset === NOT_STARTED) continue;
         if (processOf(index, index.holders[movement] ?? NONE) === process) continue;

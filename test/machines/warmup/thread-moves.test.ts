@@ -117,6 +117,15 @@ describe('a move between two threads of a process', () => {
     expect(moves).to.deep.equal(['0_0 to A2, onDisk']);
   });
 
+  it('does not take the open stores of a thread that is closing the task for state on disk', () => {
+    const { slices } = plan({
+      A1: { revoking: '0:[0]', reports: '0_0:9000', reportedAtMs: 2 },
+      A2: { ...GETS, reports: '', reportedAtMs: 1 },
+      B: { has: '[]|0:[0]', reports: '0_0:9000/9000' },
+    });
+    expect(slices).to.include({ B: '0:[0]|[]|[]' });
+  });
+
   it('keeps a standby that a new target drops while it is between two threads', () => {
     const { slices } = plan(
       {
