@@ -21,15 +21,17 @@ class RandomHost {
     static final String INJECTED_FAILURE = "This failure replaces a thread";
     static final Pattern FENCED = Pattern.compile("clientId=(\\S+-StreamThread-\\d+)-consumer.*Request failed .*member \\S+ (because epoch .* is fenced|is unknown).*");
     static final Pattern ASSIGNMENT = Pattern.compile("Processing new assignment .*activeTasks=\\[(.*)], standbyTasks=(.*), isGroupReady=(\\w+)");
+    static final Pattern REVOCATION = Pattern.compile("clientId=(\\S+-StreamThread-\\d+)-consumer.*Revoking previously assigned active tasks (.*)");
     static final Pattern WIPED = Pattern.compile("State store (\\S+) did not find checkpoint offsets while stores are not empty.* state of task (\\S+)");
     static final Pattern TASK = Pattern.compile("\\d+_\\d+");
     /** The instances in which the next record fails. */
     static final Set<String> failing = ConcurrentHashMap.newKeySet();
     static Producer<byte[], byte[]> producer;
 
-    // No listener is told about assignments, fencing and wiped state, so they are taken from the client's log.
+    // No listener is told about assignments, revocations, fencing and wiped state, so they are taken from the client's log.
     static {
-        for (String logger : List.of("clients.consumer.internals.StreamsGroupHeartbeatRequestManager", "streams.processor.internals.StreamThread"))
+        for (String logger : List.of("clients.consumer.internals.StreamsGroupHeartbeatRequestManager", "clients.consumer.internals.StreamsMembershipManager",
+                "streams.processor.internals.StreamThread"))
             System.setProperty("org.slf4j.simpleLogger.log.org.apache.kafka." + logger, "info");
         System.setErr(new PrintStream(System.err, true) {
             public void println(String line) {
@@ -75,6 +77,8 @@ class RandomHost {
     static void readLog(String line) {
         Matcher fenced = FENCED.matcher(line);
         if (fenced.find()) report(threadEvent("fenced", fenced.group(1)).put("message", line.substring(line.indexOf("Request failed"))));
+        Matcher revocation = REVOCATION.matcher(line);
+        if (revocation.find()) report(threadEvent("revocation", revocation.group(1)).set("tasks", tasks(revocation.group(2))));
         Matcher wiped = WIPED.matcher(line);
         if (wiped.find()) report(threadEvent("wiped", Thread.currentThread().getName()).put("store", wiped.group(1)).put("task", wiped.group(2)));
         Matcher assignment = ASSIGNMENT.matcher(line);

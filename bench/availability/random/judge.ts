@@ -17,7 +17,7 @@ export const TRANSACTION_TIMEOUT_MS = 60_000;
 const COMMIT_INTERVAL_MS = 30_000;
 /** A live receiver hears of a revoked task within one heartbeat interval. */
 const HANDOVER_MS_MAX = 2 * HEARTBEAT_INTERVAL_MS;
-/** A restoring member reports every second, and a busy thread applies the response a little later. */
+/** A restoring member reports every second, and a busy client reads the response a little later. */
 const REPORT_AGE_MS_MAX = 2000;
 const LIFECYCLE = ['start', 'stop', 'removeThread', 'threadReplaced'];
 
@@ -223,13 +223,15 @@ class Judge {
   #wasStillRestoring({ task, name, at }: Close): boolean {
     let restored = 0;
     let openedAt = Number.NEGATIVE_INFINITY;
+    let revokedAt = at;
     for (const event of this.#events) {
       if (event.at >= at || !('name' in event) || event.name !== name) continue;
       if (event.type === 'restoreBatch' && restoredTask(event) === task) restored += event.records;
       else if (event.type === 'open' && event.task === task) openedAt = event.at;
+      else if (event.type === 'revocation' && event.tasks.includes(task)) revokedAt = event.at;
       else if (event.type === 'close' && event.task === task) restored = 0;
     }
-    return restored > ACCEPTABLE_LAG && at - openedAt < REPORT_AGE_MS_MAX;
+    return restored > ACCEPTABLE_LAG && revokedAt - openedAt < REPORT_AGE_MS_MAX;
   }
 
   /**

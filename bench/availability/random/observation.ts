@@ -32,6 +32,8 @@ export type Observation =
   | Output
   | Restoration
   | (OfThread & { readonly type: 'open'; readonly task: string })
+  /** The client's network thread has been told to revoke these active tasks. */
+  | (OfThread & { readonly type: 'revocation'; readonly tasks: readonly string[] })
   /** The client has deleted a task's state, because it found no offset for this store. */
   | (OfThread & { readonly type: 'wiped'; readonly task: string; readonly store: string })
   | (OfThread & {

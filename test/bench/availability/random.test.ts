@@ -231,6 +231,20 @@ describe('the judge of applications', () => {
       expect(violations.join()).to.include('restored 15000 records');
   });
 
+  it('dates a revocation by its arrival, although a busy thread applies it later', () => {
+    const arrivesAt = (seconds: number, tasks = [task]) =>
+      judge(spec, [
+        { type: 'revocation', tasks, ...on('a', seconds) },
+        ...[restore('a', 10, 15_000), open('a', 10), close('a', 20)],
+        ...[assign('b', 21), restore('b', 21, 15_000), open('b', 22)],
+      ]);
+    expect(arrivesAt(9).excused).to.deep.equal({
+      'a task finished restoring after its revocation was sent': 1,
+    });
+    for (const { violations } of [arrivesAt(12), arrivesAt(9, ['0_1'])])
+      expect(violations.join()).to.include('restored 15000 records');
+  });
+
   it('counts a task that returns only if a gateway fails before it is assigned again', () => {
     const returnsAt = (seconds: number) =>
       verdictOf([...outage, close('a', 3), assign('a', seconds), open('a', 17)]);
