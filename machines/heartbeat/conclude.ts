@@ -187,7 +187,7 @@ function reconcileMember(
     memberId,
     value: assignmentOf(after),
   });
-  if (target !== slice && memberEpoch === group.assignmentEpoch) repeatPlan(builder, memberId);
+  if (target !== slice && memberEpoch === group.assignmentEpoch) repeatPlan(builder, after, slice);
   if (builder.group.state === 'Stable')
     builder.explain(`All members are reconciled at epoch ${memberEpoch}`);
   const timerEffect = rebalanceTimerEffect(after, actions);

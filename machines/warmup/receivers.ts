@@ -12,6 +12,7 @@ import { JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import {
   forEachTask,
+  intersectTasks,
   sameTasksByRole,
   selectTasks,
   subtractTasks,
@@ -127,7 +128,7 @@ export function gateRevocations(
   member: Member,
   target: TasksByRole,
 ): TasksByRole | undefined {
-  const { behaviour, nowMs } = builder.context;
+  const { behaviour } = builder.context;
   // A member that is joining runs nothing yet, and must leave epoch 0.
   const runsTasks = member.classic === undefined && member.memberEpoch !== JOIN_EPOCH;
   if (!behaviour.placement.tracksLag || !runsTasks) return target;
@@ -135,11 +136,9 @@ export function gateRevocations(
     // A revocation is confirmed without delay, because its task stands still until then.
     return member.state === 'unrevokedTasks' ? member.assigned : undefined;
   }
-  const withheld = selectTasks(
-    subtractTasks(member.assigned.active, target.active),
-    (id, partition) =>
-      awaitsNextTarget(builder, taskKey(id, partition)) ||
-      findSilentReceiver(builder, taskKey(id, partition), nowMs) !== undefined,
+  const withheld = unionTasks(
+    awaitingReceivers(builder, member, target),
+    deferredDemotions(builder, member, target),
   );
   if (withheld.length === 0) return isolateHandover(builder, member, target);
   if (member.state !== 'unrevokedTasks' && !delaysUnownedTask(builder.group, member, target))
@@ -151,36 +150,66 @@ export function gateRevocations(
   };
 }
 
-/** Whether the member could run a task that has no owner, or has a replica of one that it must drop. */
-function delaysUnownedTask({ holders }: Group, member: Member, target: TasksByRole): boolean {
-  const { active, standby, warmup } = member.assigned;
-  const has = (tasks: TaskList, matches: (id: string, partition: number) => boolean) =>
-    selectTasks(tasks, matches).length > 0;
-  const kept = [target.active, target.standby, target.warmup].reduce(unionTasks);
-  return (
-    has(
-      subtractTasks(target.active, active),
-      (id, partition) => !isBlocked(holders, member, 'active', id, partition),
-    ) ||
-    has(
-      subtractTasks(unionTasks(standby, warmup), kept),
-      (id, partition) => !holders.active.has(taskKey(id, partition)),
-    )
+/** Returns the active tasks that a member is to lose, but whose receivers are uncertain. */
+function awaitingReceivers(
+  builder: DecisionBuilder,
+  member: Member,
+  target: TasksByRole,
+): TaskList {
+  return selectTasks(
+    subtractTasks(member.assigned.active, target.active),
+    (id, partition) =>
+      awaitsNextTarget(builder, taskKey(id, partition)) ||
+      findSilentReceiver(builder, taskKey(id, partition), builder.context.nowMs) !== undefined,
   );
+}
+
+/** A demotion delays a Java member's next assignment, so a task that is standing still comes first. */
+function deferredDemotions(
+  builder: DecisionBuilder,
+  member: Member,
+  target: TasksByRole,
+): TaskList {
+  const leaving = subtractTasks(member.assigned.active, target.active);
+  const isDeferred =
+    leaving.length > 0 &&
+    builder.transientOf(member.memberId).connection !== undefined &&
+    canRunUnownedTask(builder.group, member, target);
+  return isDeferred ? intersectTasks(target.standby, leaving) : NO_TASKS;
+}
+
+function canRunUnownedTask({ holders }: Group, member: Member, target: TasksByRole): boolean {
+  const free = selectTasks(
+    subtractTasks(target.active, member.assigned.active),
+    (id, partition) => !isBlocked(holders, member, 'active', id, partition),
+  );
+  return free.length > 0;
+}
+
+/** Whether the member could run a task that has no owner, or has a replica of one that it must drop. */
+function delaysUnownedTask(group: Group, member: Member, target: TasksByRole): boolean {
+  const { standby, warmup } = member.assigned;
+  const kept = [target.active, target.standby, target.warmup].reduce(unionTasks);
+  const blocking = selectTasks(
+    subtractTasks(unionTasks(standby, warmup), kept),
+    (id, partition) => !group.holders.active.has(taskKey(id, partition)),
+  );
+  return blocking.length > 0 || canRunUnownedTask(group, member, target);
 }
 
 /**
  * Repeats the plan in a new epoch, because a member has reached the current one with tasks that it
  * has yet to revoke or receive. A member that is reconciled would never do so, even after a failover.
  */
-export function repeatPlan(builder: DecisionBuilder, memberId: string): void {
+export function repeatPlan(builder: DecisionBuilder, member: Member, target: TasksByRole): void {
   const frozen = frozenAssignment(builder);
   // If a new target is due, its epoch serves the same purpose.
   if (frozen === undefined || builder.group.assignmentEpoch < builder.group.groupEpoch) return;
-  const reason = isOpeningTask(builder, memberId)
-    ? 'gets its next assignment once it has opened the tasks that changed their role'
-    : 'keeps tasks until their next owners have sent a heartbeat';
-  advanceEpoch(builder, `${memberId} ${reason}`);
+  const reason =
+    awaitingReceivers(builder, member, target).length > 0
+      ? 'keeps tasks until their next owners have sent a heartbeat'
+      : 'gets the rest of its assignment once it has opened its tasks';
+  advanceEpoch(builder, `${member.memberId} ${reason}`);
   const { assignmentEpoch } = builder.group;
   builder.updateTransient({ intermediate: { ...frozen, assignmentEpoch } });
 }

@@ -119,6 +119,10 @@ describe('placement model', () => {
     simulateOrThrow(generateScenario('drains', 785_320_113), excuses);
   });
 
+  it('does not keep a released task waiting while its receiver demotes one task after another', () => {
+    simulateOrThrow(generateScenario('planned', 108_777_292), excuses);
+  });
+
   for (const mutant of MUTANTS) {
     it(`fails without ${mutant.rule}`, async () => {
       const simulateMutant = await loadMutant(mutant);

@@ -169,6 +169,16 @@ describe('a handover between Java clients', () => {
     });
   }
 
+  it('gives a member a task without an owner before it demotes a running one', () => {
+    const group = new JavaGroup();
+    group.coordinator.settings = { ...group.coordinator.settings, numWarmupReplicas: 0 };
+    group.retarget({ A: '0:[0,2]|0:[1]', B: '0:[1]|[]' });
+    for (const name of ['A', 'B', 'B']) group.heartbeat(name, 'told');
+    expect(group.stepsOf('A')).to.deep.equal(['0:[0-1]|0:[2]', '0:[0-2]|[]']);
+    group.coordinator.advance(500);
+    expect(group.stepsOf('A').at(-1)).to.equal('0:[0,2]|0:[1]');
+  });
+
   it('does not make a receiver that had no replica wait for another active task', () => {
     const group = new JavaGroup();
     group.coordinator.settings = { ...group.coordinator.settings, numWarmupReplicas: 0 };
