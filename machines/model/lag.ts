@@ -48,3 +48,12 @@ export function offsetsByTask(
 }
 
 const NO_OFFSETS: ReadonlyMap<string, bigint> = new Map();
+
+const offsetCache = new WeakMap<readonly TaskOffset[], ReadonlyMap<string, bigint>>();
+
+/** Indexes a whole list by task key. The index is kept for as long as the list exists. */
+export function indexedOffsets(reports: readonly TaskOffset[]): ReadonlyMap<string, bigint> {
+  const offsets = offsetCache.get(reports) ?? offsetsByTask(reports, () => true);
+  offsetCache.set(reports, offsets);
+  return offsets;
+}

@@ -9,7 +9,7 @@
 
 import { explainKeptStandbys } from '../explain/explain-kept-standbys.ts';
 import { explainRefinement } from '../explain/explain-refinement.ts';
-import { offsetsByTask } from '../model/lag.ts';
+import { indexedOffsets } from '../model/lag.ts';
 import {
   type GrantReason,
   type Refinement,
@@ -273,14 +273,10 @@ function findRestoringHolders(
   moves: readonly TaskMove[],
 ): ReadonlySet<string> {
   const holders = new Set<string>();
-  const endsByHolder = new Map<string, ReadonlyMap<string, bigint>>();
   for (const move of moves) {
     const { holder, subtopologyId, partition } = move;
     if (holder === undefined || (move.kind === 'staged' && move.runner === holder)) continue;
-    const ends =
-      endsByHolder.get(holder) ??
-      offsetsByTask(builder.transientOf(holder).taskEndOffsets, () => true);
-    endsByHolder.set(holder, ends);
+    const ends = indexedOffsets(builder.transientOf(holder).taskEndOffsets);
     if (ends.has(taskKey(subtopologyId, partition))) holders.add(holder);
   }
   return holders;

@@ -4,7 +4,7 @@
  */
 
 import type { TaskSize } from '../model/changelog-sizes.ts';
-import { isLagAcceptable } from '../model/lag.ts';
+import { indexedOffsets, isLagAcceptable } from '../model/lag.ts';
 import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
 import type {
   GrantReason,
@@ -14,7 +14,7 @@ import type {
   RefinerLimits,
   WarmupWait,
 } from '../model/refinement.ts';
-import { hasTask } from '../model/task-list.ts';
+import { hasTask, taskKey } from '../model/task-list.ts';
 import { membersIn, processOf, replicasOn, siblingWith, taskOf } from './find-movements.ts';
 import { pickRunner, type Runner } from './pick-runner.ts';
 import type { Reports } from './reports.ts';
@@ -215,14 +215,24 @@ function awaitOwner(
     : plan('staged', { warming: 'handover', wait, expiresAtMs });
 }
 
-/** Whether the target process is revoking the task. It reports the state only once it is closed. */
+/**
+ * Whether another member of the target process is revoking the task, and had it running. That member
+ * reports the state on disk only once the task is closed.
+ */
 function isBeingClosedBySibling(planner: Planner, movement: number): boolean {
   const { index } = planner;
   const { subtopologyId, partition } = taskOf(index, movement);
-  const isRevoking = membersIn(index, processOf(index, index.targetOwners[movement] ?? NONE)).some(
-    (member) => hasTask(index.members[member]?.revokedActives ?? [], subtopologyId, partition),
+  const targetOwner = index.targetOwners[movement] ?? NONE;
+  const sibling = membersIn(index, processOf(index, targetOwner)).find(
+    (member) =>
+      member !== targetOwner &&
+      hasTask(index.members[member]?.revokedActives ?? [], subtopologyId, partition),
   );
-  return isRevoking && !mayLoseState(planner, movement, undefined);
+  if (sibling === undefined) return false;
+  const ends = indexedOffsets((index.members[sibling] as RefinerMember).taskEndOffsets);
+  return (
+    !ends.has(taskKey(subtopologyId, partition)) && !mayLoseState(planner, movement, undefined)
+  );
 }
 
 /** Handles a target process that has no replica, although it may have state on disk. */

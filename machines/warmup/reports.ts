@@ -344,7 +344,7 @@ export class Reports {
       if (reportedAtMs !== latestMs && revoked.length === 0) continue;
       for (const { subtopologyId, partition, offset } of taskOffsets) {
         if (reportedAtMs !== latestMs && !hasTask(revoked, subtopologyId, partition)) continue;
-        if (members.length > 1 && hasTask(revokedActives, subtopologyId, partition)) continue;
+        if (hasTask(revokedActives, subtopologyId, partition)) continue;
         const movement = movementOf(index, subtopologyId, partition);
         if (movement === NONE || offset === NOT_STARTED) continue;
         if (processOf(index, index.holders[movement] ?? NONE) === process) continue;

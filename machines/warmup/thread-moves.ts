@@ -3,16 +3,13 @@
  * but an in-memory store is lost when its thread closes the task. `refine.ts` defines the terms.
  */
 
-import { isLagAcceptable, NOT_STARTED, offsetsByTask } from '../model/lag.ts';
+import { indexedOffsets, isLagAcceptable, NOT_STARTED } from '../model/lag.ts';
 import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
 import type { Detours, MovementPlan } from '../model/refinement.ts';
 import { findRivals } from '../model/stream-thread.ts';
 import { hasTask, subtractTasks, taskKey, unionTasks } from '../model/task-list.ts';
-import type { TaskOffset } from '../model/tasks.ts';
 import { membersIn, membersOf, processOf, replicasOf, taskOf } from './find-movements.ts';
 import type { Planner } from './plan-movement.ts';
-
-const offsetCache = new WeakMap<readonly TaskOffset[], ReadonlyMap<string, bigint>>();
 
 /**
  * Whether the target owner would have to restore state that another member of its process has open.
@@ -29,10 +26,7 @@ export function mayLoseState(
   const owner = index.members[index.targetOwners[movement] ?? NONE] as RefinerMember;
   if (!limits.rules.tracksLag || owner.reportsOffsets === 'no') return false;
   const { subtopologyId, partition } = taskOf(index, movement);
-  const offsets =
-    offsetCache.get(owner.taskOffsets) ?? offsetsByTask(owner.taskOffsets, () => true);
-  offsetCache.set(owner.taskOffsets, offsets);
-  const reported = offsets.get(taskKey(subtopologyId, partition));
+  const reported = indexedOffsets(owner.taskOffsets).get(taskKey(subtopologyId, partition));
   const onDisk = reported === NOT_STARTED || hasRivals(index, movement) ? undefined : reported;
   if (onDisk !== undefined && hasOneChangelog(index, subtopologyId)) return false;
   const lost =

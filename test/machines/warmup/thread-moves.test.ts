@@ -117,14 +117,20 @@ describe('a move between two threads of a process', () => {
     expect(moves).to.deep.equal(['0_0 to A2, onDisk']);
   });
 
-  it('does not take the open stores of a thread that is closing the task for state on disk', () => {
-    const { slices } = plan({
-      A1: { revoking: '0:[0]', reports: '0_0:9000', reportedAtMs: 2 },
-      A2: { ...GETS, reports: '', reportedAtMs: 1 },
-      B: { has: '[]|0:[0]', reports: '0_0:9000/9000' },
+  const CLOSING = { revoking: '0:[0]', reports: '0_0:9000', reportedAtMs: 2 };
+  for (const [state, threads] of [
+    ['in memory on another thread', { A1: CLOSING, A2: { ...GETS, reports: '', reportedAtMs: 1 } }],
+    ['perhaps in memory on its only thread', { A1: { ...CLOSING, ...GETS } }],
+    [
+      'partly restored on disk',
+      { A1: { ...CLOSING, reports: '0_0:1000/9000' }, A2: { ...GETS, reports: '0_0:1000' } },
+    ],
+  ] as const) {
+    it(`prefers a caught-up replica to a process that is closing state ${state}`, () => {
+      const { slices } = plan({ ...threads, B: { has: '[]|0:[0]', reports: '0_0:9000/9000' } });
+      expect(slices).to.include({ B: '0:[0]|[]|[]' });
     });
-    expect(slices).to.include({ B: '0:[0]|[]|[]' });
-  });
+  }
 
   it('keeps a standby that a new target drops while it is between two threads', () => {
     const { slices } = plan(
