@@ -60,6 +60,7 @@ export class Endpoint {
   /** Whether the latest new connection failed. Open ones outlive a certificate or a DNS entry. */
   isConnectFailing = false;
   readonly #deps: EndpointDependencies;
+  #connectFailures = 0;
   #wereLatestRejected = false;
   readonly #warnings: Pick<Log, 'warn'>;
   readonly #ownConnections = new Set<UpstreamConnection>();
@@ -236,15 +237,24 @@ export class Endpoint {
     const { clock, signal, security } = this.#deps;
     const warn = (message: string) => this.#warnings.warn(this.address, message);
     const options = { ...OWN_OPTIONS, clock, signal, security, warn, ...overrides };
+    const failuresBefore = this.#connectFailures;
+    // A connection that began before a failure does not show that the broker has recovered.
+    const markReached = (): void => {
+      if (this.#connectFailures === failuresBefore) this.isConnectFailing = false;
+    };
     const connection = await UpstreamConnection.open(this.address, options).catch(
       (error: unknown) => {
-        this.isConnectFailing = !isLoginFailure(error);
+        if (isLoginFailure(error)) markReached();
+        else {
+          this.#connectFailures += 1;
+          this.isConnectFailing = true;
+        }
         if (this.isAdvertised && findSecurityError(error) instanceof TlsError)
           warn(errorMessage(error));
         throw error;
       },
     );
-    this.isConnectFailing = false;
+    markReached();
     if (signal.aborted) connection.close();
     registry.add(connection);
     connection.onClose(() => registry.delete(connection));

@@ -4,6 +4,7 @@ import { PLAINTEXT, type SaslLogin } from '../../src/security/client/client-secu
 import { SecurityError } from '../../src/security/client/errors.ts';
 import { createUpstream } from '../../src/upstream/create-upstream.ts';
 import type { UpstreamPool } from '../../src/upstream/pool.ts';
+import { errorCode } from '../../src/wire/errors.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
@@ -34,6 +35,37 @@ describe('the upstream pool', () => {
     pool.close();
     await cluster.stop();
   });
+
+  for (const [outcome, error] of [
+    ['succeeds', 'NONE'],
+    ['is rejected', 'UNSUPPORTED_SASL_MECHANISM'],
+  ] as const) {
+    it(`keeps suspecting a broker if the login of a connection from before its failure ${outcome}`, async () => {
+      await pool.refresh();
+      const broker = cluster.broker(1);
+      const { intercept } = broker;
+      let finishLogin: (() => void) | undefined;
+      broker.on('SaslHandshake', async () => {
+        await new Promise<void>((resolve) => {
+          finishLogin = resolve;
+        });
+        return { errorCode: errorCode(error), mechanisms: ['OAUTHBEARER'] };
+      });
+      const earlier = pool.open(1).then(
+        () => 'succeeds',
+        () => 'is rejected',
+      );
+      await waitFor('the login', () => finishLogin !== undefined);
+      broker.intercept = () => 'close';
+      await rejectionOf(pool.open(1));
+      broker.intercept = intercept;
+      finishLogin?.();
+      expect([await earlier, pool.isSuspect(1)]).to.deep.equal([outcome, true]);
+      broker.on('SaslHandshake', () => ({ mechanisms: ['OAUTHBEARER'] }));
+      await pool.open(1);
+      expect(pool.isSuspect(1)).to.equal(false);
+    });
+  }
 
   it('notices that its login works again while the shared connection stays open', async () => {
     await pool.refresh();
