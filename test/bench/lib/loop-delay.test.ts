@@ -22,7 +22,8 @@ describe('measureLoopBlocking()', () => {
       await competitors.started;
       const { p95, ownP95 } = await measureLoopBlocking(4, {
         before: async () => {},
-        work: async () => work(10),
+        // Shorter work may end before the scheduler preempts it, and then never waits for a CPU.
+        work: async () => work(100),
       });
       expect(ownP95).to.be.below(0.8 * p95);
     } finally {
