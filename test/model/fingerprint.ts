@@ -237,6 +237,8 @@ function putMember(
       target === undefined,
       armedEpoch !== undefined,
       armedEpoch === memberEpoch,
+      memberTransient?.connection !== undefined && memberTransient.roleChange === 'sent',
+      memberTransient?.connection !== undefined && memberTransient.tasksChangedAtMs === undefined,
     ),
   );
   putTasks(out, member.assigned);
@@ -272,7 +274,6 @@ function putWarmups(
       isCurrent && intermediate.needsNewTarget,
       transient.restoringMembers.has(memberId),
       memberTransient?.tasksChangedAtMs === undefined,
-      memberTransient?.connection !== undefined && memberTransient.roleChange === 'sent',
     ),
   );
   if (slice !== undefined) putTasks(out, slice);
