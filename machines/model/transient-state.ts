@@ -25,7 +25,7 @@ export type MemberTransientState = {
   readonly hasLaggingReplica: boolean;
   /** Wall-clock time at which the member's tasks last changed, in a stateful topology. */
   readonly tasksChangedAtMs: number | undefined;
-  /** Set if that change promoted or demoted a task. Its acknowledgement updates the time. */
+  /** Set if that change promoted or demoted a task. `applied` restarts `tasksChangedAtMs`. */
   readonly roleChange?: 'sent' | 'applied' | undefined;
   /** The API version of the last heartbeat. Clients report replica offsets from version 1 on. */
   readonly heartbeatVersion: number | undefined;

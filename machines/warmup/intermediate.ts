@@ -124,7 +124,7 @@ function hasReleasedStandby(builder: DecisionBuilder): boolean {
   return kept > 0 && currentRefinement(builder).keptStandbys.length < kept;
 }
 
-/** Whether the member has yet to revoke a task that was to move only because it was not restored. */
+/** Whether a new plan would let a restoring member keep a task that the frozen plan takes away. */
 function isMoveOutdated(builder: DecisionBuilder, memberId: string): boolean {
   const frozen = frozenAssignment(builder);
   if (frozen?.restoring.has(memberId) !== true) return false;

@@ -120,8 +120,8 @@ function receiversOf(
 
 /**
  * Returns the tasks that a member may reconcile to now, or undefined if it must stay in its epoch
- * until its receivers are heard and the target is current. It goes ahead without the affected revocations if another task is
- * standing still because of it.
+ * until its receivers are heard, the target is current and its last role change is complete. The
+ * member goes ahead without the affected revocations if another task is standing still because of it.
  */
 export function gateRevocations(
   builder: DecisionBuilder,
@@ -150,7 +150,7 @@ export function gateRevocations(
   };
 }
 
-/** Returns the active tasks that a member is to lose, but whose receivers are uncertain. */
+/** Returns the active tasks that a member keeps until their receiver is heard or a new target is ready. */
 function awaitingReceivers(
   builder: DecisionBuilder,
   member: Member,
@@ -164,7 +164,10 @@ function awaitingReceivers(
   );
 }
 
-/** A demotion delays a Java member's next assignment, so a task that is standing still comes first. */
+/**
+ * Returns the active tasks that a Java member demotes only after it has taken over a task without an
+ * owner. A demotion delays the member's next assignment, which would prolong that task's pause.
+ */
 function deferredDemotions(
   builder: DecisionBuilder,
   member: Member,

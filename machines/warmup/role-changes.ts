@@ -19,7 +19,10 @@ export function changesRole(before: TasksByRole, after: TasksByRole): boolean {
   return promotes(before, after) || promotes(after, before);
 }
 
-/** Whether a member's assigned tasks must stay as they are. A busy thread applies them late. */
+/**
+ * Whether a member may have yet to initialize a task whose role has changed. A busy thread applies
+ * the change late, so its acknowledgement is awaited first, for at most the session timeout.
+ */
 export function isOpeningTask(builder: DecisionBuilder, memberId: string): boolean {
   const { nowMs, settings } = builder.context;
   const { connection, roleChange, tasksChangedAtMs = Number.NaN } = builder.transientOf(memberId);
@@ -29,7 +32,10 @@ export function isOpeningTask(builder: DecisionBuilder, memberId: string): boole
   return Math.abs(nowMs - tasksChangedAtMs) < waitMs;
 }
 
-/** Follows a role change in a member's task lists, even one from before the group was loaded. */
+/**
+ * Records that a member has acknowledged a role change. Pending changes are not stored, so after the
+ * group is loaded they are recovered by comparing the member's owned and assigned tasks.
+ */
 export function trackRoleChange(
   builder: DecisionBuilder,
   { memberId, assigned }: Member,
