@@ -1,19 +1,26 @@
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { Context } from 'mocha';
+import { MAVEN_ENVIRONMENT } from './direct/java-library.ts';
+import { oracleEnvironment } from './oracle.ts';
 import { skipOrFail } from './prerequisites.ts';
 
 const COMMITS = {
   ee3d0091: 'ee3d0091f9bf8da92a3f4c5fa3ac6d7c0ab00dfe',
   ac4f76cc: 'ac4f76ccc45e0539af0f701700d3c51b5751065b',
+  '489bb8ff': '489bb8ff19eec2d71969dedf404887d5a5e87092',
 };
 export type Release = keyof typeof COMMITS;
-/** The releases whose instances must be able to run beside those of this checkout, oldest first. */
+/** The releases that lend no identity, oldest first. */
 export const RELEASES: readonly Release[] = ['ee3d0091', 'ac4f76cc'];
+/** Version 0.3.0, the first release with direct mode and the Java library. */
+export const DIRECT_RELEASE: Release = '489bb8ff';
+/** The releases whose instances must be able to run beside those of this checkout, oldest first. */
+export const ALL_RELEASES: readonly Release[] = [...RELEASES, DIRECT_RELEASE];
 /** The default, because this release lacks the most features. */
 const OLDEST: Release = 'ee3d0091';
 const PROJECT_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
@@ -30,14 +37,44 @@ export function skipWithoutRelease(test: Context, release: Release = OLDEST): vo
 }
 
 /** Builds a release from the Git history on first use, and returns its directory. */
-export async function releasedBuild(release: Release = OLDEST): Promise<string> {
-  const commit = COMMITS[release];
-  const root = join(CACHE, commit);
+export function releasedBuild(release: Release = OLDEST): Promise<string> {
+  return buildOnce(release, COMMITS[release], SOURCES, async (cwd) => {
+    await run(join(PROJECT_ROOT, 'node_modules/.bin/tsc'), ['--noCheck'], { cwd });
+    await run(process.execPath, ['src/build/bundle-console.mjs'], { cwd });
+  });
+}
+
+/** Returns the entry point of a release, for `HeadgateProcess`. */
+export async function releasedMainFile(release: Release = OLDEST): Promise<string> {
+  return join(await releasedBuild(release), 'dist/src/main.js');
+}
+
+/** Builds the Java library of a release from the Git history on first use, and returns its jar. */
+export async function releasedLibraryJar(release: Release = DIRECT_RELEASE): Promise<string> {
+  const root = await buildOnce(release, `${COMMITS[release]}-java`, ['src/java'], async (cwd) => {
+    const env = { ...oracleEnvironment, ...MAVEN_ENVIRONMENT };
+    await run('mvn', ['-q', '-B', '-f', 'src/java', '-Dmaven.test.skip', 'package'], { cwd, env });
+  });
+  const target = join(root, 'src/java/target');
+  const jar = (await readdir(target)).find((file) => file.endsWith('.jar'));
+  if (jar === undefined) throw new Error(`Maven has built no jar in ${target}`);
+  return join(target, jar);
+}
+
+/** Unpacks and builds `sources` of a release in the cache's folder `name`, unless that exists. */
+async function buildOnce(
+  release: Release,
+  name: string,
+  sources: readonly string[],
+  build: (cwd: string) => Promise<void>,
+): Promise<string> {
+  const root = join(CACHE, name);
   if (existsSync(root)) return root;
   await mkdir(CACHE, { recursive: true });
   const cwd = await mkdtemp(join(CACHE, 'unfinished-'));
   try {
-    const archive = ['archive', `--output=${join(cwd, 'source.tar')}`, commit, ...SOURCES];
+    const output = `--output=${join(cwd, 'source.tar')}`;
+    const archive = ['archive', output, COMMITS[release], ...sources];
     await run('git', archive, { cwd: PROJECT_ROOT }).catch((cause: unknown) => {
       throw new Error(
         `Cannot read the released commit ${release} from the Git history. ` +
@@ -46,8 +83,7 @@ export async function releasedBuild(release: Release = OLDEST): Promise<string> 
       );
     });
     await run('tar', ['-xf', 'source.tar'], { cwd });
-    await run(join(PROJECT_ROOT, 'node_modules/.bin/tsc'), ['--noCheck'], { cwd });
-    await run(process.execPath, ['src/build/bundle-console.mjs'], { cwd });
+    await build(cwd);
     // Another test process may have finished the same build first.
     await rename(cwd, root).catch((error: unknown) => {
       if (!existsSync(root)) throw error;
@@ -56,9 +92,4 @@ export async function releasedBuild(release: Release = OLDEST): Promise<string> 
   } finally {
     await rm(cwd, { recursive: true, force: true });
   }
-}
-
-/** Returns the entry point of a release, for `HeadgateProcess`. */
-export async function releasedMainFile(release: Release = OLDEST): Promise<string> {
-  return join(await releasedBuild(release), 'dist/src/main.js');
 }
