@@ -7,6 +7,7 @@ import { CLIENT_DEFAULTS } from '../kafka/deployment.ts';
 import { KAFKA_VERSION } from '../kafka/java-program.ts';
 import { waitForResponse } from '../kafka/lag-api.ts';
 import { LoadClient } from '../kafka/load-client.ts';
+import { WireClient } from '../server/wire-client.ts';
 import { waitFor } from '../wait-for.ts';
 import { directProperties, libraryJar } from './java-library.ts';
 
@@ -17,6 +18,8 @@ export const EXACTLY_ONCE = {
   'commit.interval.ms': 100,
 };
 const FEED_INTERVAL_MS = 200;
+/** Kafka Streams logs one of these when a thread loses its tasks, or their state. */
+const TASK_LOSS = /the thread is being fenced|are corrupted/;
 const WAIT = { timeoutMs: 180_000, pause: () => sleep(500) };
 
 export type Cluster = {
@@ -28,8 +31,13 @@ export type Cluster = {
   readonly clientConfig?: string;
 };
 export type Coordinator = { readonly bootstrap: string; readonly admin: string };
-/** The options of `test/oracle/src/StreamsApp.java`. */
-export type Options = { readonly config?: object; readonly [option: string]: unknown };
+/** The options of `test/oracle/src/StreamsApp.java`, and the number of partitions of each topic. */
+export type Options = {
+  readonly config?: object;
+  readonly tasks?: number;
+  readonly [option: string]: unknown;
+};
+type Gap = { readonly records: number; readonly ms: number };
 type Digest = { records: number; keys: Record<string, { n: number; steps: boolean }> };
 
 /** The settings that make an instance an ordinary client of a gateway or of the brokers. */
@@ -41,10 +49,15 @@ export function withoutLibrary(bootstrap: string): Record<string, string | null>
 /** Starts a JVM that has the Java library, and logs its messages from the level INFO on. */
 export function startDirectClient(
   brokers: string,
-  { version = KAFKA_VERSION, clientConfig = '', jvmOptions = [] as readonly string[] } = {},
+  {
+    version = KAFKA_VERSION,
+    clientConfig = '',
+    jvmOptions = [] as readonly string[],
+    jar = libraryJar(),
+  } = {},
 ): LoadClient {
   const options = ['-Xmx1g', '-Dorg.slf4j.simpleLogger.log.io.headgate=info', ...jvmOptions];
-  return new LoadClient(brokers, clientConfig || undefined, options, version, [libraryJar()]);
+  return new LoadClient(brokers, clientConfig || undefined, options, version, [jar]);
 }
 
 /** A Kafka Streams application in direct mode that counts its input by key, with default settings. */
@@ -52,14 +65,16 @@ export class DirectApplication {
   readonly id: string;
   readonly output: string;
   readonly cluster: Cluster;
-  readonly #input: string;
+  readonly input: string;
+  readonly #partitions: number;
   readonly #coordinator: Coordinator;
   readonly #options: Options;
   readonly #running = new Set<string>();
 
   constructor(id: string, cluster: Cluster, coordinator: Coordinator, options: Options) {
     this.id = id;
-    this.#input = `${id}-in`;
+    this.input = `${id}-in`;
+    this.#partitions = options.tasks ?? PARTITIONS;
     this.output = `${id}-out`;
     this.cluster = cluster;
     this.#coordinator = coordinator;
@@ -69,22 +84,27 @@ export class DirectApplication {
   /** Creates the topics, starts a steady input and the instances, and waits until each has a task. */
   async run(...names: readonly string[]): Promise<void> {
     await this.createTopics();
-    await this.feed(2 * PARTITIONS);
+    await this.feed(2 * this.#partitions);
     await Promise.all(names.map((name) => this.start(name)));
     await this.settled(names.length);
     await this.progresses();
   }
 
   async createTopics(): Promise<void> {
-    const topics = { [this.#input]: PARTITIONS, [this.output]: PARTITIONS };
+    const topics = { [this.input]: this.#partitions, [this.output]: this.#partitions };
     const config = { 'message.timestamp.type': 'LogAppendTime' };
     await this.cluster.client.call('createTopics', { topics, config });
   }
 
   /** Writes this many records five times a second. */
   async feed(records: number, valueBytes = 1): Promise<void> {
-    const rate = { perTick: records, tickMs: FEED_INTERVAL_MS, valueBytes, partitions: PARTITIONS };
-    await this.cluster.client.call('feed', { topic: this.#input, ...rate });
+    const rate = {
+      perTick: records,
+      tickMs: FEED_INTERVAL_MS,
+      valueBytes,
+      partitions: this.#partitions,
+    };
+    await this.cluster.client.call('feed', { topic: this.input, ...rate });
   }
 
   async start(name: string, overrides: Options = {}): Promise<void> {
@@ -98,7 +118,7 @@ export class DirectApplication {
       ...this.#options.config,
       ...overrides.config,
     };
-    const topics = { in: this.#input, out: this.output };
+    const topics = { in: this.input, out: this.output };
     const stateDir = mkdtempSync(join(folder, 'state-'));
     const options = { shape: 'keyed', ...topics, ...this.#options, ...overrides, config };
     await client.call('startApp', {
@@ -142,6 +162,34 @@ export class DirectApplication {
     return [...this.events('uncaught').map((line) => JSON.stringify(line)), ...warnings.slice(-40)];
   }
 
+  /** Returns a check that these instances have lost no task since this call. */
+  watchTasks(...names: readonly string[]): () => void {
+    const { log } = this.cluster.client;
+    const start = log.length;
+    const isLoss = (line: string) =>
+      TASK_LOSS.test(line) && names.some((name) => line.includes(`[${this.id}-${name}-Stream`));
+    return () => expect(log.slice(start).filter(isLoss), 'the lost tasks').to.deep.equal([]);
+  }
+
+  /** The placeholder's member id on the first broker, which changes with each replacement. */
+  async identity(): Promise<string> {
+    const broker = await WireClient.connect(Number(this.cluster.brokers.split(':')[1]));
+    try {
+      const { groups } = await broker.call('DescribeGroups', 5, { groups: [this.id] });
+      return groups[0]?.members[0]?.memberId ?? expect.fail(`${this.id} has no placeholder`);
+    } finally {
+      broker.destroy();
+    }
+  }
+
+  /** The partitions whose active tasks are assigned to these instances. */
+  async partitionsOf(...names: readonly string[]): Promise<readonly number[]> {
+    const { members } = await this.group('its state', () => true);
+    return members
+      .filter(({ clientId }) => names.some((name) => clientId.startsWith(`${this.id}-${name}-`)))
+      .flatMap(({ assigned }) => assigned.active.map((task) => Number(task.split('_')[1])));
+  }
+
   group(description: string, accepts: (group: GroupStateResponse) => boolean) {
     const url = `http://${this.#coordinator.admin}/groups/${this.id}/state`;
     return waitForResponse(`${this.id}: ${description}`, url, accepts);
@@ -182,18 +230,19 @@ export class DirectApplication {
     await waitFor(`the punctuator of ${this.id}-${name}`, poll, WAIT);
   }
 
-  /** Waits until every partition has more committed output than now. */
-  async progresses(): Promise<void> {
+  /** Waits until these partitions, by default all, have more committed output than now. */
+  async progresses(partitions?: readonly number[]): Promise<void> {
     const since = Date.now();
     const poll = async () =>
-      (await this.gaps(since)).every(({ records }) => records > 0) || undefined;
+      (await this.gaps(since, partitions)).every(({ records }) => records > 0) || undefined;
     await waitFor(`output of ${this.id}`, poll, WAIT);
   }
 
   /** The committed output of each partition since a time, and its longest pause. */
-  async gaps(since: number): Promise<readonly { records: number; ms: number }[]> {
+  async gaps(since: number, partitions?: readonly number[]): Promise<readonly Gap[]> {
     const fields = { topic: this.output, since, isolation: 'read_committed' };
-    return (await this.cluster.client.call('gaps', fields)) as { records: number; ms: number }[];
+    const gaps = (await this.cluster.client.call('gaps', fields)) as Gap[];
+    return gaps.filter((_, partition) => partitions?.includes(partition) ?? true);
   }
 
   async digest(atLeast = 0, timeoutMs = 100_000): Promise<Digest> {
@@ -205,7 +254,7 @@ export class DirectApplication {
   async expectExactOutput(): Promise<void> {
     await this.feed(0);
     await sleep(5 * FEED_INTERVAL_MS);
-    const ends = (await this.cluster.client.call('endOffsets', { topic: this.#input })) as number[];
+    const ends = (await this.cluster.client.call('endOffsets', { topic: this.input })) as number[];
     const inputs = ends.reduce((sum, end) => sum + end, 0);
     const { records, keys } = await this.digest(inputs);
     const broken = Object.keys(keys).filter((key) => !keys[key]?.steps);

@@ -10,12 +10,16 @@ const PORT_COUNT = 4;
 /** A gateway with a local store, behind a proxy that counts its traffic and can cut clients off. */
 export class MeteredGateway {
   readonly meter = new TrafficMeter();
+  /** Carries the connections to the broker, if the gateway was opened {@link behindProxy}. */
+  readonly upstream = new TrafficMeter();
   readonly bootstrap: string;
   readonly admin: string;
   readonly #args: readonly string[];
+  readonly #main: string;
   #process: HeadgateProcess | undefined;
 
-  private constructor(folder: string, port: number, flags: readonly string[]) {
+  private constructor(folder: string, port: number, flags: readonly string[], main: string) {
+    this.#main = main;
     const [meterPort, adminPort] = [port + PORT_COUNT, port + 2 * PORT_COUNT];
     this.bootstrap = `127.0.0.1:${meterPort}`;
     this.admin = `127.0.0.1:${adminPort}`;
@@ -26,11 +30,34 @@ export class MeteredGateway {
   }
 
   /** @param flags Those of `headgate serve`, including `--upstream`. */
-  static async open(folder: string, flags: readonly string[]): Promise<MeteredGateway> {
-    const port = await freePorts(2 * PORT_COUNT + 1);
-    const gateway = new MeteredGateway(folder, port, flags);
-    await gateway.meter.listen(port + PORT_COUNT, port, PORT_COUNT);
+  static async open(
+    folder: string,
+    flags: readonly string[],
+    main = mainFile,
+  ): Promise<MeteredGateway> {
+    const gateway = await MeteredGateway.#create(folder, flags, main);
     await gateway.start();
+    return gateway;
+  }
+
+  /** Opens a gateway that reaches a cluster of one broker only through {@link upstream}. */
+  static async behindProxy(
+    folder: string,
+    broker: string,
+    flags: readonly string[],
+  ): Promise<MeteredGateway> {
+    const port = await freePorts(1);
+    const upstream = ['--upstream', `127.0.0.1:${port}`];
+    const gateway = await MeteredGateway.#create(folder, [...upstream, ...flags], mainFile);
+    await gateway.upstream.listenForBroker(port, Number(broker.split(':')[1]));
+    await gateway.start();
+    return gateway;
+  }
+
+  static async #create(folder: string, flags: readonly string[], main: string) {
+    const port = await freePorts(2 * PORT_COUNT + 1);
+    const gateway = new MeteredGateway(folder, port, flags, main);
+    await gateway.meter.listen(port + PORT_COUNT, port, PORT_COUNT);
     return gateway;
   }
 
@@ -38,7 +65,7 @@ export class MeteredGateway {
     return this.#process?.err ?? [];
   }
 
-  async start(flags: readonly string[] = [], main = mainFile): Promise<void> {
+  async start(flags: readonly string[] = [], main = this.#main): Promise<void> {
     this.#process = new HeadgateProcess([...this.#args, ...flags], [], main);
     await this.#process.ready();
   }
@@ -53,6 +80,7 @@ export class MeteredGateway {
 
   async close(): Promise<void> {
     this.meter.close();
+    this.upstream.close();
     await this.kill();
   }
 }

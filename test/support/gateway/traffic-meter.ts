@@ -1,14 +1,25 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
+import { Transform } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { apiByKey } from '../../../src/wire/apis.ts';
 import { decodeRequestHeader } from '../../../src/wire/headers.ts';
 import { FrameSplitter } from '../../../src/wire/socket/frame-splitter.ts';
+import { waitFor } from '../wait-for.ts';
 
+const HOST = '127.0.0.1';
 const FRAME_BYTES_MAX = 2 ** 30;
 /** The first byte of a TLS connection, whose client id and requests stay unknown. */
 const TLS_HANDSHAKE = 0x16;
 
-type Connection = { readonly socket: Socket; readonly apis: Set<string>; clientId: string };
+type Connection = {
+  readonly socket: Socket;
+  readonly apis: Set<string>;
+  clientId: string;
+  /** When the last streams heartbeat was sent, and when the last answered one was. */
+  heartbeatAtMs: number;
+  answeredHeartbeatAtMs: number;
+};
 /** `bytes` counts requests and responses. */
 export type Traffic = {
   readonly clientId: string;
@@ -16,19 +27,27 @@ export type Traffic = {
   readonly bytes: number;
 };
 
-/** A TCP proxy in front of a gateway that records what each client sends and receives. */
+/** A TCP proxy in front of a gateway or a broker that records what each client sends and receives. */
 export class TrafficMeter {
   readonly #servers: Server[] = [];
   readonly #connections: Connection[] = [];
   #cutOffPrefix: string | undefined;
+  #refusesConnections = false;
+  #hidesBroker = false;
 
   /** Maps `count` consecutive loopback ports. */
   async listen(from: number, to: number, count: number): Promise<void> {
     for (let offset = 0; offset < count; offset++) {
       const server = createServer({ noDelay: true }, (client) => this.#relay(client, to + offset));
       this.#servers.push(server);
-      await once(server.listen(from + offset, '127.0.0.1'), 'listening');
+      await once(server.listen(from + offset, HOST), 'listening');
     }
+  }
+
+  /** Maps a port to a broker, and replaces the broker's address in every response. */
+  async listenForBroker(from: number, to: number): Promise<void> {
+    this.#hidesBroker = true;
+    await this.listen(from, to, 1);
   }
 
   /** Returns an entry for each past or present connection of the matching clients. */
@@ -48,8 +67,25 @@ export class TrafficMeter {
     for (const connection of this.#connections) this.#resetIfCutOff(connection);
   }
 
+  /** Resets every new connection and keeps the established ones, until {@link restore}. */
+  refuseConnections(): void {
+    this.#refusesConnections = true;
+  }
+
   restore(): void {
     this.#cutOffPrefix = undefined;
+    this.#refusesConnections = false;
+  }
+
+  /** Waits until a matching client has sent another streams heartbeat, and got a response. */
+  async nextHeartbeat(clientIdPrefix: string): Promise<void> {
+    const sinceMs = Date.now();
+    const isAnswered = ({ clientId, answeredHeartbeatAtMs }: Connection) =>
+      clientId.startsWith(clientIdPrefix) && answeredHeartbeatAtMs > sinceMs;
+    await waitFor(`a heartbeat of ${clientIdPrefix}`, () => this.#connections.some(isAnswered), {
+      timeoutMs: 120_000,
+      pause: () => sleep(50),
+    });
   }
 
   close(): void {
@@ -63,7 +99,14 @@ export class TrafficMeter {
   }
 
   #relay(socket: Socket, port: number): void {
-    const connection: Connection = { socket, apis: new Set(), clientId: '' };
+    if (this.#refusesConnections) return void socket.destroy();
+    const connection: Connection = {
+      socket,
+      apis: new Set(),
+      clientId: '',
+      heartbeatAtMs: 0,
+      answeredHeartbeatAtMs: 0,
+    };
     this.#connections.push(connection);
     const splitter = new FrameSplitter(FRAME_BYTES_MAX);
     let isTls: boolean | undefined;
@@ -72,13 +115,43 @@ export class TrafficMeter {
       for (const frame of isTls ? [] : splitter.push(chunk)) {
         const { apiKey, clientId } = decodeRequestHeader(frame);
         connection.clientId = clientId ?? '';
-        connection.apis.add(apiByKey(apiKey)?.name ?? String(apiKey));
+        const api = apiByKey(apiKey)?.name ?? String(apiKey);
+        connection.apis.add(api);
+        if (api === 'StreamsGroupHeartbeat') connection.heartbeatAtMs = Date.now();
       }
       this.#resetIfCutOff(connection);
     });
-    const gateway = connect({ host: '127.0.0.1', port, noDelay: true });
-    socket.on('error', () => {}).on('close', () => gateway.destroy());
-    gateway.on('error', () => socket.destroy());
-    socket.pipe(gateway).pipe(socket);
+    const server = connect({ host: HOST, port, noDelay: true });
+    socket.on('error', () => {}).on('close', () => server.destroy());
+    server.on('error', () => socket.destroy());
+    server.on('data', () => {
+      connection.answeredHeartbeatAtMs = connection.heartbeatAtMs;
+    });
+    socket.pipe(server);
+    const responses = this.#hidesBroker
+      ? server.pipe(replacingPort(port, socket.localPort ?? 0))
+      : server;
+    responses.pipe(socket);
   }
+}
+
+/** Every response that names a broker has the port, an INT32, directly after the host. */
+function replacingPort(from: number, to: number): Transform {
+  const int32 = (value: number) => {
+    const bytes = Buffer.alloc(4);
+    bytes.writeInt32BE(value);
+    return bytes;
+  };
+  const address = Buffer.concat([Buffer.from(HOST), int32(from)]);
+  const splitter = new FrameSplitter(FRAME_BYTES_MAX);
+  return new Transform({
+    transform(chunk: Buffer, _encoding, done) {
+      for (const frame of splitter.push(chunk)) {
+        for (let at = frame.indexOf(address); at >= 0; at = frame.indexOf(address, at + 1))
+          frame.writeInt32BE(to, at + HOST.length);
+        this.push(Buffer.concat([int32(frame.length), frame]));
+      }
+      done();
+    },
+  });
 }
