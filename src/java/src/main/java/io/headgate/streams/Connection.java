@@ -1,5 +1,7 @@
 package io.headgate.streams;
 
+import java.util.function.BiConsumer;
+import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.clients.KafkaClient;
 import org.apache.kafka.common.Node;
 
@@ -8,73 +10,129 @@ import org.apache.kafka.common.Node;
  * would wait 30 seconds for a frozen server, which accepts connections but never responds.
  */
 final class Connection {
-  enum State {
+  enum Status {
     PENDING,
     READY,
     /** The next poll starts another attempt. */
     FAILED
   }
 
-  private static final long SETUP_TIMEOUT_FIRST_MS = 1_500;
-  private static final long SETUP_TIMEOUT_MAX_MS = 24_000;
+  private enum State {
+    CLOSED,
+    CONNECTING,
+    /** The server has been asked whether it is Headgate. */
+    PROBING,
+    OPEN,
+    /** The connection is not in use, and may fail unnoticed. It is probed before its next use. */
+    IDLE
+  }
+
+  private static final int SETUP_TIMEOUT_FIRST_MS = 1_500;
+  private static final int SETUP_TIMEOUT_MAX_MS = 24_000;
+  private static final long WRONG_SERVER_BACKOFF_MS = 1_000;
 
   private final KafkaClient client;
   private final Node node;
+  private final BiConsumer<Node, Server> onProbed;
+  private State state = State.CLOSED;
   private long setupTimeoutMs = SETUP_TIMEOUT_FIRST_MS;
   private long startedAtMs;
-  private boolean isStarted;
-  private boolean isSetUp;
+  private long retryAtMs;
 
-  Connection(KafkaClient client, Node node) {
+  /**
+   * @param onProbed null for a broker. Otherwise the connection opens only if the server is
+   *     Headgate.
+   */
+  Connection(KafkaClient client, Node node, BiConsumer<Node, Server> onProbed) {
     this.client = client;
     this.node = node;
+    this.onProbed = onProbed;
   }
 
   Node node() {
     return node;
   }
 
-  State poll(long nowMs) {
+  Status poll(long nowMs) {
     if (client.connectionFailed(node)) {
-      if (isStarted) {
-        isStarted = false;
-        return State.FAILED;
+      if (state != State.CLOSED) {
+        state = State.CLOSED;
+        return Status.FAILED;
       }
-      if (client.connectionDelay(node, nowMs) > 0) {
-        return State.PENDING;
+      if (nowMs < retryAtMs || client.connectionDelay(node, nowMs) > 0) {
+        return Status.PENDING;
       }
     }
-    if (!isStarted) {
-      isStarted = true;
-      isSetUp = false;
+    if (state == State.CLOSED || state == State.IDLE) {
+      state = State.CONNECTING;
       startedAtMs = nowMs;
     }
-    if (client.ready(node, nowMs)) {
-      isSetUp = true;
-      setupTimeoutMs = SETUP_TIMEOUT_FIRST_MS;
-      return State.READY;
+    return advance(nowMs);
+  }
+
+  void setIdle() {
+    if (state == State.OPEN) {
+      state = State.IDLE;
     }
-    if (isSetUp || nowMs - startedAtMs <= setupTimeoutMs) {
-      return State.PENDING;
-    }
-    setupTimeoutMs = Math.min(2 * setupTimeoutMs, SETUP_TIMEOUT_MAX_MS);
-    close();
-    return State.FAILED;
   }
 
   /** Makes the network client forget a failed connection, which has no request in flight. */
   void endBackoff() {
     if (client.connectionFailed(node)) {
-      isStarted = false;
+      state = State.CLOSED;
       client.close(node.idString());
     }
   }
 
   /** Requests in flight fail as after any other disconnect. */
   void close() {
-    if (isStarted) {
-      isStarted = false;
+    if (state != State.CLOSED) {
+      state = State.CLOSED;
       client.disconnect(node.idString());
     }
+  }
+
+  private Status advance(long nowMs) {
+    boolean isReady = client.ready(node, nowMs);
+    if (isReady && state == State.CONNECTING) {
+      connected(nowMs);
+    }
+    if (state == State.OPEN) {
+      setupTimeoutMs = SETUP_TIMEOUT_FIRST_MS;
+      return isReady ? Status.READY : Status.PENDING;
+    }
+    if (nowMs - startedAtMs <= setupTimeoutMs) {
+      return Status.PENDING;
+    }
+    setupTimeoutMs = Math.min(2 * setupTimeoutMs, SETUP_TIMEOUT_MAX_MS);
+    close();
+    return Status.FAILED;
+  }
+
+  private void connected(long nowMs) {
+    if (onProbed == null) {
+      state = State.OPEN;
+      return;
+    }
+    state = State.PROBING;
+    startedAtMs = nowMs;
+    client.send(
+        client.newClientRequest(
+            node.idString(), Server.probe(), nowMs, true, SETUP_TIMEOUT_MAX_MS, this::probed),
+        nowMs);
+  }
+
+  private void probed(ClientResponse response) {
+    Server server = Server.of(response);
+    if (server == null || state != State.PROBING) {
+      return;
+    }
+    if (server.isHeadgate()) {
+      state = State.OPEN;
+    } else {
+      retryAtMs = response.receivedTimeMs() + WRONG_SERVER_BACKOFF_MS;
+      close();
+    }
+    onProbed.accept(node, server);
   }
 }

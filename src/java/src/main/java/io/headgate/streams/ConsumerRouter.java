@@ -4,20 +4,22 @@ import java.lang.reflect.Method;
 import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.apache.kafka.clients.ClientRequest;
 import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.clients.KafkaClient;
 import org.apache.kafka.clients.RequestCompletionHandler;
+import org.apache.kafka.common.Node;
 import org.apache.kafka.common.message.OffsetCommitRequestData;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatResponseData;
+import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.protocol.types.RawTaggedField;
+import org.apache.kafka.common.utils.Timer;
 
-/**
- * Routes the group requests of a main consumer, and checks the identity while Headgate is silent.
- */
+/** Routes the group requests of a main consumer, times its heartbeats and checks its identity. */
 final class ConsumerRouter extends Router {
   /** Kafka's enum lacks this key before release 4.4. */
   private static final int TOPOLOGY_DESCRIPTION_UPDATE_KEY = 93;
@@ -26,17 +28,29 @@ final class ConsumerRouter extends Router {
   private static final Set<Errors> FENCING_ERRORS =
       Set.of(Errors.UNKNOWN_MEMBER_ID, Errors.FENCED_MEMBER_EPOCH);
 
-  /** How soon the router notices a silence, and what the producer has learned during it. */
+  /** How soon the router notices a silence or a deadline. */
   private static final long TIMER_MS = 200;
 
+  private static final long POSTPONEMENT_MS = 100;
+
   private final OutageMonitor monitor;
+  private final Timer heartbeatTimer;
+  private final BooleanSupplier isUnsubscribing;
+  private int heartbeatsInFlight;
   private boolean isChecking;
   private long checkedAtMs;
 
   ConsumerRouter(
-      KafkaClient client, Member member, List<InetSocketAddress> servers, OutageMonitor monitor) {
+      KafkaClient client,
+      Member member,
+      List<InetSocketAddress> servers,
+      OutageMonitor monitor,
+      Timer heartbeatTimer,
+      BooleanSupplier isUnsubscribing) {
     super(client, member, servers);
     this.monitor = monitor;
+    this.heartbeatTimer = heartbeatTimer;
+    this.isUnsubscribing = isUnsubscribing;
   }
 
   @Override
@@ -54,11 +68,10 @@ final class ConsumerRouter extends Router {
         sendHeartbeat(Requests.observed(request, this::hideFencingOfLeavingMember), nowMs);
         break;
       case OFFSET_COMMIT:
-        OffsetCommitRequestData data = (OffsetCommitRequestData) Requests.inspect(request).data();
-        commit(request, data.generationIdOrMemberEpoch());
+        commitOffsets(request, nowMs);
         break;
       case OFFSET_FETCH:
-        fetchOffsets(request);
+        fetchOffsets(request, nowMs);
         break;
       default:
         if (request.apiKey().id == TOPOLOGY_DESCRIPTION_UPDATE_KEY) {
@@ -72,20 +85,98 @@ final class ConsumerRouter extends Router {
   @Override
   long runTimers(long nowMs) {
     monitor.poll();
-    Identity identity = member.identity();
-    // The distance also covers a wall clock that was set back.
-    boolean isDue = !isChecking && Math.abs(nowMs - checkedAtMs) >= CHECK_INTERVAL_MS;
-    if (isDue && identity != null && member.silenceMs() >= 0) {
-      isChecking = true;
-      checkedAtMs = nowMs;
-      checkIdentity(identity, nowMs, response -> isChecking = false);
+    monitor.addresses.poll(
+        nowMs, (builder, callback) -> broker.add(newRequest(builder, nowMs, callback)));
+    checkIdentityIfDue(nowMs);
+    if (member.state() == Member.State.FENCED) {
+      headgate.withdraw(
+          ConsumerRouter::isHeartbeat, request -> Requests.retryLater(request, nowMs));
+    }
+    return timeHeartbeats(nowMs);
+  }
+
+  /** A broker would coordinate the group itself, which no rolling restart could undo. */
+  @Override
+  void probed(Node node, Server server) {
+    if (server.isHeadgate()) {
+      monitor.addresses.headgateFound(server);
+      return;
+    }
+    String problem =
+        String.format(
+            "The server at %s:%d is not Headgate. Name only Headgate in %s, and the brokers in"
+                + " bootstrap.servers. If Headgate has advertised this address, correct its"
+                + " advertised.host and advertised.port.",
+            node.host(), node.port(), Headgate.BOOTSTRAP_SERVERS_CONFIG);
+    if (member.hasJoined()) {
+      monitor.warnOnce(problem);
+    } else {
+      headgate.withdraw(ConsumerRouter::isHeartbeat, request -> refusal(request, problem));
+    }
+  }
+
+  private static boolean isHeartbeat(ClientRequest request) {
+    return request.apiKey() == ApiKeys.STREAMS_GROUP_HEARTBEAT;
+  }
+
+  private static StreamsGroupHeartbeatResponseData bodyOf(ClientResponse response) {
+    return (StreamsGroupHeartbeatResponseData) response.responseBody().data();
+  }
+
+  /** The consumer throws this error with its message, which stops the stream thread. */
+  private static ClientResponse refusal(ClientRequest heartbeat, String message) {
+    ClientResponse response =
+        Requests.error(heartbeat, Errors.INVALID_REQUEST, heartbeat.createdTimeMs());
+    bodyOf(response).setErrorMessage(message);
+    return response;
+  }
+
+  /**
+   * While a heartbeat is in flight and the next one is due, neither the network thread nor the
+   * stream thread would wait (KAFKA-21031). The next one is therefore postponed.
+   */
+  private long timeHeartbeats(long nowMs) {
+    heartbeatTimer.update(nowMs);
+    if (heartbeatsInFlight > 0) {
+      if (heartbeatTimer.remainingMs() < POSTPONEMENT_MS / 2) {
+        heartbeatTimer.reset(POSTPONEMENT_MS);
+      }
+    } else if (member.isHeartbeatDue() && !heartbeatTimer.isExpired()) {
+      heartbeatTimer.reset(0);
+      headgate.endBackoff();
+      return 0;
     }
     return TIMER_MS;
   }
 
-  private void fetchOffsets(ClientRequest request) {
-    // Headgate grants a task only after the last commit of its previous owner is decided.
-    if (member.identity() != null) {
+  /**
+   * The check also keeps the placeholder alive. Headgate cannot do that while it is down, while it
+   * cannot reach the brokers, or while the identity is from before its restart.
+   */
+  private void checkIdentityIfDue(long nowMs) {
+    Identity identity = member.identity();
+    // The distance also covers a wall clock that was set back.
+    if (identity != null && !isChecking && Math.abs(nowMs - checkedAtMs) >= CHECK_INTERVAL_MS) {
+      isChecking = true;
+      checkedAtMs = nowMs;
+      checkIdentity(identity, nowMs, response -> isChecking = false);
+    }
+  }
+
+  private void commitOffsets(ClientRequest request, long nowMs) {
+    if (member.state() == Member.State.FENCED) {
+      respond(Requests.error(request, Errors.UNKNOWN_MEMBER_ID, nowMs));
+      return;
+    }
+    OffsetCommitRequestData data = (OffsetCommitRequestData) Requests.inspect(request).data();
+    commit(request, data.generationIdOrMemberEpoch(), nowMs);
+  }
+
+  private void fetchOffsets(ClientRequest request, long nowMs) {
+    // Headgate grants a task only after the last commit of its previous owner is decided. A fenced
+    // member needs a result too, so that its stream thread can go on to drop the task.
+    Member.State state = member.state();
+    if (state == Member.State.BORROWING || state == Member.State.FENCED) {
       broker.add(request);
       return;
     }
@@ -98,7 +189,8 @@ final class ConsumerRouter extends Router {
             request.callback().onComplete(response);
           }
         };
-    headgate.add(Requests.copy(request, request.destination(), request.requestBuilder(), callback));
+    askHeadgate(
+        Requests.copy(request, request.destination(), request.requestBuilder(), callback), nowMs);
   }
 
   /**
@@ -106,32 +198,41 @@ final class ConsumerRouter extends Router {
    * then cancels the stream thread's next subscription, which ends the thread.
    */
   private void hideFencingOfLeavingMember(ClientResponse response) {
-    if (member.isUnsubscribing() && Requests.hasError(response, FENCING_ERRORS)) {
-      ((StreamsGroupHeartbeatResponseData) response.responseBody().data())
-          .setErrorCode(Errors.COORDINATOR_LOAD_IN_PROGRESS.code());
+    if (isUnsubscribing.getAsBoolean() && Requests.hasError(response, FENCING_ERRORS)) {
+      bodyOf(response).setErrorCode(Errors.COORDINATOR_LOAD_IN_PROGRESS.code());
     }
   }
 
   private void sendHeartbeat(ClientRequest request, long nowMs) {
     StreamsGroupHeartbeatRequestData data =
         (StreamsGroupHeartbeatRequestData) Requests.inspect(request).data();
-    if (data.memberEpoch() > 0 && member.hasGivenUp()) {
-      monitor.gaveUp();
+    if (data.memberEpoch() > 0 && member.state() == Member.State.FENCED) {
       respond(Requests.error(request, Errors.UNKNOWN_MEMBER_ID, nowMs));
       return;
     }
-    if (data.unknownTaggedFields().isEmpty()) {
-      data.unknownTaggedFields().add(new RawTaggedField(Identity.TAG, new byte[] {1}));
-    }
     Consumer<StreamsGroupHeartbeatResponseData> handler = member.sending(data);
+    addTags(data.unknownTaggedFields());
+    heartbeatsInFlight++;
     headgate.add(
         Requests.observed(
             request,
             response -> {
+              heartbeatsInFlight--;
               if (response.hasResponse()) {
-                handler.accept((StreamsGroupHeartbeatResponseData) response.responseBody().data());
-                monitor.answered();
+                handler.accept(bodyOf(response));
+                monitor.answered(bodyOf(response));
               }
             }));
+  }
+
+  private void addTags(List<RawTaggedField> fields) {
+    fields.clear();
+    if (monitor.addresses.result() == AddressCheck.Result.THROUGH_GATEWAY) {
+      fields.add(Tags.flag(Tags.THROUGH_GATEWAY));
+    }
+    if (member.identity() != null) {
+      fields.add(Tags.flag(Tags.HOLDS_IDENTITY));
+    }
+    fields.add(Tags.flag(Tags.DIRECT_MODE));
   }
 }

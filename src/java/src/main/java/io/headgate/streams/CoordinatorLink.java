@@ -7,7 +7,10 @@ import java.util.Deque;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.ClientRequest;
 import org.apache.kafka.clients.ClientResponse;
@@ -16,6 +19,7 @@ import org.apache.kafka.common.Node;
 import org.apache.kafka.common.errors.RetriableException;
 import org.apache.kafka.common.message.FindCoordinatorRequestData;
 import org.apache.kafka.common.message.FindCoordinatorResponseData.Coordinator;
+import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.FindCoordinatorRequest;
 import org.apache.kafka.common.requests.FindCoordinatorResponse;
@@ -34,6 +38,12 @@ final class CoordinatorLink {
   private static final int HEADGATE_NODE_ID = BROKER_NODE_ID - 1;
   private static final int LOOKUP_TIMEOUT_MS = 10_000;
   private static final long LOOKUP_BACKOFF_MS = 100;
+  private static final long HEARTBEAT_BACKOFF_FIRST_MS = 25;
+  private static final long HEARTBEAT_BACKOFF_MAX_MS = 1_000;
+
+  /** A healthy Headgate can hold a heartbeat for five seconds. */
+  private static final long HEARTBEAT_TIMEOUT_FIRST_MS = 6_000;
+
   private static final Set<Errors> COORDINATOR_ERRORS =
       Set.of(Errors.NOT_COORDINATOR, Errors.COORDINATOR_NOT_AVAILABLE, Errors.REQUEST_TIMED_OUT);
 
@@ -45,6 +55,7 @@ final class CoordinatorLink {
   private final List<Connection> bootstrap = new ArrayList<>();
 
   private final Consumer<ClientResponse> respond;
+  private final BiConsumer<Node, Server> onProbed;
   private final Deque<ClientRequest> waiting = new ArrayDeque<>();
 
   /** The ids of the nodes that have a lookup in flight. */
@@ -54,12 +65,26 @@ final class CoordinatorLink {
   private boolean needsLookup = true;
   private long lookupAtMs;
 
+  /** The client repeats a failed join without any backoff, so the link adds one. */
+  private long heartbeatBackoffMs = HEARTBEAT_BACKOFF_FIRST_MS;
+
+  private long pausedUntilMs;
+  private long heartbeatTimeoutMs = HEARTBEAT_TIMEOUT_FIRST_MS;
+
+  /** When the heartbeat in flight suggests that the connection leads to a failed instance. */
+  private long suspectAtMs = Long.MAX_VALUE;
+
   private CoordinatorLink(
-      KafkaClient client, Member member, int nodeId, Consumer<ClientResponse> respond) {
+      KafkaClient client,
+      Member member,
+      int nodeId,
+      Consumer<ClientResponse> respond,
+      BiConsumer<Node, Server> onProbed) {
     this.client = client;
     this.member = member;
     this.nodeId = nodeId;
     this.respond = respond;
+    this.onProbed = onProbed;
   }
 
   /**
@@ -67,19 +92,23 @@ final class CoordinatorLink {
    */
   static CoordinatorLink toBroker(
       KafkaClient client, Member member, Consumer<ClientResponse> respond) {
-    return new CoordinatorLink(client, member, BROKER_NODE_ID, respond);
+    return new CoordinatorLink(client, member, BROKER_NODE_ID, respond, null);
   }
 
+  /**
+   * @param onProbed learns what has answered on each new connection
+   */
   static CoordinatorLink toHeadgate(
       KafkaClient client,
       Member member,
       Consumer<ClientResponse> respond,
+      BiConsumer<Node, Server> onProbed,
       List<InetSocketAddress> servers) {
-    CoordinatorLink link = new CoordinatorLink(client, member, HEADGATE_NODE_ID, respond);
+    CoordinatorLink link = new CoordinatorLink(client, member, HEADGATE_NODE_ID, respond, onProbed);
     for (InetSocketAddress server : servers) {
       int id = HEADGATE_NODE_ID - 1 - link.bootstrap.size();
       Node node = new Node(id, server.getHostString(), server.getPort());
-      link.bootstrap.add(new Connection(client, node));
+      link.bootstrap.add(new Connection(client, node, onProbed));
     }
     return link;
   }
@@ -96,19 +125,29 @@ final class CoordinatorLink {
     return waiting.size();
   }
 
-  /** Closes the connection to the coordinator. The next request starts with a lookup. */
-  void reset() {
-    needsLookup = true;
-    if (coordinator != null) {
-      coordinator.close();
-    }
+  /** Answers the matching requests that have not been sent yet. */
+  void withdraw(Predicate<ClientRequest> matches, Function<ClientRequest, ClientResponse> answer) {
+    waiting.removeIf(
+        request -> {
+          boolean isMatch = matches.test(request);
+          if (isMatch) {
+            respond.accept(answer.apply(request));
+          }
+          return isMatch;
+        });
   }
 
   /** Fails every request as a disconnect, so that the client sends it to the router again. */
   void abort(long nowMs) {
     reset();
-    waiting.forEach(request -> respond.accept(Requests.disconnect(request, nowMs)));
-    waiting.clear();
+    withdraw(request -> true, request -> Requests.disconnect(request, nowMs));
+  }
+
+  /** Keeps the connection, but tests it before the next request. */
+  void setIdle() {
+    if (coordinator != null) {
+      coordinator.setIdle();
+    }
   }
 
   /** Lets the next attempt start at once, however often the previous ones have failed. */
@@ -120,37 +159,49 @@ final class CoordinatorLink {
   }
 
   void poll(long nowMs) {
-    failWaiting(nowMs);
-    while (!waiting.isEmpty() && !needsLookup) {
-      Connection.State state = coordinator.poll(nowMs);
-      if (state == Connection.State.PENDING) {
-        return;
-      }
-      if (state == Connection.State.READY) {
-        send(waiting.remove(), nowMs);
-      } else {
-        needsLookup = true;
-      }
+    withdraw(
+        request -> Requests.hasExpired(request, nowMs),
+        request -> Requests.disconnect(request, nowMs));
+    // The distance also covers a wall clock that was set back.
+    if (nowMs < pausedUntilMs && pausedUntilMs - nowMs <= HEARTBEAT_BACKOFF_MAX_MS) {
+      return;
     }
-    if (!waiting.isEmpty() && nowMs >= lookupAtMs) {
+    sendWaiting(nowMs);
+    boolean looksUp = needsLookup && !waiting.isEmpty() || nowMs >= suspectAtMs;
+    if (looksUp && nowMs >= lookupAtMs) {
       for (Node node : readyNodes(nowMs)) {
         lookUp(node, nowMs);
       }
     }
   }
 
-  private void failWaiting(long nowMs) {
-    waiting.removeIf(
-        request -> {
-          boolean hasExpired = Requests.hasExpired(request, nowMs);
-          if (hasExpired) {
-            respond.accept(Requests.disconnect(request, nowMs));
-          }
-          return hasExpired;
-        });
+  /** Closes the connection to the coordinator. The next request starts with a lookup. */
+  private void reset() {
+    needsLookup = true;
+    if (coordinator != null) {
+      coordinator.close();
+    }
+  }
+
+  private void sendWaiting(long nowMs) {
+    while (!waiting.isEmpty() && !needsLookup) {
+      Connection.Status status = coordinator.poll(nowMs);
+      if (status == Connection.Status.PENDING) {
+        return;
+      }
+      if (status == Connection.Status.READY) {
+        send(waiting.remove(), nowMs);
+      } else {
+        needsLookup = true;
+      }
+    }
   }
 
   private void send(ClientRequest request, long nowMs) {
+    boolean isHeartbeat = request.apiKey() == ApiKeys.STREAMS_GROUP_HEARTBEAT;
+    if (isHeartbeat) {
+      suspectAtMs = nowMs + heartbeatTimeoutMs;
+    }
     client.send(
         Requests.copy(
             request,
@@ -159,9 +210,27 @@ final class CoordinatorLink {
             response -> {
               needsLookup |=
                   response.wasDisconnected() || Requests.hasError(response, COORDINATOR_ERRORS);
+              if (isHeartbeat) {
+                heartbeatEnded(response);
+              }
               request.callback().onComplete(response);
             }),
         nowMs);
+  }
+
+  private void heartbeatEnded(ClientResponse response) {
+    suspectAtMs = Long.MAX_VALUE;
+    if (!response.hasResponse()) {
+      return;
+    }
+    heartbeatTimeoutMs = HEARTBEAT_TIMEOUT_FIRST_MS;
+    bootstrap.forEach(Connection::close);
+    if (Requests.isSuccess(response)) {
+      heartbeatBackoffMs = HEARTBEAT_BACKOFF_FIRST_MS;
+    } else {
+      pausedUntilMs = response.receivedTimeMs() + heartbeatBackoffMs;
+      heartbeatBackoffMs = Math.min(2 * heartbeatBackoffMs, HEARTBEAT_BACKOFF_MAX_MS);
+    }
   }
 
   /** Every address of Headgate is asked at once, so that a frozen instance delays nothing. */
@@ -171,7 +240,7 @@ final class CoordinatorLink {
       return broker != null && client.ready(broker, nowMs) ? List.of(broker) : List.of();
     }
     return bootstrap.stream()
-        .filter(connection -> connection.poll(nowMs) == Connection.State.READY)
+        .filter(connection -> connection.poll(nowMs) == Connection.Status.READY)
         .map(Connection::node)
         .collect(Collectors.toList());
   }
@@ -193,7 +262,7 @@ final class CoordinatorLink {
             LOOKUP_TIMEOUT_MS,
             response -> {
               asked.remove(node.idString());
-              if (needsLookup) {
+              if (needsLookup || response.receivedTimeMs() >= suspectAtMs) {
                 handleLookup(response);
               }
             }),
@@ -209,17 +278,25 @@ final class CoordinatorLink {
     Coordinator found = ((FindCoordinatorResponse) response.responseBody()).coordinators().get(0);
     Errors error = Errors.forCode(found.errorCode());
     if (error == Errors.NONE) {
-      connect(new Node(nodeId, found.host(), found.port()));
+      connect(new Node(nodeId, found.host(), found.port()), nowMs >= suspectAtMs);
     } else if (!(error.exception() instanceof RetriableException)) {
-      waiting.forEach(request -> respond.accept(Requests.error(request, error, nowMs)));
-      waiting.clear();
+      withdraw(request -> true, request -> Requests.error(request, error, nowMs));
     }
   }
 
-  private void connect(Node node) {
+  /**
+   * A suspect connection is closed only now that a new one has worked. While Headgate refuses new
+   * connections, it could not be replaced.
+   */
+  private void connect(Node node, boolean isSuspect) {
+    if (isSuspect) {
+      heartbeatTimeoutMs *= 2;
+      suspectAtMs = Long.MAX_VALUE;
+      reset();
+    }
     if (coordinator == null || !coordinator.node().equals(node)) {
       reset();
-      coordinator = new Connection(client, node);
+      coordinator = new Connection(client, node, onProbed);
     }
     needsLookup = false;
     bootstrap.forEach(Connection::close);

@@ -62,11 +62,11 @@ public final class DirectClientSupplier implements KafkaClientSupplier, Configur
   public Producer<byte[], byte[]> getProducer(Map<String, Object> config) {
     List<InetSocketAddress> servers = validate(config);
     String clientId = String.valueOf(config.get(ProducerConfig.CLIENT_ID_CONFIG));
-    members.values().removeIf(Member::isClosed);
-    long holdMaxMs = DirectConfig.holdMaxMs(config);
+    members.values().removeIf(other -> other.state() == Member.State.CLOSED);
     Member member =
         members.computeIfAbsent(
-            clientId, id -> new Member(id.replaceFirst("-producer$", ""), holdMaxMs));
+            clientId,
+            id -> new Member(id.replaceFirst("-producer$", ""), DirectConfig.waitMaxMs(config)));
     Producer<byte[], byte[]> producer = supplier.getProducer(config);
     try {
       KafkaInternals.route(producer, client -> new ProducerRouter(client, member, servers));

@@ -16,16 +16,23 @@ import org.apache.kafka.clients.producer.ProducerConfig;
 import org.apache.kafka.common.Node;
 import org.apache.kafka.common.config.ConfigDef;
 import org.apache.kafka.common.config.ConfigException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Validates the properties of direct mode. Each error says how to correct them. */
 final class DirectConfig {
+  private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
   private static final Pattern ADDRESS =
       Pattern.compile("(?:\\[([0-9a-zA-Z:.%]+)]|([0-9a-zA-Z._-]+)):([0-9]{1,5})");
   private static final Pattern SUPPORTED_VERSION = Pattern.compile("4\\.[234]\\..*");
   private static final int PORT_MAX = 65_535;
 
   /** Three quarters of the default {@code max.block.ms}. */
-  private static final long HOLD_MAX_MS = 45_000;
+  private static final long WAIT_MAX_MS = 45_000;
+
+  private static final long SHORT_WAIT_MS = 10_000;
+  private static final List<String> PRODUCER_TIMEOUTS =
+      List.of(ProducerConfig.MAX_BLOCK_MS_CONFIG, ProducerConfig.DELIVERY_TIMEOUT_MS_CONFIG);
 
   private DirectConfig() {}
 
@@ -57,15 +64,27 @@ final class DirectConfig {
     return servers;
   }
 
-  /** Returns how long writes may be held. A transaction must fail before its commit times out. */
-  static long holdMaxMs(Map<String, ?> producerConfig) {
-    String name = ProducerConfig.MAX_BLOCK_MS_CONFIG;
-    Object value = producerConfig.get(name);
-    if (value == null || producerConfig.get(ProducerConfig.TRANSACTIONAL_ID_CONFIG) == null) {
-      return HOLD_MAX_MS;
+  /** Returns how long a member may wait for Headgate before a timeout of its producer is close. */
+  static long waitMaxMs(Map<String, ?> producerConfig) {
+    long waitMaxMs = WAIT_MAX_MS;
+    for (String name : PRODUCER_TIMEOUTS) {
+      Object value = producerConfig.get(name);
+      if (value == null) {
+        continue;
+      }
+      long limitMs = (Long) ConfigDef.parseType(name, value, ConfigDef.Type.LONG) / 4 * 3;
+      if (limitMs < SHORT_WAIT_MS) {
+        LOG.warn(
+            "[{}] With {}={}, a stream thread that must wait for Headgate drops its tasks after"
+                + " {} ms, which a failover can take. Raise it to 14000 or more.",
+            producerConfig.get(ProducerConfig.CLIENT_ID_CONFIG),
+            name,
+            value,
+            limitMs);
+      }
+      waitMaxMs = Math.min(waitMaxMs, limitMs);
     }
-    long blockMs = (Long) ConfigDef.parseType(name, value, ConfigDef.Type.LONG);
-    return Math.min(HOLD_MAX_MS, blockMs / 4 * 3);
+    return waitMaxMs;
   }
 
   /** Kafka's own accessor is in a package that differs between releases. */

@@ -4,9 +4,11 @@ import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.internals.AsyncKafkaConsumer;
 import org.apache.kafka.clients.consumer.internals.StreamsRebalanceData;
+import org.apache.kafka.common.utils.Timer;
 import org.apache.kafka.streams.internals.ConsumerWrapper;
 
 /**
@@ -14,7 +16,7 @@ import org.apache.kafka.streams.internals.ConsumerWrapper;
  * it before the consumer subscribes, so that no heartbeat can reach a broker.
  */
 public final class DirectConsumer extends ConsumerWrapper {
-  private Member member;
+  private final AtomicBoolean isUnsubscribing = new AtomicBoolean();
 
   /** Kafka Streams creates the wrapper that {@code __internal.consumer.wrapper__} names. */
   public DirectConsumer() {}
@@ -27,14 +29,19 @@ public final class DirectConsumer extends ConsumerWrapper {
     super.wrapConsumer(consumer, config, rebalanceData);
     try {
       String clientId = String.valueOf(config.get(ConsumerConfig.CLIENT_ID_CONFIG));
-      member = DirectClientSupplier.takeMember(clientId.replaceFirst("-consumer$", ""));
+      Member member = DirectClientSupplier.takeMember(clientId.replaceFirst("-consumer$", ""));
       List<InetSocketAddress> servers =
           DirectConfig.parseServers(config.get(Headgate.BOOTSTRAP_SERVERS_CONFIG));
-      member.attach(String.valueOf(config.get(ConsumerConfig.GROUP_ID_CONFIG)));
-      OutageMonitor monitor = new OutageMonitor(member, servers);
-      monitor.register(consumer.metricsRegistry());
+      String groupId = String.valueOf(config.get(ConsumerConfig.GROUP_ID_CONFIG));
+      OutageMonitor monitor = new OutageMonitor(member, servers, consumer.metricsRegistry());
+      Timer timer = KafkaInternals.heartbeatTimer(consumer);
       KafkaInternals.route(
-          consumer, client -> new ConsumerRouter(client, member, servers, monitor));
+          consumer,
+          client -> {
+            member.attach(groupId, client::wakeup);
+            return new ConsumerRouter(
+                client, member, servers, monitor, timer, isUnsubscribing::get);
+          });
     } catch (RuntimeException e) {
       consumer.close();
       throw e;
@@ -43,11 +50,11 @@ public final class DirectConsumer extends ConsumerWrapper {
 
   @Override
   public void unsubscribe() {
-    member.setUnsubscribing(true);
+    isUnsubscribing.set(true);
     try {
       super.unsubscribe();
     } finally {
-      member.setUnsubscribing(false);
+      isUnsubscribing.set(false);
     }
   }
 }

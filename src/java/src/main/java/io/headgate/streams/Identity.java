@@ -21,9 +21,6 @@ import org.apache.kafka.common.requests.TxnOffsetCommitRequest;
  * lends it for commits, and replaces it before it grants a borrower's task to another member.
  */
 final class Identity {
-  /** The tagged field that asks for the identity in a heartbeat, and carries it in the response. */
-  static final int TAG = 10_000;
-
   private static final Set<Errors> REJECTIONS =
       Set.of(
           Errors.FENCED_INSTANCE_ID,
@@ -45,12 +42,14 @@ final class Identity {
 
   /** Returns null if the fields hold no valid identity. Commits then go through Headgate. */
   static Identity read(List<RawTaggedField> fields) {
-    for (RawTaggedField field : fields) {
-      if (field.tag() == TAG) {
-        return decode(ByteBuffer.wrap(field.data()));
-      }
-    }
-    return null;
+    byte[] value = Tags.find(fields, Tags.DIRECT_MODE);
+    return value == null ? null : decode(ByteBuffer.wrap(value));
+  }
+
+  /** Whether a response lets the member keep the identity that it has. */
+  static boolean isKept(List<RawTaggedField> fields) {
+    byte[] value = Tags.find(fields, Tags.DIRECT_MODE);
+    return value != null && value.length == 0;
   }
 
   /** Whether the broker has rejected the identity in a request. */

@@ -18,6 +18,7 @@ import org.apache.kafka.clients.producer.Producer;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.config.ConfigException;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
+import org.apache.kafka.common.utils.Timer;
 import org.apache.kafka.streams.KafkaClientSupplier;
 import org.apache.kafka.streams.processor.internals.DefaultKafkaClientSupplier;
 
@@ -50,8 +51,16 @@ final class KafkaInternals {
 
   /** Puts a router between a consumer of the streams protocol and its network client. */
   static void route(Consumer<?, ?> consumer, Function<KafkaClient, Router> createRouter) {
-    Object networkThread = read(read(consumer, "applicationEventHandler"), "networkThread");
-    replaceClient(read(networkThread, "networkClientDelegate"), createRouter);
+    replaceClient(read(networkThread(consumer), "networkClientDelegate"), createRouter);
+  }
+
+  /** Returns the timer of the consumer's next heartbeat. Only its network thread may use it. */
+  static Timer heartbeatTimer(Consumer<?, ?> consumer) {
+    Object managers = read(networkThread(consumer), "requestManagers");
+    Optional<?> manager = (Optional<?>) read(managers, "streamsGroupHeartbeatRequestManager");
+    Object state =
+        read(manager.orElseThrow(DirectConfig::classicProtocol), "heartbeatRequestState");
+    return (Timer) read(state, "heartbeatTimer");
   }
 
   static int generation(TxnOffsetCommitRequestData data) {
@@ -69,6 +78,10 @@ final class KafkaInternals {
     } catch (InvocationTargetException e) {
       throw e.getCause();
     }
+  }
+
+  private static Object networkThread(Consumer<?, ?> consumer) {
+    return read(read(consumer, "applicationEventHandler"), "networkThread");
   }
 
   /** The replacements are proxies, because these interfaces differ between Kafka releases. */
@@ -161,7 +174,13 @@ final class KafkaInternals {
     try {
       field.set(owner, value);
     } catch (IllegalAccessException e) {
-      throw unsupported(field.toString(), e);
+      throw new KafkaException(
+          "Direct mode cannot set "
+              + field
+              + ". On Java 26 or later, start the JVM with"
+              + " --enable-final-field-mutation=ALL-UNNAMED, or with io.headgate.streams instead of"
+              + " ALL-UNNAMED if the library is on the module path.",
+          e);
     }
   }
 

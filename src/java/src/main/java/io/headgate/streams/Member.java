@@ -11,54 +11,80 @@ import org.apache.kafka.common.message.StreamsGroupHeartbeatResponseData;
 import org.apache.kafka.common.protocol.Errors;
 
 /**
- * What a stream thread knows about its membership. The network threads of its consumer and its
- * producer share this object.
+ * The state of a stream thread's membership, which decides what happens to its writes and commits.
+ * The network threads of its consumer and its producer share this object. The states are drawn in
+ * docs/direct-mode.md.
  */
 final class Member {
-  /** Whether the member may write records and commit transactions. */
-  enum Access {
-    OPEN,
-    /** Headgate is silent and may have removed the member, so writes wait. */
+  enum State {
+    /** The member has not joined yet, has left, or was removed by Headgate. Writes fail. */
+    OUTSIDE,
+    /** Headgate has not accepted the join yet. Writes fail. */
+    JOINING,
+    /** The member commits on the broker. Its identity shows that it has not been removed. */
+    BORROWING,
+    /** The broker has rejected the identity. Commits wait for the next heartbeat's response. */
+    REJECTED,
+    /** Headgate has lent no identity, so commits go through it. */
+    DEPENDENT,
+    /** Headgate is silent and may have removed the member, so writes and commits wait. */
     HELD,
-    /** The member is not in the group or has given up waiting, so writes fail. */
-    FENCED
+    /** The member has waited for too long. Writes and commits fail until it joins again. */
+    FENCED,
+    CLOSED;
+
+    boolean isInGroup() {
+      return this == BORROWING || this == REJECTED || this == DEPENDENT || this == HELD;
+    }
+
+    /** Whether no coordinator should get a commit before Headgate has accepted a heartbeat. */
+    boolean awaitsHeartbeat() {
+      return this == REJECTED || this == HELD;
+    }
   }
 
   /** Headgate counts as silent once the acceptance of a heartbeat is this late. */
   private static final long GRACE_MS = 3_000;
 
+  /** A healthy Headgate can ask a member to repeat its join several times. */
+  private static final long JOIN_GRACE_MS = 30_000;
+
+  private static final long NEVER = Long.MAX_VALUE;
+
   private final String threadName;
-  private final long holdMaxMs;
+  private final long waitMaxMs;
   private final LongSupplier monotonicMs;
+  private final Loan loan = new Loan();
   private String groupId;
+  private Runnable wakeConsumer;
   private String memberId = "";
 
-  /** Zero while the member is not in the group. */
+  /** Zero unless Headgate has accepted the latest join. */
   private int memberEpoch;
+
+  private State state = State.OUTSIDE;
+  private long enteredAtMs;
+
+  /** Counts the changes of the state and of the identity. */
+  private int changes;
 
   /** Counts joins and leaves. A response to an earlier heartbeat says nothing about this one. */
   private int membership;
 
   private boolean hasJoined;
-  private boolean isClosed;
-  private boolean isUnsubscribing;
-  private long silentFromMs = Long.MAX_VALUE;
-  private long confirmedUntilMs = Long.MIN_VALUE;
-  private long rejectedAtMs = Long.MIN_VALUE;
-  private Identity identity;
+  private boolean isTransactionWaiting;
+  private long silentFromMs = NEVER;
 
-  /** The member epoch of the first response that carried the identity. */
-  private int identityEpoch;
+  /** When the member fences itself, unless its writes and its transaction stop waiting before. */
+  private long deadlineMs = NEVER;
 
-  private int failovers;
-
-  Member(String threadName, long holdMaxMs) {
-    this(threadName, holdMaxMs, () -> TimeUnit.NANOSECONDS.toMillis(System.nanoTime()));
+  Member(String threadName, long waitMaxMs) {
+    this(threadName, waitMaxMs, () -> TimeUnit.NANOSECONDS.toMillis(System.nanoTime()));
   }
 
-  Member(String threadName, long holdMaxMs, LongSupplier monotonicMs) {
+  Member(String threadName, long waitMaxMs, LongSupplier monotonicMs) {
     this.threadName = threadName;
-    this.holdMaxMs = holdMaxMs;
+    this.waitMaxMs = waitMaxMs;
     this.monotonicMs = monotonicMs;
   }
 
@@ -66,7 +92,10 @@ final class Member {
     return threadName;
   }
 
-  synchronized void attach(String groupId) {
+  /**
+   * @param wakeConsumer ends the current wait of the consumer's network thread
+   */
+  synchronized void attach(String groupId, Runnable wakeConsumer) {
     if (this.groupId != null) {
       throw new ConfigException(
           "Two stream threads named "
@@ -75,27 +104,36 @@ final class Member {
               + " client.id.");
     }
     this.groupId = groupId;
+    this.wakeConsumer = wakeConsumer;
   }
 
   synchronized String groupId() {
     return groupId;
   }
 
+  /**
+   * Returns the state, after the transitions that time causes. The member fences itself because
+   * Kafka Streams recovers from that, whereas a client's timeout can lose records or end the
+   * thread.
+   */
+  synchronized State state() {
+    long nowMs = monotonicMs.getAsLong();
+    if ((state == State.REJECTED || state == State.DEPENDENT) && nowMs >= silentFromMs) {
+      enter(State.HELD);
+    }
+    if (nowMs >= deadlineMs) {
+      enter(State.FENCED);
+    }
+    return state;
+  }
+
+  synchronized int changes() {
+    state();
+    return changes;
+  }
+
   synchronized void close() {
-    isClosed = true;
-    endMembership();
-  }
-
-  synchronized boolean isClosed() {
-    return isClosed;
-  }
-
-  synchronized void setUnsubscribing(boolean isUnsubscribing) {
-    this.isUnsubscribing = isUnsubscribing;
-  }
-
-  synchronized boolean isUnsubscribing() {
-    return isUnsubscribing;
+    endMembership(State.CLOSED);
   }
 
   synchronized boolean hasJoined() {
@@ -106,73 +144,54 @@ final class Member {
   synchronized Consumer<StreamsGroupHeartbeatResponseData> sending(
       StreamsGroupHeartbeatRequestData heartbeat) {
     memberId = heartbeat.memberId();
-    if (heartbeat.memberEpoch() <= 0) {
-      endMembership();
-      boolean isJoin = heartbeat.memberEpoch() == 0;
-      silentFromMs =
-          isJoin ? Math.min(silentFromMs, monotonicMs.getAsLong() + GRACE_MS) : Long.MAX_VALUE;
+    loan.sending(heartbeat);
+    if (heartbeat.memberEpoch() < 0) {
+      endMembership(State.OUTSIDE);
+    } else if (heartbeat.memberEpoch() == 0 && state != State.JOINING) {
+      endMembership(State.JOINING);
+      silentFromMs = enteredAtMs + GRACE_MS;
     }
     int sentIn = membership;
     return response -> received(response, sentIn);
   }
 
+  /** Whether a heartbeat should be sent at once, to fetch the next identity. */
+  synchronized boolean isHeartbeatDue() {
+    return state().awaitsHeartbeat() && loan.isRejectionUnreported();
+  }
+
   /** Returns how long Headgate has been silent, or a negative value if it is not. */
   synchronized long silenceMs() {
-    return silentFromMs == Long.MAX_VALUE ? -1 : monotonicMs.getAsLong() - silentFromMs;
+    return silentFromMs == NEVER ? -1 : monotonicMs.getAsLong() - silentFromMs;
   }
 
-  /** An identity shows that the member has not been removed, until the broker rejects it. */
-  synchronized Access access() {
-    if (memberEpoch == 0 || hasGivenUp()) {
-      return Access.FENCED;
-    }
-    boolean isConfirmed = silenceMs() < 0 || monotonicMs.getAsLong() < confirmedUntilMs;
-    return identity != null || isConfirmed ? Access.OPEN : Access.HELD;
+  /** Notes whether a request of the open transaction waits for Headgate, including its retries. */
+  synchronized void setTransactionWaiting(boolean isWaiting) {
+    isTransactionWaiting = isWaiting && state().isInGroup();
+    updateDeadline();
   }
 
-  /**
-   * Whether writes have been held for so long that the member must drop its tasks and rejoin. Kafka
-   * Streams recovers from fencing, whereas the timeouts of its clients can end the stream thread.
-   */
-  synchronized boolean hasGivenUp() {
-    long heldFromMs = Math.max(silentFromMs, Math.max(confirmedUntilMs, rejectedAtMs));
-    return memberEpoch > 0 && identity == null && monotonicMs.getAsLong() - holdMaxMs >= heldFromMs;
+  synchronized boolean commitsDirectly() {
+    return state() == State.BORROWING && !isTransactionWaiting;
   }
 
-  /**
-   * Headgate validates the member of a commit. After an outage, the next heartbeat can be later.
-   */
-  synchronized void commitAccepted() {
-    confirmedUntilMs = monotonicMs.getAsLong() + GRACE_MS;
-  }
-
-  /** Returns null if the member has not borrowed an identity. */
+  /** Returns null unless the member is borrowing an identity. */
   synchronized Identity identity() {
-    return identity;
+    return state() == State.BORROWING ? loan.identity() : null;
   }
 
-  /**
-   * Returns null if Headgate must validate the commit. One from before the loan may be a retry for
-   * a task that the member has since released.
-   */
+  /** Returns null if the commit must not go to the broker. */
   synchronized Identity identityForCommit(int commitEpoch) {
-    return commitEpoch >= identityEpoch && commitEpoch <= memberEpoch ? identity : null;
+    return loan.covers(commitEpoch) && commitEpoch <= memberEpoch ? identity() : null;
   }
 
   synchronized void identityRejected(Identity rejected) {
-    if (!rejected.equals(identity)) {
+    if (!rejected.equals(identity())) {
       return;
     }
-    identity = null;
-    rejectedAtMs = monotonicMs.getAsLong();
-    if (silenceMs() >= 0) {
-      failovers++;
-    }
-  }
-
-  /** Counts the signs of a failover: the identity was replaced, although Headgate is silent. */
-  synchronized int failovers() {
-    return failovers;
+    // Headgate can lend a rejected identity again, until a commit through it is rejected too.
+    enter(loan.reject() ? State.REJECTED : State.DEPENDENT);
+    wakeConsumer.run();
   }
 
   /** Returns the fields with which Headgate validates an OffsetFetch of this member. */
@@ -185,32 +204,56 @@ final class Member {
 
   private synchronized void received(StreamsGroupHeartbeatResponseData response, int sentIn) {
     Errors error = Errors.forCode(response.errorCode());
-    if (sentIn != membership) {
+    if (sentIn != membership || state() == State.FENCED) {
       return;
     }
     if (error.exception() instanceof RetriableException) {
-      // A healthy Headgate can ask a member to repeat its join several times.
-      silentFromMs = memberEpoch == 0 ? Long.MAX_VALUE : silentFromMs;
-      return;
+      silentFromMs = state == State.JOINING ? enteredAtMs + JOIN_GRACE_MS : silentFromMs;
+    } else if (error != Errors.NONE || response.memberEpoch() <= 0) {
+      endMembership(State.OUTSIDE);
+    } else {
+      accepted(response);
     }
-    if (error != Errors.NONE || response.memberEpoch() <= 0) {
-      endMembership();
-      silentFromMs = Long.MAX_VALUE;
-      return;
-    }
+  }
+
+  private void accepted(StreamsGroupHeartbeatResponseData response) {
     hasJoined = true;
     memberEpoch = response.memberEpoch();
     silentFromMs = monotonicMs.getAsLong() + response.heartbeatIntervalMs() + GRACE_MS;
     Identity lent = Identity.read(response.unknownTaggedFields());
-    if (lent == null || !lent.equals(identity)) {
-      identity = lent;
-      identityEpoch = memberEpoch;
+    if (lent != null && loan.receive(lent, memberEpoch)) {
+      changes++;
+    }
+    if (loan.isRejectionUnreported()) {
+      // The heartbeat was sent before the rejection, so its response is outdated.
+      enter(State.REJECTED);
+    } else if (lent != null) {
+      enter(State.BORROWING);
+    } else if (state != State.BORROWING || !Identity.isKept(response.unknownTaggedFields())) {
+      enter(State.DEPENDENT);
     }
   }
 
-  private void endMembership() {
+  private void endMembership(State next) {
     membership++;
     memberEpoch = 0;
-    identity = null;
+    silentFromMs = NEVER;
+    enter(next);
+  }
+
+  private void enter(State next) {
+    if (next == state || state == State.CLOSED) {
+      return;
+    }
+    state = next;
+    enteredAtMs = monotonicMs.getAsLong();
+    changes++;
+    isTransactionWaiting &= next.isInGroup();
+    updateDeadline();
+  }
+
+  private void updateDeadline() {
+    boolean isWaiting = state == State.HELD || isTransactionWaiting;
+    deadlineMs = isWaiting ? Math.min(deadlineMs, monotonicMs.getAsLong() + waitMaxMs) : NEVER;
   }
 }

@@ -2,10 +2,14 @@ package io.headgate.streams;
 
 import java.net.InetSocketAddress;
 import java.util.List;
-import java.util.function.IntSupplier;
+import java.util.function.BooleanSupplier;
 import java.util.stream.Collectors;
+import org.apache.kafka.common.message.StreamsGroupHeartbeatResponseData;
 import org.apache.kafka.common.metrics.Measurable;
 import org.apache.kafka.common.metrics.Metrics;
+import org.apache.kafka.common.metrics.Sensor;
+import org.apache.kafka.common.metrics.stats.CumulativeSum;
+import org.apache.kafka.common.protocol.Errors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -18,75 +22,109 @@ final class OutageMonitor {
   /** A healthy Headgate can hold a heartbeat for five seconds, which is part of this silence. */
   private static final long SILENCE_MAX_MS = 3_000;
 
+  final AddressCheck addresses;
+
   private final Member member;
   private final String servers;
+  private final Sensor losses;
+  private final Sensor returns;
 
-  /** Only the consumer's network thread writes these counters. */
-  private volatile int losses;
+  /** Only the consumer's network thread writes this, but metrics reporters read it. */
+  private volatile boolean isLost;
 
-  private volatile int returns;
+  private boolean wasFenced;
+  private String loggedProblem;
 
-  OutageMonitor(Member member, List<InetSocketAddress> servers) {
+  OutageMonitor(Member member, List<InetSocketAddress> servers, Metrics metrics) {
     this.member = member;
     this.servers =
         servers.stream()
             .map(server -> server.getHostString() + ":" + server.getPort())
             .collect(Collectors.joining(","));
-  }
-
-  void register(Metrics metrics) {
-    add(
+    addresses = new AddressCheck(member.threadName());
+    losses = addCounter(metrics, "headgate-loss-total", "How often Headgate was lost.");
+    returns = addCounter(metrics, "headgate-return-total", "How often Headgate has returned.");
+    addGauge(
         metrics,
         "headgate-available",
         "1 while Headgate accepts this thread's heartbeats, otherwise 0.",
-        () -> member.hasJoined() && losses == returns ? 1 : 0);
-    add(metrics, "headgate-loss-total", "How often Headgate was lost.", () -> losses);
-    add(metrics, "headgate-return-total", "How often Headgate has returned.", () -> returns);
-    add(
+        () -> member.hasJoined() && !isLost);
+    addGauge(
         metrics,
         "direct-commits-available",
-        "1 while this thread can commit without Headgate, otherwise 0.",
-        () -> member.identity() == null ? 0 : 1);
+        "1 while this thread can write and commit without Headgate, otherwise 0.",
+        this::isIndependent);
   }
 
   void poll() {
-    if (losses == returns && member.silenceMs() >= SILENCE_MAX_MS) {
-      losses++;
+    if (!isLost && member.silenceMs() >= SILENCE_MAX_MS) {
+      isLost = true;
+      losses.record();
       LOG.warn(
           "[{}] Headgate at {} does not accept heartbeats. Retrying. {}",
           member.threadName(),
           servers,
           consequence());
     }
+    boolean isFenced = member.state() == Member.State.FENCED;
+    if (isFenced && !wasFenced) {
+      LOG.warn(
+          "[{}] This thread cannot commit without Headgate, so it drops its tasks and waits to rejoin.",
+          member.threadName());
+    }
+    wasFenced = isFenced;
   }
 
-  /** Call this after each response to a heartbeat. */
-  void answered() {
-    if (losses > returns && member.silenceMs() < 0) {
-      returns++;
+  /** Call this after the member has handled the response to a heartbeat. */
+  void answered(StreamsGroupHeartbeatResponseData response) {
+    if (!isLost) {
+      return;
+    }
+    if (response.errorCode() != Errors.NONE.code()) {
+      if (response.errorMessage() != null) {
+        warnOnce("Headgate answers: " + response.errorMessage().replaceAll("\\p{Cntrl}", " "));
+      }
+    } else if (member.state().isInGroup()) {
+      isLost = false;
+      loggedProblem = null;
+      returns.record();
       LOG.info("[{}] Headgate at {} accepts heartbeats again.", member.threadName(), servers);
     }
   }
 
-  void gaveUp() {
-    LOG.warn(
-        "[{}] This thread cannot commit without Headgate, so it drops its tasks and waits to rejoin.",
-        member.threadName());
+  /** Logs a cause of an outage, unless it is the one that was logged last. */
+  void warnOnce(String problem) {
+    if (!problem.equals(loggedProblem)) {
+      LOG.warn("[{}] {}", member.threadName(), problem);
+    }
+    loggedProblem = problem;
+  }
+
+  private boolean isIndependent() {
+    return member.commitsDirectly() && addresses.result() == AddressCheck.Result.CORRECT;
   }
 
   private String consequence() {
-    if (member.access() == Member.Access.FENCED) {
+    if (!member.state().isInGroup()) {
       return "This thread cannot join its group until then. Check "
           + Headgate.BOOTSTRAP_SERVERS_CONFIG
           + " and the security settings.";
     }
-    return member.identity() == null
-        ? "This thread's writes and commits wait until then."
-        : "This thread keeps processing its tasks, but no task can move.";
+    return isIndependent()
+        ? "This thread keeps processing its tasks, but no task can move."
+        : "This thread's writes and commits wait until then.";
   }
 
-  private static void add(Metrics metrics, String name, String description, IntSupplier value) {
-    Measurable measurable = (config, nowMs) -> value.getAsInt();
+  /** Reporters such as Micrometer recognize a counter by its class, and not by its name. */
+  private static Sensor addCounter(Metrics metrics, String name, String description) {
+    Sensor sensor = metrics.sensor(name);
+    sensor.add(metrics.metricName(name, METRIC_GROUP, description), new CumulativeSum());
+    return sensor;
+  }
+
+  private static void addGauge(
+      Metrics metrics, String name, String description, BooleanSupplier value) {
+    Measurable measurable = (config, nowMs) -> value.getAsBoolean() ? 1 : 0;
     metrics.addMetric(metrics.metricName(name, METRIC_GROUP, description), measurable);
   }
 }

@@ -9,16 +9,20 @@ import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.clients.KafkaClient;
 import org.apache.kafka.common.Node;
 import org.apache.kafka.common.message.EndTxnRequestData;
+import org.apache.kafka.common.message.EndTxnResponseData;
 import org.apache.kafka.common.message.OffsetFetchRequestData;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.OffsetFetchRequest;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Routes the offset commits of a stream thread's producer, and stops the writes of a member that
  * may have been removed.
  */
 final class ProducerRouter extends Router {
+  private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
   private static final long CHECK_BACKOFF_MS = 100;
 
   /** A transaction's EndTxn request that waits for permission to commit. */
@@ -49,9 +53,9 @@ final class ProducerRouter extends Router {
     Object result = super.invoke(proxy, method, args);
     switch (method.getName()) {
       case "ready":
-        return (Boolean) result && member.access() != Member.Access.HELD;
+        return (Boolean) result && member.state() != Member.State.HELD;
       case "pollDelayMs":
-        return member.access() == Member.Access.HELD ? RETRY_MS : result;
+        return member.state() == Member.State.HELD ? RETRY_MS : result;
       case "inFlightRequestCount":
         return (Integer) result + (args == null ? waitingCount() : 0);
       default:
@@ -64,23 +68,24 @@ final class ProducerRouter extends Router {
     switch (request.apiKey()) {
       case PRODUCE:
         // Kafka Streams handles this error as the loss of its tasks, with either guarantee.
-        if (member.access() == Member.Access.FENCED) {
+        if (!member.state().isInGroup()) {
           respond(Requests.error(request, Errors.INVALID_PRODUCER_EPOCH, nowMs));
         } else {
           client.send(request, nowMs);
         }
         break;
       case TXN_OFFSET_COMMIT:
-        if (member.access() == Member.Access.FENCED) {
+        if (!member.state().isInGroup()) {
           respond(Requests.error(request, Errors.PRODUCER_FENCED, nowMs));
         } else {
-          commitOffsets(request);
+          commitOffsets(request, nowMs);
         }
         break;
       case END_TXN:
         if (((EndTxnRequestData) Requests.inspect(request).data()).committed()) {
-          held = new HeldCommit(request, hasOffsets);
+          held = new HeldCommit(Requests.observed(request, this::reportAbortAsFencing), hasOffsets);
         } else {
+          member.setTransactionWaiting(false);
           client.send(request, nowMs);
         }
         hasOffsets = false;
@@ -97,7 +102,7 @@ final class ProducerRouter extends Router {
 
   @Override
   long runTimers(long nowMs) {
-    if (member.access() == Member.Access.FENCED) {
+    if (!member.state().isInGroup()) {
       headgate.abort(nowMs);
     }
     if (held != null) {
@@ -106,13 +111,36 @@ final class ProducerRouter extends Router {
     return Long.MAX_VALUE;
   }
 
-  private void commitOffsets(ClientRequest request) {
+  private void commitOffsets(ClientRequest request, long nowMs) {
     TxnOffsetCommitRequestData data = (TxnOffsetCommitRequestData) Requests.inspect(request).data();
-    ClientRequest observed =
-        Requests.observed(request, response -> hasOffsets = Requests.isSuccess(response));
-    // An idle connection could lead to a failed instance by the time that it is needed again.
-    if (commit(observed, KafkaInternals.generation(data))) {
-      headgate.reset();
+    ClientRequest observed = Requests.observed(request, this::offsetsAnswered);
+    if (commit(observed, KafkaInternals.generation(data), nowMs)) {
+      headgate.setIdle();
+    } else {
+      member.setTransactionWaiting(true);
+    }
+  }
+
+  private void offsetsAnswered(ClientResponse response) {
+    hasOffsets = Requests.isSuccess(response);
+    if (!Requests.isRetriable(response)) {
+      member.setTransactionWaiting(false);
+    }
+  }
+
+  /**
+   * The broker gives this error if it has aborted the transaction, which would end the stream
+   * thread. Fencing is safe whatever the outcome, because Kafka Streams then discards its tasks and
+   * its producer.
+   */
+  private void reportAbortAsFencing(ClientResponse response) {
+    if (Requests.hasError(response, Set.of(Errors.INVALID_TXN_STATE))) {
+      LOG.warn(
+          "[{}] The broker rejected a commit with INVALID_TXN_STATE, as after a transaction timeout."
+              + " This thread drops its tasks and rejoins.",
+          member.threadName());
+      ((EndTxnResponseData) response.responseBody().data())
+          .setErrorCode(Errors.PRODUCER_FENCED.code());
     }
   }
 
@@ -120,15 +148,18 @@ final class ProducerRouter extends Router {
     ClientRequest request = commit.request;
     // The network client identifies a node by its id alone.
     Node coordinator = new Node(Integer.parseInt(request.destination()), "", -1);
-    Member.Access access = member.access();
-    if (access == Member.Access.FENCED) {
+    Member.State state = member.state();
+    if (!state.isInGroup()) {
       finish(Requests.error(request, Errors.PRODUCER_FENCED, nowMs));
     } else if (Requests.hasExpired(request, nowMs) || client.connectionFailed(coordinator)) {
       finish(Requests.disconnect(request, nowMs));
     } else if (!commit.isChecked) {
       checkMembership(commit, nowMs);
-    } else if (access == Member.Access.OPEN && client.isReady(coordinator, nowMs)) {
+    } else if (state == Member.State.HELD) {
+      member.setTransactionWaiting(true);
+    } else if (client.isReady(coordinator, nowMs)) {
       held = null;
+      member.setTransactionWaiting(false);
       client.send(request, nowMs);
     }
   }
@@ -143,12 +174,14 @@ final class ProducerRouter extends Router {
     commit.checkAtMs = Long.MAX_VALUE;
     Identity identity = member.identity();
     if (identity != null) {
+      headgate.setIdle();
       checkIdentity(identity, nowMs, response -> checked(commit, response));
       return;
     }
+    member.setTransactionWaiting(true);
     OffsetFetchRequestData fetch =
         new OffsetFetchRequestData().setGroups(List.of(member.fetchFields().setTopics(List.of())));
-    headgate.add(
+    askHeadgate(
         newRequest(
             OffsetFetchRequest.Builder.forTopicNames(fetch, false),
             nowMs,
@@ -157,7 +190,8 @@ final class ProducerRouter extends Router {
               if (held == commit && Requests.hasError(response, Set.of(Errors.UNKNOWN_MEMBER_ID))) {
                 finish(Requests.error(commit.request, Errors.PRODUCER_FENCED, nowMs));
               }
-            }));
+            }),
+        nowMs);
   }
 
   private static void checked(HeldCommit commit, ClientResponse response) {

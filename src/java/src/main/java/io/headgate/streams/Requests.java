@@ -5,6 +5,7 @@ import java.util.Set;
 import org.apache.kafka.clients.ClientRequest;
 import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.clients.RequestCompletionHandler;
+import org.apache.kafka.common.errors.RetriableException;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.AbstractResponse;
@@ -61,6 +62,11 @@ final class Requests {
     return response(request, inspect(request).getErrorResponse(0, error.exception()), nowMs);
   }
 
+  /** Returns a response after which the client repeats the request, unless it has timed out. */
+  static ClientResponse retryLater(ClientRequest request, long nowMs) {
+    return error(request, Errors.COORDINATOR_LOAD_IN_PROGRESS, nowMs);
+  }
+
   static ClientResponse response(ClientRequest request, AbstractResponse body, long nowMs) {
     return response(request, body, false, nowMs);
   }
@@ -87,6 +93,12 @@ final class Requests {
   static boolean isSuccess(ClientResponse response) {
     return response.hasResponse()
         && response.responseBody().errorCounts().keySet().stream().allMatch(Errors.NONE::equals);
+  }
+
+  static boolean isRetriable(ClientResponse response) {
+    return !response.hasResponse()
+        || response.responseBody().errorCounts().keySet().stream()
+            .anyMatch(error -> error.exception() instanceof RetriableException);
   }
 
   private static RequestHeader header(ClientRequest request) {

@@ -6,6 +6,7 @@ import java.net.InetSocketAddress;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
+import java.util.Set;
 import org.apache.kafka.clients.ClientRequest;
 import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.clients.KafkaClient;
@@ -31,6 +32,8 @@ abstract class Router implements InvocationHandler {
 
   private static final Node GROUP_COORDINATOR = new Node(1_000_000_007, "direct-mode.invalid", 1);
   private static final int OWN_REQUEST_TIMEOUT_MS = 10_000;
+  private static final Set<ApiKeys> OFFSET_APIS =
+      Set.of(ApiKeys.OFFSET_COMMIT, ApiKeys.TXN_OFFSET_COMMIT, ApiKeys.OFFSET_FETCH);
 
   final KafkaClient client;
   final Member member;
@@ -40,14 +43,13 @@ abstract class Router implements InvocationHandler {
   /** A client expects no callback before its next poll. */
   private final Deque<ClientResponse> responses = new ArrayDeque<>();
 
-  private int failovers;
+  private int memberChanges;
 
   Router(KafkaClient client, Member member, List<InetSocketAddress> servers) {
     this.client = client;
     this.member = member;
-    headgate = CoordinatorLink.toHeadgate(client, member, responses::add, servers);
+    headgate = CoordinatorLink.toHeadgate(client, member, responses::add, this::probed, servers);
     broker = CoordinatorLink.toBroker(client, member, responses::add);
-    failovers = member.failovers();
   }
 
   /** Sends any request other than the lookup of the group coordinator. */
@@ -55,6 +57,9 @@ abstract class Router implements InvocationHandler {
 
   /** Does the work that is due, and returns the time until more may be. */
   abstract long runTimers(long nowMs);
+
+  /** Learns what has answered at an address of Headgate. */
+  void probed(Node node, Server server) {}
 
   @Override
   public Object invoke(Object proxy, Method method, Object[] args) throws Throwable {
@@ -94,29 +99,42 @@ abstract class Router implements InvocationHandler {
   }
 
   /**
-   * Sends a commit to the broker if the member has borrowed an identity, and otherwise to Headgate.
+   * Sends a commit to the broker if the member's identity may carry it, and otherwise to Headgate.
+   * Only the client repeats a commit, because only it knows whether the commit is still wanted.
    *
    * @return whether it goes to the broker
    */
-  boolean commit(ClientRequest request, int commitEpoch) {
+  boolean commit(ClientRequest request, int commitEpoch, long nowMs) {
     Identity identity = member.identityForCommit(commitEpoch);
     if (identity == null) {
-      commitThroughHeadgate(request);
+      askHeadgate(request, nowMs);
       return false;
     }
     RequestCompletionHandler callback =
         response -> {
-          if (!Identity.isRejected(response)) {
+          if (Identity.isRejected(response)) {
+            // Only Headgate knows whether it has fenced this member or another one.
+            member.identityRejected(identity);
+            respond(Requests.retryLater(request, response.receivedTimeMs()));
+          } else {
             request.callback().onComplete(response);
-            return;
           }
-          // Only Headgate knows whether it has fenced this member or another one.
-          member.identityRejected(identity);
-          commitThroughHeadgate(request);
         };
     AbstractRequest.Builder<?> substituted = identity.substituteIn(request.requestBuilder());
     broker.add(Requests.copy(request, request.destination(), substituted, callback));
     return true;
+  }
+
+  /**
+   * Sends a commit, an offset fetch or a check to Headgate. A request that has been sent cannot be
+   * withdrawn, so none is sent while Headgate may be failing or the next identity may be close.
+   */
+  void askHeadgate(ClientRequest request, long nowMs) {
+    if (member.state().awaitsHeartbeat()) {
+      respond(Requests.retryLater(request, nowMs));
+    } else {
+      headgate.add(request);
+    }
   }
 
   /** Asks the broker whether the identity is still valid. The member forgets it if it is not. */
@@ -137,16 +155,6 @@ abstract class Router implements InvocationHandler {
         GROUP_COORDINATOR.idString(), builder, nowMs, true, OWN_REQUEST_TIMEOUT_MS, callback);
   }
 
-  private void commitThroughHeadgate(ClientRequest request) {
-    RequestCompletionHandler observer =
-        response -> {
-          if (Requests.isSuccess(response)) {
-            member.commitAccepted();
-          }
-        };
-    headgate.add(Requests.observed(request, observer));
-  }
-
   private void send(ClientRequest request, long nowMs) {
     if (request.apiKey() == ApiKeys.FIND_COORDINATOR) {
       FindCoordinatorRequestData lookup =
@@ -159,17 +167,25 @@ abstract class Router implements InvocationHandler {
         return;
       }
     }
+    withdrawOutdated(nowMs);
     route(request, nowMs);
   }
 
-  private List<ClientResponse> poll(long timeoutMs, long nowMs) {
-    // The connection may lead to the instance that has failed.
-    int signs = member.failovers();
-    if (signs != failovers) {
-      failovers = signs;
-      headgate.reset();
-      headgate.endBackoff();
+  /**
+   * A request that still waits for Headgate may have a better route after the member has changed.
+   */
+  private void withdrawOutdated(long nowMs) {
+    int changes = member.changes();
+    if (changes != memberChanges) {
+      memberChanges = changes;
+      headgate.withdraw(
+          request -> OFFSET_APIS.contains(request.apiKey()),
+          request -> Requests.retryLater(request, nowMs));
     }
+  }
+
+  private List<ClientResponse> poll(long timeoutMs, long nowMs) {
+    withdrawOutdated(nowMs);
     long waitMs = Math.min(timeoutMs, runTimers(nowMs));
     headgate.poll(nowMs);
     broker.poll(nowMs);

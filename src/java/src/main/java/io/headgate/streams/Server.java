@@ -1,0 +1,79 @@
+package io.headgate.streams;
+
+import java.nio.ByteBuffer;
+import org.apache.kafka.clients.ClientResponse;
+import org.apache.kafka.common.message.ApiVersionsRequestData;
+import org.apache.kafka.common.message.ApiVersionsResponseData;
+import org.apache.kafka.common.message.ApiVersionsResponseData.ApiVersion;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.requests.AbstractRequest;
+import org.apache.kafka.common.requests.ApiVersionsRequest;
+
+/** What answers at an address, according to its response to ApiVersions. */
+final class Server {
+  enum Kind {
+    GATEWAY,
+    STANDALONE,
+    /** A Kafka broker, or anything else that is not Headgate. */
+    OTHER
+  }
+
+  /** The first version of ApiVersions with tagged fields. */
+  private static final short PROBE_VERSION = 3;
+
+  /** Every Apache Kafka broker with the streams protocol offers a later version of Fetch. */
+  private static final short GATEWAY_FETCH_VERSION_MAX = 15;
+
+  private final Kind kind;
+
+  /** The value of Headgate's tagged field, which releases up to 0.3.0 do not send. */
+  private final byte[] echo;
+
+  private Server(Kind kind, byte[] echo) {
+    this.kind = kind;
+    this.echo = echo;
+  }
+
+  /** Returns a request that names the same client software as Kafka's own. */
+  static AbstractRequest.Builder<?> probe() {
+    ApiVersionsRequestData data = new ApiVersionsRequest.Builder().build().data().duplicate();
+    data.unknownTaggedFields().add(Tags.flag(Tags.DIRECT_MODE));
+    return new ApiVersionsRequest.Builder(data, PROBE_VERSION, PROBE_VERSION);
+  }
+
+  /** Returns null if the probe has failed. */
+  static Server of(ClientResponse response) {
+    if (response.versionMismatch() != null) {
+      return new Server(Kind.OTHER, null);
+    }
+    if (!Requests.isSuccess(response)) {
+      return null;
+    }
+    ApiVersionsResponseData data = (ApiVersionsResponseData) response.responseBody().data();
+    byte[] echo = Tags.find(data.unknownTaggedFields(), Tags.DIRECT_MODE);
+    ApiVersion fetch = data.apiKeys().find(ApiKeys.FETCH.id);
+    boolean hasHeadgatesVersions =
+        data.apiKeys().find(ApiKeys.STREAMS_GROUP_HEARTBEAT.id) != null
+            && (fetch == null || fetch.maxVersion() <= GATEWAY_FETCH_VERSION_MAX);
+    if (echo == null && !hasHeadgatesVersions) {
+      return new Server(Kind.OTHER, null);
+    }
+    return new Server(fetch == null ? Kind.STANDALONE : Kind.GATEWAY, echo);
+  }
+
+  Kind kind() {
+    return kind;
+  }
+
+  boolean isHeadgate() {
+    return kind != Kind.OTHER;
+  }
+
+  /** Returns false if either cluster id is unknown. */
+  boolean servesAnotherCluster(String clusterId) {
+    return clusterId != null
+        && echo != null
+        && echo.length >= Integer.BYTES
+        && ByteBuffer.wrap(echo).getInt() != clusterId.hashCode();
+  }
+}

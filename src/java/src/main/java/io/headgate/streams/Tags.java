@@ -1,0 +1,33 @@
+package io.headgate.streams;
+
+import java.util.List;
+import org.apache.kafka.common.protocol.types.RawTaggedField;
+
+/** The tagged fields that direct mode adds to Kafka's messages. See docs/direct-mode.md. */
+final class Tags {
+  /** In a heartbeat: the application's records pass through a gateway. */
+  static final int THROUGH_GATEWAY = 9_997;
+
+  /** In a heartbeat: the member holds an identity. */
+  static final int HOLDS_IDENTITY = 9_998;
+
+  /** Marks a request of this library, and carries Headgate's addition to the response. */
+  static final int DIRECT_MODE = 10_000;
+
+  private Tags() {}
+
+  /** Release 0.3.0 recognizes the library only if every field of a heartbeat has this value. */
+  static RawTaggedField flag(int tag) {
+    return new RawTaggedField(tag, new byte[] {1});
+  }
+
+  /** Returns null if the field is absent. */
+  static byte[] find(List<RawTaggedField> fields, int tag) {
+    for (RawTaggedField field : fields) {
+      if (field.tag() == tag) {
+        return field.data();
+      }
+    }
+    return null;
+  }
+}

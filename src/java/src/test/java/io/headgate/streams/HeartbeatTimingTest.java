@@ -1,0 +1,89 @@
+package io.headgate.streams;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.headgate.streams.FakeNetwork.Sent;
+import java.util.List;
+import java.util.Set;
+import org.apache.kafka.common.protocol.Errors;
+import org.junit.jupiter.api.Test;
+
+final class HeartbeatTimingTest extends RoutedClients {
+  @Test
+  void leavesTheClientTimeToWaitWhileAHeartbeatIsUnanswered() {
+    network.frozen.addAll(Set.of("hg1", "hg2"));
+    heartbeatTimer.reset(0);
+    send(consumer, heartbeat(0));
+    for (int round = 0; round < 400; round++) {
+      advance(50);
+      assertTrue(heartbeatTimer.remainingMs() >= 50);
+    }
+  }
+
+  @Test
+  void makesAHeartbeatDueOnceForEachRejectedIdentity() {
+    accept(0, 1, "first");
+    for (String next : List.of("first", "second", "third")) {
+      boolean isRepeated = next.equals("second");
+      heartbeatTimer.reset(60_000);
+      rejectIdentity();
+      advance(50);
+      assertEquals(!isRepeated, heartbeatTimer.isExpired());
+      accept(1, 1, next);
+    }
+  }
+
+  @Test
+  void asksAgainIfTheHeartbeatInFlightWasSentBeforeTheRejection() {
+    accept(0, 1, "first");
+    heartbeatTimer.reset(60_000);
+    Sent earlier = send(consumer, heartbeat(1));
+    rejectIdentity();
+    earlier.answer(accepted(1, "first"));
+    advance(50);
+    assertEquals(Member.State.REJECTED, member.state());
+    assertTrue(heartbeatTimer.isExpired());
+  }
+
+  @Test
+  void reconnectsAfterSixSecondsWithoutAResponseAndThenAfterTwelve() {
+    accept(0, 1, "first");
+    for (int timeoutMs : List.of(6_000, 12_000)) {
+      Sent unanswered = send(consumer, heartbeat(1));
+      advance(timeoutMs - 500);
+      assertFalse(unanswered.isLost);
+      advance(1_000);
+      assertTrue(unanswered.isLost);
+    }
+    accept(1, 1, "first");
+    Sent unanswered = send(consumer, heartbeat(1));
+    network.frozen.add("hg1");
+    advance(6_500);
+    assertTrue(unanswered.isLost);
+    assertEquals("hg2", send(consumer, heartbeat(1)).host);
+  }
+
+  @Test
+  void keepsASlowConnectionThatItCouldNotReplace() {
+    accept(0, 1, "first");
+    network.refusing.addAll(Set.of("hg1", "hg2"));
+    Sent slow = send(consumer, heartbeat(1));
+    advance(20_000);
+    assertFalse(slow.isLost);
+  }
+
+  @Test
+  void backsOffWhileHeadgateAsksForAJoinToBeRepeated() {
+    int joins = 0;
+    for (long endMs = network.nowMs + 20_000; network.nowMs < endMs; joins++) {
+      Sent join = send(consumer, heartbeat(0));
+      while (join == null) {
+        join = advance(50);
+      }
+      join.answer(Errors.COORDINATOR_LOAD_IN_PROGRESS);
+    }
+    assertTrue(joins < 30, joins + " joins");
+  }
+}
