@@ -39,6 +39,7 @@ import {
   metadataOf,
   STATIC_BUMP_FIELDS,
   sameEndpoint,
+  updateBorrowerMark,
   updateMetadata,
 } from '../state/member-fields.ts';
 import { awaitPatterns, refreshPatterns } from '../topology/patterns.ts';
@@ -197,7 +198,7 @@ export function processHeartbeat(
   const joined = request.memberEpoch === JOIN_EPOCH;
   const wasEmpty = builder.group.members.size === 0;
 
-  const member = updateMetadata(stored, request, client);
+  const member = updateBorrowerMark(updateMetadata(stored, request, client), request, client);
   validateMemberSize(isNew ? undefined : stored, member, context.limits);
   const reasons = registerMember(builder, stored, member, request, isNew);
   if (isNew) reasons.push(...removePredecessor(builder, member, request, client));
@@ -283,7 +284,7 @@ function registerMember(
 ): string[] {
   const { memberId } = request;
   const changed = isNew ? [] : changedFields(stored, member);
-  if (!isNew && changed.length === 0) return [];
+  if (!isNew && changed.length === 0 && stored.hasBorrowed === member.hasBorrowed) return [];
   builder.write({
     type: 'memberMetadata',
     groupId: builder.group.groupId,
@@ -319,8 +320,9 @@ function recordTaskOffsets(
   const { taskOffsets, taskEndOffsets } = request;
   const previous = builder.transientOf(memberId);
   if (previous.connection?.id !== client.connectionId) recordConnection(builder, memberId, client);
-  const { isDirect } = client;
-  if (previous.isDirect !== isDirect) builder.updateMemberTransient(memberId, { isDirect });
+  const libraryRoute = client.direct && (client.direct.isThroughGateway ? 'gateway' : 'direct');
+  if (previous.libraryRoute !== libraryRoute)
+    builder.updateMemberTransient(memberId, { libraryRoute });
   // A null list means that it is unchanged, except in a join.
   const hasNoOffsets =
     taskOffsets === null && taskEndOffsets === null && request.memberEpoch !== JOIN_EPOCH;

@@ -54,7 +54,7 @@ export function copyGroup(group: Group, changes: Partial<Group>): Group {
 }
 
 export function copyMember(member: Member, changes: Partial<Member>): Member {
-  const copy: Copy<Member, 'classic'> = {
+  const copy: Copy<Member, 'classic' | 'hasBorrowed'> = {
     memberId: member.memberId,
     instanceId: member.instanceId,
     rackId: member.rackId,
@@ -72,7 +72,14 @@ export function copyMember(member: Member, changes: Partial<Member>): Member {
     pendingRevocation: member.pendingRevocation,
   };
   if (member.classic !== undefined) copy.classic = member.classic;
+  if (member.hasBorrowed) copy.hasBorrowed = true;
   return Object.assign(copy, changes);
+}
+
+export function withoutBorrowerMark(member: Member): Member {
+  if (!member.hasBorrowed) return member;
+  const { hasBorrowed: _, ...unmarked } = member;
+  return copyMember(unmarked, {});
 }
 
 export function copyTransient(
@@ -123,7 +130,7 @@ export function copyMemberTransient(
     unconfirmedConnectionId: state.unconfirmedConnectionId,
     successorConnectionIds: state.successorConnectionIds,
     hasRejoined: state.hasRejoined,
-    isDirect: state.isDirect,
+    libraryRoute: state.libraryRoute,
     acknowledged: state.acknowledged,
     onShortInterval: state.onShortInterval,
   };

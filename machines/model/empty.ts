@@ -79,7 +79,7 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   unconfirmedConnectionId: undefined,
   successorConnectionIds: undefined,
   hasRejoined: undefined,
-  isDirect: undefined,
+  libraryRoute: undefined,
   acknowledged: true,
   onShortInterval: false,
 };

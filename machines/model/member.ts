@@ -17,6 +17,8 @@ export type MemberMetadata = {
   readonly userEndpoint: Endpoint | null;
   /** Sorted by key. */
   readonly clientTags: readonly KeyValue[];
+  /** Present if the member has said since its join that it holds an identity of direct mode. */
+  readonly hasBorrowed?: true;
 };
 
 /** A member's reconciliation state. `unknown` stands for a state written by a newer version. */

@@ -47,13 +47,13 @@ export type MemberTransientState = {
   readonly successorConnectionIds?: readonly number[] | undefined;
   /** Whether the member has joined again while it was in the group. */
   readonly hasRejoined?: boolean | undefined;
-  /** True if the last heartbeat came from a client in direct mode. */
-  readonly isDirect?: boolean | undefined;
+  /** How the member reaches the brokers, if its last heartbeat came from the Java library. */
+  readonly libraryRoute?: 'direct' | 'gateway' | undefined;
 };
 
 /** Whether a member runs in direct mode. Null if it has not been heard since its group was loaded. */
 export function isDirectOf(state: MemberTransientState | undefined): boolean | null {
-  return state?.heartbeatVersion === undefined ? null : state.isDirect === true;
+  return state?.heartbeatVersion === undefined ? null : state.libraryRoute === 'direct';
 }
 
 /** The latest end of a connection on which a member of the group had sent its last heartbeat. */

@@ -1,6 +1,6 @@
 import { nextGroupState } from '../charts/group-machine.ts';
 import type { PersistentMap } from '../lib/persistent-map.ts';
-import { copyEntry, copyGroup, copyMember } from '../model/copy.ts';
+import { copyEntry, copyGroup, copyMember, withoutBorrowerMark } from '../model/copy.ts';
 import { newGroup, newMember } from '../model/empty.ts';
 import { invariant, unreachable } from '../model/errors.ts';
 import type { CommittedOffset, Group, GroupEntry, Offsets } from '../model/group.ts';
@@ -111,7 +111,7 @@ function applyGroupMetadata(group: Group, { value }: GroupMetadataRecord): Group
 function applyMemberMetadata(group: Group, { memberId, value }: MemberMetadataRecord): Group {
   const before = group.members.get(memberId);
   if (value !== null) {
-    return withMember(group, copyMember(before ?? newMember(memberId), value));
+    return withMember(group, copyMember(withoutBorrowerMark(before ?? newMember(memberId)), value));
   }
   if (before === undefined) return group;
   invariant(

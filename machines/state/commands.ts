@@ -6,6 +6,13 @@ import type { PatternSearch } from '../model/patterns.ts';
 import type { TaskIds, TaskList, TaskOffset } from '../model/tasks.ts';
 import type { KeyValue, Topology } from '../model/topology.ts';
 
+/** What the Java library says about the sender of a heartbeat. */
+export type DirectFields = {
+  readonly holdsIdentity: boolean;
+  /** Whether the application reaches the brokers through a gateway, and so stops with it. */
+  readonly isThroughGateway: boolean;
+};
+
 /** The sender of a request, as identified by the server. */
 export type Client = {
   readonly clientId: string;
@@ -16,8 +23,8 @@ export type Client = {
   readonly connectionId?: number | undefined;
   /** Whether the sender has already closed that connection. */
   readonly isAbandoned?: boolean | undefined;
-  /** Whether the sender runs in direct mode, and so reaches the brokers without the gateway. */
-  readonly isDirect?: boolean | undefined;
+  /** Present if the sender has the Java library of direct mode. */
+  readonly direct?: DirectFields | undefined;
   /** Returns the topics that the client is not authorized to create. If absent, all are allowed. */
   readonly mayNotCreate?: ((names: readonly string[]) => readonly string[]) | undefined;
 };

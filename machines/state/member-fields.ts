@@ -1,6 +1,6 @@
 /** Updates, compares and extracts the stored fields of a member. */
 
-import { copyMember } from '../model/copy.ts';
+import { copyMember, withoutBorrowerMark } from '../model/copy.ts';
 import { byCodeUnits, JOIN_EPOCH } from '../model/ids.ts';
 import type { CurrentAssignment, Endpoint, Member, MemberMetadata } from '../model/member.ts';
 import type { KeyValue } from '../model/topology.ts';
@@ -29,6 +29,20 @@ export function updateMetadata(member: Member, request: HeartbeatRequest, client
         : (request.userEndpoint ?? member.userEndpoint),
     clientTags: request.clientTags === null ? member.clientTags : sortedTags(request.clientTags),
   });
+}
+
+/**
+ * Marks a member that holds an identity of direct mode, so that the shard's next owner can let it
+ * keep that identity. Only a join removes the mark, so a replaced identity causes no write.
+ */
+export function updateBorrowerMark(
+  member: Member,
+  request: HeartbeatRequest,
+  client: Client,
+): Member {
+  if (request.memberEpoch === JOIN_EPOCH) return withoutBorrowerMark(member);
+  const needsMark = client.direct?.holdsIdentity === true && !member.hasBorrowed;
+  return needsMark ? copyMember(member, { hasBorrowed: true }) : member;
 }
 
 function hasNoMetadataUpdate(member: Member, request: HeartbeatRequest, client: Client): boolean {
@@ -107,6 +121,7 @@ export function metadataOf(member: Member): MemberMetadata {
     processId: member.processId,
     userEndpoint: member.userEndpoint,
     clientTags: member.clientTags,
+    ...(member.hasBorrowed && { hasBorrowed: true }),
   };
 }
 

@@ -1,7 +1,12 @@
 import type { Clock } from '../../actors/ports.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { decodeBody, reply } from '../server/api-handler.ts';
-import { apiVersionsHandler, type Capabilities, type Feature } from '../server/api-versions.ts';
+import {
+  apiVersionsHandler,
+  type Capabilities,
+  type Feature,
+  isLibraryProbe,
+} from '../server/api-versions.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import type { BrokerVersions } from '../upstream/broker-versions.ts';
 import type { ClusterMap } from '../upstream/cluster-map.ts';
@@ -84,6 +89,8 @@ export class GatewayApiVersions {
   handler(): Handler {
     const respond = apiVersionsHandler((listener) => this.forListener(listener));
     return async (request) => {
+      // A member must be able to reconnect quickly while the cluster is unreachable.
+      if (isLibraryProbe(request)) return respond(request);
       const { nodeId } = request.connection.listener;
       const isReachable = await this.refresh(nodeId);
       // A response would make the broker look healthy. A client with outdated metadata would then

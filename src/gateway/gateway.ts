@@ -220,7 +220,13 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     authorizeGroup: security?.layer.authorizeGroup,
   };
   const heartbeatGuard = new HeartbeatGuard({ ...handlerDeps, ownership, config });
-  const shardWatchers: readonly ShardWatcher[] = [migrations, placeholders, heartbeatGuard, loans];
+  const shardWatchers: readonly ShardWatcher[] = [
+    migrations,
+    placeholders,
+    heartbeatGuard,
+    loans,
+    directMode.cutOffGroups,
+  ];
 
   return {
     upstream,

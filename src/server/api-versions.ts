@@ -1,4 +1,5 @@
 import { apis, type ResponseInput } from '../wire/apis.ts';
+import { readDirectFields, withEcho } from '../wire/direct-mode.ts';
 import { errorCode, type WireErrorName } from '../wire/errors.ts';
 import { decodeBody, reply } from './api-handler.ts';
 import type {
@@ -54,10 +55,18 @@ export function apiVersionsHandler(
       });
     }
     const error = validateRequest(request, capabilities.clusterId);
-    const body =
+    const body: ResponseInput<'ApiVersions'> =
       error === 'NONE' ? buildResponse(capabilities, apiVersion) : { errorCode: errorCode(error) };
-    return replyInVersion(request, apiVersion, body);
+    if (error !== 'NONE' || !isLibraryProbe(request))
+      return replyInVersion(request, apiVersion, body);
+    const versions = reply('ApiVersions', request, { apiKeys: body.apiKeys ?? [] });
+    return withEcho(versions, capabilities.clusterId);
   };
+}
+
+/** Whether the Java library asks if this server is Headgate, after the client's own ApiVersions. */
+export function isLibraryProbe({ apiVersion, frame }: IncomingRequest): boolean {
+  return apiVersion >= MIN_VERSION_FLEXIBLE && readDirectFields(frame) !== undefined;
 }
 
 /**

@@ -1,15 +1,22 @@
 /**
- * The tagged field that direct mode adds to StreamsGroupHeartbeat. Kafka's schema lacks it, and other
- * clients and servers skip it. It is the only tagged field of its message, so it ends the frame. See
- * docs/direct-mode.md#wire-format.
+ * The tagged fields that direct mode adds to StreamsGroupHeartbeat and ApiVersions. Kafka's schemas
+ * lack them, and other clients and servers skip them. They have the highest tags, so they end the
+ * frame. See docs/direct-mode.md#wire-format.
  */
 
+import { javaHashCode } from '../../machines/model/ids.ts';
+import type { DirectFields } from '../../machines/state/commands.ts';
 import { Writer } from './writer.ts';
 
 const TAG = 10_000;
+const HOLDS_IDENTITY_TAG = 9_998;
+const THROUGH_GATEWAY_TAG = 9_997;
 const LENGTH_BYTES = 4;
-/** One tagged field, with the tag 10,000 and the value `true`. */
-const REQUEST_ENDING = Buffer.of(1, 0x90, 0x4e, 1, 1);
+/** A request's field has a tag of two bytes, the size 1 and the value 1. */
+const FLAG_BYTES = 4;
+const FLAG_ENDING = 0x4e_01_01;
+/** The lowest tag whose second byte is that of `FLAG_ENDING`. */
+const FLAG_TAG_MIN = 9_984;
 
 /** The placeholder's membership in the upstream group. */
 export type LentIdentity = {
@@ -18,20 +25,52 @@ export type LentIdentity = {
   readonly instanceId: string;
 };
 
-/** Whether a heartbeat comes from the Java library. Other heartbeats end with a zero. */
-export function isDirectHeartbeat(frame: Buffer): boolean {
-  return frame.at(-1) === 1 && REQUEST_ENDING.equals(frame.subarray(-REQUEST_ENDING.length));
+/** Returns undefined unless the request comes from the Java library. Others end with a zero. */
+export function readDirectFields(frame: Buffer): DirectFields | undefined {
+  if (frame.at(-1) !== 1) return undefined;
+  const tags: number[] = [];
+  let start = frame.length;
+  while (start > FLAG_BYTES && frame.readUIntBE(start - 3, 3) === FLAG_ENDING) {
+    start -= FLAG_BYTES;
+    tags.push(FLAG_TAG_MIN + frame.readUInt8(start) - 0x80);
+  }
+  if (tags[0] !== TAG || frame[start - 1] !== tags.length) return undefined;
+  return {
+    holdsIdentity: tags.includes(HOLDS_IDENTITY_TAG),
+    isThroughGateway: tags.includes(THROUGH_GATEWAY_TAG),
+  };
 }
 
-/** Adds an identity to a heartbeat response that has a length prefix and no tagged fields. */
-export function withLentIdentity(response: Buffer, identity: LentIdentity): Buffer {
+/**
+ * Adds a loan to a heartbeat response that has a length prefix and no tagged fields.
+ *
+ * @param identity `keep` lets the member keep the identity that it has.
+ */
+export function withLentIdentity(response: Buffer, identity: LentIdentity | 'keep'): Buffer {
+  return withField(response, (writer) => {
+    if (identity === 'keep') return;
+    writer.i32(identity.generationId);
+    writer.compactStr(identity.memberId);
+    writer.compactStr(identity.instanceId);
+  });
+}
+
+/**
+ * Marks an ApiVersions response without tagged fields as Headgate's. Its client need not have logged
+ * in, so it gets only a hash of the cluster id.
+ */
+export function withEcho(response: Buffer, clusterId: string | undefined): Buffer {
+  return withField(response, (writer) => {
+    if (clusterId !== undefined) writer.i32(javaHashCode(clusterId));
+  });
+}
+
+function withField(response: Buffer, writeValue: (writer: Writer) => void): Buffer {
   const writer = new Writer();
   writer.raw(response.subarray(0, -1));
   writer.uvarint(1);
   const sizeOffset = writer.openTag(TAG);
-  writer.i32(identity.generationId);
-  writer.compactStr(identity.memberId);
-  writer.compactStr(identity.instanceId);
+  writeValue(writer);
   writer.closeTag(sizeOffset);
   const frame = writer.finish();
   frame.writeInt32BE(frame.length - LENGTH_BYTES);

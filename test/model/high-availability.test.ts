@@ -63,6 +63,8 @@ const SCENARIOS: readonly { scenario: Scenario; seedCount: number; steps: readon
     seedCount: 40,
     steps: [
       ...Object.keys(DIRECT_FAULTS),
+      'identity inherited',
+      'identity kept',
       ...['OffsetCommit', 'TxnOffsetCommit'].flatMap((api) => [
         `direct ${api} accepted`,
         `direct ${api} rejected`,

@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import { decodeUpstreamResponse } from '../../src/upstream/decode-response.ts';
-import { isDirectHeartbeat, withLentIdentity } from '../../src/wire/direct-mode.ts';
+import { readDirectFields, withLentIdentity } from '../../src/wire/direct-mode.ts';
 import { encodeRequestFrame, encodeResponseFrame } from '../../src/wire/headers.ts';
+import { fc } from '../support/fast-check.ts';
 import { readLentIdentity, withDirectTag } from '../support/gateway/direct-frames.ts';
 
 describe('the tagged field of direct mode', () => {
@@ -10,19 +11,45 @@ describe('the tagged field of direct mode', () => {
     const frame = encodeRequestFrame('StreamsGroupHeartbeat', 1, header, {
       shutdownApplication: true,
     });
-    expect([frame, withDirectTag(frame), Buffer.of(1)].map(isDirectHeartbeat)).to.deep.equal([
-      false,
-      true,
-      false,
-    ]);
+    expect([frame, Buffer.of(1)].map(readDirectFields)).to.deep.equal([undefined, undefined]);
+    for (const holdsIdentity of [false, true]) {
+      for (const isThroughGateway of [false, true]) {
+        const fields = { holdsIdentity, isThroughGateway };
+        const tagged = withDirectTag(frame, fields);
+        expect(readDirectFields(tagged)).to.deep.equal(fields);
+        expect(tagged.subarray(-5), 'what release 0.3.0 matches').to.deep.equal(
+          Buffer.of(1, 0x90, 0x4e, 1, 1),
+        );
+      }
+    }
+  });
+
+  it('skips the flags of a later library', () => {
+    const frame = Buffer.of(0, 3, 0x8e, 0x4e, 1, 1, 0x8f, 0x4e, 1, 1, 0x90, 0x4e, 1, 1);
+    expect(readDirectFields(frame)).to.deep.equal({ holdsIdentity: true, isThroughGateway: false });
+  });
+
+  it('is read from any bytes without an exception, and only with the last tag', () => {
+    const bytes = fc.array(fc.constantFrom(0, 1, 2, 0x4e, 0x8e, 0x90), { maxLength: 6 });
+    const flags = fc.array(fc.constantFrom(0x00, 0x8d, 0x8e, 0x90), { maxLength: 3 });
+    fc.assert(
+      fc.property(bytes, flags, (start, tags) => {
+        const frame = Buffer.from([...start, ...tags.flatMap((tag) => [tag, 0x4e, 1, 1])]);
+        if (readDirectFields(frame) !== undefined) expect(frame.at(-4)).to.equal(0x90);
+      }),
+    );
   });
 
   it('carries an identity of any length, and leaves the rest of the response unchanged', () => {
     const plain = encodeResponseFrame('StreamsGroupHeartbeat', 1, 7, { memberEpoch: 3 });
     const decode = (frame: Buffer) =>
       decodeUpstreamResponse('StreamsGroupHeartbeat', 1, frame.subarray(4));
-    for (const memberId of ['m', 'm'.repeat(200)]) {
-      const identity = { generationId: 2, memberId, instanceId: 'headgate-shard-1' };
+    const identities = ['m', 'm'.repeat(200)].map((memberId) => ({
+      generationId: 2,
+      memberId,
+      instanceId: 'headgate-shard-1',
+    }));
+    for (const identity of [...identities, 'keep'] as const) {
       const frame = withLentIdentity(plain, identity);
       expect(frame.readInt32BE()).to.equal(frame.length - 4);
       expect([readLentIdentity(frame), decode(frame)]).to.deep.equal([identity, decode(plain)]);

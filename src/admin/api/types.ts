@@ -54,6 +54,7 @@ export type FindingKind =
   | 'tooFewProcesses'
   | 'sharedProcessId'
   | 'mixedModes'
+  | 'directThroughGateway'
   | 'interimOwner'
   | 'keptStandby'
   | 'skewedLoad'

@@ -1,15 +1,18 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import type { Clock, Log } from '../../../actors/ports.ts';
+import type { Clock, Log, ShardWatcher } from '../../../actors/ports.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { SINGLE_GROUP_FETCH_MAX } from '../../wire/messages/offset-fetch.ts';
+import type { Placeholders } from '../placeholder/placeholders.ts';
+import { describeMembership } from '../placeholder/upstream-group.ts';
 import type { IdentityLoans } from './identity-loans.ts';
 
 export type CutOffGroupsDependencies = {
   readonly coordinator: () => Pick<GroupCoordinator, 'extendSession'>;
-  readonly loans: Pick<IdentityLoans, 'borrowers'>;
+  readonly loans: Pick<IdentityLoans, 'borrowers' | 'isInherited' | 'recall'>;
+  readonly placeholders: Pick<Placeholders, 'joiner'>;
   readonly upstream: Pick<UpstreamClient, 'withCoordinator'>;
   readonly settings: { group(groupId: string): Pick<GroupSettings, 'heartbeatIntervalMs'> };
   readonly clock: Clock;
@@ -31,7 +34,7 @@ const SILENT_INTERVALS = 1.5;
  * Keeps the borrowers of a group that is cut off as a whole, as when a load balancer fails. They
  * still commit on the broker, and removing them would stop the application without helping anyone.
  */
-export class CutOffGroups {
+export class CutOffGroups implements ShardWatcher {
   readonly #deps: CutOffGroupsDependencies;
   /** The groups that have borrowers. */
   readonly #watches = new Map<string, Watch>();
@@ -51,6 +54,11 @@ export class CutOffGroups {
     watch.heardAtMs = this.#deps.clock.monotonicMs();
     watch.offsetSum = undefined;
     watch.isCutOff = false;
+  }
+
+  /** Must follow the loans, which may have inherited borrowers that this owner will never hear. */
+  shardLoaded(_shard: number, groupIds: readonly string[]): void {
+    for (const groupId of groupIds) this.heard(groupId);
   }
 
   close(): void {
@@ -85,6 +93,8 @@ export class CutOffGroups {
    */
   async #check(groupId: string, watch: Watch, timeoutMs: number): Promise<void> {
     const { heardAtMs, offsetSum: previous } = watch;
+    // A failed check is repeated with the next sample.
+    if (this.#deps.loans.isInherited(groupId)) this.#checkPlaceholder(groupId).catch(() => {});
     const reading = this.#readOffsetSum(groupId).catch(() => undefined);
     const offsetSum = await withTimeout(this.#deps.clock, timeoutMs, reading);
     if (watch.heardAtMs !== heardAtMs || (offsetSum !== undefined && offsetSum === previous))
@@ -97,6 +107,17 @@ export class CutOffGroups {
       { groupId },
       'No member of the group sends heartbeats. Its members in direct mode stay while they may be committing',
     );
+  }
+
+  /** Without this store's placeholder, the offsets advance only because another group commits. */
+  async #checkPlaceholder(groupId: string): Promise<void> {
+    const { upstream, placeholders, loans } = this.#deps;
+    const owner = placeholders.joiner.owner(groupId);
+    const { placeholder } = await upstream.withCoordinator(groupId, (broker) =>
+      describeMembership(broker, owner),
+    );
+    if (placeholder?.isForeign !== false && loans.isInherited(groupId))
+      loans.recall(groupId, 'the cluster no longer lists the placeholder');
   }
 
   async #readOffsetSum(groupId: string): Promise<bigint | undefined> {

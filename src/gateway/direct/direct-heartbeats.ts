@@ -4,6 +4,7 @@ import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
 import { subtractTasks, toTaskList } from '../../../machines/model/task-list.ts';
 import { NO_TASKS, type TaskList } from '../../../machines/model/tasks.ts';
+import type { DirectFields } from '../../../machines/state/commands.ts';
 import type { Config } from '../../config/config.ts';
 import type { KeyedLocks } from '../../lib/keyed-locks.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
@@ -11,7 +12,7 @@ import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { replyWithError } from '../../server/reply-with-error.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
-import { isDirectHeartbeat, withLentIdentity } from '../../wire/direct-mode.ts';
+import { type LentIdentity, readDirectFields, withLentIdentity } from '../../wire/direct-mode.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { partitionOfKey } from '../handlers/offset-commits.ts';
 import type { PlaceholderStatus } from '../placeholder/placeholder.ts';
@@ -51,9 +52,13 @@ export function directHeartbeats(deps: DirectHeartbeatsDependencies, next: Handl
     const { groupId, memberId, memberEpoch } = readMemberFields(request);
     if (memberEpoch === JOIN_EPOCH) loans.joining(groupId, memberId);
     const result = await next(request);
-    const isDirect = isDirectHeartbeat(request.frame);
-    const isConcerned = (isDirect || loans.isRecalling(groupId)) && typeof result !== 'string';
-    const completed = isConcerned ? await complete(deps, request, result, isDirect) : result;
+    const direct = readDirectFields(request.frame);
+    const isConcerned =
+      direct !== undefined || loans.isRecalling(groupId) || loans.isInherited(groupId);
+    const completed =
+      isConcerned && typeof result !== 'string'
+        ? await complete(deps, request, result, direct)
+        : result;
     cutOffGroups.heard(groupId);
     return completed;
   };
@@ -63,20 +68,24 @@ async function complete(
   deps: DirectHeartbeatsDependencies,
   request: IncomingRequest,
   result: Exclude<HandlerResult, string>,
-  isDirect: boolean,
+  direct: DirectFields | undefined,
 ): Promise<HandlerResult> {
   const { groupId, memberId } = readMemberFields(request);
   const response = responseBody('StreamsGroupHeartbeat', request, result);
   if (response.errorCode !== ERROR_CODES.NONE || response.memberEpoch <= JOIN_EPOCH) return result;
+  deps.loans.heard(groupId, memberId, direct);
+  const isDirect = direct !== undefined;
   const granted = grantedTasks(request, response);
   if (granted.length > 0 || (isDirect && isRejoining(deps, groupId))) {
     const status = await awaitFence(deps, groupId, isDirect ? granted : NO_TASKS);
     // An accepted heartbeat would let a direct member write beside the other group's members.
     if (status === 'conflict' && isDirect)
       return reject(request, ERROR_CODES.UNKNOWN_MEMBER_ID, CONFLICT_TEXT);
+    // A response without task lists is dropped only because it would end the member's loan.
+    const needsNoIdentity = response.activeTasks !== null || direct?.holdsIdentity === true;
     const mayPass =
       status === 'joined' ||
-      (response.activeTasks !== null && granted.length === 0) ||
+      (granted.length === 0 && needsNoIdentity) ||
       // Without this rule, the tasks of a dropped response would never be sent again.
       !deps.config.behaviour.repeatTasksUntilAcknowledged;
     if (!mayPass) {
@@ -84,8 +93,21 @@ async function complete(
       return reject(request, ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS, WAITING_TEXT);
     }
   }
-  const identity = isDirect ? deps.loans.lend(groupId, memberId, response.memberEpoch) : undefined;
-  return identity ? withLentIdentity(Buffer.concat([result].flat()), identity) : result;
+  const loan = direct && loanFor(deps.loans, request, response, direct);
+  return loan ? withLentIdentity(Buffer.concat([result].flat()), loan) : result;
+}
+
+/** A member may keep any identity, because the broker rejects one that has been replaced. */
+function loanFor(
+  loans: IdentityLoans,
+  request: IncomingRequest,
+  { memberEpoch }: Response,
+  { holdsIdentity, isThroughGateway }: DirectFields,
+): LentIdentity | 'keep' | undefined {
+  if (isThroughGateway) return undefined;
+  const { groupId, memberId } = readMemberFields(request);
+  const identity = loans.lend(groupId, memberId, memberEpoch);
+  return identity ?? (holdsIdentity && loans.mayKeep(groupId) ? 'keep' : undefined);
 }
 
 /** Returns the active tasks in a response that the member may not be running yet. */
@@ -95,10 +117,11 @@ function grantedTasks(request: IncomingRequest, { activeTasks }: Response): Task
   return subtractTasks(toTaskList(activeTasks), toTaskList(owned));
 }
 
-/** A direct member waits for the next identity, because a response without one ends its loan. */
+/** A direct member waits for the next identity, because its own is about to be rejected. */
 function isRejoining(deps: DirectHeartbeatsDependencies, groupId: string): boolean {
   const { coordinator, placeholders, loans } = deps;
   if (loans.isRecalling(groupId)) return true;
+  if (loans.isInherited(groupId)) return false;
   const group = placeholders.identity(groupId) ? undefined : coordinator().view(groupId)?.group;
   return group !== undefined && !isMigrating(group);
 }

@@ -1,16 +1,21 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import type { GroupWatcher } from '../../../actors/ports.ts';
+import type { Clock, GroupWatcher } from '../../../actors/ports.ts';
 import { hasClassicMembers, isFrozen } from '../../../machines/membership/migration-phase.ts';
 import { hasTemporarilyLeft } from '../../../machines/membership/static-member.ts';
 import type { Group, GroupState } from '../../../machines/model/group.ts';
 import type { Member } from '../../../machines/model/member.ts';
 import { isSubset, unionTasks } from '../../../machines/model/task-list.ts';
+import type { DirectFields } from '../../../machines/state/commands.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { PlaceholderIdentity } from '../placeholder/requests.ts';
 
 export type IdentityLoansDependencies = {
   readonly coordinator: () => Pick<GroupCoordinator, 'view' | 'journal'>;
-  readonly placeholders: Pick<Placeholders, 'identity' | 'replaceIdentity'>;
+  readonly placeholders: Pick<
+    Placeholders,
+    'identity' | 'replaceIdentity' | 'inherit' | 'isInherited' | 'replaceInherited'
+  >;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
   /** False if lending is turned off, or if an instance that could take over would ignore loans. */
   readonly mayLend: () => boolean;
 };
@@ -22,8 +27,12 @@ type Loan = {
   readonly borrowers: Set<string>;
   /** The group's members when the loan was last reviewed. */
   members: Group['members'];
+  /** When this owner first accepted a heartbeat for an inherited identity. */
+  firstHeardAtMs?: number;
 };
 
+/** An owner that has served a group for this long is unlikely to be in a crash loop. */
+const INHERITANCE_MS = 60_000;
 const NO_BORROWERS: ReadonlySet<string> = new Set();
 
 /**
@@ -32,7 +41,10 @@ const NO_BORROWERS: ReadonlySet<string> = new Set();
  *
  * The broker cannot tell borrowers apart. When one of them may have lost an active task, the loan is
  * recalled: the placeholder rejoins, which makes the broker reject the identity. No active task may
- * be granted until then. See docs/direct-mode.md#how-it-works.
+ * be granted until then.
+ *
+ * A shard's new owner inherits the loan of a group whose members all hold an identity. A recall would
+ * stop them if this owner crashed or could not be reached. See docs/direct-mode.md#how-it-works.
  */
 export class IdentityLoans implements GroupWatcher {
   /** How often a lent identity has been replaced. */
@@ -57,6 +69,31 @@ export class IdentityLoans implements GroupWatcher {
   /** Whether the broker may still accept a commit for a task that its sender no longer owns. */
   isRecalling(groupId: string): boolean {
     return this.#review(groupId)?.borrowers.size === 0;
+  }
+
+  isInherited(groupId: string): boolean {
+    const loan = this.#review(groupId);
+    return loan !== undefined && loan.identity === undefined && loan.borrowers.size > 0;
+  }
+
+  /** Notes an accepted heartbeat. `direct` is undefined if it does not come from the library. */
+  heard(groupId: string, memberId: string, direct: DirectFields | undefined): void {
+    const loan = this.#review(groupId);
+    if (loan === undefined) return;
+    if (direct?.isThroughGateway && loan.borrowers.has(memberId))
+      this.recall(groupId, `${memberId} reaches the brokers through a gateway`);
+    if (loan.identity !== undefined) return;
+    const nowMs = this.#deps.clock.monotonicMs();
+    loan.firstHeardAtMs ??= nowMs;
+    if (!direct?.holdsIdentity) this.recall(groupId, `${memberId} needs one`);
+    else if (nowMs - loan.firstHeardAtMs >= INHERITANCE_MS)
+      this.recall(groupId, 'it is from before a restart or failover');
+  }
+
+  /** Whether a member that gets no identity may go on using its last one. */
+  mayKeep(groupId: string): boolean {
+    const group = this.#deps.coordinator().view(groupId)?.group;
+    return group !== undefined && !isMigrating(group) && this.#deps.mayLend();
   }
 
   /** Returns the identity for a successful response with this member epoch, if it may carry one. */
@@ -104,10 +141,12 @@ export class IdentityLoans implements GroupWatcher {
   /** Replaces the group's lent identity, if it has one. `reason` is a clause for the journal. */
   recall(groupId: string, reason: string): void {
     const loan = this.#loans.get(groupId);
-    if (loan?.identity === undefined || loan.borrowers.size === 0) return;
+    if (loan === undefined || loan.borrowers.size === 0) return;
     loan.borrowers.clear();
     this.recallCount++;
-    this.#deps.placeholders.replaceIdentity(groupId, loan.identity, 'A lent identity was recalled');
+    const { placeholders } = this.#deps;
+    if (loan.identity === undefined) placeholders.replaceInherited(groupId);
+    else placeholders.replaceIdentity(groupId, loan.identity, 'A lent identity was recalled');
     const line = `The identity for direct commits is being replaced, because ${reason}`;
     this.#deps.coordinator().journal(groupId, 'identity replaced', line);
   }
@@ -124,11 +163,19 @@ export class IdentityLoans implements GroupWatcher {
   }
 
   shardLoaded(_shard: number, groupIds: readonly string[]): void {
+    const { coordinator, placeholders, mayLend } = this.#deps;
     for (const groupId of groupIds) {
-      const group = this.#deps.coordinator().view(groupId)?.group;
+      const group = coordinator().view(groupId)?.group;
       if (group === undefined || group.members.size === 0 || isMigrating(group)) continue;
       const { members } = group;
-      this.#loans.set(groupId, { identity: undefined, borrowers: new Set(), members });
+      const present = [...members.values()].filter((member) => !hasTemporarilyLeft(member));
+      const inherits =
+        present.length > 0 &&
+        present.every(({ hasBorrowed }) => hasBorrowed) &&
+        mayLend() &&
+        placeholders.inherit(groupId);
+      const borrowers = new Set(inherits ? present.map(({ memberId }) => memberId) : []);
+      this.#loans.set(groupId, { identity: undefined, borrowers, members });
     }
   }
 
@@ -145,6 +192,8 @@ export class IdentityLoans implements GroupWatcher {
       this.#loans.delete(groupId);
       return undefined;
     }
+    if (loan.identity === undefined && !this.#deps.placeholders.isInherited(groupId))
+      this.recall(groupId, 'a request needs an identity of this instance');
     const { members: previous, borrowers } = loan;
     loan.members = this.#deps.coordinator().view(groupId)?.group.members ?? previous;
     previous.forEachChange(loan.members, (memberId, before, after) => {

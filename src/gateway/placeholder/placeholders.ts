@@ -28,6 +28,8 @@ type Entry = {
   pendingJoin: Promise<PlaceholderStatus> | undefined;
   /** Until this monotonic time a member may be joining, so sweeps keep the placeholder. */
   neededUntilMs: number;
+  /** Whether the previous owner's placeholder stays until something needs one of this owner. */
+  isInherited?: boolean;
   /** Set while a migration manages the upstream membership. The placeholder is then closed. */
   suspension?: { readonly identity: PlaceholderIdentity | undefined };
 };
@@ -93,6 +95,28 @@ export class Placeholders implements GroupWatcher {
   ensureJoined(groupId: string): Promise<PlaceholderStatus> {
     this.entry(groupId).neededUntilMs = this.deps.clock.monotonicMs() + PENDING_MEMBER_GRACE_MS;
     return this.join(groupId, 'client');
+  }
+
+  /**
+   * Leaves the placeholder of the shard's previous owner in place, so that its identity stays valid.
+   * Anything that needs an identity of this owner still replaces it.
+   *
+   * @returns False if this owner has already begun to replace it.
+   */
+  inherit(groupId: string): boolean {
+    const entry = this.entry(groupId);
+    entry.isInherited = entry.placeholder.state === 'unknown' && !this.isBusy(groupId);
+    return this.isInherited(groupId);
+  }
+
+  isInherited(groupId: string): boolean {
+    return this.byGroup.get(groupId)?.isInherited === true;
+  }
+
+  replaceInherited(groupId: string): void {
+    if (!this.isInherited(groupId)) return;
+    this.entry(groupId).isInherited = false;
+    this.joinInBackground(groupId);
   }
 
   /**
@@ -207,7 +231,7 @@ export class Placeholders implements GroupWatcher {
   groupChanged(groupId: string, state: GroupState): void {
     if (this.isClosed) return;
     if (state === 'Empty' || state === 'Dead') this.leaveInBackground(groupId);
-    else if (this.identity(groupId) === undefined) void this.join(groupId, 'background');
+    else if (!this.isInherited(groupId)) void this.join(groupId, 'background');
   }
 
   /**
@@ -247,8 +271,8 @@ export class Placeholders implements GroupWatcher {
 
   private sweepGroup(groupId: string): void {
     if (this.isClosed || this.isBusy(groupId) || this.isFenced(groupId)) return;
-    if (this.hasMembers(groupId)) this.joinInBackground(groupId);
-    else this.sweepUnused(groupId);
+    if (!this.hasMembers(groupId)) this.sweepUnused(groupId);
+    else if (!this.isInherited(groupId)) this.joinInBackground(groupId);
   }
 
   private sweepUnused(groupId: string): void {
@@ -307,7 +331,10 @@ export class Placeholders implements GroupWatcher {
     return created;
   }
 
+  /** Runs an operation on the placeholder, which is then no longer the previous owner's. */
   private withLock<T>(groupId: string, work: (placeholder: Placeholder) => Promise<T>): Promise<T> {
+    const entry = this.byGroup.get(groupId);
+    if (entry !== undefined) entry.isInherited = false;
     return this.locks.run(groupId, ['placeholder'], () => work(this.entry(groupId).placeholder));
   }
 }

@@ -17,7 +17,7 @@ import {
 } from '../../../machines/topology/topology.ts';
 import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
-import { isDirectHeartbeat } from '../../wire/direct-mode.ts';
+import { readDirectFields } from '../../wire/direct-mode.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { IncomingRequest } from '../dispatch.ts';
@@ -94,7 +94,7 @@ export function handleHeartbeat(
       apiVersion,
       connectionId: connections.watch(connection, request),
       isAbandoned: isAbandoned(connection),
-      isDirect: isDirectHeartbeat(incoming.frame) || undefined,
+      direct: readDirectFields(incoming.frame),
       mayNotCreate: hasOwnRights ? topicCreationCheck(authorizer, connection) : undefined,
     };
 

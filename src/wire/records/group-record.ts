@@ -346,7 +346,9 @@ function decodeMigration(bytes: Buffer): Migration {
 
 function decodeMember(bytes: Buffer) {
   const { value } = decodeRecordValue('StreamsGroupMemberMetadata', new Reader(bytes));
-  return { ...value, clientTags: sortByKey(value.clientTags) };
+  const { hasBorrowed, ...metadata } = value;
+  const clientTags = sortByKey(value.clientTags);
+  return { ...metadata, clientTags, ...(hasBorrowed && { hasBorrowed }) };
 }
 
 function decodeTargetMetadata(bytes: Buffer) {

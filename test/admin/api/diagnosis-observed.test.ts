@@ -263,7 +263,8 @@ describe('diagnosis of rejoins', () => {
       const observed = await ObservedGroup.start([{}]);
       const { router, clock } = observed.group.harness;
       const heartbeat = router.heartbeat.bind(router);
-      router.heartbeat = (request, client) => heartbeat(request, { ...client, isDirect });
+      const direct = isDirect ? { holdsIdentity: false, isThroughGateway: false } : undefined;
+      router.heartbeat = (request, client) => heartbeat(request, { ...client, direct });
       await rejoin(observed, 3);
       // This commit may be one of the task's previous owner.
       observed.setLag({ 0: ['keepingUp', 1] }, {}, clock.nowMs());

@@ -3,6 +3,7 @@ import { LOST } from '../../support/ha-simulation/kafka-link.ts';
 import { MEMBER_SESSION_MS } from '../../support/ha-simulation/parameters.ts';
 import type { SimulatedInstance } from '../../support/ha-simulation/simulated-instance.ts';
 import type { StreamThread } from '../../support/ha-simulation/stream-thread.ts';
+import type { StreamsMember } from '../../support/ha-simulation/streams-member.ts';
 import { World } from '../../support/ha-simulation/world.ts';
 
 const SETTLE_MS = 6_000;
@@ -81,6 +82,117 @@ describe('a gateway with members in direct mode', () => {
     instance.link.interceptors.delete(loseJoins);
     await world.time.advance(10 * MEMBER_SESSION_MS);
     expect(threads[1]?.tasks.size).to.equal(2);
+  });
+
+  it('lets a member keep its identity while the placeholder cannot rejoin', async () => {
+    await start();
+    const third = world.addThread('a', 'streams', { isDirect: true });
+    await world.time.advance(SETTLE_MS);
+    instance.link.interceptors.add(({ api, groupId }) =>
+      api === 'JoinGroup' && groupId === 'a' ? LOST : 0,
+    );
+    // As with the default settings, the client waits for longer than Headgate holds a response.
+    world.clientTimeoutMs = MEMBER_SESSION_MS;
+    const [leaving, ...staying] = threads;
+    leaving?.leave();
+    await world.time.advance(4 * MEMBER_SESSION_MS);
+    threads = staying;
+    expect([third.tasks.size, areCommitting(world.time.nowMs - 1_000)]).to.deep.equal([0, true]);
+    expect(threads[0]?.client.lentIdentity).to.equal('keep');
+  });
+
+  it('lends nothing to a member whose records pass through a gateway', async () => {
+    await start();
+    (threads[0] as StreamsMember).directFields = { isThroughGateway: true };
+    await world.time.advance(SETTLE_MS);
+    expect(recalls().at(-1)).to.match(/reaches the brokers through a gateway/);
+    expect([borrowers(), instance.directMode.loans.borrowerCount()]).to.deep.equal([1, 1]);
+  });
+
+  describe('after a restart', () => {
+    const upstreamMemberIds = () =>
+      world.kafka.coordinator.groups.get('a')?.members.map(({ memberId }) => memberId);
+    let inherited: ReturnType<typeof upstreamMemberIds>;
+    const isInherited = () => upstreamMemberIds()?.[0] === inherited?.[0];
+
+    async function restart(): Promise<void> {
+      inherited = upstreamMemberIds();
+      instance.kill();
+      instance = world.addInstance();
+      await world.time.advance(SETTLE_MS);
+      expect(instance.groups.isLoaded('a')).to.equal(true);
+    }
+
+    it('keeps the identity and the members although no member reaches it', async () => {
+      await start();
+      cutOff(...threads);
+      await restart();
+      await world.time.advance(30 * MEMBER_SESSION_MS);
+      expect([isInherited(), areCommitting(world.time.nowMs - 1_000)]).to.deep.equal([true, true]);
+      expect(instance.directMode.loans.borrowerCount()).to.equal(2);
+    });
+
+    it('keeps the identity in a crash loop, and replaces it after serving for a minute', async () => {
+      await start();
+      for (let crashes = 0; crashes < 3; crashes++) {
+        await restart();
+        expect([isInherited(), borrowers()]).to.deep.equal([true, 2]);
+      }
+      await world.time.advance(50_000);
+      expect(isInherited()).to.equal(true);
+      await world.time.advance(10_000);
+      expect(recalls().at(-1)).to.equal('it is from before a restart or failover');
+      expect([isInherited(), borrowers()]).to.deep.equal([false, 2]);
+    });
+
+    for (const [event, cause] of [
+      ['a leave', () => threads[0]?.leave()],
+      ['a join', () => world.addThread('a', 'streams', { isDirect: true })],
+      ['a classic join', () => world.addThread('a', 'classic')],
+      ['an earlier release', () => world.addInstance({ recallsLoans: false })],
+      ['an offset request through it', () => instance.placeholders.checkOffsetAccess('a')],
+      [
+        'a heartbeat of a member without one',
+        () => Object.assign(threads[0] ?? {}, { directFields: { holdsIdentity: false } }),
+      ],
+    ] as const) {
+      it(`replaces the identity for ${event}`, async () => {
+        await start();
+        await restart();
+        expect(isInherited()).to.equal(true);
+        cause();
+        await world.time.advance(SETTLE_MS);
+        expect(isInherited()).to.equal(false);
+      });
+    }
+
+    it('replaces the identity at once if a member has never said that it holds one', async () => {
+      await start();
+      const earlier = world.addThread('a', 'streams', { isDirect: true }) as StreamsMember;
+      earlier.directFields = { holdsIdentity: false };
+      await world.time.advance(SETTLE_MS);
+      cutOff(...threads, earlier);
+      await restart();
+      expect(isInherited()).to.equal(false);
+    });
+
+    it('removes the inherited placeholder of a group whose members have died', async () => {
+      await start();
+      for (const thread of threads) thread.kill();
+      await restart();
+      await world.time.advance(2 * MEMBER_SESSION_MS);
+      expect([members(), upstreamMemberIds()]).to.deep.equal([[], []]);
+    });
+
+    it('stops counting on a placeholder that the cluster no longer lists', async () => {
+      await start();
+      cutOff(...threads);
+      await restart();
+      const leaving = [{ groupInstanceId: instance.placeholders.joiner.owner('a').instanceId }];
+      await world.kafka.execute('LeaveGroup', { groupId: 'a', members: leaving });
+      await world.time.advance(1_000);
+      expect(recalls().at(-1)).to.equal('the cluster no longer lists the placeholder');
+    });
   });
 
   it('keeps a group that is cut off as a whole, and then waits a session for each member', async () => {

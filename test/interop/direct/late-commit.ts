@@ -46,7 +46,8 @@ class HastyMember {
     if (errorCode === ERROR_CODES.NONE) {
       this.#memberEpoch = memberEpoch;
       this.tasks = activeTasks ?? this.tasks;
-      this.identity = readLentIdentity(frame);
+      const lent = readLentIdentity(frame);
+      if (lent !== 'keep') this.identity = lent;
     }
     return this.tasks[0]?.partitions.length ?? 0;
   }

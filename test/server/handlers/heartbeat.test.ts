@@ -98,7 +98,7 @@ describe('handleHeartbeat()', () => {
             apiVersion: 1,
             connectionId: undefined,
             isAbandoned: false,
-            isDirect: undefined,
+            direct: undefined,
             mayNotCreate: undefined,
           },
         ],

@@ -1,8 +1,10 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
 import type { LentIdentity } from '../../../src/wire/direct-mode.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { KafkaLink } from './kafka-link.ts';
-import type { SimulatedProcess } from './simulated-time.ts';
+import { MEMBER_HEARTBEAT_MS } from './parameters.ts';
+import type { StreamThread } from './stream-thread.ts';
 import type { World } from './world.ts';
 
 type CommitApi = 'OffsetCommit' | 'TxnOffsetCommit';
@@ -14,28 +16,72 @@ const REJECTIONS: readonly (number | undefined)[] = [
   ERROR_CODES.REBALANCE_IN_PROGRESS,
   ERROR_CODES.GROUP_ID_NOT_FOUND,
 ];
+/** The library's 3 s, scaled like the heartbeat interval. */
+const CHECK_INTERVAL_MS = 0.6 * MEMBER_HEARTBEAT_MS;
 
-/** The part of the Java library that uses a lent identity. It never holds a commit back. */
+/**
+ * The part of the Java library that uses a lent identity: `Member`, `Loan` and `Router.commit`. It
+ * neither holds writes back nor fences itself, so the broker and Headgate alone must keep it safe.
+ */
 export class Borrower {
   readonly link: KafkaLink;
-  #loan: { readonly identity: LentIdentity; readonly firstEpoch: number } | undefined;
   readonly #world: World;
+  readonly #thread: StreamThread;
+  readonly #sendHeartbeat: () => void;
+  #state: 'borrowing' | 'rejected' | 'dependent' = 'dependent';
+  #identity: LentIdentity | undefined;
+  #rejection: 'none' | 'unreported' | 'reported' = 'none';
+  #floorEpoch = 0;
+  #hasReleased = false;
+  #reported: readonly number[] = [];
 
-  constructor(world: World, process: SimulatedProcess) {
+  constructor(world: World, thread: StreamThread, sendHeartbeat: () => void) {
     this.#world = world;
-    this.link = new KafkaLink(world, process);
+    this.#thread = thread;
+    this.#sendHeartbeat = sendHeartbeat;
+    this.link = new KafkaLink(world, thread.process);
+    void this.#checkPeriodically();
   }
 
   get hasIdentity(): boolean {
-    return this.#loan !== undefined;
+    return this.#state === 'borrowing';
   }
 
-  /** Notes the identity in a successful response, or the end of the membership. */
-  update(identity?: LentIdentity, memberEpoch = 0): void {
-    const { memberId, generationId } = this.#loan?.identity ?? {};
-    if (identity?.memberId === memberId && identity?.generationId === generationId) return;
-    const firstEpoch = this.#world.ignoresCommitEpochs ? 0 : memberEpoch;
-    this.#loan = identity && { identity, firstEpoch };
+  /** Whether the library tells the client to retry a request that only Headgate could answer. */
+  get awaitsHeartbeat(): boolean {
+    return this.#state === 'rejected';
+  }
+
+  /** Notes a heartbeat, with the active tasks that it reports. */
+  sending(memberEpoch: number, partitions: readonly number[] | undefined): void {
+    if (this.#rejection === 'unreported') this.#rejection = 'reported';
+    if (memberEpoch <= 0) {
+      this.endMembership();
+      this.#identity = undefined;
+      this.#hasReleased = true;
+      this.#reported = [];
+    } else if (partitions !== undefined) {
+      this.#hasReleased ||= this.#reported.some((partition) => !partitions.includes(partition));
+      this.#reported = partitions;
+    }
+  }
+
+  endMembership(): void {
+    this.#state = 'dependent';
+  }
+
+  /** Notes the tagged field of a successful response. */
+  accepted(lent: LentIdentity | 'keep' | undefined, memberEpoch: number): void {
+    if (typeof lent === 'object' && !isDeepStrictEqual(lent, this.#identity)) {
+      this.#identity = lent;
+      this.#rejection = 'none';
+      if (this.#hasReleased && !this.#world.ignoresCommitEpochs) this.#floorEpoch = memberEpoch;
+      this.#hasReleased = false;
+    }
+    if (this.#rejection === 'unreported') this.#state = 'rejected';
+    else if (typeof lent === 'object') this.#state = 'borrowing';
+    else if (lent === 'keep' && this.hasIdentity) this.#world.reached('identity kept');
+    else this.#state = 'dependent';
   }
 
   fetch(request: RequestInput<'OffsetFetch'>): Promise<ResponseOf<'OffsetFetch'> | undefined> {
@@ -48,10 +94,12 @@ export class Borrower {
     request: RequestInput<CommitApi>,
     onAccepted: () => void,
   ): Promise<number | undefined | 'headgate'> {
-    const loan = this.#loan;
-    if (loan === undefined || (request.generationIdOrMemberEpoch ?? 0) < loan.firstEpoch)
+    const identity = this.#identity;
+    const commitEpoch = request.generationIdOrMemberEpoch ?? 0;
+    if (this.awaitsHeartbeat) return ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS;
+    if (identity === undefined || !this.hasIdentity || commitEpoch < this.#floorEpoch)
       return 'headgate';
-    const { generationId, memberId, instanceId: groupInstanceId } = loan.identity;
+    const { generationId, memberId, instanceId: groupInstanceId } = identity;
     const body = { ...request, generationIdOrMemberEpoch: generationId, memberId, groupInstanceId };
     const execute = async () => {
       const { topics } = await this.#world.kafka.execute(api, body);
@@ -62,7 +110,31 @@ export class Borrower {
     };
     const code = await this.link.exchange(api, body, execute).catch(() => undefined);
     if (!REJECTIONS.includes(code)) return code;
-    if (this.#loan === loan) this.#loan = undefined;
-    return 'headgate';
+    this.#rejected(identity);
+    return ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS;
+  }
+
+  #rejected(identity: LentIdentity): void {
+    if (!this.hasIdentity || identity !== this.#identity) return;
+    if (this.#rejection !== 'none') {
+      this.#state = 'dependent';
+      return;
+    }
+    this.#state = 'rejected';
+    this.#rejection = 'unreported';
+    this.#sendHeartbeat();
+  }
+
+  async #checkPeriodically(): Promise<never> {
+    const { groupId, process } = this.#thread;
+    for (;;) {
+      await process.sleep(CHECK_INTERVAL_MS);
+      const identity = this.#identity;
+      if (identity === undefined || !this.hasIdentity) continue;
+      const { instanceId: groupInstanceId, ...member } = identity;
+      const check = this.link.request('Heartbeat', { groupId, groupInstanceId, ...member });
+      const response = await check.catch(() => undefined);
+      if (REJECTIONS.includes(response?.errorCode)) this.#rejected(identity);
+    }
   }
 }

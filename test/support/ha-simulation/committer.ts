@@ -8,6 +8,7 @@ import type { World } from './world.ts';
 type CommitApi = 'OffsetCommit' | 'TxnOffsetCommit';
 
 const COMMIT_INTERVAL_MS = 400;
+const RETRY_BACKOFF_MS = 50;
 const TRANSACTION_ATTEMPTS_MAX = 3;
 const RETRIABLE_CODES: readonly (number | undefined)[] = [
   undefined,
@@ -70,6 +71,7 @@ export class Committer {
     ];
     const request = { groups, requireStable: true };
     const { borrower } = this.#thread;
+    if (borrower?.awaitsHeartbeat) return undefined;
     const response = await (borrower?.hasIdentity
       ? borrower.fetch(request)
       : this.client.call('OffsetFetch', request));
@@ -105,6 +107,7 @@ export class Committer {
       if (!RETRIABLE_CODES.includes(code) || !(runs || this.#thread.borrower)) break;
       const request = runs ? this.#request(partition, offset) : first;
       code = await this.#send('TxnOffsetCommit', { ...request, transactionalId, producerId }, task);
+      if (this.#thread.borrower?.awaitsHeartbeat) await process.sleep(RETRY_BACKOFF_MS);
     }
     const isFaulty = () => world.random.below(1_000) < world.transactionFaultsPerThousand;
     const mayCommit = code === ERROR_CODES.NONE && !isFaulty();

@@ -1,4 +1,5 @@
 import type { ApiName } from '../../../src/wire/apis.ts';
+import type { Borrower } from './borrower.ts';
 import { type Interceptor, LOST, type Message } from './kafka-link.ts';
 import {
   GROUP_IDS,
@@ -150,7 +151,7 @@ export const MEMBER_FAULTS: Faults = {
   },
 };
 
-/** Faults of members in direct mode. Each also starts a thread, so that tasks move. */
+/** Faults of members in direct mode. */
 export const DIRECT_FAULTS: Faults = {
   /** The member reaches the brokers, but no instance. */
   'cut-off borrower'(world, _instance, durationMs) {
@@ -170,6 +171,45 @@ export const DIRECT_FAULTS: Faults = {
       );
     }
   },
+  /** The owner crashes after it has removed a borrower, and before the identity is replaced. */
+  'failover before a recall'(world, _instance, durationMs) {
+    const thread = pickBorrower(world, 0);
+    const owner = thread?.owner;
+    if (thread === undefined || owner === undefined) return;
+    for (const client of [thread.client, thread.committer.client])
+      interceptClient(world, client, 2 * LONG_FAULT_MS, () => LOST);
+    intercept(world, owner, LONG_FAULT_MS, ({ api, groupId }) => {
+      if (api !== 'DescribeGroups' && api !== 'JoinGroup') return 0;
+      if (groupId === INSTANCE_GROUP || !owner.directMode.loans.isRecalling(thread.groupId))
+        return 0;
+      world.time.after(world.random.below(durationMs / 8 + 1), () => owner.kill());
+      return LOST;
+    });
+  },
+  /** Each owner of the group crashes soon after it has loaded the shard. */
+  'crash loop'(world, _instance, durationMs) {
+    const groupId = pickBorrower(world, 0)?.groupId ?? '';
+    const endMs = world.time.nowMs + durationMs;
+    const crash = () => {
+      const owner = world.instances.find(({ harness }) => harness.router.view(groupId));
+      if (owner !== undefined) {
+        owner.kill();
+        world.peerNetwork.closeSockets(owner);
+        world.addInstance();
+      }
+      if (world.time.nowMs < endMs) world.time.after(INSTANCE_SESSION_MS + 500, crash);
+    };
+    crash();
+  },
+  /** A task moves to a new thread, which leaves again while commits from before the move are late. */
+  'returning task'(world, _instance, durationMs) {
+    const thread = pickBorrower(world, 0);
+    if (thread?.borrower === undefined) return;
+    const { groupId, isTransactional } = thread;
+    const visitor = world.addThread(groupId, 'streams', { isTransactional });
+    delayDirectCommits(world, thread.borrower, durationMs / 2);
+    world.time.after(1_000 + world.random.below(2_000), () => visitor.leave());
+  },
   'cut-off group'(world, _instance, durationMs) {
     const groupId = pickBorrower(world)?.groupId;
     for (const thread of world.threads.filter((other) => other.groupId === groupId)) {
@@ -179,17 +219,21 @@ export const DIRECT_FAULTS: Faults = {
   },
   'late direct commits'(world, _instance, durationMs) {
     const borrower = pickBorrower(world)?.borrower;
-    if (borrower === undefined) return;
-    intercept(world, borrower, 1_500, ({ api, direction }) =>
-      api.endsWith('OffsetCommit') && direction === 'request' ? durationMs / 2 : 0,
-    );
+    if (borrower !== undefined) delayDirectCommits(world, borrower, durationMs / 2);
   },
 };
 
-function pickBorrower(world: World): StreamThread | undefined {
+function delayDirectCommits(world: World, borrower: Borrower, delayMs: number): void {
+  intercept(world, borrower, 1_500, ({ api, direction }) =>
+    api.endsWith('OffsetCommit') && direction === 'request' ? delayMs : 0,
+  );
+}
+
+/** Also starts a thread by default, so that tasks move. */
+function pickBorrower(world: World, newThreads: 0 | 1 = 1): StreamThread | undefined {
   const borrowers = world.threads.filter(({ borrower, tasks }) => borrower && tasks.size > 0);
   const thread = world.pick(borrowers);
-  if (thread !== undefined)
+  if (thread !== undefined && newThreads > 0)
     world.addThread(thread.groupId, 'streams', { isTransactional: thread.isTransactional });
   return thread;
 }

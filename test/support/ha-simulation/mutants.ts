@@ -187,6 +187,18 @@ export const MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    protection: 'a new identity before a grant in a group whose identity is inherited',
+    violation: 'commit after a grant',
+    scenario: 'direct',
+    fault: 'failover before a recall',
+    mutate({ placeholders }, world) {
+      const ensureJoined = placeholders.ensureJoined.bind(placeholders);
+      placeholders.ensureJoined = async (groupId) =>
+        placeholders.isInherited(groupId) ? 'joined' : ensureJoined(groupId);
+      world.directPerThousand = 1_000;
+    },
+  },
+  {
     protection: 'the epoch from which a client may use an identity',
     firstSeed: 13,
     violation: 'commit after a grant',

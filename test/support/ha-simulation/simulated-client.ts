@@ -1,3 +1,4 @@
+import type { DirectFields } from '../../../machines/state/commands.ts';
 import { ANONYMOUS_SESSION } from '../../../src/security/session.ts';
 import type {
   HandlerResult,
@@ -86,9 +87,10 @@ export type ClientInterceptor = (
 export class SimulatedClient {
   /** The correlation id of the latest request, which is unique in the world. */
   requestId = 0;
-  isDirect = false;
-  /** The identity in the latest response to a heartbeat in direct mode. */
-  lentIdentity: LentIdentity | undefined;
+  /** The tagged fields of the next heartbeat in direct mode. */
+  direct: Partial<DirectFields> | undefined;
+  /** The tagged field of the latest response to a heartbeat in direct mode. */
+  lentIdentity: LentIdentity | 'keep' | undefined;
   readonly #world: World;
   readonly #process: SimulatedProcess;
   readonly #clientId: string;
@@ -148,11 +150,11 @@ export class SimulatedClient {
     if (connection === undefined) return undefined;
     const header = { correlationId: this.requestId, clientId: this.#clientId };
     const plain = encodeRequestFrame(api, VERSIONS[api], header, body);
-    const frame = this.isDirect ? withDirectTag(plain) : plain;
+    const frame = this.direct ? withDirectTag(plain, this.direct) : plain;
     const waitsForOthers = api === 'JoinGroup' || api === 'SyncGroup';
     const timeoutMs = world.clientTimeoutMs + (waitsForOthers ? REBALANCE_TIMEOUT_MS : 0);
     const response = await this.#exchange(connection, frame, timeoutMs);
-    if (this.isDirect) this.lentIdentity = response && readLentIdentity(response);
+    if (this.direct) this.lentIdentity = response && readLentIdentity(response);
     if (response !== undefined) return decodeUpstreamResponse(api, VERSIONS[api], response);
     this.disconnect();
     return undefined;

@@ -152,6 +152,7 @@ export class SimulatedInstance {
     shards().watch(this.placeholders);
     this.directMode = this.#createDirectMode();
     shards().watch(this.directMode.loans);
+    shards().watch(this.directMode.cutOffGroups);
     followClaims(stateLog, shards());
     shards().watch({ shardLoaded: (shard, groupIds) => this.#shardLoaded(shard, groupIds) });
     this.forwarder = this.#createForwarder();
@@ -211,6 +212,8 @@ export class SimulatedInstance {
     this.#loadedAtMs.set(shard, this.#world.time.nowMs);
     for (const groupId of groupIds)
       this.#world.trace.add(groupId, `${this.id} has loaded the group`);
+    if (groupIds.some((groupId) => this.directMode.loans.isInherited(groupId)))
+      this.#world.reached('identity inherited');
     this.#world.checkShardOwners(shard);
     for (const phase of groupIds.flatMap((groupId) => this.frozenPhase(groupId) ?? []))
       this.#world.reached(`load in phase ${phase}`);

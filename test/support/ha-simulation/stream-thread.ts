@@ -147,7 +147,7 @@ export abstract class StreamThread {
   protected dropMembership(): void {
     this.memberEpoch = 0;
     this.sessionEndMs = 0;
-    this.borrower?.update();
+    this.borrower?.endMembership();
     this.tasks = new Map();
   }
 

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { ResponseOf } from '../../../src/wire/apis.ts';
+import type { DirectFields } from '../../../machines/state/commands.ts';
+import type { RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { streamsJoin } from '../migration/scripted-members.ts';
 import { Borrower } from './borrower.ts';
@@ -34,6 +35,8 @@ export class StreamsMember extends StreamThread {
   hasLeft = false;
   /** When a coordinator last removed the member, and whether it had to wait for the whole session. */
   removal: { readonly atMs: number; readonly isEarly: boolean } | undefined;
+  /** Overrides the library's tagged fields, as a wrong address or an earlier release does. */
+  directFields: Partial<DirectFields> = {};
   #joinedAtMs = 0;
   #target = NO_TASKS;
   #reconciled = NO_TASKS;
@@ -43,15 +46,14 @@ export class StreamsMember extends StreamThread {
   #intervalMs = 0;
   #backoffMs = BACKOFF_MS.min;
   #mustResubscribe = false;
-  #mustAcknowledge = false;
+  #isHeartbeatDue = false;
   #wake = (): void => {};
 
   constructor(world: World, options: ThreadOptions) {
     super(world, options);
     this.memberId = world.nextId('streams-member');
     world.membership.add(this);
-    this.client.isDirect = options.isDirect === true;
-    if (options.isDirect) this.borrower = new Borrower(world, this.process);
+    if (options.isDirect) this.borrower = new Borrower(world, this, () => this.#sendNextAtOnce());
   }
 
   override leave(): void {
@@ -76,19 +78,28 @@ export class StreamsMember extends StreamThread {
   protected async step(): Promise<void> {
     if (this.#mustResubscribe) await this.#sendLeave();
     const sentAtMs = this.world.time.nowMs;
-    this.#mustAcknowledge = false;
-    const response = await this.call('StreamsGroupHeartbeat', this.#buildRequest());
+    this.#isHeartbeatDue = false;
+    const response = await this.#send(this.#buildRequest());
     if (response?.errorCode === ERROR_CODES.NONE) {
       // A new interval restarts the timer.
       const isSame = response.heartbeatIntervalMs === this.#intervalMs;
       const startMs = isSame ? sentAtMs : this.world.time.nowMs;
       this.#handleSuccess(response, sentAtMs);
-      if (!this.#mustAcknowledge) await this.#sleepUntil(startMs + this.#intervalMs);
+      if (!this.#isHeartbeatDue) await this.#sleepUntil(startMs + this.#intervalMs);
       return;
     }
     this.#handleFailure(response?.errorCode);
     await this.process.sleep(this.#backoffMs);
     this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MS.max);
+  }
+
+  #send(request: RequestInput<'StreamsGroupHeartbeat'>): Promise<Response | undefined> {
+    const { borrower } = this;
+    const { memberEpoch = 0, activeTasks } = request;
+    const reported = activeTasks?.flatMap(({ partitions }) => partitions ?? []);
+    borrower?.sending(memberEpoch, reported);
+    this.client.direct = borrower && { holdsIdentity: borrower.hasIdentity, ...this.directFields };
+    return this.call('StreamsGroupHeartbeat', request);
   }
 
   get #isRemoved(): boolean {
@@ -124,7 +135,7 @@ export class StreamsMember extends StreamThread {
     this.#intervalMs = response.heartbeatIntervalMs;
     this.#backoffMs = BACKOFF_MS.min;
     this.renewSession();
-    this.borrower?.update(this.client.lentIdentity, memberEpoch);
+    this.borrower?.accepted(this.client.lentIdentity, memberEpoch);
     for (const partition of partitionsOf(activeTasks ?? []))
       if (!this.#target.active.includes(partition)) this.world.commits.granted(this, partition);
     if (activeTasks !== null && standbyTasks !== null)
@@ -150,7 +161,7 @@ export class StreamsMember extends StreamThread {
     this.#mustResubscribe = false;
     this.hasLeft = true;
     this.#loseTasks();
-    await this.call('StreamsGroupHeartbeat', { memberEpoch: -1 });
+    await this.#send({ memberEpoch: -1 });
   }
 
   #loseTasks(): void {
@@ -176,9 +187,13 @@ export class StreamsMember extends StreamThread {
     }
     this.#reconciled = target;
     this.#reconciliation = undefined;
-    this.#mustAcknowledge = true;
-    this.#wake();
+    this.#sendNextAtOnce();
     await this.#reconcile();
+  }
+
+  #sendNextAtOnce(): void {
+    this.#isHeartbeatDue = true;
+    this.#wake();
   }
 
   #sleepUntil(timeMs: number): Promise<void> {

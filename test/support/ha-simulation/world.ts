@@ -64,7 +64,7 @@ export class World {
   };
   /** How many of a thousand new streams members run in direct mode. */
   directPerThousand = 0;
-  /** Removes the library's rule that an identity is used only from the epoch in which it arrived. */
+  /** Removes the library's rule that a new identity carries no commit from before a release. */
   ignoresCommitEpochs = false;
   clientTimeoutMs = REQUEST_TIMEOUT_MS;
   onStep: (step: string, instance: SimulatedInstance) => void = () => {};

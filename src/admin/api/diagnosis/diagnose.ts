@@ -11,7 +11,7 @@ import { lagFindings, unknownLag } from './lag-findings.ts';
 import { loadFinding } from './load-findings.ts';
 import { memberFindings } from './member-findings.ts';
 import { migrationFinding } from './migration-finding.ts';
-import { modeFinding } from './mode-finding.ts';
+import { modeFindings } from './mode-findings.ts';
 import {
   emptyText,
   missingOutputs,
@@ -87,7 +87,7 @@ function* runningFindings(
     observed && missingStandbys(context, observed),
     ...degrading,
     migrationFinding(context),
-    modeFinding(context),
+    ...modeFindings(context),
     // Another finding names the topics that keep a group from being ready.
     group.state === 'NotReady' ? undefined : unknownLag(observed?.lag, tasks, nowMs),
     loadFinding(context, observed?.load),

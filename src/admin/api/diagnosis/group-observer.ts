@@ -203,7 +203,8 @@ export class GroupObserver {
     const { groupId } = group;
     for (const { memberId, atMs, isAway } of rejoins.uncommitted(groupId)) {
       const member = group.members.get(memberId);
-      if (isAway || member === undefined || !transient.members.get(memberId)?.isDirect) continue;
+      if (isAway || member === undefined || !transient.members.get(memberId)?.libraryRoute)
+        continue;
       const owned = new Set(taskKeys(member.assigned.active, Number.POSITIVE_INFINITY));
       const tasks = lag.sample(groupId)?.tasks.filter(({ task }) => owned.has(task)) ?? [];
       // The first samples after the rejoin can show a commit of the task's previous owner.
