@@ -43,6 +43,13 @@ export type Member = {
 } & MemberMetadata &
   CurrentAssignment;
 
+/** What the Java library says about the sender of a heartbeat. */
+export type DirectFields = {
+  readonly holdsIdentity: boolean;
+  /** Whether the application reaches the brokers through a gateway, and so stops with it. */
+  readonly isThroughGateway: boolean;
+};
+
 /** The value of `group.protocol` in a member's application. */
 export type MemberProtocol = 'classic' | 'streams';
 

@@ -1,17 +1,10 @@
 /** The requests and responses of the coordinator core, independent of their wire encoding. */
 
 import type { ErrorName } from '../model/errors.ts';
-import type { Endpoint } from '../model/member.ts';
+import type { DirectFields, Endpoint } from '../model/member.ts';
 import type { PatternSearch } from '../model/patterns.ts';
 import type { TaskIds, TaskList, TaskOffset } from '../model/tasks.ts';
 import type { KeyValue, Topology } from '../model/topology.ts';
-
-/** What the Java library says about the sender of a heartbeat. */
-export type DirectFields = {
-  readonly holdsIdentity: boolean;
-  /** Whether the application reaches the brokers through a gateway, and so stops with it. */
-  readonly isThroughGateway: boolean;
-};
 
 /** The sender of a request, as identified by the server. */
 export type Client = {

@@ -1,11 +1,11 @@
 /**
- * The tagged fields that direct mode adds to StreamsGroupHeartbeat and ApiVersions. Kafka's schemas
- * lack them, and other clients and servers skip them. They have the highest tags, so they end the
- * frame. See docs/direct-mode.md#wire-format.
+ * The tagged fields that direct mode adds to StreamsGroupHeartbeat, ApiVersions and the member
+ * metadata record. Kafka's schemas lack them, and other readers skip them. They have the highest
+ * tags, so they end their message. See docs/direct-mode.md#wire-format.
  */
 
 import { javaHashCode } from '../../machines/model/ids.ts';
-import type { DirectFields } from '../../machines/state/commands.ts';
+import type { DirectFields } from '../../machines/model/member.ts';
 import { Writer } from './writer.ts';
 
 const TAG = 10_000;
@@ -17,6 +17,8 @@ const FLAG_BYTES = 4;
 const FLAG_ENDING = 0x4e_01_01;
 /** The lowest tag whose second byte is that of `FLAG_ENDING`. */
 const FLAG_TAG_MIN = 9_984;
+/** One tagged field, with the tag 10,000 and the value `true`. */
+const BORROWER_MARK = Buffer.of(1, 0x90, 0x4e, 1, 1);
 
 /** The placeholder's membership in the upstream group. */
 export type LentIdentity = {
@@ -63,6 +65,15 @@ export function withEcho(response: Buffer, clusterId: string | undefined): Buffe
   return withField(response, (writer) => {
     if (clusterId !== undefined) writer.i32(javaHashCode(clusterId));
   });
+}
+
+/** Marks the value of a member metadata record, which has no other tagged fields. */
+export function withBorrowerMark(value: Buffer): Buffer {
+  return Buffer.concat([value.subarray(0, -1), BORROWER_MARK]);
+}
+
+export function hasBorrowerMark(value: Buffer): boolean {
+  return BORROWER_MARK.equals(value.subarray(-BORROWER_MARK.length));
 }
 
 function withField(response: Buffer, writeValue: (writer: Writer) => void): Buffer {

@@ -3,6 +3,7 @@ import { apiVersionsHandler, type Capabilities } from '../../src/server/api-vers
 import { createDispatch, type ListenerInfo } from '../../src/server/dispatch.ts';
 import { errorName } from '../../src/wire/errors.ts';
 import { decodeResponseFrame } from '../../src/wire/headers.ts';
+import { withDirectTag } from '../support/gateway/direct-frames.ts';
 import { type OpenServer, openServer } from '../support/server/open-server.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 
@@ -70,6 +71,13 @@ describe('apiVersionsHandler()', () => {
       const response = await client.call('ApiVersions', version, {});
       expect(response).to.deep.include({ errorCode: 0, apiKeys: API_KEYS, supportedFeatures: [] });
     }
+  });
+
+  it('tells the Java library that it is Headgate, with the hash code of the cluster id', async () => {
+    client.write(withDirectTag(client.request('ApiVersions', 3, SOFTWARE)));
+    const [frame = expect.fail('no response')] = await client.take(1);
+    expect(decodeResponseFrame('ApiVersions', 3, frame).apiKeys).to.deep.equal(API_KEYS);
+    expect(frame.subarray(-8).toString('hex')).to.equal('01904e040000006b');
   });
 
   it('omits supported features with minimum level 0 in version 3', async () => {

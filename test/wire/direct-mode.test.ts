@@ -1,7 +1,12 @@
 import { expect } from 'chai';
+import { newMember } from '../../machines/model/empty.ts';
+import { metadataOf } from '../../machines/state/member-fields.ts';
 import { decodeUpstreamResponse } from '../../src/upstream/decode-response.ts';
 import { readDirectFields, withLentIdentity } from '../../src/wire/direct-mode.ts';
 import { encodeRequestFrame, encodeResponseFrame } from '../../src/wire/headers.ts';
+import { Reader } from '../../src/wire/reader.ts';
+import { decodeRecord, encodeRecord } from '../../src/wire/records/group-record.ts';
+import { decodeRecordValue } from '../../src/wire/records/record-types.ts';
 import { fc } from '../support/fast-check.ts';
 import { readLentIdentity, withDirectTag } from '../support/gateway/direct-frames.ts';
 
@@ -38,6 +43,17 @@ describe('the tagged field of direct mode', () => {
         if (readDirectFields(frame) !== undefined) expect(frame.at(-4)).to.equal(0x90);
       }),
     );
+  });
+
+  it('marks a member metadata record, which a reader without that field still decodes', () => {
+    const value = metadataOf(newMember('m'));
+    const plain = { type: 'memberMetadata', groupId: 'g', memberId: 'm', value } as const;
+    for (const record of [plain, { ...plain, value: { ...value, hasBorrowed: true } }] as const) {
+      const { key, value: bytes } = encodeRecord(record);
+      expect(decodeRecord(key, bytes)).to.deep.equal(record);
+      const reader = new Reader(bytes ?? Buffer.of());
+      expect(decodeRecordValue('StreamsGroupMemberMetadata', reader).value).to.deep.equal(value);
+    }
   });
 
   it('carries an identity of any length, and leaves the rest of the response unchanged', () => {

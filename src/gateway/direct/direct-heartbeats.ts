@@ -1,10 +1,10 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock } from '../../../actors/ports.ts';
 import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
+import type { DirectFields } from '../../../machines/model/member.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
 import { subtractTasks, toTaskList } from '../../../machines/model/task-list.ts';
 import { NO_TASKS, type TaskList } from '../../../machines/model/tasks.ts';
-import type { DirectFields } from '../../../machines/state/commands.ts';
 import type { Config } from '../../config/config.ts';
 import type { KeyedLocks } from '../../lib/keyed-locks.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';

@@ -3,9 +3,8 @@ import type { Clock, GroupWatcher } from '../../../actors/ports.ts';
 import { hasClassicMembers, isFrozen } from '../../../machines/membership/migration-phase.ts';
 import { hasTemporarilyLeft } from '../../../machines/membership/static-member.ts';
 import type { Group, GroupState } from '../../../machines/model/group.ts';
-import type { Member } from '../../../machines/model/member.ts';
+import type { DirectFields, Member } from '../../../machines/model/member.ts';
 import { isSubset, unionTasks } from '../../../machines/model/task-list.ts';
-import type { DirectFields } from '../../../machines/state/commands.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { PlaceholderIdentity } from '../placeholder/requests.ts';
 

@@ -3,7 +3,7 @@
 import type { DrainMark } from '../../../machines/model/drain.ts';
 import { unreachable } from '../../../machines/model/errors.ts';
 import { byCodeUnits } from '../../../machines/model/ids.ts';
-import type { MemberState } from '../../../machines/model/member.ts';
+import type { MemberMetadata, MemberState } from '../../../machines/model/member.ts';
 import { type Migration, STORED_PHASES } from '../../../machines/model/migration.ts';
 import type { ActiveTaskIds, TaskIds } from '../../../machines/model/tasks.ts';
 import type { KeyValue } from '../../../machines/model/topology.ts';
@@ -13,6 +13,7 @@ import type {
   GroupRecord,
   OffsetCommitRecord,
 } from '../../../machines/state/records.ts';
+import { hasBorrowerMark, withBorrowerMark } from '../direct-mode.ts';
 import { Reader } from '../reader.ts';
 import { WireError } from '../wire-error.ts';
 import {
@@ -110,9 +111,7 @@ function encodeValue(record: GroupRecord): Buffer | null {
     case 'groupMetadata':
       return record.value && encodeGroupMetadata(record.value);
     case 'memberMetadata':
-      return (
-        record.value && encodeRecordValue('StreamsGroupMemberMetadata', VALUE_VERSION, record.value)
-      );
+      return record.value && encodeMember(record.value);
     case 'targetMetadata':
       return (
         record.value &&
@@ -344,11 +343,15 @@ function decodeMigration(bytes: Buffer): Migration {
   return { ...rest, phase, sinceMs: toTimestampMs(sinceTimestamp, 'sinceTimestamp') };
 }
 
-function decodeMember(bytes: Buffer) {
+function encodeMember(metadata: MemberMetadata): Buffer {
+  const bytes = encodeRecordValue('StreamsGroupMemberMetadata', VALUE_VERSION, metadata);
+  return metadata.hasBorrowed ? withBorrowerMark(bytes) : bytes;
+}
+
+function decodeMember(bytes: Buffer): MemberMetadata {
   const { value } = decodeRecordValue('StreamsGroupMemberMetadata', new Reader(bytes));
-  const { hasBorrowed, ...metadata } = value;
-  const clientTags = sortByKey(value.clientTags);
-  return { ...metadata, clientTags, ...(hasBorrowed && { hasBorrowed }) };
+  const metadata = { ...value, clientTags: sortByKey(value.clientTags) };
+  return hasBorrowerMark(bytes) ? { ...metadata, hasBorrowed: true } : metadata;
 }
 
 function decodeTargetMetadata(bytes: Buffer) {

@@ -1,6 +1,6 @@
 /** Value schemas of the streams group records in `__consumer_offsets` (KIP-1071). */
 
-import { array, bool, i8, i16, i32, i64, message, str, struct, u16 } from '../schema.ts';
+import { array, i8, i16, i32, i64, message, str, struct, u16 } from '../schema.ts';
 
 const lastAssignmentConfig = struct({
   key: str,
@@ -43,8 +43,6 @@ export const streamsGroupMemberMetadataValue = message(
     processId: str,
     userEndpoint: endpoint.nullable(),
     clientTags: array(keyValue),
-    /** Headgate's own field, which Kafka and earlier releases skip. */
-    hasBorrowed: bool.tagged(10_000),
   },
 );
 

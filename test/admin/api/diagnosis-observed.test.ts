@@ -276,6 +276,24 @@ describe('diagnosis of rejoins', () => {
     });
   }
 
+  it('warns of a member whose records pass through the gateway despite the library', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    const { router } = observed.group.harness;
+    const heartbeat = router.heartbeat.bind(router);
+    for (const isThroughGateway of [true, false]) {
+      const direct = { holdsIdentity: false, isThroughGateway };
+      router.heartbeat = (request, client) => heartbeat(request, { ...client, direct });
+      await pass(observed, 10);
+      expect(observed.findings).to.deep.equal(
+        isThroughGateway
+          ? [
+              'warning directThroughGateway: orders-1-t1 runs through the gateway despite the library for direct mode',
+            ]
+          : [],
+      );
+    }
+  });
+
   it('advises bootstrap.servers, because Kafka Streams ignores an override for the producer', async () => {
     const observed = await ObservedGroup.start([{}]);
     await rejoin(observed, 3);

@@ -12,6 +12,7 @@ import { ApiError } from '../../../machines/model/errors.ts';
 import { MAX_EPOCH } from '../../../machines/model/ids.ts';
 import type { Profile } from '../../../machines/model/profile.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
+import { apply } from '../../../machines/state/apply.ts';
 import type { DeferredHeartbeat } from '../../../machines/state/decision.ts';
 import { topicsChanged } from '../../../machines/topology/topics-changed.ts';
 import { runAssignor } from '../../support/assignors/run-assignor.ts';
@@ -39,6 +40,32 @@ describe('decideHeartbeat()', () => {
     ]);
     const again = decideHeartbeat(entry, request, CLIENT, fixture.coordinator.context());
     expect(again.records).to.equal(decision.records);
+  });
+
+  it('marks a borrower once, without a new epoch, until it joins again', () => {
+    const fixture = stableGroup();
+    const { coordinator } = fixture;
+    const send = (holdsIdentity: boolean, memberEpoch?: number) => {
+      const silent = fixture.member('A').request('silent');
+      const request = memberEpoch === 0 ? fixture.member('A').join() : silent;
+      const client = { ...CLIENT, direct: { holdsIdentity, isThroughGateway: false } };
+      const { records } = decideHeartbeat(
+        coordinator.entry,
+        request,
+        client,
+        coordinator.context(),
+      );
+      coordinator.entry = records.reduce(apply, coordinator.entry);
+      const mark = coordinator.entry.group?.members.get('A')?.hasBorrowed;
+      return [records.map(({ type }) => type), mark];
+    };
+    expect([send(false), send(true), send(true), send(false), send(false, 0)]).to.deep.equal([
+      [[], undefined],
+      [['memberMetadata'], true],
+      [[], true],
+      [[], true],
+      [['memberMetadata'], undefined],
+    ]);
   });
 
   it('gives the same benchmark check value for small and large groups', () => {

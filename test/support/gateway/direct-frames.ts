@@ -1,6 +1,6 @@
 /** Writes and reads the tagged fields of direct mode, as the Java library does. */
 
-import type { DirectFields } from '../../../machines/state/commands.ts';
+import type { DirectFields } from '../../../machines/model/member.ts';
 import type { LentIdentity } from '../../../src/wire/direct-mode.ts';
 import { Reader } from '../../../src/wire/reader.ts';
 

@@ -1,4 +1,4 @@
-import type { DirectFields } from '../../../machines/state/commands.ts';
+import type { DirectFields } from '../../../machines/model/member.ts';
 import { ANONYMOUS_SESSION } from '../../../src/security/session.ts';
 import type {
   HandlerResult,

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { DirectFields } from '../../../machines/state/commands.ts';
+import type { DirectFields } from '../../../machines/model/member.ts';
 import type { RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { streamsJoin } from '../migration/scripted-members.ts';
