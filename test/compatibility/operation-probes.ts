@@ -1,5 +1,6 @@
-/** Probes of the interfaces that the third release added. */
+/** Probes of the interfaces that the third release added, and the fourth extended. */
 
+import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { GroupStateResponse } from '../../src/admin/views.ts';
@@ -13,12 +14,13 @@ const ADMIN_TOKEN = 'an-admin-token-for-this-test';
 /** The types whose values appear in JSON, although no scenario produces all of them. */
 const ENUM_TYPES = [
   ...['DecisionCause', 'DrainState', 'FindingKind', 'InterimReason', 'Progress', 'Severity'],
-  'WarmupStatus',
+  ...['WarmupStatus', 'Cause', 'WaitingKind', 'HTTP_ERROR_CODES'],
 ];
 const DECLARATIONS = [
   'src/client/client-api.d.ts',
   'src/description/plugin-api.d.ts',
   'src/library/embedded-api.d.ts',
+  'machines/charts/machines-api.d.ts',
 ];
 
 export const OPERATION_PROBES: Record<string, Probe> = {
@@ -32,7 +34,8 @@ export const OPERATION_PROBES: Record<string, Probe> = {
           keysOf(await build.json(['groups', ...command.split(' '), `--admin=${admin}`, '--json']));
         const send = async (path: string, body: object) => {
           const response = await post(admin, path, body);
-          return { status: response.status, body: shapeOf(await response.json()) };
+          const json = (await response.json()) as { code?: string };
+          return { status: response.status, code: json.code, body: shapeOf(json) };
         };
         const leaving = { processIds: ['leaving'] };
         try {
@@ -80,6 +83,7 @@ export const OPERATION_PROBES: Record<string, Probe> = {
       const requests = [
         ...[`GET ${group}/scaling`, `POST ${group}/drain`, `POST ${group}/undrain`],
         ...[`GET ${group}/state`, `POST ${group}/rebalance`, 'GET /groups/other/scaling'],
+        `GET ${group}/joined?clientId=a`,
       ];
       // The group does not exist, so a route that accepts the token returns status 404.
       const statuses = await build.serve({ ...settings, 'admin.token': ADMIN_TOKEN }, ({ admin }) =>
@@ -105,10 +109,15 @@ export const OPERATION_PROBES: Record<string, Probe> = {
         ]),
       ),
       enums: await collect(ENUM_TYPES, async (name) => {
-        const union = new RegExp(`^export type ${name} =([\\s|]*'[^;]*);`, 'm').exec(code)?.[1];
+        const union = new RegExp(`^export (?:type|const) ${name} =([\\s|[]*'[^;]*);`, 'm').exec(
+          code,
+        )?.[1];
         return new Set(union?.match(/(?<=\s')[^']+(?=')/g));
       }),
-      types: await collect(DECLARATIONS, async (file) => declaredNames(await read(file))),
+      types: await collect(
+        DECLARATIONS.filter((file) => existsSync(join(root, file))),
+        async (file) => declaredNames(await read(file)),
+      ),
     };
   },
 };

@@ -1,26 +1,19 @@
 // Records the fixtures of a release from its built checkout. See README.md for usage.
 import { mkdir, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { RELEASES, type Release } from '../support/released-build.ts';
+import { ALL_RELEASES, type Release } from '../support/released-build.ts';
 import { Build } from './build.ts';
-import { OPERATION_PROBES } from './operation-probes.ts';
-import { EXTENDED_PROBES, PROBES } from './probes.ts';
+import { PROBES } from './probes.ts';
+import { RECORDED_PROBES } from './recorded-probes.ts';
 import { runScenario, withDeployment } from './scenario.ts';
-import {
-  additions,
-  FIRST_RELEASE,
-  fixture,
-  readSnapshot,
-  serialize,
-  THIRD_RELEASE,
-} from './snapshot.ts';
+import { additions, FIRST_RELEASE, fixture, readSnapshot, serialize } from './snapshot.ts';
 import { copyStore, recordStoredData, storedDataProbes } from './stored-data.ts';
 
 const [commit, root, ...names] = process.argv.slice(2);
-const laterRelease = RELEASES.find((release) => release === commit);
+const laterRelease = ALL_RELEASES.find((release) => release === commit);
 if (root === undefined || (commit !== FIRST_RELEASE && laterRelease === undefined))
   throw new Error(
-    `Usage: record.js ${FIRST_RELEASE}|${RELEASES.join('|')} <checkout> [snapshot...]`,
+    `Usage: record.js ${FIRST_RELEASE}|${ALL_RELEASES.join('|')} <checkout> [snapshot...]`,
   );
 const build = new Build(resolve(root));
 const isSelected = (name: string) => names.length === 0 || names.includes(name);
@@ -56,16 +49,12 @@ async function recordLaterRelease(release: Release): Promise<void> {
     if (isSelected('stored-data') || isSelected(name))
       await save(`${release}/${name}`, await probe(build));
   }
-  for (const name of EXTENDED_PROBES.filter(isSelected)) {
-    const earlier = RELEASES.slice(0, RELEASES.indexOf(release)).map((each) => `${each}/${name}`);
-    const observed = await PROBES[name]?.(build);
-    await save(
-      `${release}/${name}`,
-      additions([name, ...earlier].map(readSnapshot), observed) ?? {},
-    );
+  for (const { name, probe, snapshots } of RECORDED_PROBES) {
+    const index = snapshots.indexOf(`${release}/${name}`);
+    if (index < 0 || !isSelected(name)) continue;
+    const earlier = snapshots.slice(0, index).map(readSnapshot);
+    await save(`${release}/${name}`, additions(earlier, await probe(build)) ?? {});
   }
-  for (const [name, probe] of Object.entries(release === THIRD_RELEASE ? OPERATION_PROBES : {}))
-    if (isSelected(name)) await save(`${release}/${name}`, await probe(build));
 }
 
 await (laterRelease === undefined ? recordFirstRelease() : recordLaterRelease(laterRelease));

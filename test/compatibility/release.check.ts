@@ -1,18 +1,27 @@
-import { RELEASES } from '../support/released-build.ts';
-import { OPERATION_PROBES } from './operation-probes.ts';
-import { EXTENDED_PROBES, PROBES } from './probes.ts';
-import { THIRD_RELEASE, testProbe } from './snapshot.ts';
+import { libraryJar } from '../support/direct/java-library.ts';
+import { requireKafka } from '../support/prerequisites.ts';
+import { ALL_RELEASES } from '../support/released-build.ts';
+import { RECORDED_PROBES } from './recorded-probes.ts';
+import { testProbe } from './snapshot.ts';
 import { probeBackup, storedDataProbes } from './stored-data.ts';
 
 describe('compatibility with the releases', () => {
-  for (const [name, probe] of Object.entries(PROBES)) {
-    const later = EXTENDED_PROBES.includes(name) ? RELEASES : [];
-    testProbe(probe, [name, ...later.map((release) => `${release}/${name}`)]);
+  for (const { name, probe, snapshots } of RECORDED_PROBES) {
+    if (name !== 'java-library') {
+      testProbe(probe, snapshots);
+      continue;
+    }
+    describe('the Java library', () => {
+      before(function () {
+        this.timeout(300_000);
+        requireKafka(this);
+        libraryJar();
+      });
+      testProbe(probe, snapshots);
+    });
   }
-  for (const [name, probe] of Object.entries(OPERATION_PROBES))
-    testProbe(probe, [`${THIRD_RELEASE}/${name}`]);
 
-  for (const release of RELEASES) {
+  for (const release of ALL_RELEASES) {
     for (const [name, probe] of Object.entries(storedDataProbes(release)))
       testProbe(probe, [`${release}/${name}`]);
 

@@ -4,13 +4,14 @@ import { expect } from 'chai';
 import type { Suite } from 'mocha';
 import { decodeSubscription } from '../../src/ha/ownership/group-protocol.ts';
 import { systemClock } from '../../src/lib/clock.ts';
+import { extended } from '../support/extended.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
 import { mainFile } from '../support/headgate-process.ts';
 import { ScriptedGroup } from '../support/migration/scripted-group.ts';
 import type { ClassicMember } from '../support/migration/scripted-members.ts';
 import {
-  RELEASES,
+  ALL_RELEASES,
   type Release,
   releasedMainFile,
   skipWithoutRelease,
@@ -33,10 +34,17 @@ const SETTINGS = {
 };
 const CONFIG = 'streams.session.timeout.ms';
 
-for (const release of RELEASES)
-  describe(`a rolling upgrade from ${release}, and a rollback`, function () {
-    testRollingUpgrade.call(this, release);
-  });
+for (const release of ALL_RELEASES) {
+  const isLong = release !== ALL_RELEASES[0] && release !== ALL_RELEASES.at(-1);
+  const title = `a rolling upgrade from ${release}, and a rollback`;
+  extended(
+    () =>
+      describe(title, function () {
+        testRollingUpgrade.call(this, release);
+      }),
+    isLong,
+  );
+}
 
 function testRollingUpgrade(this: Suite, release: Release): void {
   this.timeout(120_000);

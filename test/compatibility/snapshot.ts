@@ -8,6 +8,7 @@ export const FIRST_RELEASE = '0501eca';
 /** The fixtures of each later release are in a folder of its name. */
 export const SECOND_RELEASE = 'ee3d0091';
 export const THIRD_RELEASE = 'ac4f76cc';
+export const FOURTH_RELEASE = '489bb8ff';
 
 /** Observes one part of a build's interface. A `Set` in the result may gain elements later. */
 export type Probe = (build: Build) => Promise<unknown>;
@@ -22,6 +23,9 @@ const ENUM_PATH =
  */
 const TIMING_DEPENDENT =
   /\.silent\b|\.svgError:|\.deadlineAtMs:|^\$\.report\.moves.* = |^headgate_group_(findings|severity|members|lag_\w+|stalled_tasks)\{/;
+
+/** Never recorded either: a transition's cause is a sentence, unlike a journal entry's. */
+const PROSE = /\.definition\[\]\.cause = /;
 
 export function fixture(...path: string[]): string {
   return join(PROJECT_ROOT, 'test/compatibility/fixtures', ...path);
@@ -54,7 +58,9 @@ export function keysOf(report: unknown): Set<string> {
 export function serialize(observed: unknown): string {
   return JSON.stringify(observed, (_, value) => {
     if (!(value instanceof Set)) return typeof value === 'bigint' ? String(value) : value;
-    const lines: string[] = [...value].filter((line) => !TIMING_DEPENDENT.test(line)).sort();
+    const lines: string[] = [...value]
+      .filter((line) => !TIMING_DEPENDENT.test(line) && !PROSE.test(line))
+      .sort();
     const isImplied = (path: string) =>
       ['.', '[', ':', ' ='].some((next) => lines.some((line) => line.startsWith(path + next)));
     return lines.filter((line) => !(line.startsWith('$') && isImplied(line)));

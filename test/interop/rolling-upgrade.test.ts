@@ -5,7 +5,7 @@ import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
 import { type KafkaCluster, startKafkaCluster } from '../support/kafka/cluster.ts';
 import { KAFKA_VERSION } from '../support/kafka/java-program.ts';
 import { requireKafka, requireTools } from '../support/prerequisites.ts';
-import { RELEASES, type Release, skipWithoutRelease } from '../support/released-build.ts';
+import { ALL_RELEASES, type Release, skipWithoutRelease } from '../support/released-build.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 const GROUP_ID = 'counts';
@@ -19,7 +19,7 @@ const STEPS = [
 ] as const;
 
 extended(() => {
-  for (const release of RELEASES)
+  for (const release of ALL_RELEASES)
     describe(`a rolling upgrade from ${release} and a rollback, with default settings`, () =>
       testRollingUpgrade(release));
 });
