@@ -46,13 +46,17 @@ export type LoopBlocking = {
   readonly idleP95: number;
 };
 
+/** The cumulative times of a thread. */
+export type TimeSource = { read(): Hold; close(): void };
+
 /** Measures how long `work` blocks the event loop. `before` precedes each run and is not timed. */
 export async function measureLoopBlocking(
   repetitions: number,
   { before, work }: { readonly before: () => Promise<void>; readonly work: () => Promise<void> },
+  times: TimeSource = new ThreadClock(),
 ): Promise<LoopBlocking> {
   const meter = new LoopDelayMeter();
-  const ownMeter = new HoldMeter();
+  const ownMeter = new HoldMeter(undefined, times);
   const measureLongestDelay = async (
     action: () => Promise<unknown>,
   ): Promise<{ all: number; own: number }> => {
@@ -118,13 +122,14 @@ export function longerHold(a: Hold, b: Hold = NO_HOLD): Hold {
 
 /** Only Linux reports a thread's times. On other systems, every measure is the wall time. */
 export class HoldMeter {
-  readonly #clock = new ThreadClock();
+  readonly #clock: TimeSource;
   #timer: NodeJS.Timeout | undefined;
   #longest = NO_HOLD;
   #turns: { readonly startMs: number; readonly endMs: number; readonly cpuMs: number }[] = [];
   readonly #collections: FullCollections | undefined;
 
-  constructor(collections?: FullCollections) {
+  constructor(collections?: FullCollections, clock: TimeSource = new ThreadClock()) {
+    this.#clock = clock;
     this.#collections = collections;
   }
 
@@ -168,7 +173,6 @@ export class HoldMeter {
 
 /** Reads the total times of the current thread. */
 class ThreadClock {
-  /** The file has three fields: CPU time (ns), run queue time (ns) and the time slice count. */
   readonly #file = existsSync(SCHEDSTAT) ? openSync(SCHEDSTAT, 'r') : -1;
   readonly #buffer = Buffer.alloc(128);
 
@@ -176,13 +180,18 @@ class ThreadClock {
     const wallMs = performance.now();
     if (this.#file === -1) return { wallMs, ownMs: wallMs, cpuMs: wallMs };
     const length = readSync(this.#file, this.#buffer, 0, this.#buffer.length, 0);
-    const [cpuNs, waitedNs] = this.#buffer.toString('latin1', 0, length).split(' ');
-    return { wallMs, ownMs: wallMs - Number(waitedNs) / 1e6, cpuMs: Number(cpuNs) / 1e6 };
+    return parseSchedstat(this.#buffer.toString('latin1', 0, length), wallMs);
   }
 
   close(): void {
     if (this.#file !== -1) closeSync(this.#file);
   }
+}
+
+/** The text has three fields: CPU time (ns), run queue time (ns) and the time slice count. */
+export function parseSchedstat(text: string, wallMs: number): Hold {
+  const [cpuNs, waitedNs] = text.split(' ');
+  return { wallMs, ownMs: wallMs - Number(waitedNs) / 1e6, cpuMs: Number(cpuNs) / 1e6 };
 }
 
 function toDelayMs(ns: number): number {
