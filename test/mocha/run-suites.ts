@@ -47,11 +47,24 @@ const LONG_FILES = [
   'model/placement',
   'model/mixed-groups',
 ];
+/**
+ * These files have upper bounds on wall time, which the long cases of other files could make them
+ * exceed. With those cases, they run last, and one at a time.
+ */
+const TIMED_FILES = [
+  'e2e/custom-assignor',
+  'interop/deployment/layouts',
+  'interop/drill',
+  'interop/lag/long-run',
+  'interop/lag/verdicts',
+  'interop/routine-operations',
+];
 const BROWSER_FILE_WITH_BROKER = 'browser/streams-application';
 
 const filters = process.argv.slice(2);
 const isSelected = (name: string) =>
   filters.length === 0 || filters.some((text) => name.includes(text));
+const runsAlone = (name: string) => IS_EXTENDED && TIMED_FILES.includes(name);
 const outputFiles = readdirSync(OUTPUT_FOLDER, { recursive: true, encoding: 'utf8' })
   .map((file) => OUTPUT_FOLDER + file)
   .filter((file) => file.endsWith('.js') && isSelected(nameOf(file)))
@@ -71,14 +84,24 @@ type Plan = Partial<Pick<Job, 'environment' | 'niceness' | 'limitMinutes'>> & {
   readonly jobsMax?: number;
   readonly includes?: (name: string) => boolean;
   readonly mochaOptions?: object;
+  /** Selects the files that run alone, instead of the others. */
+  readonly isAlone?: boolean;
 };
 
 function jobsOf(suite: string, plan: Plan = {}): Job[] {
-  const { jobsMax = Infinity, includes = () => true, mochaOptions, ...overrides } = plan;
+  const {
+    jobsMax = Infinity,
+    includes = () => true,
+    mochaOptions,
+    isAlone = false,
+    ...overrides
+  } = plan;
   const config = readConfig(`test/mocha/${suite}.json`);
-  const files = outputFiles.filter(
-    (file) => includes(nameOf(file)) && config.spec.some((pattern) => matchesGlob(file, pattern)),
-  );
+  const files = outputFiles
+    .filter((file) => runsAlone(nameOf(file)) === isAlone)
+    .filter(
+      (file) => includes(nameOf(file)) && config.spec.some((pattern) => matchesGlob(file, pattern)),
+    );
   return files.slice(0, jobsMax).map((firstFile, index, { length: jobCount }) => {
     const spec = files.filter((_, position) => position % jobCount === index);
     const name = spec.length === 1 ? nameOf(firstFile) : `${suite}, part ${index + 1}`;
@@ -115,7 +138,11 @@ const models = jobsOf('model', {
   limitMinutes: 2 * JOB_DEFAULTS.limitMinutes,
   mochaOptions: { require: [`./${OUTPUT_FOLDER}mocha/no-timeouts.js`] },
 });
-const queued = [first, clusters, brokers, servers, models].flat();
+const alone = [
+  ...jobsOf('e2e', { isAlone: true, environment: MORE_CASES }),
+  ...jobsOf('interop', { isAlone: true }),
+];
+const queued = [first, clusters, brokers, servers, models, alone].flat();
 
 const scratch = mkdtempSync(join(tmpdir(), 'headgate-ci-'));
 const results: JobResult[] = [];
@@ -155,6 +182,7 @@ await Promise.all([
     ]),
   ),
 ]);
+await work(0, alone);
 
 const isQueued = (suite: string) => queued.some((job) => job.suite === suite);
 const isFiltered = filters.length > 0 && queued.length > 0;
