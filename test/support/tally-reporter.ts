@@ -3,6 +3,7 @@ import { format } from 'node:util';
 import Mocha from 'mocha';
 import { readProcess } from '../mocha/process-tree.ts';
 import { nameOf, type Tally, type Times } from '../mocha/summary.ts';
+import { takeJvmLogs } from './kafka/jvm-logs.ts';
 
 const ERROR_LENGTH_MAX = 1_000;
 
@@ -13,7 +14,7 @@ function measure(): Omit<Times, 'name'> {
 
 /**
  * Mocha's spec reporter, extended to write the test counts, the failures and the times of each
- * test file to the file named by `TEST_TALLY`.
+ * test file to the file named by `TEST_TALLY`. After a failure, it prints the logs of the JVMs.
  */
 export class TallyReporter extends Mocha.reporters.Spec {
   constructor(runner: Mocha.Runner, options: Mocha.MochaOptions) {
@@ -40,6 +41,7 @@ export class TallyReporter extends Mocha.reporters.Spec {
       const parts = actual === undefined ? [text] : [text, format('Actual value:', actual)];
       const details = parts.map((part) => part.slice(0, ERROR_LENGTH_MAX));
       errors.push([test.fullTitle(), ...details].join('\n'));
+      for (const log of takeJvmLogs()) console.log(log);
     });
     runner.once('end', () => {
       const file = process.env['TEST_TALLY'];

@@ -5,6 +5,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { oracleHome, SHORT_LIVED_JVM } from '../oracle.ts';
 import { waitFor } from '../wait-for.ts';
+import { watchJvmLog } from './jvm-logs.ts';
 
 /** The programs need this release in the oracle's cache. Starting its broker puts it there. */
 export const KAFKA_VERSION = '4.4.0';
@@ -53,6 +54,7 @@ export class JavaProgram<Line> {
       name,
       ...args,
     ]);
+    watchJvmLog(name, this.#child);
     const log = (text: unknown): void => {
       this.#log = `${this.#log}${text}\n`.slice(-LOG_LENGTH_MAX);
     };
