@@ -49,6 +49,7 @@ export class FailoverRig {
     applicationId: string,
     bootstrap: string,
     config: Readonly<Record<string, number>>,
+    { restartsAfterExpiredCommit = false } = {},
   ): Promise<CountingWorkload> {
     const { bootstrap: cluster, clientConfig } = this.#access;
     const topicPrefix = `${applicationId}-`;
@@ -68,6 +69,7 @@ export class FailoverRig {
       topicPrefix,
       stateDir: join(this.#cluster.directory, 'streams'),
       config: { ...CLIENT_DEFAULTS, ...config },
+      restartsAfterExpiredCommit,
       ...(clientConfig && { clientConfig }),
     });
     this.#workloads.push(workload);
