@@ -231,7 +231,8 @@ export class Placeholders implements GroupWatcher {
   groupChanged(groupId: string, state: GroupState): void {
     if (this.isClosed) return;
     if (state === 'Empty' || state === 'Dead') this.leaveInBackground(groupId);
-    else if (!this.isInherited(groupId)) void this.join(groupId, 'background');
+    else if (this.identity(groupId) === undefined && !this.isInherited(groupId))
+      void this.join(groupId, 'background');
   }
 
   /**

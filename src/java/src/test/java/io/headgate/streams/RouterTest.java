@@ -296,6 +296,18 @@ final class RouterTest extends RoutedClients {
   }
 
   @Test
+  void skipsThatCheckOnlyAfterOffsetsWereAcceptedInTheSameTransaction() {
+    accept(0, 1, null);
+    send(producer, txnCommit(1)).answer(txnCommitted());
+    assertEquals(ApiKeys.END_TXN, send(producer, endTxn(true)).body.apiKey());
+    Sent check = send(producer, endTxn(true));
+    assertEquals(ApiKeys.OFFSET_FETCH, check.body.apiKey());
+    check.answer(Errors.UNKNOWN_MEMBER_ID);
+    send(producer, txnCommit(1)).answer(Errors.ILLEGAL_GENERATION);
+    assertEquals(ApiKeys.OFFSET_FETCH, send(producer, endTxn(true)).body.apiKey());
+  }
+
+  @Test
   void reportsTheCommitOfAnAbortedTransactionAsFencedAndRewritesNothingElse() {
     accept(0, 1, "first");
     send(producer, endTxn(true)).answer(Errors.INVALID_TXN_STATE);
