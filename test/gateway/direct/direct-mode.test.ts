@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { LOST } from '../../support/ha-simulation/kafka-link.ts';
 import { MEMBER_SESSION_MS } from '../../support/ha-simulation/parameters.ts';
+import { SimulatedClient } from '../../support/ha-simulation/simulated-client.ts';
 import type { SimulatedInstance } from '../../support/ha-simulation/simulated-instance.ts';
 import type { StreamThread } from '../../support/ha-simulation/stream-thread.ts';
 import type { StreamsMember } from '../../support/ha-simulation/streams-member.ts';
@@ -165,6 +166,19 @@ describe('a gateway with members in direct mode', () => {
         expect(isInherited()).to.equal(false);
       });
     }
+
+    it('replaces the identity for a heartbeat without the fields of the library', async () => {
+      await start();
+      await restart();
+      const [{ memberId, memberEpoch, process } = expect.fail()] = threads;
+      cutOff(...threads);
+      const client = new SimulatedClient(world, process, 'plain', 'a');
+      for (let attempt = 0; attempt < 2; attempt++) {
+        void client.call('StreamsGroupHeartbeat', { groupId: 'a', memberId, memberEpoch });
+        await world.time.advance(200);
+      }
+      expect(recalls().at(-1)).to.equal(`${memberId} needs one`);
+    });
 
     it('replaces the identity at once if a member has never said that it holds one', async () => {
       await start();
