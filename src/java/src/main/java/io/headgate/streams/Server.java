@@ -34,11 +34,16 @@ final class Server {
     this.echo = echo;
   }
 
-  /** Returns a request that names the same client software as Kafka's own. */
+  /** Names the same client software as Kafka's own request, whose builder drops tagged fields. */
   static AbstractRequest.Builder<?> probe() {
-    ApiVersionsRequestData data = new ApiVersionsRequest.Builder().build().data().duplicate();
-    data.unknownTaggedFields().add(Tags.flag(Tags.DIRECT_MODE));
-    return new ApiVersionsRequest.Builder(data, PROBE_VERSION, PROBE_VERSION);
+    return new AbstractRequest.Builder<ApiVersionsRequest>(ApiKeys.API_VERSIONS, PROBE_VERSION) {
+      @Override
+      public ApiVersionsRequest build(short version) {
+        ApiVersionsRequestData data = new ApiVersionsRequest.Builder().build().data().duplicate();
+        data.unknownTaggedFields().add(Tags.flag(Tags.DIRECT_MODE));
+        return new ApiVersionsRequest(data, version);
+      }
+    };
   }
 
   /** Returns null if the probe has failed. */

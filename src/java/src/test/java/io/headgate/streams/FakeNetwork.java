@@ -211,7 +211,10 @@ final class FakeNetwork implements Time {
         Node coordinator = new Node(1, sent.host, 9093);
         return FindCoordinatorResponse.prepareResponse(lookupError, "app", coordinator);
       case API_VERSIONS:
-        return new ApiVersionsResponse(servers.getOrDefault(sent.host, versions(18)));
+        ApiVersionsResponseData data = servers.getOrDefault(sent.host, versions(18));
+        boolean asksForEcho = Tags.find(sent.body.data().unknownTaggedFields(), 10_000) != null;
+        return new ApiVersionsResponse(
+            asksForEcho ? data : new ApiVersionsResponseData().setApiKeys(data.apiKeys()));
       case METADATA:
         return new MetadataResponse(
             new MetadataResponseData().setClusterId(CLUSTER_ID), (short) 12);
