@@ -9,19 +9,31 @@ import {
 import { MeteredGateway } from '../../../test/support/direct/metered-gateway.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../../test/support/ha/instance-set.ts';
 import { formatNumber } from '../../lib/output.ts';
+import { ApplicationCpu } from './application-cpu.ts';
+import { prepareHalfWorking } from './half-working.ts';
+import { measurePause, outage } from './pauses.ts';
 
-/** This covers the return of Headgate, and the replacement of the identity that follows it. */
-const RECOVERY_MS = 20_000;
 const FAILOVER_MS = 30_000;
 const TRAFFIC_MS = 30_000;
 /** Five of these a second are 200 KB/s. */
 const TICK = { records: 40, valueBytes: 1_000 };
 
-/** Measures the traffic through Headgate, and then the pauses of applications whose Headgate fails. */
+/** Measures the traffic through Headgate, and then the pauses and the CPU of applications whose Headgate fails. */
 export async function measureOutages(cluster: Cluster, outageMs: number): Promise<void> {
   const flags = ['--upstream', cluster.brokers];
-  const open = () => MeteredGateway.open(cluster.folder, flags);
+  const open = (...more: string[]) => MeteredGateway.open(cluster.folder, [...flags, ...more]);
   const [killed, frozen, unreachable] = [await open(), await open(), await open()];
+  const notLending = await open('--set', 'gateway.direct.commits.enable=false');
+  const gateways = [killed, frozen, unreachable, notLending];
+  const cpus = [
+    ['Headgate is killed', new ApplicationCpu('cpu-killed', cluster, killed)],
+    ['Headgate is frozen', new ApplicationCpu('cpu-frozen', cluster, frozen)],
+    ['Headgate is unreachable', new ApplicationCpu('cpu-unreachable', cluster, unreachable)],
+    [
+      'Headgate is killed, without direct commits',
+      new ApplicationCpu('cpu-held', cluster, notLending),
+    ],
+  ] as const;
   const instances = await InstanceSet.create({ flags, hasBalancer: false });
   try {
     await instances.start(...INSTANCE_HOSTS);
@@ -43,24 +55,16 @@ export async function measureOutages(cluster: Cluster, outageMs: number): Promis
       start('failover', { bootstrap: instances.bootstrap, admin: '' }),
       start('baseline', killed, withoutLibrary(cluster.brokers)),
     ]);
-    await measureTraffic(killed, direct, proxied);
+    const [measureHalfWorking] = await Promise.all([
+      prepareHalfWorking(cluster, gateways),
+      ...cpus.map(([, cpu]) => cpu.start()),
+    ]);
+    await Promise.all([
+      measureTraffic(killed, direct, proxied),
+      ...cpus.map(([, cpu]) => cpu.measureUsual(TRAFFIC_MS)),
+    ]);
     await proxied.stop();
 
-    const during = async (name: string, app: DirectApplication, fault: () => Promise<unknown>) => {
-      const since = Date.now();
-      await fault();
-      await sleep(RECOVERY_MS);
-      await app.progresses();
-      const pauseMs = Math.max(...(await app.gaps(since - 1_000)).map(({ ms }) => ms));
-      console.log(`Longest pause, ${name}: ${formatNumber(pauseMs / 1000, 1)} s`);
-    };
-    const outage =
-      (begin: () => unknown, end: () => unknown, ms = outageMs) =>
-      async () => {
-        await begin();
-        await sleep(ms);
-        await end();
-      };
     const failOver = async () => {
       const first = (await instances.locate(failover.id)).owner;
       const kill = outage(
@@ -68,49 +72,61 @@ export async function measureOutages(cluster: Cluster, outageMs: number): Promis
         () => instances.start(first),
         FAILOVER_MS,
       );
-      await during('the owner of three instances is killed', failover, kill);
+      await measurePause('the owner of three instances is killed', failover, kill);
       const { owner } = await instances.locate(failover.id);
       const freeze = outage(
         () => instances.freeze(owner),
         () => instances.resume(owner),
         FAILOVER_MS,
       );
-      await during('the owner of three instances is frozen', failover, freeze);
+      await measurePause('the owner of three instances is frozen', failover, freeze);
     };
     const { meter } = unreachable;
     await Promise.all([
-      during(
+      measurePause(
         'Headgate is killed',
         direct,
         outage(
           () => killed.kill(),
           () => killed.start(),
+          outageMs,
         ),
       ),
-      during(
+      measurePause(
         'Headgate is frozen',
         second,
         outage(
           () => frozen.signal('SIGSTOP'),
           () => frozen.signal('SIGCONT'),
+          outageMs,
         ),
       ),
-      during(
+      measurePause(
         'Headgate is unreachable',
         third,
         outage(
           () => meter.cutOff(''),
           () => meter.restore(),
+          outageMs,
         ),
       ),
-      during("Kafka's coordinator, without a fault", baseline, () => sleep(outageMs)),
+      measurePause("Kafka's coordinator, without a fault", baseline, () => sleep(outageMs)),
       failOver(),
+      measureHalfWorking(outageMs),
+      outage(
+        () => notLending.kill(),
+        () => notLending.start(),
+        outageMs,
+      )(),
+      ...cpus.map(([name, cpu]) => cpu.measureOutage(name, outageMs)),
     ]);
-    await Promise.all([direct, second, third, failover].map((app) => app.expectExactOutput()));
+    const apps = [direct, second, third, failover, ...cpus.map(([, { app }]) => app)];
+    await Promise.all(apps.map((app) => app.expectExactOutput()));
     console.log('The output was exact.');
   } finally {
     await Promise.all([
-      ...[killed, frozen, unreachable].map((one) => one.close()),
+      ...gateways.map((gateway) => gateway.close()),
+      ...cpus.map(([, cpu]) => cpu.close()),
       instances.destroy(),
     ]);
   }
