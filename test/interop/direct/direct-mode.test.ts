@@ -1,21 +1,13 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { expect } from 'chai';
-import {
-  type Cluster,
-  DirectApplication,
-  startDirectClient,
-} from '../../support/direct/direct-application.ts';
+import { DirectApplication } from '../../support/direct/direct-application.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { extended } from '../../support/extended.ts';
-import { freePorts, oracleScript, type RealBroker, run, startKafka } from '../../support/oracle.ts';
-import { requireKafka } from '../../support/prerequisites.ts';
+import { freePorts } from '../../support/oracle.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
-import { RELEASES, skipWithoutRelease } from '../../support/released-build.ts';
 import { LATE_COMMIT } from './late-commit.ts';
+import { REFUSED } from './partial-outages.ts';
+import { CRASH_LOOP } from './restarts.ts';
 import {
-  BESIDE_RELEASES,
   CUT_OFF,
   defineScenarios,
   FIFTY_LEAVES,
@@ -27,40 +19,18 @@ import {
   UNREACHABLE,
 } from './scenarios.ts';
 import { SPRING_BOOT } from './spring-scenario.ts';
-
-/** Starts a broker, and a JVM for each release of Kafka Streams. */
-function useCluster(brokerVersion: string, ...clientVersions: readonly string[]) {
-  const clusters: Cluster[] = [];
-  let kafka: RealBroker | undefined;
-  let folder: string | undefined;
-  before(async function () {
-    requireKafka(this);
-    folder = mkdtempSync(join(tmpdir(), 'headgate-direct-'));
-    kafka = await startKafka(brokerVersion);
-    for (const version of clientVersions) {
-      const env = { KAFKA_VERSION: version };
-      const { code, output } = await run('bash', [oracleScript, 'fetch'], {
-        timeoutMs: 300_000,
-        env,
-      });
-      expect(code, output).to.equal(0);
-      const client = startDirectClient(kafka.address, { version });
-      clusters.push({ brokers: kafka.address, folder, client });
-    }
-  });
-  after(async () => {
-    await Promise.all(clusters.map(({ client }) => client.kill()));
-    await kafka?.stop();
-    if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
-  });
-  return (index = 0) => clusters[index] ?? expect.fail('The cluster has not started');
-}
+import { useCluster } from './use-cluster.ts';
+import { defineWrongSettings } from './wrong-settings.ts';
 
 describe('direct mode on Kafka 3.9, with Kafka Streams 4.4 and 4.2', () => {
   const cluster = useCluster('3.9.2', '4.4.0', '4.2.2');
 
-  defineScenarios([SWITCHED, CUT_OFF, KILLED, UNREACHABLE, LATE_COMMIT], (scenario) =>
-    cluster(scenario === UNREACHABLE ? 1 : 0),
+  // These tests come first, so that they run while the scenarios wait.
+  defineWrongSettings(cluster);
+
+  defineScenarios(
+    [SWITCHED, CUT_OFF, KILLED, UNREACHABLE, LATE_COMMIT, CRASH_LOOP, REFUSED],
+    (scenario) => cluster(scenario === UNREACHABLE || scenario === REFUSED ? 1 : 0),
   );
 
   for (const [problem, config, remedy] of [
@@ -119,9 +89,6 @@ describe('direct mode on Kafka 3.9, with Kafka Streams 4.4 and 4.2', () => {
 
 extended(() => {
   describe('direct mode on Kafka 4.4, with Kafka Streams 4.4 and 4.3', () => {
-    before(function () {
-      for (const release of RELEASES) skipWithoutRelease(this, release);
-    });
     const cluster = useCluster('4.4.0', '4.4.0', '4.3.1');
     const onOlderClient = ['frozen', 'poll-timeout', 'ticks-alos'];
     const all = [...PUNCTUATORS, ...LONG_SCENARIOS, FIFTY_LEAVES, SPRING_BOOT];
@@ -134,9 +101,6 @@ extended(() => {
           ({ id }) => cluster(onOlderClient.includes(id) ? 1 : 0),
         ));
     }
-
-    // The first instance creates a Kafka store, which is too slow while other scenarios start.
-    describe('several instances', () => defineScenarios(BESIDE_RELEASES, () => cluster()));
 
     describe('long outages', () =>
       defineScenarios(LONG_CUT_OFFS, ({ id }) => cluster(id === 'late-no-lending' ? 1 : 0)));

@@ -13,10 +13,8 @@ import {
 } from '../../support/direct/direct-application.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { LONG_TRANSACTIONS } from '../../support/ha/failover-rig.ts';
-import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { waitForResponse } from '../../support/kafka/lag-api.ts';
-import { RELEASES, releasedMainFile } from '../../support/released-build.ts';
 
 export type Scenario = {
   readonly id: string;
@@ -24,11 +22,13 @@ export type Scenario = {
   readonly options: Options;
   /** Further flags of `headgate serve`. */
   readonly flags?: readonly string[];
+  /** Opens a gateway other than the usual one. */
+  open?(cluster: Cluster): Promise<MeteredGateway>;
   run(app: DirectApplication, gateway: MeteredGateway): Promise<void>;
 };
 
 /** This outlasts a session, also if Headgate has extended it once. */
-const OUTAGE_MS = 65_000;
+export const OUTAGE_MS = 65_000;
 /** This outlasts `delivery.timeout.ms`, and `max.block.ms` twice. */
 const CLIENT_TIMEOUTS_MS = 135_000;
 const IN_MEMORY_STORES =
@@ -59,18 +59,15 @@ export function defineScenarios(
   }
 }
 
-async function runScenario({ id, options, flags = [], run }: Scenario, cluster: Cluster) {
-  const gateway = await MeteredGateway.open(cluster.folder, [
-    '--upstream',
-    cluster.brokers,
-    ...flags,
-  ]);
+async function runScenario({ id, options, flags = [], open, run }: Scenario, cluster: Cluster) {
+  const gateway = await (open?.(cluster) ??
+    MeteredGateway.open(cluster.folder, ['--upstream', cluster.brokers, ...flags]));
   const app = new DirectApplication(id, cluster, gateway, options);
   try {
     await run(app, gateway);
     expect(app.events('uncaught')).to.deep.equal([]);
   } catch (error) {
-    console.log(`      ${id} failed:\n${app.problems().join('\n')}`);
+    console.log(`      ${id} failed: ${error}\n${app.problems().join('\n')}`);
     throw error;
   } finally {
     await app.stop().finally(() => gateway.close());
@@ -373,67 +370,7 @@ export const LONG_SCENARIOS: readonly Scenario[] = [
       expect(await app.metrics('a')).to.include({ 'direct-commits-available': 0 });
     },
   },
-  ...[undefined, ...RELEASES].map(
-    (release): Scenario => ({
-      id: `restart-${release ?? 'current'}`,
-      title: `keeps exactly-once output exact with a cut-off member across ${release ? `a rollback to ${release}` : 'a restart'}`,
-      options: { config: EXACTLY_ONCE },
-      async run(app, gateway) {
-        const main = release && (await releasedMainFile(release));
-        await app.run('a', 'b');
-        await app.borrows('a', 'b');
-        gateway.meter.cutOff(`${app.id}-b`);
-        await gateway.kill();
-        await gateway.start([], main);
-        await app.settled(1);
-        await app.progresses();
-        gateway.meter.restore();
-        await app.settled(2);
-        await app.expectExactOutput();
-      },
-    }),
-  ),
 ];
-
-export const BESIDE_RELEASES = RELEASES.map(
-  (release): Scenario => ({
-    id: `beside-${release}`,
-    title: `lends nothing and keeps exactly-once output exact beside an instance of ${release}`,
-    options: EOS,
-    async run({ id, cluster }) {
-      const [current, earlier] = INSTANCE_HOSTS;
-      const flags = ['--upstream', cluster.brokers, '--set', `ha.name=${id}`];
-      const instances = await InstanceSet.create({ flags, hasBalancer: false });
-      try {
-        await instances.start(current);
-        const { bootstrap } = instances;
-        const app = new DirectApplication(
-          id,
-          cluster,
-          { bootstrap, admin: instances.adminAddress(current) },
-          EOS,
-        );
-        await app.run('a');
-        await app.borrows('a');
-        await instances.startReleased(release, earlier);
-        await app.metricBecomes('a', 'direct-commits-available', 0);
-        await app.start('b');
-        await app.group(
-          'both members with a task',
-          ({ members }) =>
-            members.filter(({ assigned }) => assigned.active.length === 1).length === 2,
-        );
-        await app.progresses();
-        await instances.stop(earlier, 'SIGTERM');
-        await app.borrows('a', 'b');
-        await app.expectExactOutput();
-        await app.stop();
-      } finally {
-        await instances.destroy();
-      }
-    },
-  }),
-);
 
 export const FIFTY_LEAVES: Scenario = {
   id: 'leaves',

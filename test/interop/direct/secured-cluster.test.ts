@@ -10,56 +10,120 @@ import {
 } from '../../support/direct/direct-application.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { extended } from '../../support/extended.ts';
+import { haproxySkipReason } from '../../support/ha/haproxy.ts';
+import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
 import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import {
   applicationAcls,
   GATEWAY_ACLS,
   type SecureCluster,
+  STORE_ACLS,
   startSecureCluster,
 } from '../../support/kafka/secure-cluster.ts';
-import { requireKafka } from '../../support/prerequisites.ts';
-import { EOS, survives } from './scenarios.ts';
+import { requireKafka, skipOrFail } from '../../support/prerequisites.ts';
+import { EOS, OUTAGE_MS, survives } from './scenarios.ts';
 
 const ID = 'secured';
+const REPLICATED_ID = 'replicated';
+const OPTIONS = { config: { ...EOS.config, 'replication.factor': 3 } };
+const CRASHES = 2;
+/** Within this time, each member has told Headgate that it holds an identity. */
+const TWO_HEARTBEATS_MS = 10_000;
 const PLACEHOLDER_SESSION_MS = 30_000;
 
 extended(() => {
   describe('direct mode on three brokers with SASL_SSL and ACLs', () => {
-    let kafka: SecureCluster | undefined;
-    let gateway: MeteredGateway | undefined;
-    let cluster: Cluster | undefined;
+    let secure: SecureCluster;
+    let cluster: Cluster;
+    const cleanUps: (() => unknown)[] = [];
+    const tls = (name: string) => join(secure.directory, 'tls', name);
 
-    after(async () => {
-      await Promise.all([gateway?.close(), cluster?.client.kill()]);
-      await kafka?.stop();
-      if (cluster !== undefined) rmSync(cluster.folder, { recursive: true, force: true });
+    before(async function () {
+      requireKafka(this);
+      secure = await startSecureCluster(KAFKA_VERSION, {}, 3);
+      cleanUps.push(() => secure.stop());
+      await secure.addAcls('headgate', [...GATEWAY_ACLS, ...STORE_ACLS]);
+      for (const id of [ID, REPLICATED_ID]) await secure.addAcls('alice', applicationAcls(id, []));
+      await secure.certify('untrusted', 30, 'other-ca');
+      const brokers = secure.secureBootstrap;
+      const folder = mkdtempSync(join(tmpdir(), 'headgate-direct-'));
+      cleanUps.push(() => rmSync(folder, { recursive: true, force: true }));
+      const client = startDirectClient(brokers, { clientConfig: secure.clientConfig('admin') });
+      cleanUps.push(() => client.kill());
+      cluster = { brokers, folder, client, clientConfig: secure.clientConfig('alice') };
     });
 
-    it('keeps an application running while Headgate has an invalid certificate and the coordinator stops', async function () {
-      requireKafka(this);
-      const secure = await startSecureCluster(KAFKA_VERSION, {}, 3);
-      kafka = secure;
-      await secure.addAcls('headgate', GATEWAY_ACLS);
-      await secure.addAcls('alice', applicationAcls(ID, []));
-      const [brokers, folder] = [
-        secure.secureBootstrap,
-        mkdtempSync(join(tmpdir(), 'headgate-direct-')),
-      ];
-      const client = startDirectClient(brokers, { clientConfig: secure.clientConfig('admin') });
-      cluster = { brokers, folder, client, clientConfig: secure.clientConfig('alice') };
+    after(async () => {
+      for (const cleanUp of cleanUps.reverse()) await cleanUp();
+    });
+
+    it('S14: keeps an application running while two instances restart with a wrong certificate, and then crash repeatedly', async function () {
+      const skipReason = haproxySkipReason();
+      if (skipReason !== undefined) skipOrFail(this, skipReason);
+      const [first, second] = INSTANCE_HOSTS;
+      const hosts = [first, second];
+      const flags = [...secure.gatewayFlags, '--set', 'ha.peer.secret=a-secret-for-this-test'];
+      const instances = await InstanceSet.create({ flags, hasBalancer: true });
+      const coordinator = { bootstrap: instances.bootstrap, admin: instances.adminAddress(first) };
+      const app = new DirectApplication(REPLICATED_ID, cluster, coordinator, OPTIONS);
+      const killAll = () => Promise.all(hosts.map((host) => instances.stop(host, 'SIGKILL')));
+      const startAll = async () => {
+        await instances.start(...hosts);
+        await instances.settled();
+      };
+      try {
+        await startAll();
+        await app.run('a', 'b');
+        await app.borrows('a', 'b');
+        await sleep(TWO_HEARTBEATS_MS);
+        const { groupEpoch } = await app.settled(2);
+        const expectTasksKept = app.watchTasks('a', 'b');
+
+        for (const host of hosts) {
+          await instances.restart(host, [
+            ...['--set', `ssl.certificate.location=${tls('untrusted.crt')}`],
+            ...['--set', `ssl.key.location=${tls('untrusted.key')}`],
+          ]);
+          await instances.settled();
+        }
+        await sleep(OUTAGE_MS);
+        expectTasksKept();
+        await app.progresses();
+        expect(await app.metrics('a')).to.include({ 'headgate-available': 0 });
+
+        await killAll();
+        for (let round = 0; round < CRASHES; round++) {
+          await startAll();
+          await killAll();
+          await app.progresses();
+        }
+
+        await startAll();
+        for (const name of ['a', 'b']) await app.metricBecomes(name, 'headgate-available', 1);
+        expect((await app.settled(2)).groupEpoch, 'the group epoch').to.equal(groupEpoch);
+        await app.expectExactOutput();
+        expectTasksKept();
+        expect(app.events('uncaught')).to.deep.equal([]);
+      } catch (error) {
+        console.log(app.problems().join('\n'));
+        throw error;
+      } finally {
+        await app.stop().finally(() => instances.destroy());
+      }
+    });
+
+    // This test stops a broker for good, so it comes last.
+    it('keeps an application running while Headgate has an invalid certificate and the coordinator stops', async () => {
+      const { folder, client } = cluster;
       const session = ['--set', `gateway.placeholder.session.timeout.ms=${PLACEHOLDER_SESSION_MS}`];
       const headgate = await MeteredGateway.open(folder, [...secure.gatewayFlags, ...session]);
-      gateway = headgate;
-      const app = new DirectApplication(ID, cluster, headgate, {
-        config: { ...EOS.config, 'replication.factor': 3 },
-      });
+      cleanUps.push(() => headgate.close());
+      const app = new DirectApplication(ID, cluster, headgate, OPTIONS);
       await app.run('a', 'b');
 
       const admin = await secure.connect('admin');
       const { coordinators } = await admin.call('FindCoordinator', 4, { coordinatorKeys: [ID] });
       admin.destroy();
-      const tls = (name: string) => join(secure.directory, 'tls', name);
-      await secure.certify('untrusted', 30, 'other-ca');
       for (const extension of ['crt', 'key'])
         copyFileSync(tls(`gateway.${extension}`), tls(`valid.${extension}`));
       const present = (name: string) => {
@@ -70,13 +134,14 @@ extended(() => {
         ms: 2 * PLACEHOLDER_SESSION_MS,
         async begin() {
           present('untrusted');
+          const logLength = client.log.length;
           await client.waitFor('a failed handshake', () => {
             // A connection that is already open keeps its session.
             headgate.meter.cutOff('');
             headgate.meter.restore();
-            return client.log.some((line) =>
-              /failed authentication due to: SSL handshake/.test(line),
-            );
+            return client.log
+              .slice(logLength)
+              .some((line) => /failed authentication due to: SSL handshake/.test(line));
           });
           await sleep(PLACEHOLDER_SESSION_MS);
           await app.progresses();

@@ -1,0 +1,86 @@
+/** Scenarios in which an instance leaves while Headgate answers heartbeats, but fails otherwise. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'chai';
+import { becomeBorrowers, hasStandbys, ONE_STANDBY } from '../../support/direct/faults.ts';
+import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
+import { EOS, type Scenario } from './scenarios.ts';
+
+/** This outlasts the 45 s after which a member that cannot write fences itself. */
+const CUT_MS = 55_000;
+/** The broker aborts such a transaction if its commit waits for the whole request timeout. */
+const SHORTER_TRANSACTIONS = {
+  config: { ...EOS.config, 'producer.transaction.timeout.ms': 20_000 },
+};
+
+function refusedConnections(
+  id: string,
+  names: readonly string[],
+  what: string,
+  options: Scenario['options'],
+): Scenario {
+  return {
+    id,
+    title: `S11: moves a task of ${what} while Headgate refuses new connections`,
+    options: { ...options, tasks: names.length },
+    async run(app, gateway) {
+      const [leaver = '', ...others] = names;
+      await app.run(...names);
+      await becomeBorrowers(app, gateway, ...names);
+      const identity = await app.identity();
+      const expectTasksKept = app.watchTasks(...others);
+      gateway.meter.refuseConnections();
+      await app.close(leaver);
+      await app.settled(others.length);
+      await app.progresses();
+      expect(await app.identity(), 'the identity after the move').not.to.equal(identity);
+      await app.borrows(...others);
+      await app.expectExactOutput();
+      expectTasksKept();
+      gateway.meter.restore();
+    },
+  };
+}
+
+function withoutBrokers(id: string, what: string, options: Scenario['options']): Scenario {
+  return {
+    id,
+    title: `S15: keeps the remaining tasks of ${what} running while Headgate cannot reach the brokers`,
+    options: { ...options, tasks: 3 },
+    open: ({ folder, brokers }) => MeteredGateway.behindProxy(folder, brokers, ONE_STANDBY),
+    async run(app, gateway) {
+      await app.run('a', 'b', 'c');
+      await hasStandbys(app);
+      await becomeBorrowers(app, gateway, 'a', 'b', 'c');
+      const kept = await app.partitionsOf('a', 'b');
+      expect(kept).to.have.length(2);
+      const identity = await app.identity();
+      const expectTasksKept = app.watchTasks('a', 'b');
+      gateway.upstream.cutOff('');
+      await app.close('c');
+      await sleep(CUT_MS);
+      expectTasksKept();
+      await app.progresses(kept);
+      expect(await app.identity(), 'the identity during the cut').to.equal(identity);
+      gateway.upstream.restore();
+      await app.settled(2);
+      await app.progresses();
+      await app.expectExactOutput();
+      expectTasksKept();
+    },
+  };
+}
+
+export const REFUSED = refusedConnections('refused', ['b', 'a'], 'two exactly-once instances', EOS);
+
+export const PARTIAL_OUTAGES: readonly Scenario[] = [
+  refusedConnections(
+    'refusing-eos',
+    ['c', 'a', 'b'],
+    'three exactly-once instances',
+    SHORTER_TRANSACTIONS,
+  ),
+  refusedConnections('refusing-alos', ['c', 'a', 'b'], 'three instances with default settings', {}),
+  withoutBrokers('no-brokers-eos', 'an exactly-once application', EOS),
+  withoutBrokers('no-brokers-alos', 'an at-least-once application', {}),
+];
