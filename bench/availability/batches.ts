@@ -56,7 +56,7 @@ export async function runBatches(
     );
 
   log(`Running ${cases.length} cases in ${waiting.length} batches, with logs in ${testbed.logDir}`);
-  testbed.start();
+  await testbed.start();
   const output = { name: 'output', partitions: cases.length };
   await testbed.host().call('topic', { ...output, config: APPEND_TIME });
   await testbed.host().call('observe', output);

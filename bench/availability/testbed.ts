@@ -1,4 +1,5 @@
-import { type ChildProcess, execFileSync, type SpawnOptions, spawn } from 'node:child_process';
+import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
@@ -48,6 +49,12 @@ export type TestbedOptions = {
   readonly savesCpu?: boolean;
 };
 
+async function runToEnd(command: string, args: readonly string[], variables = {}): Promise<void> {
+  const env = { ...oracleEnvironment, ...variables };
+  const [code] = await once(spawn(command, args, { env, stdio: ['ignore', 2, 2] }), 'exit');
+  if (code !== 0) throw new Error(`${command} ${args.join(' ')} exited with ${code}`);
+}
+
 /** The broker, processes and folders of one run. They are removed when this process exits. */
 export class Testbed {
   readonly broker: string;
@@ -62,11 +69,7 @@ export class Testbed {
   /** Each child, and whether it leads a process group. */
   readonly #children = new Map<ChildProcess, boolean>();
   readonly #classes = join(this.dataDir, 'classes');
-  readonly #classPath = [
-    this.#classes,
-    join(oracleHome, KAFKA_VERSION, 'lib/*'),
-    libraryJar(),
-  ].join(delimiter);
+  readonly #library = libraryJar();
 
   constructor(options: TestbedOptions) {
     this.#options = options;
@@ -77,17 +80,22 @@ export class Testbed {
     process.on('exit', () => this.destroy());
   }
 
-  start(): void {
-    const jvm = [...this.#longLivedJvm, ...fixedHeap(BROKER_HEAP), this.#gcLog('broker')];
-    const env = { ...oracleEnvironment, KAFKA_VERSION, ORACLE_JVM: jvm.join(' ') };
-    const run = (command: string, ...args: string[]) =>
-      execFileSync(command, args, { env, stdio: ['ignore', 2, 2] });
-    run('bash', oracleScript, 'fetch');
+  async start(brokerVersion = KAFKA_VERSION, settings: readonly string[] = []): Promise<void> {
+    await this.fetchKafka(KAFKA_VERSION);
     const sources = JAVA_SOURCES.map((file) => join(projectRoot, 'bench/availability', file));
-    const flags = ['-J-XX:TieredStopAtLevel=1', '-nowarn', '-proc:none'];
-    run('javac', ...flags, '-cp', this.#classPath, '-d', this.#classes, ...sources);
-    const kafkaDir = join(this.dataDir, 'kafka');
-    run('bash', oracleScript, 'start', kafkaDir, `${this.#options.port}`, ...BROKER_SETTINGS);
+    const flags = ['-J-XX:TieredStopAtLevel=1', '-nowarn', '-proc:none', '-d', this.#classes];
+    await runToEnd('javac', [...flags, '-cp', this.#classPath(KAFKA_VERSION), ...sources]);
+    const jvm = [...this.#longLivedJvm, ...fixedHeap(BROKER_HEAP), this.#gcLog('broker')];
+    const start = [oracleScript, 'start', join(this.dataDir, 'kafka'), `${this.#options.port}`];
+    await runToEnd('bash', [...start, ...BROKER_SETTINGS, ...settings], {
+      KAFKA_VERSION: brokerVersion,
+      ORACLE_JVM: jvm.join(' '),
+    });
+  }
+
+  /** Downloads the jars of a release, unless they are cached. */
+  fetchKafka(version: string): Promise<void> {
+    return runToEnd('bash', [oracleScript, 'fetch'], { KAFKA_VERSION: version });
   }
 
   logFile(name: string): string {
@@ -107,7 +115,7 @@ export class Testbed {
   }
 
   /** Returns the JVM with this name, and starts it if necessary. */
-  host(name = 'shared'): Host {
+  host(name = 'shared', clientVersion = KAFKA_VERSION): Host {
     const running = this.#hosts.get(name);
     if (running !== undefined) return running;
     const log = `jvm-${name}`;
@@ -118,7 +126,7 @@ export class Testbed {
       this.#gcLog(log),
       `-Djava.io.tmpdir=${this.dataDir}`,
       '-cp',
-      this.#classPath,
+      this.#classPath(clientVersion),
     ];
     // Hundreds of JVM threads would otherwise delay Headgate's health checks on a busy machine.
     const priority = ['-n', this.#options.savesCpu ? '5' : '0'];
@@ -143,6 +151,10 @@ export class Testbed {
 
   get #longLivedJvm(): readonly string[] {
     return this.#options.savesCpu ? SHORT_LIVED_JVM : LONG_LIVED_JVM;
+  }
+
+  #classPath(version: string): string {
+    return [this.#classes, join(oracleHome, version, 'lib/*'), this.#library].join(delimiter);
   }
 
   #gcLog(name: string): string {

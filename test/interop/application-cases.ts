@@ -1,10 +1,12 @@
-import type {
-  ApplicationCase,
-  Operation,
-  OperationKind,
-  Store,
-  StoreKind,
+import {
+  type ApplicationCase,
+  type Operation,
+  type OperationKind,
+  PLACEMENT_TIMEOUTS,
+  type Store,
+  type StoreKind,
 } from '../../bench/availability/random/application-case.ts';
+import { FAILOVER_MS } from '../../bench/availability/random/headgate-faults.ts';
 
 const onDisk = (kind: StoreKind, history: Store['history'] = 'small'): Store => ({
   kind,
@@ -24,13 +26,18 @@ const after = (afterS: number, kind: OperationKind, instance: string): Operation
 
 /** The cases run as one batch, so a Headgate instance freezes in the first round of each. */
 const DEFAULTS = {
+  checks: 'placement',
+  clientVersion: '4.4.0',
+  timeouts: PLACEMENT_TIMEOUTS,
+  hasPunctuator: false,
+  skipsFailedWrites: false,
   partitions: 4,
   threads: 1,
   exactlyOnce: false,
   isStatic: false,
   standbys: 0,
   instances: ['a', 'b'],
-  headgateFault: 'freeze',
+  headgateFault: { kind: 'freeze', lengthsMs: [FAILOVER_MS] },
   mode: 'gateway',
 } as const;
 

@@ -1,8 +1,11 @@
 // Runs new seeds of the models and of real applications, and prints how to replay each failure.
 
 import { randomInt } from 'node:crypto';
+import { FAULT_KINDS } from '../../bench/availability/random/application-case.ts';
+import { CYCLE_SIZE } from '../../bench/availability/random/generate-case.ts';
 import {
   type BenchOption,
+  choiceListOption,
   choiceOption,
   countOption,
   runBench,
@@ -34,6 +37,7 @@ const options = {
   models,
   seeds: countOption(undefined, 'the number of seeds for each model', SEED_MAX),
   applications: countOption(undefined, 'the number of application cases', SEED_MAX),
+  faults: choiceListOption(FAULT_KINDS, 'run only the applications with these faults of Headgate'),
   verdicts: countOption(
     undefined,
     'check the diagnosis of this many applications instead',
@@ -49,7 +53,8 @@ The exit code is 1 if a seed violates a promise.
 `;
 
 await runBench('search', { options, notes }, async (values) => {
-  const firstSeed = values.seed ?? randomInt(1, 2 ** 30);
+  // A search that starts with a cycle of the applications has only full batches.
+  const firstSeed = values.seed ?? CYCLE_SIZE * randomInt(1, 2 ** 24);
   const tally = new Tally();
   const report = (): void => {
     console.log(tally.format());
@@ -81,6 +86,10 @@ await runBench('search', { options, notes }, async (values) => {
   if (hasModels)
     await searchModels(values.models ?? MODEL_NAMES, limits(values.seeds, isTimeShared), tally);
   if (hasApplications)
-    await searchApplications(limits(values.applications, isTimeShared), values.release, tally);
+    await searchApplications(
+      limits(values.applications, isTimeShared),
+      { release: values.release, faults: values.faults ?? FAULT_KINDS },
+      tally,
+    );
   report();
 });

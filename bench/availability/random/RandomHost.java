@@ -11,6 +11,8 @@ import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.errors.ErrorHandlerContext;
+import org.apache.kafka.streams.errors.ProductionExceptionHandler;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
 import org.apache.kafka.streams.processor.api.*;
 
@@ -20,6 +22,7 @@ class RandomHost {
     static final int TICK_MS = 1000;
     static final String INJECTED_FAILURE = "This failure replaces a thread";
     static final Pattern FENCED = Pattern.compile("clientId=(\\S+-StreamThread-\\d+)-consumer.*Request failed .*member \\S+ (because epoch .* is fenced|is unknown).*");
+    static final Pattern MEMBERSHIP = Pattern.compile("clientId=(\\S+-StreamThread-\\d+)-consumer.*Member \\S+ with epoch \\S+ transitioned from \\w+ to (\\w+)");
     static final Pattern ASSIGNMENT = Pattern.compile("Processing new assignment .*activeTasks=\\[(.*)], standbyTasks=(.*), isGroupReady=(\\w+)");
     static final Pattern REVOCATION = Pattern.compile("clientId=(\\S+-StreamThread-\\d+)-consumer.*Revoking previously assigned active tasks (.*)");
     static final Pattern WIPED = Pattern.compile("State store (\\S+) did not find checkpoint offsets while stores are not empty.* state of task (\\S+)");
@@ -28,7 +31,7 @@ class RandomHost {
     static final Set<String> failing = ConcurrentHashMap.newKeySet();
     static Producer<byte[], byte[]> producer;
 
-    // No listener is told about assignments, revocations, fencing and wiped state, so they are taken from the client's log.
+    // No listener is told about membership, assignments, revocations, fencing and wiped state, so they are taken from the client's log.
     static {
         for (String logger : List.of("clients.consumer.internals.StreamsGroupHeartbeatRequestManager", "clients.consumer.internals.StreamsMembershipManager",
                 "streams.processor.internals.StreamThread"))
@@ -77,6 +80,8 @@ class RandomHost {
     static void readLog(String line) {
         Matcher fenced = FENCED.matcher(line);
         if (fenced.find()) report(threadEvent("fenced", fenced.group(1)).put("message", line.substring(line.indexOf("Request failed"))));
+        Matcher membership = MEMBERSHIP.matcher(line);
+        if (membership.find()) report(threadEvent("membership", membership.group(1)).put("state", membership.group(2)));
         Matcher revocation = REVOCATION.matcher(line);
         if (revocation.find()) report(threadEvent("revocation", revocation.group(1)).set("tasks", tasks(revocation.group(2))));
         Matcher wiped = WIPED.matcher(line);
@@ -143,11 +148,25 @@ class RandomHost {
         Host.create(name, new RandomTopology(name, config.get("application.id"), command).build(command.get("subtopologies"), properties), config);
         Host.instances.get(name).setUncaughtExceptionHandler(error -> {
             Throwable cause = error;
-            while (cause.getCause() != null) cause = cause.getCause();
+            var message = new StringBuilder(error.toString());
+            while (cause.getCause() != null) {
+                cause = cause.getCause();
+                message.append(" Caused by: ").append(cause);
+            }
             String type = INJECTED_FAILURE.equals(cause.getMessage()) ? "threadReplaced" : "exception";
-            report(threadEvent(type, Thread.currentThread().getName()).put("message", cause.toString()));
+            report(threadEvent(type, Thread.currentThread().getName()).put("message", message.toString().replace('\n', ' ')));
             return StreamThreadExceptionResponse.REPLACE_THREAD;
         });
+    }
+
+    /** Skips every record that the producer gives up on. The brokers are healthy, so it should lose none. */
+    public static class SkippingHandler implements ProductionExceptionHandler {
+        public void configure(Map<String, ?> config) {}
+
+        public Response handleError(ErrorHandlerContext context, ProducerRecord<byte[], byte[]> record, Exception error) {
+            System.err.println("Skipped a record of task " + context.taskId() + " for " + record.topic() + ": " + error);
+            return Response.resume();
+        }
     }
 
     /** Reports when a task starts and stops processing. */

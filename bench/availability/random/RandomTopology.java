@@ -6,8 +6,10 @@ import org.apache.kafka.common.serialization.*;
 import org.apache.kafka.streams.*;
 import org.apache.kafka.streams.kstream.*;
 import org.apache.kafka.streams.kstream.internals.SessionWindow;
+import org.apache.kafka.streams.processor.PunctuationType;
 import org.apache.kafka.streams.processor.StateStore;
 import org.apache.kafka.streams.processor.api.*;
+import org.apache.kafka.streams.processor.api.Record;
 import org.apache.kafka.streams.state.*;
 
 /**
@@ -19,17 +21,21 @@ class RandomTopology {
     static final Duration WINDOW = Duration.ofHours(1);
     /** A key recurs less often than this, so the buffer emits every record. */
     static final Duration SUPPRESSION = Duration.ofSeconds(2);
+    /** This is shorter than the time between two input records, so some transactions have no offsets. */
+    static final Duration PUNCTUATION = Duration.ofMillis(400);
 
     final StreamsBuilder builder = new StreamsBuilder();
     final String instance;
     final String group;
     final long startedAt;
+    final boolean hasPunctuator;
     final Optional<Set<Integer>> outputPartition;
 
     RandomTopology(String instance, String group, JsonNode command) {
         this.instance = instance;
         this.group = group;
         startedAt = command.get("startedAt").asLong();
+        hasPunctuator = command.get("hasPunctuator").asBoolean();
         outputPartition = Optional.of(Set.of(command.get("outputPartition").asInt()));
     }
 
@@ -40,6 +46,7 @@ class RandomTopology {
         for (int i = 0; i < subtopologies.size(); i++) {
             KStream<String, String> input = inputs.get(i).processValues(() -> new RandomHost.Probe(instance));
             emit(input, "input", null);
+            if (hasPunctuator) input.process(Punctuator::new).to("punctuations");
             for (JsonNode store : subtopologies.get(i)) addStore(input, store);
         }
         return builder.build(config);
@@ -76,6 +83,14 @@ class RandomTopology {
             case "globalTable" -> emit(input.join(builder.<String, String>globalTable(topic, Materialized.as(keyValues)), (key, offset) -> key, left), name, null);
             default -> throw new IllegalArgumentException("Unknown store " + store);
         }
+    }
+
+    static class Punctuator implements Processor<String, String, String, String> {
+        public void init(ProcessorContext<String, String> context) {
+            context.schedule(PUNCTUATION, PunctuationType.WALL_CLOCK_TIME, now -> context.forward(new Record<>("tick", context.applicationId(), now)));
+        }
+
+        public void process(Record<String, String> record) {}
     }
 
     /** A store whose changelog has expired gets no more records. */

@@ -25,6 +25,7 @@ export type OperationKind =
   | 'scaleOut'
   | 'drainAndStop'
   | 'drainAndRestart'
+  | 'stop'
   | 'restart'
   | 'kill'
   | 'killAndRestart'
@@ -39,13 +40,54 @@ export type Operation = {
   readonly afterS: number;
 };
 
-export const HEADGATE_FAULTS = ['none', 'freeze', 'kill'] as const;
-export type HeadgateFault = (typeof HEADGATE_FAULTS)[number];
+/** These faults strike one Headgate instance, and the others take over. */
+export const FAILOVERS = ['freeze', 'kill'] as const;
+/** These faults strike all Headgate instances. */
+export const OUTAGES = ['crashLoop', 'noService', 'refusedConnections', 'noBrokers'] as const;
+export const FAULT_KINDS = ['none', ...FAILOVERS, ...OUTAGES] as const;
+export type FaultKind = (typeof FAULT_KINDS)[number];
+
+/** The fault strikes once for each length, starting with the first round and then once a round. */
+export type HeadgateFault = { readonly kind: FaultKind; readonly lengthsMs: readonly number[] };
+
+/** These brokers have versions 1 and 2 of the transaction protocol. */
+export const BROKER_VERSIONS = ['3.9.2', '4.4.0'] as const;
+export type BrokerVersion = (typeof BROKER_VERSIONS)[number];
+export const CLIENT_VERSIONS = ['4.2.2', '4.3.1', '4.4.0'] as const;
+
+/** A missing setting has the default of Kafka Streams. */
+export type Timeouts = {
+  readonly 'commit.interval.ms'?: number;
+  readonly 'request.timeout.ms'?: number;
+  readonly 'producer.transaction.timeout.ms'?: number;
+  readonly 'producer.max.block.ms'?: number;
+  readonly 'producer.delivery.timeout.ms'?: number;
+};
+
+/**
+ * The manual requires this transaction timeout through the gateway. The commit interval saves CPU,
+ * so that many applications can run at once.
+ */
+export const PLACEMENT_TIMEOUTS = {
+  'producer.transaction.timeout.ms': 60_000,
+  'commit.interval.ms': 2000,
+} as const;
 
 /** A Kafka Streams application and what happens to it. */
 export type ApplicationCase = {
   /** The application id. */
   readonly id: string;
+  /**
+   * A `placement` case must keep all promises. A `survival` case must only have the right output,
+   * keep its threads and rejoin, because its fault or its timeouts may cost it its tasks.
+   */
+  readonly checks: 'placement' | 'survival';
+  readonly clientVersion: (typeof CLIENT_VERSIONS)[number];
+  readonly timeouts: Timeouts;
+  /** Each task writes records on wall-clock time, so some transactions have no offsets. */
+  readonly hasPunctuator: boolean;
+  /** In direct mode, the production exception handler skips a record that cannot be written. */
+  readonly skipsFailedWrites: boolean;
   /** The stores of each subtopology. */
   readonly subtopologies: readonly (readonly Store[])[];
   readonly partitions: number;
@@ -56,7 +98,6 @@ export type ApplicationCase = {
   /** With `mixed`, every other start of an instance is in direct mode. */
   readonly mode: 'gateway' | 'direct' | 'mixed';
   readonly instances: readonly string[];
-  /** Strikes one Headgate instance during the first round. */
   readonly headgateFault: HeadgateFault;
   /** The group must settle after each round. */
   readonly rounds: readonly (readonly Operation[])[];

@@ -3,6 +3,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { directProperties } from '../../../test/support/direct/java-library.ts';
+import { KAFKA_VERSION } from '../../../test/support/kafka/java-program.ts';
 import type { Host } from '../host.ts';
 import type { Testbed } from '../testbed.ts';
 import {
@@ -13,7 +14,7 @@ import {
   tasksOf,
 } from './application-case.ts';
 import { GroupView } from './group-view.ts';
-import { streamsOf, TRANSACTION_TIMEOUT_MS } from './judge.ts';
+import { STALL_MS, streamsOf } from './judge.ts';
 import { formatObservation, isActivity, type Observation } from './observation.ts';
 
 /** One and a half times the default acceptable lag. */
@@ -24,9 +25,9 @@ const DOWNTIME_MS = 3000;
 /** A group has settled if nothing has happened for longer than a heartbeat interval. */
 const QUIET_MS = 7000;
 const DRAIN_REQUEST_TIMEOUT_MS = 5000;
-/** No timeout of the clients or of Headgate explains such a long wait without any activity. */
-const STALL_MS = 120_000;
 const WAIT_MS_MAX = 600_000;
+/** Closing an instance can take the longest outage, and then a few timeouts of the client. */
+const COMMAND_MS_MAX = 240_000;
 
 /** What the cases of a batch share. */
 export type Environment = {
@@ -72,7 +73,8 @@ export class CaseRun {
     if (this.#isOver) return;
     this.observations.push(observation);
     this.#view.apply(observation);
-    if (isActivity(observation)) this.log(formatObservation(observation));
+    if (isActivity(observation) || observation.type === 'membership')
+      this.log(formatObservation(observation));
     if (observation.type !== 'output') return;
     const key = `${observation.task} ${observation.stream}`;
     this.#offsets.set(key, Math.max(this.#offsets.get(key) ?? 0, observation.offset));
@@ -80,11 +82,12 @@ export class CaseRun {
 
   /** Creates the topics and their history, and waits until the first instances have settled. */
   async setUp(): Promise<void> {
-    const { id, partitions, standbys, instances, rounds } = this.spec;
+    const { id, partitions, standbys, instances, rounds, clientVersion } = this.spec;
     const { testbed, bootstrap } = this.#environment;
     const host = testbed.host();
     for (const { kind, instance } of rounds.flat())
-      if (kind.startsWith('kill')) this.#victims.set(instance, testbed.host(`${id}-${instance}`));
+      if (kind.startsWith('kill'))
+        this.#victims.set(instance, testbed.host(`${id}-${instance}`, clientVersion));
     const topics = this.spec.subtopologies.map((_, index) => `${id}-input${index}`);
     const stores = namedStores(this.spec).flat();
     const config = { 'streams.num.standby.replicas': standbys };
@@ -104,10 +107,10 @@ export class CaseRun {
     await this.#throttle(RESTORE_RATES.operations);
   }
 
-  /** Runs the rounds, and then waits until every output stream has caught up with the input. */
-  async operate(headgateFault: Promise<void>): Promise<void> {
+  /** Runs a slice of the rounds, and then waits until every output stream has caught up. */
+  async operate(headgateFault: Promise<void>, firstRound: number, end?: number): Promise<void> {
     this.#continueWith('the fault of Headgate', () => headgateFault);
-    for (const round of this.spec.rounds) {
+    for (const round of this.spec.rounds.slice(firstRound, end)) {
       for (const operation of round) {
         await sleep(operation.afterS * 1000);
         await this.#apply(operation);
@@ -124,7 +127,9 @@ export class CaseRun {
     for (const victim of this.#victims.values()) victim.kill();
     await Promise.allSettled([
       host.call('stopTrickle', { name: this.spec.id }),
-      ...this.#view.instances.map((name) => host.call('leave', { name })),
+      ...this.#view.instances.map((name) =>
+        withDeadline('leave', this.#sharedHost.call('leave', { name })),
+      ),
     ]);
   }
 
@@ -151,7 +156,7 @@ export class CaseRun {
   }
 
   async #throttle(rate: number): Promise<void> {
-    const hosts = [this.#environment.testbed.host(), ...this.#victims.values()];
+    const hosts = [this.#sharedHost, ...this.#victims.values()];
     await Promise.all(hosts.map((host) => host.call('throttle', { name: this.spec.id, rate })));
   }
 
@@ -170,7 +175,8 @@ export class CaseRun {
       // The JVM holds the lock of its state directory until it has exited.
       await victim?.exited;
       if (kind === 'killAndRestart') this.#continueWith(`the restart of ${instance}`, startLater);
-    } else if (kind === 'restart') {
+    } else if (kind === 'stop') await this.#stop(instance);
+    else if (kind === 'restart') {
       await this.#stop(instance);
       this.#continueWith(`the restart of ${instance}`, startLater);
     } else if (kind === 'drainAndStop' || kind === 'drainAndRestart') {
@@ -201,7 +207,7 @@ export class CaseRun {
 
   async #start(instance: string): Promise<void> {
     if (this.#isOver) return;
-    const { id, threads, exactlyOnce, isStatic, mode } = this.spec;
+    const { id, threads, exactlyOnce, isStatic, mode, timeouts, skipsFailedWrites } = this.spec;
     const { testbed, bootstrap } = this.#environment;
     const isDirect = mode === 'direct' || (mode === 'mixed' && this.#starts++ % 2 === 0);
     const name = `${id}-${instance}`;
@@ -219,23 +225,23 @@ export class CaseRun {
       // A cache would merge the records whose output is checked.
       'statestore.cache.max.bytes': 0,
       // These settings save CPU, so that many applications can run at once.
-      'commit.interval.ms': 2000,
       'poll.ms': 250,
       'metric.reporters': '',
       'enable.metrics.push': false,
       ...(isStatic && { 'group.instance.id': name }),
-      ...(exactlyOnce && {
-        'processing.guarantee': 'exactly_once_v2',
-        'producer.transaction.timeout.ms': TRANSACTION_TIMEOUT_MS,
-      }),
+      ...(exactlyOnce && { 'processing.guarantee': 'exactly_once_v2' }),
+      ...(isDirect &&
+        skipsFailedWrites && { 'production.exception.handler': 'RandomHost$SkippingHandler' }),
+      ...timeouts,
     };
     testbed.listeners.set(name, (event) => this.record(event as Observation));
-    this.#note('start', instance);
+    this.record({ type: 'start', at: Date.now(), name, isDirect });
     await this.#call('createRandom', instance, {
       config,
       subtopologies: namedStores(this.spec),
       startedAt: this.#startedAt,
       outputPartition: this.#outputPartition,
+      hasPunctuator: this.spec.hasPunctuator,
     });
     await this.#call('start', instance);
   }
@@ -312,14 +318,31 @@ export class CaseRun {
   }
 
   #note(
-    type: 'start' | 'stop' | 'stopped' | 'kill' | 'drain' | 'drained' | 'removeThread',
+    type: 'stop' | 'stopped' | 'kill' | 'drain' | 'drained' | 'removeThread',
     instance: string,
   ): void {
     this.record({ type, at: Date.now(), name: `${this.spec.id}-${instance}` });
   }
 
   #call(op: string, instance: string, args: object = {}): Promise<void> {
-    const host = this.#victims.get(instance) ?? this.#environment.testbed.host();
-    return host.call(op, { name: `${this.spec.id}-${instance}`, ...args });
+    const host = this.#victims.get(instance) ?? this.#sharedHost;
+    const name = `${this.spec.id}-${instance}`;
+    return withDeadline(`${op} of ${name}`, host.call(op, { name, ...args }));
   }
+
+  /** The JVM of all instances that have this client and will not be killed. */
+  get #sharedHost(): Host {
+    const { clientVersion } = this.spec;
+    const { testbed } = this.#environment;
+    return clientVersion === KAFKA_VERSION
+      ? testbed.host()
+      : testbed.host(`shared-${clientVersion}`, clientVersion);
+  }
+}
+
+function withDeadline(description: string, command: Promise<void>): Promise<void> {
+  const deadline = sleep(COMMAND_MS_MAX, undefined, { ref: false }).then(() => {
+    throw new Error(`The command ${description} did not return within ${COMMAND_MS_MAX} ms.`);
+  });
+  return Promise.race([command, deadline]);
 }

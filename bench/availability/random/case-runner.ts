@@ -1,24 +1,26 @@
-import { rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { JournalResponse } from '../../../src/admin/views.ts';
 import { formatJournal } from '../../../src/cli/output/journal.ts';
+import { TrafficMeter } from '../../../test/support/gateway/traffic-meter.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../../test/support/ha/instance-set.ts';
 import { mainFile } from '../../../test/support/headgate-process.ts';
 import { freePorts } from '../../../test/support/oracle.ts';
 import { type Release, releasedMainFile } from '../../../test/support/released-build.ts';
 import { Testbed } from '../testbed.ts';
-import type { ApplicationCase, HeadgateFault } from './application-case.ts';
+import type { ApplicationCase, BrokerVersion, HeadgateFault } from './application-case.ts';
 import { CaseRun } from './case-run.ts';
+import { injectFault } from './headgate-faults.ts';
 import { judge, type Verdict } from './judge.ts';
-import type { Observation } from './observation.ts';
+import type { FaultStep, Observation } from './observation.ts';
 
-export const BATCH_SIZE_MAX = 14;
-const [ADMIN_HOST, , FAILING_HOST] = INSTANCE_HOSTS;
+const BATCH_SIZE_MAX = 14;
+const [ADMIN_HOST] = INSTANCE_HOSTS;
 /** The fault comes after the first operations of a round, and before the last ones. */
 const FAULT_DELAY_MS = 3000;
-/** HAProxy moves the clients of a frozen instance, and its shards move, before this time is up. */
-const FAULT_MS = 14_000;
 const JOURNAL_ENTRIES_MAX = 1000;
 
 export type CaseResult = Verdict & {
@@ -30,6 +32,7 @@ export type CaseResult = Verdict & {
 export class CaseRunner {
   readonly #testbed: Testbed;
   readonly #instances: InstanceSet;
+  readonly #upstream = new TrafficMeter();
   readonly #release: Release | undefined;
   #hasFailures = false;
   /** False until a batch has ended, so that an error or an interruption keeps the logs too. */
@@ -45,19 +48,28 @@ export class CaseRunner {
    * @param keep The folder in which the logs are kept if a case fails.
    * @param release Replaces the Headgate of this checkout.
    */
-  static async create(keep: string, release?: Release): Promise<CaseRunner> {
-    const port = await freePorts(2);
+  static async create(keep: string, broker: BrokerVersion, release?: Release): Promise<CaseRunner> {
+    const port = await freePorts(4);
+    const [controllerPort, listenerPort, upstreamPort] = [port + 1, port + 2, port + 3];
     const testbed = new Testbed({ port, records: 0, keep, savesCpu: true });
-    testbed.start();
-    const flags = ['--upstream', testbed.broker];
+    // Headgate has a listener of its own, which is advertised at a proxy that can cut it off.
+    const listeners = `PLAINTEXT://${testbed.broker},CONTROLLER://127.0.0.1:${controllerPort}`;
+    await testbed.start(broker, [
+      `listeners=${listeners},HEADGATE://127.0.0.1:${listenerPort}`,
+      `advertised.listeners=${listeners},HEADGATE://127.0.0.1:${upstreamPort}`,
+      'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,HEADGATE:PLAINTEXT',
+    ]);
+    const flags = ['--upstream', `127.0.0.1:${upstreamPort}`];
     const instances = await InstanceSet.create({ flags, hasBalancer: true });
     const runner = new CaseRunner(testbed, instances, release);
     const host = testbed.host();
     const config = { 'message.timestamp.type': 'LogAppendTime' };
     try {
+      await runner.#upstream.listen(upstreamPort, listenerPort, 1);
       await Promise.all([
         runner.#startHeadgate(...INSTANCE_HOSTS).then(() => instances.settled()),
         host.call('topic', { name: 'output', partitions: BATCH_SIZE_MAX, config }),
+        host.call('topic', { name: 'punctuations', partitions: 1 }),
       ]);
       await host.call('observe', { partitions: BATCH_SIZE_MAX });
     } catch (error) {
@@ -73,8 +85,9 @@ export class CaseRunner {
 
   /** Runs cases at the same time. They share Headgate, so they must agree on its fault. */
   async run(batch: readonly ApplicationCase[]): Promise<CaseResult[]> {
-    const [fault = 'none', ...otherFaults] = new Set(batch.map((spec) => spec.headgateFault));
-    if (otherFaults.length > 0 || batch.length > BATCH_SIZE_MAX)
+    const fault = batch[0]?.headgateFault;
+    const isShared = batch.every(({ headgateFault }) => isDeepStrictEqual(headgateFault, fault));
+    if (fault === undefined || !isShared || batch.length > BATCH_SIZE_MAX)
       throw new Error(`A batch has at most ${BATCH_SIZE_MAX} cases, with one fault of Headgate`);
     this.#isComplete = false;
     const environment = {
@@ -87,14 +100,29 @@ export class CaseRunner {
     const specs = batch.map((spec) =>
       this.#release ? { ...spec, mode: 'gateway' as const } : spec,
     );
+    for (const version of new Set(specs.map(({ clientVersion }) => clientVersion)))
+      await this.#testbed.fetchKafka(version);
     const runs = specs.map((spec, index) => new CaseRun(spec, index, environment));
-    const setupErrors = await Promise.all(runs.map((run) => run.setUp().catch(errorMessage)));
-    const recovery = this.#injectFault(fault, runs);
+    const errors = new Map<CaseRun, string>();
+    const attempt = async (run: CaseRun, step: () => Promise<void>): Promise<void> => {
+      if (!errors.has(run)) await step().catch((error) => errors.set(run, errorMessage(error)));
+    };
+    await Promise.all(runs.map((run) => attempt(run, () => run.setUp())));
+    // The cases wait for each other only while another strike is to come.
+    const lastStrike = Math.max(0, fault.lengthsMs.length - 1);
+    for (let round = 0; round < lastStrike; round++) {
+      const recovery = this.#strike(fault, round, runs);
+      const operations = runs.map((run) =>
+        attempt(run, () => run.operate(recovery, round, round + 1)),
+      );
+      await Promise.all([recovery, ...operations]);
+    }
+    const recovery = this.#strike(fault, lastStrike, runs);
     const [results] = await Promise.all([
       Promise.all(
-        runs.map(async (run, index) => {
-          const error = setupErrors[index] ?? (await run.operate(recovery).catch(errorMessage));
-          return this.#finish(run, error ?? undefined);
+        runs.map(async (run) => {
+          await attempt(run, () => run.operate(recovery, lastStrike));
+          return this.#finish(run, errors.get(run));
         }),
       ),
       recovery,
@@ -105,6 +133,9 @@ export class CaseRunner {
 
   async destroy(): Promise<void> {
     writeFileSync(this.#testbed.logFile('headgate'), `${this.#instances.log.join('\n')}\n`);
+    const brokerLog = join(this.#testbed.dataDir, 'kafka/broker.log');
+    if (existsSync(brokerLog)) copyFileSync(brokerLog, this.#testbed.logFile('broker'));
+    this.#upstream.close();
     this.#testbed.isInterrupted = true;
     this.#testbed.destroy();
     await this.#instances.destroy();
@@ -131,17 +162,23 @@ export class CaseRunner {
     return formatJournal((await this.#instances.get<JournalResponse>(path)).entries);
   }
 
-  async #injectFault(fault: HeadgateFault, runs: readonly CaseRun[]): Promise<void> {
-    if (fault === 'none') return;
+  async #strike(
+    { kind, lengthsMs }: HeadgateFault,
+    round: number,
+    runs: readonly CaseRun[],
+  ): Promise<void> {
+    const lengthMs = lengthsMs[round];
+    if (kind === 'none' || lengthMs === undefined) return;
     await sleep(FAULT_DELAY_MS);
-    for (const run of runs) run.record({ type: 'headgateFails', at: Date.now() });
-    if (fault === 'freeze') this.#instances.freeze(FAILING_HOST);
-    else await this.#instances.stop(FAILING_HOST, 'SIGKILL');
-    await sleep(FAULT_MS);
-    if (fault === 'freeze') this.#instances.resume(FAILING_HOST);
-    else await this.#startHeadgate(FAILING_HOST);
-    await this.#instances.settled();
-    for (const run of runs) run.record({ type: 'headgateRecovered', at: Date.now() });
+    const deployment = {
+      instances: this.#instances,
+      upstream: this.#upstream,
+      start: (...hosts: readonly string[]) => this.#startHeadgate(...hosts),
+      report: (type: FaultStep) => {
+        for (const run of runs) run.record({ type, at: Date.now() });
+      },
+    };
+    await injectFault(deployment, kind, lengthMs);
   }
 
   #startHeadgate(...hosts: readonly string[]): Promise<void> {

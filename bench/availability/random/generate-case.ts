@@ -1,12 +1,20 @@
 import { Chance } from '../../../test/differential/chance.ts';
 import {
   type ApplicationCase,
-  HEADGATE_FAULTS,
+  BROKER_VERSIONS,
+  type BrokerVersion,
+  CLIENT_VERSIONS,
+  FAILOVERS,
+  FAULT_KINDS,
+  type HeadgateFault,
   type Operation,
   type OperationKind,
+  OUTAGES,
+  PLACEMENT_TIMEOUTS,
   STORE_HISTORIES,
   type Store,
   type StoreKind,
+  type Timeouts,
 } from './application-case.ts';
 
 const NAMES = [...'abcdefghijklmnop'];
@@ -14,52 +22,153 @@ const INSTANCES_MAX = 4;
 const ROUNDS = 2;
 const STORE_KINDS = Object.keys(STORE_HISTORIES) as StoreKind[];
 const LARGE_KINDS = ['keyValue', 'keyValue', 'window', 'session', 'join', 'sourceTable'] as const;
-const WEIGHTS: Readonly<Record<OperationKind, number>> = {
-  scaleOut: 4,
-  drainAndStop: 3,
-  drainAndRestart: 4,
-  restart: 2,
-  kill: 3,
-  killAndRestart: 1,
-  replaceThread: 3,
-  addThread: 2,
-  removeThread: 2,
+/** Consecutive seeds share a broker and a fault of Headgate, so that they can run at once. */
+export const BATCH_SIZE = 5;
+/** A cycle has a batch for each kind of fault, and one more for an outage. */
+const BATCHES_PER_CYCLE = FAULT_KINDS.length + 1;
+export const CYCLE_SIZE = BATCH_SIZE * BATCHES_PER_CYCLE;
+/** The inner bounds are default timeouts of the clients, the library and the broker. */
+const LENGTH_RANGES_MS = [
+  [100, 3000],
+  [3000, 10_000],
+  [10_000, 20_000],
+  [20_000, 45_000],
+  [45_000, 70_000],
+] as const;
+/**
+ * Through the gateway, an outage of Headgate is one of the brokers. Kafka Streams lets a thread die
+ * if that outlasts the producer's timeouts, so these exceed every outage, including its restarts.
+ */
+const GATEWAY_TIMEOUTS: Timeouts = {
+  'producer.transaction.timeout.ms': PLACEMENT_TIMEOUTS['producer.transaction.timeout.ms'],
+  'producer.max.block.ms': 180_000,
+  'producer.delivery.timeout.ms': 180_000,
 };
+const WEIGHTS: Readonly<Record<ApplicationCase['checks'], Partial<Record<OperationKind, number>>>> =
+  {
+    placement: {
+      scaleOut: 4,
+      drainAndStop: 3,
+      drainAndRestart: 4,
+      restart: 2,
+      kill: 3,
+      killAndRestart: 1,
+      replaceThread: 3,
+      addThread: 2,
+      removeThread: 2,
+    },
+    // A drain needs a Headgate that works, and a client of Kafka 4.4.
+    survival: {
+      scaleOut: 4,
+      stop: 5,
+      restart: 4,
+      kill: 1,
+      killAndRestart: 1,
+      replaceThread: 2,
+      addThread: 1,
+      removeThread: 2,
+    },
+  };
 
-/** Consecutive seeds take turns with the faults of Headgate, so that they fill equal batches. */
+type Batch = { readonly broker: BrokerVersion; readonly headgateFault: HeadgateFault };
+
+/** Returns what a seed shares with its batch. The brokers swap their faults in every cycle. */
+export function batchOf(seed: number): Batch {
+  const batch = Math.floor(seed / BATCH_SIZE);
+  const cycle = Math.floor(seed / CYCLE_SIZE);
+  // The complement is no case's seed.
+  const chance = new Chance(~batch);
+  const kind = FAULT_KINDS[batch % BATCHES_PER_CYCLE] ?? chance.pick(OUTAGES);
+  const strikes =
+    kind === 'none' ? 0 : FAILOVERS.some((failover) => failover === kind) ? 1 : ROUNDS;
+  const lengthsMs = Array.from({ length: strikes }, () => {
+    const [minMs, maxMs] = chance.pick(LENGTH_RANGES_MS);
+    return chance.between(minMs, maxMs);
+  });
+  return {
+    broker: BROKER_VERSIONS[(batch + cycle) % 2 === 0 ? 0 : 1],
+    headgateFault: { kind, lengthsMs },
+  };
+}
+
 export function generateCase(seed: number): ApplicationCase {
   const chance = new Chance(seed);
+  const { headgateFault } = batchOf(seed);
+  const isOutage = OUTAGES.some((kind) => kind === headgateFault.kind);
+  const isSurvival = isOutage || (headgateFault.kind !== 'none' && chance.percent(30));
+  const checks = isSurvival ? 'survival' : 'placement';
+  const clientVersion = isSurvival ? chance.pick(CLIENT_VERSIONS) : '4.4.0';
   const memoryPercent = chance.pick([0, 40, 100]);
   const store = (kind: StoreKind, history?: Store['history']): Store => ({
     kind,
-    history: history ?? chance.pick<Store['history']>(STORE_HISTORIES[kind]),
+    history: isSurvival
+      ? 'small'
+      : (history ?? chance.pick<Store['history']>(STORE_HISTORIES[kind])),
     inMemory: chance.percent(memoryPercent),
   });
   const stores = (min: number, max: number) =>
     Array.from({ length: chance.between(min, max) }, () => store(chance.pick(STORE_KINDS)));
   const subtopologies = [[store(chance.pick(LARGE_KINDS), 'large'), ...stores(0, 3)]];
   if (chance.percent(40)) subtopologies.push(stores(0, 2));
+  const mode =
+    isSurvival && chance.percent(75)
+      ? 'direct'
+      : chance.pick(['gateway', 'gateway', 'direct', 'mixed'] as const);
   const settings = {
+    checks,
+    clientVersion,
+    mode,
     partitions: subtopologies.length === 1 ? chance.between(4, 7) : chance.between(3, 4),
     threads: chance.between(1, 3),
-    exactlyOnce: chance.percent(50),
-    isStatic: chance.percent(25),
+    exactlyOnce: chance.percent(isSurvival ? 60 : 50),
+    isStatic: clientVersion === '4.4.0' && chance.percent(25),
     standbys: chance.between(0, 1),
     instances: NAMES.slice(0, chance.between(2, 3)),
-  };
+  } as const;
   return {
     id: `seed${seed}`,
     subtopologies,
     ...settings,
-    headgateFault: HEADGATE_FAULTS[seed % HEADGATE_FAULTS.length] ?? 'none',
+    timeouts: isSurvival ? generateTimeouts(chance, settings) : PLACEMENT_TIMEOUTS,
+    hasPunctuator: isSurvival && chance.percent(50),
+    skipsFailedWrites: isSurvival && mode === 'direct' && chance.percent(50),
+    headgateFault,
     rounds: generateRounds(chance, settings),
-    mode: chance.pick(['gateway', 'gateway', 'direct', 'mixed'] as const),
+  };
+}
+
+function generateTimeouts(
+  chance: Chance,
+  { mode, exactlyOnce }: Pick<ApplicationCase, 'mode' | 'exactlyOnce'>,
+): Timeouts {
+  const defaults = mode === 'direct' ? {} : GATEWAY_TIMEOUTS;
+  if (chance.percent(40)) return defaults;
+  const transactionMs = chance.pick([5000, 10_000, 30_000, 60_000]);
+  const requestMs = chance.pick([5000, 10_000, 30_000]);
+  // A transaction stays open for a commit interval, and a delivery includes at least one request.
+  const commitsMs = [100, 1000, 5000, 30_000].filter(
+    (ms) => !exactlyOnce || ms < transactionMs / 2,
+  );
+  return {
+    ...defaults,
+    'commit.interval.ms': chance.pick(commitsMs),
+    'request.timeout.ms': requestMs,
+    'producer.transaction.timeout.ms': transactionMs,
+    ...(mode === 'direct' && {
+      'producer.max.block.ms': chance.pick([5000, 15_000, 30_000, 60_000]),
+      'producer.delivery.timeout.ms': requestMs + chance.pick([5000, 20_000, 90_000]),
+    }),
   };
 }
 
 function generateRounds(
   chance: Chance,
-  { instances, threads, isStatic }: Pick<ApplicationCase, 'instances' | 'threads' | 'isStatic'>,
+  {
+    checks,
+    instances,
+    threads,
+    isStatic,
+  }: Pick<ApplicationCase, 'checks' | 'instances' | 'threads' | 'isStatic'>,
 ): Operation[][] {
   const running = new Set(instances);
   const unused = NAMES.slice(instances.length);
@@ -79,10 +188,12 @@ function generateRounds(
       return [...available].filter((name) => !kind.startsWith('drain') || !added.has(name));
     };
     const added = new Set<string>();
-    return Array.from({ length: chance.between(1, 3) }, (): Operation => {
-      const choices = (Object.keys(WEIGHTS) as OperationKind[])
-        .filter((kind) => targets(kind).length > 0)
-        .map((kind) => ({ kind, weight: WEIGHTS[kind] }));
+    // A round without operations lets the fault strike a stable group.
+    const length = chance.between(checks === 'survival' ? 0 : 1, 3);
+    return Array.from({ length }, (): Operation => {
+      const choices = (Object.entries(WEIGHTS[checks]) as [OperationKind, number][])
+        .map(([kind, weight]) => ({ kind, weight }))
+        .filter(({ kind }) => targets(kind).length > 0);
       const { kind } = chance.weighted(choices);
       const instance = chance.pick(targets(kind));
       if (kind === 'scaleOut') {
@@ -90,7 +201,7 @@ function generateRounds(
         unused.shift();
       } else if (!kind.endsWith('Thread')) available.delete(instance);
       if (kind.startsWith('drain')) draining.push(instance);
-      if (kind === 'drainAndStop' || kind === 'kill') running.delete(instance);
+      if (kind === 'drainAndStop' || kind === 'stop' || kind === 'kill') running.delete(instance);
       return { kind, instance, afterS: chance.pick([1, 2, 2, 4, 8]) };
     });
   });

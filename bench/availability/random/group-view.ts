@@ -12,6 +12,7 @@ export class GroupView {
   /** The number of threads of each live instance. */
   readonly #threads = new Map<string, number>();
   readonly #replicas = new Map<string, Owner & { readonly replicas: readonly string[] }>();
+  readonly #memberships = new Map<string, Owner & { readonly state: string }>();
 
   constructor(spec: ApplicationCase) {
     this.#spec = spec;
@@ -28,6 +29,7 @@ export class GroupView {
       const others = this.ownersOf(event.task).filter(({ thread }) => thread !== event.thread);
       this.owners.set(event.task, others);
     } else if (event.type === 'assignment') this.#replicas.set(event.thread, event);
+    else if (event.type === 'membership') this.#memberships.set(event.thread, event);
     else if (event.type === 'start') this.#threads.set(event.name, this.#spec.threads);
     else if (event.type === 'threads') {
       const threads = this.#threads.get(event.name);
@@ -46,8 +48,25 @@ export class GroupView {
     );
   }
 
-  /** Returns why the group has not reached its final placement, or undefined if it has. */
+  /** Returns why the group has not settled, or undefined if it has. */
   get unsettledReason(): string | undefined {
+    return this.#spec.checks === 'placement' ? this.#findMisplacement() : this.#findAbsence();
+  }
+
+  /** A member that has not noticed its removal still has its tasks open, beside their new owner. */
+  #findAbsence(): string | undefined {
+    for (const [instance, threads] of this.#threads) {
+      const stable = [...this.#memberships.values()].filter(
+        ({ name, state }) => name === instance && state === 'STABLE',
+      );
+      if (stable.length < threads)
+        return `${stable.length} of the ${threads} threads of ${instance} are stable members`;
+    }
+    const task = [...tasksOf(this.#spec).keys()].find((id) => this.ownersOf(id).length !== 1);
+    return task && `task ${task} runs on ${this.ownersOf(task).length} threads`;
+  }
+
+  #findMisplacement(): string | undefined {
     const standbys = Math.min(this.#spec.standbys, this.#threads.size - 1);
     const assigned = [...this.#replicas.values()].flatMap(({ replicas }) => replicas);
     for (const [task, stores] of tasksOf(this.#spec)) {
@@ -74,7 +93,7 @@ export class GroupView {
       const others = owners.filter(({ name }) => name !== instance);
       this.owners.set(task, others);
     }
-    for (const [thread, { name }] of this.#replicas)
-      if (name === instance) this.#replicas.delete(thread);
+    for (const byThread of [this.#replicas, this.#memberships])
+      for (const [thread, { name }] of byThread) if (name === instance) byThread.delete(thread);
   }
 }

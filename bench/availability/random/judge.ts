@@ -1,18 +1,26 @@
-import { type ApplicationCase, type NamedStore, tasksOf } from './application-case.ts';
+import {
+  type ApplicationCase,
+  type NamedStore,
+  PLACEMENT_TIMEOUTS,
+  tasksOf,
+} from './application-case.ts';
 import { GroupView } from './group-view.ts';
 import {
   type Close,
+  findDisruption,
   formatTime,
   type Observation,
   type Output,
   restoredTask,
+  type ThreadFailure,
 } from './observation.ts';
+import { excuseOfDeath } from './thread-deaths.ts';
 
 /** Headgate's defaults. */
 const ACCEPTABLE_LAG = 10_000;
 const HEARTBEAT_INTERVAL_MS = 5000;
 const SESSION_TIMEOUT_MS = 45_000;
-export const TRANSACTION_TIMEOUT_MS = 60_000;
+const TRANSACTION_TIMEOUT_MS = PLACEMENT_TIMEOUTS['producer.transaction.timeout.ms'];
 /** The default of Kafka Streams without exactly-once. */
 const COMMIT_INTERVAL_MS = 30_000;
 /** A live receiver hears of a revoked task within one heartbeat interval. */
@@ -21,9 +29,10 @@ const HANDOVER_MS_MAX = 2 * HEARTBEAT_INTERVAL_MS;
 const REPORT_AGE_MS_MAX = 2000;
 const LIFECYCLE = ['start', 'stop', 'removeThread', 'threadReplaced'];
 
-type ThreadFailure = Extract<Observation, { readonly message: string }>;
 /** A thread that processes nothing for this long is blocked, however busy the machine is. */
 const PAUSE_MS_MAX = 30_000;
+/** No timeout of the clients or of Headgate explains such a long wait without any activity. */
+export const STALL_MS = 120_000;
 
 export type Verdict = {
   readonly violations: readonly string[];
@@ -33,7 +42,7 @@ export type Verdict = {
   readonly moves: number;
 };
 
-/** Checks the promises of docs/protocol.md, and the output. */
+/** Checks the output and thread deaths, and in a placement case the promises of docs/protocol.md. */
 export function judge(spec: ApplicationCase, observations: readonly Observation[]): Verdict {
   return new Judge(spec, observations).verdict();
 }
@@ -68,18 +77,22 @@ class Judge {
 
   verdict(): Verdict {
     const view = new GroupView(this.#spec);
+    const checksPlacement = this.#spec.checks === 'placement';
     for (const [index, event] of this.#events.entries()) {
-      this.#check(event, view, () => this.#events.slice(index + 1));
+      if (event.type === 'exception') this.#checkDeath(event);
+      else if (checksPlacement) this.#check(event, view, () => this.#events.slice(index + 1));
       view.apply(event);
     }
     for (const [task, stores] of tasksOf(this.#spec)) {
       const outputs = this.#outputs.filter((output) => output.task === task);
-      this.#checkPauses(outputs.filter(({ stream }) => stream === 'input'));
+      if (checksPlacement) this.#checkPauses(outputs.filter(({ stream }) => stream === 'input'));
       for (const name of streamsOf(stores)) {
         const kind = stores.find((store) => store.name === name)?.kind;
         const records = outputs.filter(({ stream }) => stream === name);
         // A restored buffer keeps the time of a key's earlier record, which changes the order.
-        if (kind === 'suppress') records.sort((a, b) => a.offset - b.offset);
+        // Without transactions, a record whose write has failed follows when it is processed again.
+        if (kind === 'suppress' || !(checksPlacement || this.#spec.exactlyOnce))
+          records.sort((a, b) => a.offset - b.offset);
         this.#checkOutput(records, kind !== 'unlogged');
       }
     }
@@ -92,8 +105,7 @@ class Judge {
       this.#excuse('a thread repeated its leave');
     else if (event.type === 'fenced')
       this.#violate(event, `Promise 1: ${event.thread} was fenced. ${event.message}`);
-    else if (event.type === 'exception')
-      this.#violate(event, `${event.thread} failed with ${event.message}`);
+    else if (event.type === 'drain') this.#checkDrain(event, later());
     else if (event.type === 'kill') {
       for (const task of view.tasksOn(event.name)) this.#checkRemoval(event, task, later());
     } else if (event.type === 'open') {
@@ -113,10 +125,23 @@ class Judge {
     }
   }
 
+  #checkDeath(death: ThreadFailure): void {
+    const excuse = excuseOfDeath(this.#spec, death, this.#events);
+    if (excuse === undefined) this.#violate(death, `${death.thread} failed with ${death.message}`);
+    else this.#excuse(excuse);
+  }
+
+  /** A case that another failure has cut short may leave a drain unfinished. */
+  #checkDrain(drain: Observation & { readonly name: string }, later: readonly Observation[]): void {
+    if (later.some((event) => event.type === 'drained' && event.name === drain.name)) return;
+    if (this.#outputs.some(({ at }) => at > drain.at + STALL_MS))
+      this.#violate(drain, `The drain of ${drain.name} never ended.`);
+  }
+
   #checkRemoval(kill: Observation, task: string, later: readonly Observation[]): void {
     const assignedAt = this.#assignedAt(task, later);
     // A shard that moves restarts the session timers.
-    const outage = this.#outage(kill.at, assignedAt);
+    const outage = findDisruption(this.#events, kill.at, assignedAt);
     if (assignedAt - Math.max(kill.at, outage?.to ?? 0) > SESSION_TIMEOUT_MS + 2 * HANDOVER_MS_MAX)
       this.#violate(kill, `Promise 1: the killed instance kept task ${task} beyond its session.`);
   }
@@ -305,14 +330,6 @@ class Judge {
     return (findAssignment(task, later) ?? this.#events.at(-1))?.at ?? 0;
   }
 
-  /** Returns the failure of a Headgate instance that overlaps a period, if there is one. */
-  #outage(from: number, to: number): { readonly to: number } | undefined {
-    const timeOf = (type: Observation['type']) =>
-      this.#events.find((event) => event.type === type)?.at ?? Infinity;
-    const recoveredAt = timeOf('headgateRecovered');
-    return timeOf('headgateFails') < to && recoveredAt > from ? { to: recoveredAt } : undefined;
-  }
-
   /** A client that closes may send its leave twice, and the second one finds no member. */
   #isLeaving({ name, thread, message, at }: ThreadFailure, view: GroupView): boolean {
     const last = this.#events.findLast(
@@ -325,7 +342,7 @@ class Judge {
   }
 
   #violateUnlessGatewayFailed(event: Observation, from: number, to: number, text: string): void {
-    if (this.#outage(from, to) === undefined) this.#violate(event, text);
+    if (findDisruption(this.#events, from, to) === undefined) this.#violate(event, text);
     else this.#excuse('a pause during the failure of a gateway');
   }
 

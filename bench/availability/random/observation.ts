@@ -26,6 +26,15 @@ export type Restoration = OfInstance & {
   readonly records: number;
 };
 
+/** The message of an exception includes its causes. */
+export type ThreadFailure = OfThread & {
+  readonly type: 'fenced' | 'threadReplaced' | 'exception';
+  readonly message: string;
+};
+
+/** A failed instance may return after the others have recovered, which moves shards once more. */
+export type FaultStep = 'headgateFails' | 'headgateReturns' | 'headgateRecovered';
+
 /** What an application has observed, or what was done to it. Nothing comes from Headgate's reports. */
 export type Observation =
   | Close
@@ -43,16 +52,16 @@ export type Observation =
       /** If false, the thread processes nothing. */
       readonly isReady: boolean;
     })
-  | (OfThread & {
-      readonly type: 'fenced' | 'threadReplaced' | 'exception';
-      readonly message: string;
-    })
+  | ThreadFailure
+  /** The client's state as a member of the group, such as JOINING, STABLE or FENCED. */
+  | (OfThread & { readonly type: 'membership'; readonly state: string })
+  | (OfInstance & { readonly type: 'start'; readonly isDirect: boolean })
   | (OfInstance & { readonly type: 'state'; readonly state: string })
   | (OfInstance & { readonly type: 'threads'; readonly change: number })
   | (OfInstance & {
-      readonly type: 'start' | 'stop' | 'stopped' | 'kill' | 'drain' | 'drained' | 'removeThread';
+      readonly type: 'stop' | 'stopped' | 'kill' | 'drain' | 'drained' | 'removeThread';
     })
-  | { readonly type: 'headgateFails' | 'headgateRecovered' | 'settled'; readonly at: number };
+  | { readonly type: FaultStep | 'settled'; readonly at: number };
 
 /** Returns the task of a restored store, or undefined for a global store. */
 export function restoredTask({ task }: Restoration): string | undefined {
@@ -66,7 +75,22 @@ const CATCH_UP_RECORDS_MIN = 200;
 /** Whether an observation shows more than the steady flow of records. */
 export function isActivity(observation: Observation): boolean {
   if (observation.type === 'replicaBatch') return observation.records >= CATCH_UP_RECORDS_MIN;
-  return observation.type !== 'output';
+  return observation.type !== 'output' && observation.type !== 'membership';
+}
+
+/** Returns the last disruption of Headgate that overlaps a period. The events must be in order. */
+export function findDisruption(
+  events: readonly Observation[],
+  from: number,
+  to: number,
+): { readonly to: number } | undefined {
+  const start = events.findLast(
+    ({ type, at }) => (type === 'headgateFails' || type === 'headgateReturns') && at < to,
+  );
+  if (start === undefined) return undefined;
+  const end = events.find(({ type, at }) => type === 'headgateRecovered' && at > start.at);
+  const recoveredAt = end?.at ?? Infinity;
+  return recoveredAt > from ? { to: recoveredAt } : undefined;
 }
 
 export function formatObservation({ at, type, ...details }: Observation): string {

@@ -1,35 +1,113 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 import { expect } from 'chai';
 import {
   type ApplicationCase,
+  BROKER_VERSIONS,
+  CLIENT_VERSIONS,
+  FAULT_KINDS,
+  OUTAGES,
   STORE_HISTORIES,
 } from '../../../bench/availability/random/application-case.ts';
-import { generateCase } from '../../../bench/availability/random/generate-case.ts';
+import { batchOf, generateCase } from '../../../bench/availability/random/generate-case.ts';
+import { GroupView } from '../../../bench/availability/random/group-view.ts';
 import { judge } from '../../../bench/availability/random/judge.ts';
 import type { Close, Observation } from '../../../bench/availability/random/observation.ts';
 import { batchesOf } from '../../search/search-applications.ts';
+import { projectRoot } from '../../support/oracle.ts';
 
 describe('generated applications', () => {
-  const cases = Array.from({ length: 40 }, (_, index) => generateCase(index + 1));
+  const seeds = (count: number) => Array.from({ length: count }, (_, index) => index + 1);
+  const cases = seeds(80).map(generateCase);
+  const manyCases = seeds(2000).map(generateCase);
 
   it('are equal for equal seeds', () => {
     expect(generateCase(1)).to.deep.equal(cases[0]);
   });
 
-  it('have every kind of store and operation within 40 seeds', () => {
+  it('have every kind of store and operation within 80 seeds', () => {
     const stores = cases.flatMap(({ subtopologies }) => subtopologies.flat());
     const operations = cases.flatMap(({ rounds }) => rounds.flat());
     expect(new Set(stores.map(({ kind }) => kind))).to.have.keys(Object.keys(STORE_HISTORIES));
     expect(new Set(stores.map(({ history }) => history))).to.have.keys('small', 'large', 'expired');
-    expect(new Set(operations.map(({ kind }) => kind)).size).to.equal(9);
+    expect(new Set(operations.map(({ kind }) => kind)).size).to.equal(10);
   });
 
-  it('run in batches that have each seed once, and one fault of Headgate', () => {
-    const batches = [...batchesOf(7, 50)];
-    const seeds = batches.flat().sort((a, b) => a - b);
-    expect(seeds).to.deep.equal(Array.from({ length: 50 }, (_, index) => index + 7));
-    for (const batch of batches)
-      expect(new Set(batch.map((seed) => generateCase(seed).headgateFault)).size).to.equal(1);
+  it('have every fault on both brokers, and every client, within 80 seeds', () => {
+    const pairs = seeds(80)
+      .map(batchOf)
+      .map(({ broker, headgateFault }) => `${broker} ${headgateFault.kind}`);
+    expect(new Set(pairs)).to.have.keys(
+      BROKER_VERSIONS.flatMap((broker) => FAULT_KINDS.map((kind) => `${broker} ${kind}`)),
+    );
+    expect(new Set(cases.map(({ clientVersion }) => clientVersion))).to.have.keys(
+      ...CLIENT_VERSIONS,
+    );
   });
+
+  it('have faults that last from 0.1 to 70 s', () => {
+    const lengthsMs = manyCases.flatMap(({ headgateFault }) => headgateFault.lengthsMs);
+    expect(Math.min(...lengthsMs)).to.be.within(100, 500);
+    expect(Math.max(...lengthsMs)).to.be.within(65_000, 70_000);
+  });
+
+  it('have only valid timeouts', () => {
+    for (const { id, exactlyOnce, timeouts } of manyCases) {
+      const transactionMs = timeouts['producer.transaction.timeout.ms'] ?? 10_000;
+      if (exactlyOnce) expect(timeouts['commit.interval.ms'] ?? 100, id).to.be.below(transactionMs);
+      const lingerMs = 100;
+      expect(timeouts['producer.delivery.timeout.ms'] ?? 120_000, id).to.be.at.least(
+        (timeouts['request.timeout.ms'] ?? 30_000) + lingerMs,
+      );
+    }
+  });
+
+  it('give an older client no drains and no static members', () => {
+    for (const { id, clientVersion, checks, isStatic, rounds } of manyCases) {
+      if (clientVersion === '4.4.0') continue;
+      const drains = rounds.flat().filter(({ kind }) => kind.startsWith('drain'));
+      expect({ checks, isStatic, drains }, id).to.deep.equal({
+        checks: 'survival',
+        isStatic: false,
+        drains: [],
+      });
+    }
+  });
+
+  it('run in batches that have each seed once, one broker and one fault of Headgate', () => {
+    const batches = [...batchesOf(1, 52, FAULT_KINDS)];
+    expect(batches.flat()).to.deep.equal(seeds(52));
+    for (const batch of batches)
+      for (const seed of batch) expect(batchOf(seed)).to.deep.equal(batchOf(batch[0]));
+  });
+
+  it('can be limited to some faults', () => {
+    const selected = [...batchesOf(7, 42, OUTAGES)].flat().map(generateCase);
+    expect(selected).to.have.length(42);
+    expect(new Set(selected.map(({ headgateFault }) => headgateFault.kind))).to.have.keys(
+      ...OUTAGES,
+    );
+  });
+});
+
+describe('the judge, given observations of the release ac4f76cc', () => {
+  const FAULTS = [
+    ['dead-receiver', 'a drain that hands a task to a dead instance', /for a dead receiver/],
+    [
+      'in-memory-threads',
+      'in-memory state that is lost between two threads',
+      /revoked from (\S+)-StreamThread-\d, and \1-StreamThread-\d restored/,
+    ],
+    ['emptied-changelog', 'a drain that an emptied changelog blocks', /drain of \S+ never ended/],
+  ] as const;
+  for (const [name, title, pattern] of FAULTS) {
+    it(`finds ${title}`, () => {
+      const file = join(projectRoot, `test/bench/availability/ac4f76cc/${name}.json.gz`);
+      const { spec, observations } = JSON.parse(gunzipSync(readFileSync(file)).toString());
+      expect(judge(spec, observations).violations.join('\n')).to.match(pattern);
+    });
+  }
 });
 
 describe('the judge of applications', () => {
@@ -61,10 +139,7 @@ describe('the judge of applications', () => {
     type: 'start' | 'stop' | 'stopped' | 'kill' | 'drain' | 'drained',
     name: string,
     seconds: number,
-  ): Observation => ({
-    type,
-    ...on(name, seconds),
-  });
+  ): Observation => ({ type, isDirect: false, ...on(name, seconds) });
   const restore = (name: string, seconds: number, records: number): Observation => ({
     type: 'restoreBatch',
     task: '0-keyValue0_0',
@@ -254,6 +329,128 @@ describe('the judge of applications', () => {
       moves: 1,
     });
     expect(returnsAt(4).violations.join()).to.include('did not move');
+  });
+
+  it('counts no pause between a failover and the return of the failed instance', () => {
+    const comeback: Observation[] = [
+      { type: 'headgateReturns', at: 70_000 },
+      { type: 'headgateRecovered', at: 75_000 },
+    ];
+    const violationsAt = (seconds: number) =>
+      verdictOf([
+        ...outage,
+        ...comeback,
+        close('a', seconds),
+        assign('a', seconds + 1),
+        open('a', seconds + 1),
+      ]).violations;
+    expect(violationsAt(50).join()).to.include('did not move');
+    expect(violationsAt(71)).to.deep.equal([]);
+  });
+
+  describe('in a survival case', () => {
+    const survival: ApplicationCase = {
+      ...spec,
+      checks: 'survival',
+      timeouts: {},
+      clientVersion: '4.2.2',
+      partitions: 1,
+      threads: 1,
+    };
+    const member = (name: string, seconds: number, state: string): Observation => ({
+      type: 'membership',
+      state,
+      ...on(name, seconds),
+    });
+
+    it('ignores fenced members, lost tasks and pauses', () => {
+      const fenced = { type: 'fenced', message: '', ...on('a', 10) } as const;
+      const events = [
+        open('a', 0),
+        fenced,
+        output(1, 0, 1, 'input'),
+        output(41, 1, 2, 'input'),
+        close('a', 50, 'lost'),
+      ];
+      expect(judge(survival, events)).to.deep.equal({ violations: [], excused: {}, moves: 0 });
+    });
+
+    it('accepts a late record only with at-least-once processing, and never a missing one', () => {
+      const violationsOf = (exactlyOnce: boolean, ...offsets: number[]) =>
+        judge(
+          { ...survival, exactlyOnce },
+          offsets.map((offset, index) => output(index, offset)),
+        ).violations;
+      expect(violationsOf(false, 0, 2, 1, 2)).to.deep.equal([]);
+      expect(violationsOf(true, 0, 2, 1)).to.have.length(1);
+      expect(violationsOf(false, 0, 2, 3)).to.have.length(1);
+    });
+
+    it('waits until every thread is a stable member and every task has one owner', () => {
+      const view = new GroupView(survival);
+      const reasonAfter = (...events: Observation[]) => {
+        for (const event of events) view.apply(event);
+        return view.unsettledReason;
+      };
+      expect(
+        reasonAfter(
+          act('start', 'a', 0),
+          act('start', 'b', 0),
+          member('a', 1, 'STABLE'),
+          member('b', 1, 'JOINING'),
+        ),
+      ).to.equal('0 of the 1 threads of b are stable members');
+      expect(reasonAfter(member('b', 2, 'STABLE'))).to.equal('task 0_0 runs on 0 threads');
+      expect(reasonAfter(open('a', 3), open('b', 4))).to.equal('task 0_0 runs on 2 threads');
+      expect(reasonAfter(close('a', 5, 'lost'))).to.equal(undefined);
+    });
+
+    const ABORT =
+      'KafkaException: Unhandled error in EndTxnResponse: The server experienced an unexpected error';
+    const EXPIRED = 'InvalidTxnStateException: The producer attempted a transactional operation';
+    const OFFSETS = 'Failed to initialize offsets Caused by: UnknownMemberIdException';
+    const UNSUBSCRIBED = 'IllegalStateException: Consumer is not subscribed to any topics';
+    const MISSING = 'NullPointerException: Task was unexpectedly missing for partition';
+    const isExcused = (
+      message: string,
+      {
+        isDirect = false,
+        seconds = 30,
+        state = 'FENCED',
+        changes = {} as Partial<ApplicationCase>,
+      } = {},
+    ) => {
+      const { violations, excused } = judge({ ...survival, ...changes }, [
+        { type: 'start', isDirect, ...on('a', 0) },
+        ...outage,
+        member('a', seconds - 1, state),
+        { type: 'exception', message, ...on('a', seconds) },
+      ]);
+      expect(violations.length + Object.keys(excused).length).to.equal(1);
+      return violations.length === 0;
+    };
+    const excusedDeaths = (options?: Parameters<typeof isExcused>[1]) =>
+      [ABORT, EXPIRED, OFFSETS, UNSUBSCRIBED, MISSING, 'TimeoutException'].filter((message) =>
+        isExcused(message, options),
+      );
+
+    it("counts only the documented deaths of Kafka's client", () => {
+      expect(excusedDeaths()).to.deep.equal([ABORT, EXPIRED, OFFSETS, UNSUBSCRIBED, MISSING]);
+    });
+
+    it("counts only a commit that meets the broker's abort in direct mode", () => {
+      expect(excusedDeaths({ isDirect: true })).to.deep.equal([ABORT]);
+    });
+
+    it('counts no death without its cause', () => {
+      expect(excusedDeaths({ seconds: 4 })).to.deep.equal([]);
+      expect(excusedDeaths({ seconds: 71 })).to.deep.equal([]);
+      expect(excusedDeaths({ changes: { checks: 'placement' } })).to.deep.equal([]);
+      expect(excusedDeaths({ state: 'STABLE' })).to.deep.equal([ABORT, EXPIRED, OFFSETS]);
+      expect(
+        excusedDeaths({ changes: { exactlyOnce: false, clientVersion: '4.3.1' } }),
+      ).to.deep.equal([OFFSETS, UNSUBSCRIBED]);
+    });
   });
 
   it('counts a task that is lost while a gateway fails', () => {

@@ -1,0 +1,53 @@
+import type { ApplicationCase } from './application-case.ts';
+import { findDisruption, type Observation, type ThreadFailure } from './observation.ts';
+
+/** The default of Kafka Streams. */
+const TRANSACTION_TIMEOUT_MS = 10_000;
+/** The interval at which a broker looks for expired transactions. */
+const ABORT_INTERVAL_MS = 10_000;
+/** A member that a fault has kept away learns of its removal within a session timeout. */
+const REMOVAL_NOTICE_MS_MAX = 45_000;
+
+/**
+ * Returns the documented reason for which a thread of a survival case may die, if there is one.
+ * docs/deployment.md describes these faults of Kafka. Only the first is excused in direct mode.
+ *
+ * @param events The case's observations, in order.
+ */
+export function excuseOfDeath(
+  { checks, exactlyOnce, timeouts, clientVersion }: ApplicationCase,
+  { name, thread, message, at }: ThreadFailure,
+  events: readonly Observation[],
+): string | undefined {
+  if (checks !== 'survival') return undefined;
+  const followsFault = (withinMs: number) =>
+    findDisruption(events, at - withinMs, at) !== undefined;
+  const timeoutMs = timeouts['producer.transaction.timeout.ms'] ?? TRANSACTION_TIMEOUT_MS;
+  const mayHaveExpired = exactlyOnce && followsFault(timeoutMs + ABORT_INTERVAL_MS);
+  if (mayHaveExpired && /EndTxnResponse: The server experienced an unexpected error/.test(message))
+    return "a thread died of UNKNOWN_SERVER_ERROR when its commit met the broker's abort";
+
+  const earlier = events.filter((event) => event.at <= at);
+  const start = earlier
+    .filter((event) => event.type === 'start')
+    .findLast((event) => event.name === name);
+  if (start?.isDirect !== false) return undefined;
+  if (mayHaveExpired && message.includes('InvalidTxnStateException'))
+    return 'a thread without the library died of INVALID_TXN_STATE after its transaction expired';
+
+  if (!followsFault(REMOVAL_NOTICE_MS_MAX)) return undefined;
+  if (/Failed to initialize offsets.*UnknownMemberIdException/.test(message))
+    return 'a removed thread without the library failed to initialize its offsets';
+  const wasRemoved = earlier.some(
+    (event) =>
+      event.type === 'membership' &&
+      event.thread === thread &&
+      event.state === 'FENCED' &&
+      event.at > at - REMOVAL_NOTICE_MS_MAX,
+  );
+  if (wasRemoved && message.includes('Consumer is not subscribed to any topics'))
+    return 'a removed thread without the library polled without a subscription';
+  if (wasRemoved && clientVersion === '4.2.2' && message.includes('Task was unexpectedly missing'))
+    return 'a removed thread of Kafka 4.2 without the library fetched for a missing task';
+  return undefined;
+}
