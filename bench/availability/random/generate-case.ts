@@ -35,14 +35,9 @@ const LENGTH_RANGES_MS = [
   [20_000, 45_000],
   [45_000, 70_000],
 ] as const;
-/**
- * Through the gateway, an outage of Headgate is one of the brokers. Kafka Streams lets a thread die
- * if that outlasts the producer's timeouts, so these exceed every outage, including its restarts.
- */
+/** The manual requires this setting through the gateway. */
 const GATEWAY_TIMEOUTS: Timeouts = {
   'producer.transaction.timeout.ms': PLACEMENT_TIMEOUTS['producer.transaction.timeout.ms'],
-  'producer.max.block.ms': 180_000,
-  'producer.delivery.timeout.ms': 180_000,
 };
 const WEIGHTS: Readonly<Record<ApplicationCase['checks'], Partial<Record<OperationKind, number>>>> =
   {

@@ -83,14 +83,14 @@ export function findDisruption(
   events: readonly Observation[],
   from: number,
   to: number,
-): { readonly to: number } | undefined {
+): { readonly from: number; readonly to: number } | undefined {
   const start = events.findLast(
     ({ type, at }) => (type === 'headgateFails' || type === 'headgateReturns') && at < to,
   );
   if (start === undefined) return undefined;
   const end = events.find(({ type, at }) => type === 'headgateRecovered' && at > start.at);
   const recoveredAt = end?.at ?? Infinity;
-  return recoveredAt > from ? { to: recoveredAt } : undefined;
+  return recoveredAt > from ? { from: start.at, to: recoveredAt } : undefined;
 }
 
 export function formatObservation({ at, type, ...details }: Observation): string {

@@ -3,6 +3,8 @@ import { findDisruption, type Observation, type ThreadFailure } from './observat
 
 /** The default of Kafka Streams. */
 const TRANSACTION_TIMEOUT_MS = 10_000;
+/** The producer's default, which only cases in direct mode vary. */
+const MAX_BLOCK_MS = 60_000;
 /** The interval at which a broker looks for expired transactions. */
 const ABORT_INTERVAL_MS = 10_000;
 /** A member that a fault has kept away learns of its removal within a session timeout. */
@@ -34,6 +36,11 @@ export function excuseOfDeath(
   if (start?.isDirect !== false) return undefined;
   if (mayHaveExpired && message.includes('InvalidTxnStateException'))
     return 'a thread without the library died of INVALID_TXN_STATE after its transaction expired';
+
+  const outage = findDisruption(events, at, at);
+  const isLongOutage = outage !== undefined && at - outage.from >= MAX_BLOCK_MS;
+  if (isLongOutage && /TimeoutException: Topic \S+ not present in metadata/.test(message))
+    return 'a thread without the library got no metadata for max.block.ms during an outage';
 
   if (!followsFault(REMOVAL_NOTICE_MS_MAX)) return undefined;
   if (/Failed to initialize offsets.*UnknownMemberIdException/.test(message))

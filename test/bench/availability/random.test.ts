@@ -442,6 +442,21 @@ describe('the judge of applications', () => {
       expect(excusedDeaths({ isDirect: true })).to.deep.equal([ABORT]);
     });
 
+    it('counts missing metadata only through the gateway, after an outage of max.block.ms', () => {
+      const message = 'TimeoutException: Topic output not present in metadata after 60000 ms.';
+      const violationsOf = (isDirect: boolean, seconds: number) =>
+        judge(survival, [
+          { type: 'start', isDirect, ...on('a', 0) },
+          { type: 'headgateFails', at: on('a', 5).at },
+          { type: 'exception', message, ...on('a', seconds) },
+        ]).violations.length;
+      expect([
+        violationsOf(false, 65),
+        violationsOf(false, 64),
+        violationsOf(true, 65),
+      ]).to.deep.equal([0, 1, 1]);
+    });
+
     it('counts no death without its cause', () => {
       expect(excusedDeaths({ seconds: 4 })).to.deep.equal([]);
       expect(excusedDeaths({ seconds: 71 })).to.deep.equal([]);
