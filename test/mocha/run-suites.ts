@@ -38,6 +38,8 @@ const LONG_FILES = [
   'interop/random-applications',
   'interop/lag/verdicts',
   'interop/direct/direct-mode',
+  'interop/direct/half-working',
+  'interop/direct/releases',
   'interop/migration',
   'interop/routine-operations',
   'interop/security/secured-cluster',
