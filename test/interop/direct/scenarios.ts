@@ -272,6 +272,11 @@ export const LONG_CUT_OFFS: readonly Scenario[] = [
       await app.run('a', 'b');
       gateway.signal('SIGSTOP');
       await sleep(CLIENT_TIMEOUTS_MS);
+      // The threads now wait to rejoin. A busy loop would poll many thousand times a second.
+      for (const name of ['a', 'b']) {
+        const { 'poll-rate': pollsPerSecond } = await app.metrics(name, 'stream-thread-metrics');
+        expect(pollsPerSecond, 'polls per second').to.be.below(100);
+      }
       gateway.signal('SIGCONT');
       await app.progresses();
       await app.settled(2);

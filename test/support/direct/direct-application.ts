@@ -142,9 +142,9 @@ export class DirectApplication {
     await Promise.all([...this.#running].map((name) => this.close(name)));
   }
 
-  /** The library's metrics of an instance's first stream thread. */
-  async metrics(name: string): Promise<Record<string, number>> {
-    const fields = { name: `${this.id}-${name}`, group: 'headgate-metrics' };
+  /** The metrics of an instance's first stream thread, by default the library's. */
+  async metrics(name: string, group = 'headgate-metrics'): Promise<Record<string, number>> {
+    const fields = { name: `${this.id}-${name}`, group };
     return (await this.cluster.client.call('appMetrics', fields)) as Record<string, number>;
   }
 

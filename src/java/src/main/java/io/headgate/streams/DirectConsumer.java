@@ -1,11 +1,13 @@
 package io.headgate.streams;
 
 import java.net.InetSocketAddress;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.internals.AsyncKafkaConsumer;
 import org.apache.kafka.clients.consumer.internals.StreamsRebalanceData;
 import org.apache.kafka.common.utils.Timer;
@@ -16,7 +18,10 @@ import org.apache.kafka.streams.internals.ConsumerWrapper;
  * it before the consumer subscribes, so that no heartbeat can reach a broker.
  */
 public final class DirectConsumer extends ConsumerWrapper {
+  private static final Duration POLL_MIN_OUTSIDE_GROUP = Duration.ofMillis(50);
+
   private final AtomicBoolean isUnsubscribing = new AtomicBoolean();
+  private Member member;
 
   /** Kafka Streams creates the wrapper that {@code __internal.consumer.wrapper__} names. */
   public DirectConsumer() {}
@@ -29,7 +34,7 @@ public final class DirectConsumer extends ConsumerWrapper {
     super.wrapConsumer(consumer, config, rebalanceData);
     try {
       String clientId = String.valueOf(config.get(ConsumerConfig.CLIENT_ID_CONFIG));
-      Member member = DirectClientSupplier.takeMember(clientId.replaceFirst("-consumer$", ""));
+      member = DirectClientSupplier.takeMember(clientId.replaceFirst("-consumer$", ""));
       List<InetSocketAddress> servers =
           DirectConfig.parseServers(config.get(Headgate.BOOTSTRAP_SERVERS_CONFIG));
       String groupId = String.valueOf(config.get(ConsumerConfig.GROUP_ID_CONFIG));
@@ -46,6 +51,17 @@ public final class DirectConsumer extends ConsumerWrapper {
       consumer.close();
       throw e;
     }
+  }
+
+  /**
+   * A stream thread that has given up its tasks polls without waiting until it has joined again,
+   * which would take a whole core for the rest of an outage.
+   */
+  @Override
+  public ConsumerRecords<byte[], byte[]> poll(Duration timeout) {
+    boolean isTooShort =
+        timeout.compareTo(POLL_MIN_OUTSIDE_GROUP) < 0 && !member.state().isInGroup();
+    return super.poll(isTooShort ? POLL_MIN_OUTSIDE_GROUP : timeout);
   }
 
   @Override
