@@ -33,6 +33,7 @@ final class OutageMonitor {
   private volatile boolean isLost;
 
   private boolean wasFenced;
+  private String lastReason;
   private String loggedProblem;
 
   OutageMonitor(Member member, List<InetSocketAddress> servers, Metrics metrics) {
@@ -81,11 +82,14 @@ final class OutageMonitor {
       return;
     }
     if (response.errorCode() != Errors.NONE.code()) {
-      if (response.errorMessage() != null) {
-        warnOnce("Headgate answers: " + response.errorMessage().replaceAll("\\p{Cntrl}", " "));
+      // A healthy Headgate also asks for a heartbeat to be repeated, but only once.
+      if (lastReason != null && lastReason.equals(response.errorMessage())) {
+        warnOnce("Headgate answers: " + lastReason.replaceAll("\\p{Cntrl}", " "));
       }
+      lastReason = response.errorMessage();
     } else if (member.state().isInGroup()) {
       isLost = false;
+      lastReason = null;
       loggedProblem = null;
       returns.record();
       LOG.info("[{}] Headgate at {} accepts heartbeats again.", member.threadName(), servers);
