@@ -30,7 +30,7 @@ extendedSuite('a Headgate that half works, on Kafka 4.4 with Kafka Streams 4.4 a
   const cluster = useCluster('4.4.0', '4.4.0', '4.2.2');
   const scenarios = ALL.filter(({ id }) => !ON_OLDER_BROKER.includes(id));
 
-  it('O20: stops a thread before it joins a broker that has the streams protocol', () =>
+  it('stops a thread before it joins a broker that has the streams protocol', () =>
     rejectsBroker('streams-broker', cluster()));
 
   // Every scenario starts its own Headgate. All of them at once starve the JVMs on two cores.

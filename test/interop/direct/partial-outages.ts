@@ -21,7 +21,7 @@ function refusedConnections(
 ): Scenario {
   return {
     id,
-    title: `S11: moves a task of ${what} while Headgate refuses new connections`,
+    title: `moves a task of ${what} while Headgate refuses new connections`,
     options: { ...options, tasks: names.length },
     async run(app, gateway) {
       const [leaver = '', ...others] = names;
@@ -45,7 +45,7 @@ function refusedConnections(
 function withoutBrokers(id: string, what: string, options: Scenario['options']): Scenario {
   return {
     id,
-    title: `S15: keeps the remaining tasks of ${what} running while Headgate cannot reach the brokers`,
+    title: `keeps the remaining tasks of ${what} running while Headgate cannot reach the brokers`,
     options: { ...options, tasks: 3 },
     open: ({ folder, brokers }) => MeteredGateway.behindProxy(folder, brokers, ONE_STANDBY),
     async run(app, gateway) {

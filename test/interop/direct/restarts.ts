@@ -25,7 +25,7 @@ async function runBorrowers(app: DirectApplication, gateway: MeteredGateway) {
 function crashLoop(id: string, application: string, options: Scenario['options']): Scenario {
   return {
     id,
-    title: `S14: keeps ${application} running while Headgate crashes after each start`,
+    title: `keeps ${application} running while Headgate crashes after each start`,
     options,
     async run(app, gateway) {
       const { identity, expectTasksKept } = await runBorrowers(app, gateway);
@@ -48,7 +48,7 @@ function crashLoop(id: string, application: string, options: Scenario['options']
 function withoutService(id: string, application: string, options: Scenario['options']): Scenario {
   return {
     id,
-    title: `S14: keeps ${application} running while a restarted Headgate is unreachable`,
+    title: `keeps ${application} running while a restarted Headgate is unreachable`,
     options,
     async run(app, gateway) {
       const { identity, expectTasksKept } = await runBorrowers(app, gateway);
@@ -72,7 +72,7 @@ export const RESTARTS: readonly Scenario[] = [
   withoutService('no-service-alos', 'an application with default settings', {}),
   {
     id: 'inherited-moves',
-    title: 'DI-17: replaces an inherited identity before the task of a cut-off member moves',
+    title: 'replaces an inherited identity before the task of a cut-off member moves',
     options: { config: EXACTLY_ONCE },
     async run(app, gateway) {
       const { identity } = await runBorrowers(app, gateway);
@@ -99,8 +99,7 @@ export const RESTARTS: readonly Scenario[] = [
   },
   {
     id: 'inherited-stays',
-    title:
-      'DI-19: keeps an inherited placeholder alive, and replaces it after a minute of heartbeats',
+    title: 'keeps an inherited placeholder alive, and replaces it after a minute of heartbeats',
     options: EOS,
     flags: ['--set', `gateway.placeholder.session.timeout.ms=${PLACEHOLDER_SESSION_MS}`],
     async run(app, gateway) {

@@ -57,7 +57,7 @@ extended(() => {
       for (const cleanUp of cleanUps.reverse()) await cleanUp();
     });
 
-    it('S14: keeps an application running while two instances restart with a wrong certificate, and then crash repeatedly', async function () {
+    it('keeps an application running while two instances restart with a wrong certificate, and then crash repeatedly', async function () {
       const skipReason = haproxySkipReason();
       if (skipReason !== undefined) skipOrFail(this, skipReason);
       const [first, second] = INSTANCE_HOSTS;

@@ -72,7 +72,7 @@ function counter(
 function shortDelivery(seconds: number): Scenario {
   return {
     id: `short-delivery-${seconds}s`,
-    title: `S13: loses no record with a short delivery timeout and a handler that resumes, after ${seconds} s`,
+    title: `loses no record with a short delivery timeout and a handler that resumes, after ${seconds} s`,
     options: { config: SHORT_DELIVERY },
     async run(app, gateway) {
       await app.run('a', 'b');
@@ -101,15 +101,10 @@ function shortDelivery(seconds: number): Scenario {
 
 export const STRANDED: readonly Scenario[] = [
   ...RETURNS_S.flatMap((seconds) => [
-    punctuator(
-      'expired',
-      'S12: resumes an exactly-once punctuator with default timeouts',
-      {},
-      seconds,
-    ),
+    punctuator('expired', 'resumes an exactly-once punctuator with default timeouts', {}, seconds),
     punctuator(
       'short-block',
-      'S13: resumes an exactly-once punctuator with max.block.ms=5000',
+      'resumes an exactly-once punctuator with max.block.ms=5000',
       { 'max.block.ms': 5_000 },
       seconds,
     ),

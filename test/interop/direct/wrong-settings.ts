@@ -71,13 +71,13 @@ export function defineWrongSettings(clusterOf: () => Cluster): void {
   const sharedGateway = () => (shared ??= open('--upstream', clusterOf().brokers));
   after(() => Promise.all(gateways.map((gateway) => gateway.close())));
 
-  it('O20: stops a thread before it joins if both addresses lead to a broker', () =>
+  it('stops a thread before it joins if both addresses lead to a broker', () =>
     rejectsBroker('two-brokers', clusterOf()));
 
-  it('O20: stops a thread before it joins if the addresses are swapped', async () =>
+  it('stops a thread before it joins if the addresses are swapped', async () =>
     rejectsBroker('swapped', clusterOf(), (await sharedGateway()).bootstrap));
 
-  it('O20: runs, warns and reports no direct commits if both addresses lead to Headgate', async () => {
+  it('runs, warns and reports no direct commits if both addresses lead to Headgate', async () => {
     const gateway = await sharedGateway();
     const options = { config: { 'bootstrap.servers': gateway.bootstrap } };
     const application = new DirectApplication('two-gateways', clusterOf(), gateway, options);
@@ -93,7 +93,7 @@ export function defineWrongSettings(clusterOf: () => Cluster): void {
     });
   });
 
-  it('O20: warns and reports no direct commits if Headgate is standalone', async () => {
+  it('warns and reports no direct commits if Headgate is standalone', async () => {
     const gateway = await open();
     await withApplication(
       new DirectApplication('standalone', clusterOf(), gateway, {}),
@@ -104,7 +104,7 @@ export function defineWrongSettings(clusterOf: () => Cluster): void {
     );
   });
 
-  it('O20: warns and reports no direct commits if Headgate serves another cluster', async () => {
+  it('warns and reports no direct commits if Headgate serves another cluster', async () => {
     const other = await FakeCluster.open(new ManualClock());
     try {
       const gateway = await open('--upstream', `127.0.0.1:${other.broker(1).port}`);
@@ -120,7 +120,7 @@ export function defineWrongSettings(clusterOf: () => Cluster): void {
     }
   });
 
-  it('S13: warns about a max.block.ms that limits a wait to less than 10 s', async () => {
+  it('warns about a max.block.ms that limits a wait to less than 10 s', async () => {
     const options = { config: { ...EXACTLY_ONCE, 'max.block.ms': 5_000 } };
     const application = new DirectApplication(
       'impatient',
