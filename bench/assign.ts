@@ -113,7 +113,7 @@ also measure event loop delays, and take about 30 s per case (75 s with --agains
 The small grid always starts from Headgate's own assignments.
 
 ${CASE_LEGEND}
-See docs/assignors.md for the tables and the JSON keys.
+See docs/cli.md for the tables and the JSON keys.
 `;
 
 /**

@@ -52,10 +52,12 @@ export function readCitations(): ReadonlyMap<string, readonly string[]> {
 
 /** Returns `FILE: ID` for each cited id that has no definition. */
 export function readUndefinedCitations(): readonly string[] {
-  const manual = readFileSync(join(projectRoot, 'docs', 'assignors.md'), 'utf8');
+  const manual = ['assignors.md', 'cli.md']
+    .map((page) => readFileSync(join(projectRoot, 'docs', page), 'utf8'))
+    .join('\n');
   const defined = new Set([
     ...LISTS.flatMap(readRules).map(({ id }) => id),
-    // The manual defines the invariants and quality metrics that `headgate assign` reports.
+    // The manual defines the invariants and quality metrics that `assign` and `bench assign` report.
     ...(manual.match(/\b[HQ]\d+/g) ?? []),
   ]);
   // An id with a hyphen is unmistakable, so it also counts outside a title.
