@@ -36,7 +36,7 @@ function resolves(page: string, link: string): boolean {
 }
 
 describe('documentation', () => {
-  for (const page of ['README.md', ...manual]) {
+  for (const page of ['README.md', 'CHANGELOG.md', ...manual]) {
     it(`${page} links only to files and headings that exist`, () => {
       expect(relativeLinks(page).filter((link) => !resolves(page, link))).to.deep.equal([]);
     });
@@ -50,7 +50,7 @@ describe('documentation', () => {
     });
   }
 
-  it('README.md links to every page of the manual', () => {
-    expect(relativeLinks('README.md')).to.include.members(manual);
+  it('README.md links to every page of the manual and to the changelog', () => {
+    expect(relativeLinks('README.md')).to.include.members([...manual, 'CHANGELOG.md']);
   });
 });

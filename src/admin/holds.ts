@@ -11,7 +11,7 @@ import type { MemberNames } from '../history/member-names.ts';
 import { mapInSteps, type Work } from '../lib/time-slicer.ts';
 import { namesOf } from './api/views/members.ts';
 
-/** A rule that delays the move of a task. See docs/protocol.md#holds. */
+/** A rule that delays the move of a task. See docs/placement.md#holds. */
 export type HoldView = {
   readonly reason: HoldReason;
   /** The member that the task waits for, if any. */

@@ -1,5 +1,5 @@
 /**
- * Checks the promises of docs/protocol.md against what the modelled clients run and read.
+ * Checks the promises of docs/guarantees.md against what the modelled clients run and read.
  *
  * The model has no timing, so it cannot express how soon a dead member is removed, how long a task
  * pauses, or how a lag is computed. Of the lag it checks only that a planned move goes to a current copy.

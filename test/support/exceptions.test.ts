@@ -33,7 +33,7 @@ describe('the list of exceptions', () => {
   });
 
   it('has the same exceptions for each promise as the table of promises', () => {
-    const rows = readTable('protocol.md#promises');
+    const rows = readTable('guarantees.md#promises');
     const numbers = new Set(ENTRIES.flatMap(([, { promises = [] }]) => promises));
     expect(rows.map(([number]) => Number(number))).to.have.members([...numbers]);
     for (const [number, , cell = ''] of rows) {
@@ -50,7 +50,7 @@ describe('the list of exceptions', () => {
   });
 
   it('has an entry for each known gap', () => {
-    const section = 'protocol.md#known-gaps';
+    const section = 'guarantees.md#known-gaps';
     const gaps = ENTRIES.filter(([, entry]) => entry.section === section);
     const ids = readTable(section).map(
       ([when = '']) => gaps.find(([, entry]) => states(when, entry))?.[0] ?? when,

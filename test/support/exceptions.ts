@@ -13,11 +13,11 @@ export type Exception = {
 };
 
 const ofPromise = (promises: number | readonly number[], quote: string): Exception => ({
-  section: 'protocol.md#promises',
+  section: 'guarantees.md#promises',
   quote,
   promises: [promises].flat(),
 });
-const knownGap = (quote: string): Exception => ({ section: 'protocol.md#known-gaps', quote });
+const knownGap = (quote: string): Exception => ({ section: 'guarantees.md#known-gaps', quote });
 const threadDeath = (quote: string): Exception => ({
   section: 'deployment.md#application-settings',
   quote,
@@ -58,7 +58,7 @@ export const EXCEPTIONS = {
   uncommittedTableInput: ofPromise(4, "a table's uncommitted input"),
   emptyChangelogWipe: ofPromise(4, 'exactly-once with an empty changelog'),
   unreportedRestorationEnd: {
-    section: 'protocol.md#live-receivers',
+    section: 'placement.md#live-receivers',
     quote: 'a restoration that ends just after that report is repeated on the receiver',
   },
 
@@ -69,7 +69,7 @@ export const EXCEPTIONS = {
 
   // The order of commits
   commitDuringMigration: {
-    section: 'high-availability.md#guarantees',
+    section: 'guarantees.md#several-instances',
     quote: 'a commit with an unknown outcome during the takeover or hand-back',
   },
   overtakenDirectCommit: {

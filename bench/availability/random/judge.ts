@@ -32,7 +32,7 @@ export type Verdict = {
   readonly moves: number;
 };
 
-/** Checks the output and thread deaths, and in a placement case the promises of docs/protocol.md. */
+/** Checks the output, thread deaths and, in a placement case, the promises of docs/guarantees.md. */
 export function judge(spec: ApplicationCase, observations: readonly Observation[]): Verdict {
   return new Judge(spec, observations).verdict();
 }

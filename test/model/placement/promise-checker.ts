@@ -26,7 +26,7 @@ type Move = Revocation & {
 };
 
 /**
- * Checks the promises of docs/protocol.md against the true state of the processes and changelogs.
+ * Checks the promises of docs/guarantees.md against the true state of the processes and changelogs.
  * Every violation that an exception excuses is counted.
  */
 export class PromiseChecker {
