@@ -5,6 +5,7 @@ import { EXCEPTIONS, type Exception } from './exceptions.ts';
 import { projectRoot } from './oracle.ts';
 
 const ENTRIES: readonly (readonly [string, Exception])[] = Object.entries(EXCEPTIONS);
+const KNOWN_GAPS = 'guarantees.md#known-gaps';
 
 /** Returns the text under a heading, in lower case and without link targets. */
 function readSection(section: Exception['section']): string {
@@ -22,6 +23,23 @@ function readTable(section: Exception['section']): string[][] {
   return rows.slice(2).map((row) => row.split('|').slice(1, -1));
 }
 
+/** Returns the cases of each numbered promise: the items of the list under it, and its known gaps. */
+function readPromises(): Map<number, string[]> {
+  const text = ['promises', 'several-instances', 'direct-mode']
+    .map((anchor) => readSection(`guarantees.md#${anchor}`))
+    .join('');
+  const [, ...promises] = text.split(/^\*\*(?=\d+\. )/m);
+  return new Map(
+    promises.map((promise) => {
+      const number = Number.parseInt(promise, 10);
+      const gaps = readTable(KNOWN_GAPS)
+        .filter(([numbers = '']) => numbers.split(',').map(Number).includes(number))
+        .map(([, when = '']) => when);
+      return [number, [...promise.split(/^- /m).slice(1), ...gaps]];
+    }),
+  );
+}
+
 function states(text: string, { quote }: Exception): boolean {
   return text.replaceAll(/\s+/g, ' ').includes(quote.toLowerCase());
 }
@@ -32,29 +50,30 @@ describe('the list of exceptions', () => {
     expect(unstated).to.deep.equal([]);
   });
 
-  it('has the same exceptions for each promise as the table of promises', () => {
-    const rows = readTable('guarantees.md#promises');
-    const numbers = new Set(ENTRIES.flatMap(([, { promises = [] }]) => promises));
-    expect(rows.map(([number]) => Number(number))).to.have.members([...numbers]);
-    for (const [number, , cell = ''] of rows) {
-      const listed = ENTRIES.filter(([, { promises }]) => promises?.includes(Number(number)));
-      const unstated = listed.filter(([, entry]) => !states(cell, entry));
-      const unlisted = cell
-        .split(';')
-        .filter((clause) => !listed.some(([, entry]) => states(clause, entry)));
-      expect({ unstated, unlisted }, `promise${number}`).to.deep.equal({
+  it('has the same exceptions for each promise as the guarantees', () => {
+    const promises = readPromises();
+    const numbers = ENTRIES.flatMap(([, entry]) => entry.promises ?? []);
+    expect([...promises.keys()]).to.include.members(numbers);
+    for (const [number, cases] of promises) {
+      const listed = ENTRIES.map(([, entry]) => entry).filter((entry) =>
+        entry.promises?.includes(number),
+      );
+      const unstated = listed.filter((entry) => !cases.some((text) => states(text, entry)));
+      const unlisted = cases.filter((text) => !listed.some((entry) => states(text, entry)));
+      expect({ unstated, unlisted }, `promise ${number}`).to.deep.equal({
         unstated: [],
         unlisted: [],
       });
     }
   });
 
-  it('has an entry for each known gap', () => {
-    const section = 'guarantees.md#known-gaps';
-    const gaps = ENTRIES.filter(([, entry]) => entry.section === section);
-    const ids = readTable(section).map(
-      ([when = '']) => gaps.find(([, entry]) => states(when, entry))?.[0] ?? when,
-    );
-    expect(ids).to.have.members(gaps.map(([id]) => id));
-  });
+  for (const section of [KNOWN_GAPS, 'guarantees.md#gaps-in-placement'] as const) {
+    it(`has an entry for each row of ${section}`, () => {
+      const gaps = ENTRIES.filter(([, entry]) => entry.section === section);
+      const ids = readTable(section)
+        .map((row) => row.join('|'))
+        .map((row) => gaps.find(([, entry]) => states(row, entry))?.[0] ?? row);
+      expect(ids).to.have.members(gaps.map(([id]) => id));
+    });
+  }
 });

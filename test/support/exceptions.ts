@@ -8,7 +8,7 @@ export type Exception = {
   readonly section: `${string}.md#${string}`;
   /** The words with which that section states it, without link targets. */
   readonly quote: string;
-  /** The rows of the table of promises that list it. */
+  /** The promises that it limits, as a case under the promise or as a known gap. */
   readonly promises?: readonly number[];
 };
 
@@ -17,7 +17,14 @@ const ofPromise = (promises: number | readonly number[], quote: string): Excepti
   quote,
   promises: [promises].flat(),
 });
-const knownGap = (quote: string): Exception => ({ section: 'guarantees.md#known-gaps', quote });
+const knownGap = (promises: number | readonly number[], quote: string): Exception => ({
+  ...ofPromise(promises, quote),
+  section: 'guarantees.md#known-gaps',
+});
+const placementGap = (quote: string): Exception => ({
+  section: 'guarantees.md#gaps-in-placement',
+  quote,
+});
 const threadDeath = (quote: string): Exception => ({
   section: 'deployment.md#application-settings',
   quote,
@@ -28,10 +35,10 @@ export const EXCEPTIONS = {
   disconnectTimeout: ofPromise(1, 'disconnect timeout'),
   revocationTimeout: ofPromise(1, 'a revocation'),
   missedHandBack: ofPromise(1, "a classic member's join in a hand-back"),
-  lateLeave: ofPromise(1, 'a late leave that cannot be recognized'),
+  lateLeave: knownGap(1, 'a late leave that cannot be recognized'),
   silentDirectGroup: ofPromise(1, 'a group that is silent as a whole'),
   directDeadline: ofPromise(1, 'a member that cannot write until its deadline'),
-  lateClassicRequest: ofPromise([1, 2], 'a late request of a classic member'),
+  lateClassicRequest: knownGap([1, 2], 'a late request of a classic member'),
   repeatedLeave: { section: 'protocol.md#fencing', quote: 'a repeated leave' },
 
   removedMemberRuns: ofPromise(2, 'a removed member that is still running'),
@@ -44,8 +51,8 @@ export const EXCEPTIONS = {
   topicsNotReady: ofPromise(3, 'topics are not ready'),
   shutdown: ofPromise(3, 'a shutdown'),
   gatewayFailure: ofPromise(3, 'the failure of a gateway'),
-  failoverDuringHandover: ofPromise(3, "a failover during a drain's handover"),
-  membershipChangeDuringHandover: ofPromise(3, 'a change of membership between a revocation'),
+  failoverDuringHandover: knownGap(3, "a failover during a drain's handover"),
+  membershipChangeDuringHandover: knownGap(3, 'a change of membership between a revocation'),
 
   smallStore: ofPromise(4, 'small stores'),
   warmupTimeout: ofPromise(4, 'no progress for `warmup.wait.max.ms`'),
@@ -53,41 +60,44 @@ export const EXCEPTIONS = {
   clientWithoutOffsets: ofPromise(4, 'clients before 4.4'),
   receiverFailed: ofPromise(4, 'a receiver that fails after its last heartbeat'),
   statelessNewcomer: ofPromise(4, 'a stateless task whose receiver has just joined'),
-  interruptedPromotion: ofPromise(4, 'whose promotion is interrupted'),
-  grownStore: ofPromise(4, 'stores that have grown since they were measured'),
-  uncommittedTableInput: ofPromise(4, "a table's uncommitted input"),
-  emptyChangelogWipe: ofPromise(4, 'exactly-once with an empty changelog'),
+  interruptedPromotion: knownGap(4, 'whose promotion is interrupted'),
+  grownStore: knownGap(4, 'stores that have grown since they were measured'),
+  uncommittedTableInput: knownGap(4, "a table's uncommitted input"),
+  emptyChangelogWipe: knownGap(4, 'exactly-once with an empty changelog'),
   unreportedRestorationEnd: {
-    section: 'placement.md#live-receivers',
+    section: 'placement.md#tasks-that-are-not-processing',
     quote: 'a restoration that ends just after that report is repeated on the receiver',
   },
 
   standalone: ofPromise(5, 'a standalone coordinator'),
+  failedMeasurement: ofPromise(5, 'the measurement fails'),
+  unreadableRecords: ofPromise(5, 'removed by compaction or in aborted transactions'),
+  reportedLagInViews: ofPromise(5, 'the lag views and the diagnosis'),
 
   garbageCollection: ofPromise(6, 'a full garbage collection'),
   noFreeCore: ofPromise(6, 'a machine without a free core'),
 
   // The order of commits
-  commitDuringMigration: {
-    section: 'guarantees.md#several-instances',
-    quote: 'a commit with an unknown outcome during the takeover or hand-back',
-  },
-  overtakenDirectCommit: {
-    section: 'direct-mode.md#states-of-a-member',
-    quote: 'a commit that has timed out can still arrive after a later one',
-  },
+  commitDuringMigration: knownGap(
+    8,
+    'a commit with an unknown outcome during the takeover or hand-back',
+  ),
+  overtakenDirectCommit: knownGap(
+    [],
+    'a commit that has timed out can still arrive after a later one',
+  ),
 
   // The goals of placement that go beyond the promises
-  memberDown: knownGap('a member is down'),
-  redirectedHandover: knownGap('a new target redirects a handover'),
-  earlyHandover: knownGap("a busy changelog's end is measured again"),
-  slowReplicaSeemsIdle: knownGap('a slow replica seems idle'),
-  restoringReceiver: knownGap('the receiver is restoring another task'),
-  standbyMadeWay: knownGap('a standby makes way for another thread'),
-  overtakenStandby: knownGap('a new target overtakes a standby'),
-  needlessDetour: knownGap('several stores are on disk'),
-  needlessWarmup: knownGap('a process returns with its disk'),
-  replicaAfterDrain: knownGap('a replica is revoked before its member has opened it'),
+  memberDown: placementGap('a member is down'),
+  redirectedHandover: placementGap('a new target redirects a handover'),
+  earlyHandover: placementGap("a busy changelog's end is measured again"),
+  slowReplicaSeemsIdle: placementGap('a slow replica seems idle'),
+  restoringReceiver: placementGap('the receiver is restoring another task'),
+  standbyMadeWay: placementGap('a standby makes way for another thread'),
+  overtakenStandby: placementGap('a new target overtakes a standby'),
+  needlessDetour: placementGap('several stores are on disk'),
+  needlessWarmup: placementGap('a process returns with its disk'),
+  replicaAfterDrain: placementGap('a replica is revoked before its member has opened it'),
 
   // The faults of Kafka that end a stream thread
   commitMeetsAbort: threadDeath('UNKNOWN_SERVER_ERROR'),
