@@ -22,6 +22,7 @@ export const chartRoutes: readonly Route[] = [
   defineRoute({
     path: ['charts', ':file'],
     description: `state machine diagram: {${charts.map(({ name }) => name).join(',')}}.{svg,json}`,
+    acceptsReadToken: true,
     query: CHART_QUERY,
     scope: GROUP_OWNER,
     produces: ['image/svg+xml', 'application/json'],

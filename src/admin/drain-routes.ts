@@ -87,6 +87,7 @@ export const drainRoutes: readonly Route[] = [
     scope: GROUP_OWNER,
     acceptsGroupToken: true,
     body: bodyWith({ ...SELECTORS, activeOnly: BOOLEAN, checkOnly: BOOLEAN }),
+    isPoll: (body) => (body as DrainBody | null | undefined)?.checkOnly === true,
     response: DRAIN_RESPONSE,
     errors: {
       ...SELECTOR_ERRORS,

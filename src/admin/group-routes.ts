@@ -59,6 +59,7 @@ export const groupRoutes: readonly Route[] = [
   defineRoute({
     path: ['groups'],
     description: 'list of streams groups',
+    acceptsReadToken: true,
     query: GROUPS_QUERY,
     scope: {
       kind: 'allShards',
@@ -71,6 +72,7 @@ export const groupRoutes: readonly Route[] = [
   {
     path: ['groups', ':groupId', 'state'],
     description: 'current state of a group',
+    acceptsReadToken: true,
     scope: GROUP_OWNER,
     errors: GROUP_ERRORS,
     handle: async ({ groupId, signal }, dependencies) => {
@@ -81,6 +83,7 @@ export const groupRoutes: readonly Route[] = [
   {
     path: ['groups', ':groupId', 'problem'],
     description: 'current assignor input of a group, as a problem file',
+    acceptsReadToken: true,
     scope: GROUP_OWNER,
     errors: { ...GROUP_ERRORS, 409: 'The topology is not ready' },
     handle: handleProblem,
@@ -88,6 +91,7 @@ export const groupRoutes: readonly Route[] = [
   defineRoute({
     path: ['groups', ':groupId', 'journal'],
     description: 'decisions about a group and their reasons',
+    acceptsReadToken: true,
     query: JOURNAL_QUERY,
     scope: { ...GROUP_OWNER, isIndependentOfShard: true },
     errors: { ...SEARCH_ERRORS, 404: 'The group does not exist and has no journal entries' },

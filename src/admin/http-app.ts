@@ -9,17 +9,18 @@ import { clientHost } from '../lib/client-host.ts';
 import { systemClock } from '../lib/clock.ts';
 import { requestSlicer } from '../lib/time-slicer.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
+import { AuditLog } from './audit-log.ts';
 import { CONSOLE_REDIRECT, isFromBrowser } from './console-assets.ts';
 import { checkHost } from './host-check.ts';
 import { HttpError } from './http-error.ts';
 import { monitoringRoutes } from './instance-routes.ts';
 import { HEADER_BYTES_MAX } from './request-limits.ts';
 import type { HttpResponse } from './route.ts';
-import { json, parseRequest, parseTarget, type Route, type RouteRequest } from './route.ts';
+import { json, parseRequest, type Route, type RouteRequest } from './route.ts';
 import { routesFor } from './routes.ts';
 import { requireLoaded } from './scope.ts';
 import type { AdminOptions } from './server.ts';
-import { tokenRejection } from './token-check.ts';
+import { checkToken, type TokenCheck } from './token-check.ts';
 
 const RESPONSE_TIMEOUT_MS = 10_000;
 const STREAM_IDLE_TIMEOUT_MS = 30_000;
@@ -33,8 +34,14 @@ const COMMON_HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 
 /** Attaches a Fastify application with the admin routes to a server that is not yet listening. */
 export async function attachApp(server: Server, options: AdminOptions): Promise<void> {
   const { listen, log, allowedHosts = [], portKind = 'admin' } = options;
+  const audit = new AuditLog(log, options.clock);
+  // A request is logged when its outcome is known, even if its client has disconnected by then.
+  const respond = (reply: FastifyReply, response: HttpResponse) => {
+    audit.end(reply.request, response.status);
+    return send(reply, response, log);
+  };
   const onError = (error: FastifyError, request: FastifyRequest, reply: FastifyReply) => {
-    send(reply, errorResponse(error, request, log), log);
+    respond(reply, errorResponse(error, request, log));
   };
   const app = fastify({
     serverFactory: (handler) => server.on('request', limitPipelining(handler)),
@@ -53,10 +60,10 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
   app.addHook('onRequest', validateRequest);
 
   // An event stream or a download must not outlast the token with which it began.
-  const authorized = new Map<ServerResponse, string | undefined>();
-  options.tokens?.onChange((tokens) => {
-    for (const [response, groupId] of authorized) {
-      if (tokenRejection(response.req.headers.authorization, tokens, groupId)) response.destroy();
+  const authorized = new Map<ServerResponse, () => TokenCheck>();
+  options.tokens?.onChange(() => {
+    for (const [response, check] of authorized) {
+      if (check().rejection !== undefined) response.destroy();
     }
   });
 
@@ -73,17 +80,16 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
       method: route.body ? 'POST' : ['GET', 'HEAD'],
       ...(route.body && { bodyLimit: route.body.maxBytes, schema: { body: route.body.schema } }),
       onRequest: async (request, reply) => {
+        const { headers, url } = request;
+        const check = () => checkToken(headers.authorization, options.tokens?.current, route, url);
+        const token = check();
+        audit.begin(request, route, token.kind);
         if (checksHost && isPrivate) checkHost(request.hostname, [listen.host, ...allowedHosts]);
         if (route.isPublic) return;
         // A browser has no token yet. The console asks for it.
-        if (leadsToConsole && isFromBrowser(request.headers))
-          return send(reply, CONSOLE_REDIRECT, log);
-        // The token is checked against the path that the handler gets, not the router's parameters.
-        const groupId = route.acceptsGroupToken
-          ? parseTarget(request.url).path[route.path.indexOf(':groupId')]
-          : undefined;
-        checkToken(request, reply, groupId, options);
-        authorized.set(reply.raw, groupId);
+        if (leadsToConsole && isFromBrowser(headers)) return respond(reply, CONSOLE_REDIRECT);
+        enforce(token, reply, options);
+        authorized.set(reply.raw, check);
         reply.raw.once('close', () => authorized.delete(reply.raw));
         return undefined;
       },
@@ -91,7 +97,7 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
         const closed = new AbortController();
         reply.raw.once('close', () => closed.abort(ABANDONED));
         const request = parseRequest(route, url, body, closed.signal);
-        return send(reply, await handleWithTimeout(route, request, options), log);
+        return respond(reply, await handleWithTimeout(route, request, options));
       },
     });
   }
@@ -114,18 +120,22 @@ function limitPipelining(handler: RequestListener): RequestListener {
   };
 }
 
-function checkToken(
-  { headers, ip }: FastifyRequest,
+function enforce(
+  { kind, rejection }: TokenCheck,
   reply: FastifyReply,
-  groupId: string | undefined,
-  { tokens, recorder }: AdminOptions,
+  { recorder }: AdminOptions,
 ): void {
-  const detail = tokens && tokenRejection(headers.authorization, tokens.current, groupId);
-  if (detail === undefined) return;
-  const reason = headers.authorization === undefined ? 'protocol' : 'credentials';
-  recorder?.authenticationFailed({ port: 'admin', reason, client: clientHost(ip), detail });
-  reply.header('www-authenticate', 'Bearer realm="Headgate"');
-  throw new HttpError(401, detail);
+  // The console reads this header, and then hides the controls that cannot work.
+  if (kind === 'read-only') reply.raw.setHeader('headgate-access', kind);
+  if (rejection === undefined) return;
+  if (rejection.status === 401) {
+    const { headers, ip } = reply.request;
+    const reason = headers.authorization === undefined ? 'protocol' : 'credentials';
+    const detail = rejection.message;
+    recorder?.authenticationFailed({ port: 'admin', reason, client: clientHost(ip), detail });
+    reply.header('www-authenticate', 'Bearer realm="Headgate"');
+  }
+  throw rejection;
 }
 
 /** Rejects an unknown path, a wrong method or an unexpected body before the body is read. */

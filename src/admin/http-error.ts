@@ -17,6 +17,7 @@ export const HTTP_ERROR_CODES = [
   'notReady',
   'notGateway',
   'handBackBlocked',
+  'readOnly',
 ] as const;
 
 export type HttpErrorCode = (typeof HTTP_ERROR_CODES)[number];

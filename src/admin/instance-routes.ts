@@ -15,6 +15,7 @@ export const monitoringRoutes: readonly Route[] = [
   {
     path: ['metrics'],
     description: 'Prometheus metrics',
+    acceptsReadToken: true,
     scope: THIS_INSTANCE,
     produces: ['text/plain'],
     handle: handleMetrics,
@@ -40,6 +41,7 @@ export const instanceRoutes: readonly Route[] = [
   {
     path: ['status'],
     description: 'version and advertised addresses',
+    acceptsReadToken: true,
     scope: { kind: 'allInstances', merge: combineAddresses },
     handle: handleStatus,
   },
@@ -47,6 +49,7 @@ export const instanceRoutes: readonly Route[] = [
     (path): Route => ({
       path,
       description: 'instances and the owners of the shards',
+      acceptsReadToken: true,
       scope: { kind: 'allInstances', merge: combineInstances },
       handle: (_, dependencies) => json(describeInstance(dependencies)),
     }),

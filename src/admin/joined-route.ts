@@ -21,6 +21,7 @@ type JoinedResponse = {
 export const joinedRoute = defineRoute({
   path: ['groups', ':groupId', 'joined'],
   description: 'whether a process has joined the group and is alive, for a startup probe',
+  acceptsReadToken: true,
   scope: GROUP_OWNER,
   acceptsGroupToken: true,
   query: { clientId: required(text('The client.id of the process')) },

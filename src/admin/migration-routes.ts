@@ -14,6 +14,7 @@ export const migrationRoutes: readonly Route[] = [
   {
     path: ['groups', ':groupId', 'migration'],
     description: 'phase, members and blockers of a migration, also before it starts',
+    acceptsReadToken: true,
     scope: GROUP_OWNER,
     errors: { ...GROUP_ERRORS, 409: 'Headgate is not a gateway' },
     handle: async (request, dependencies) => json(await requireStatus(request, dependencies)),

@@ -41,6 +41,7 @@ export function describeApi(routes: readonly Route[], hasToken = false): object 
     components: {
       securitySchemes: {
         adminToken: { type: 'http', scheme: 'bearer', description: 'The admin.token setting' },
+        readToken: { type: 'http', scheme: 'bearer', description: 'The admin.read.token setting' },
         groupToken: { type: 'http', scheme: 'bearer', description: 'From "headgate groups token"' },
       },
       schemas: { Error: ERROR },
@@ -71,6 +72,7 @@ function describeOperation(route: Route, needsToken: boolean): object {
     ...(needsShards(scope) && { 503: 'A shard is not loaded, or its owner cannot be reached' }),
     ...errors,
     ...(needsToken && { 401: 'The token is missing or incorrect' }),
+    ...(needsToken && !route.acceptsReadToken && { 403: 'The token is read-only' }),
     default: 'The request is invalid, failed or timed out',
   });
   const content = produces.map((type) => [
@@ -80,7 +82,11 @@ function describeOperation(route: Route, needsToken: boolean): object {
   return {
     summary: description,
     ...(needsToken && {
-      security: [{ adminToken: [] }, ...(route.acceptsGroupToken ? [{ groupToken: [] }] : [])],
+      security: [
+        { adminToken: [] },
+        ...(route.acceptsReadToken ? [{ readToken: [] }] : []),
+        ...(route.acceptsGroupToken ? [{ groupToken: [] }] : []),
+      ],
     }),
     parameters: [
       ...path

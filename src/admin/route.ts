@@ -40,11 +40,18 @@ export type Route<Q extends QueryParameters = QueryParameters> = {
   readonly isPublic?: boolean;
   /** If true, the token of the group in `:groupId` is accepted as well as the admin token. */
   readonly acceptsGroupToken?: boolean;
+  /**
+   * If true, the route is a view: it changes nothing and returns no secret, so the read-only token
+   * opens it. Any other route that is not public refuses that token, and its requests are logged.
+   */
+  readonly acceptsReadToken?: boolean;
   /** If true, equal requests share a response while a console watches the group or the list. */
   readonly isLiveView?: boolean;
   readonly query?: Q;
   /** If present, the route takes POST requests, whose body must match this JSON Schema. */
   readonly body?: { readonly maxBytes: number; readonly schema: object };
+  /** Whether a request only polls an earlier one, and so is not logged. The body can be invalid. */
+  readonly isPoll?: (body: unknown) => boolean;
   /** The JSON Schema of a successful response, for `/openapi.json`. */
   readonly response?: object;
   /** The media types of a successful response. The default is JSON. */

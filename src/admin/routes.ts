@@ -62,6 +62,7 @@ export function routesFor(
     {
       path: [],
       description: 'this list',
+      acceptsReadToken: true,
       scope: THIS_INSTANCE,
       handle: () => json({ paths: Object.fromEntries(served.map(indexEntry)) }),
     },

@@ -28,6 +28,7 @@ export const scalingRoutes: readonly Route[] = [
   {
     path: ['groups', ':groupId', 'scaling'],
     description: 'lag and limits of a group, for an autoscaler',
+    acceptsReadToken: true,
     scope: GROUP_OWNER,
     acceptsGroupToken: true,
     response: objectOf<ScalingResponse>({

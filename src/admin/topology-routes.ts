@@ -50,6 +50,7 @@ export const topologyRoutes: readonly Route[] = [
   defineRoute({
     path: ['groups', ':groupId', 'topology'],
     description: 'topology of a group',
+    acceptsReadToken: true,
     query: TOPOLOGY_QUERY,
     scope: GROUP_OWNER,
     produces: ['application/json', 'image/svg+xml', 'text/plain'],
@@ -59,6 +60,7 @@ export const topologyRoutes: readonly Route[] = [
   {
     path: ['groups', ':groupId', 'topology', 'versions'],
     description: 'stored topology descriptions of a group',
+    acceptsReadToken: true,
     scope: GROUP_OWNER,
     errors: GROUP_ERRORS,
     handle: handleVersions,
@@ -66,6 +68,7 @@ export const topologyRoutes: readonly Route[] = [
   defineRoute({
     path: ['groups', ':groupId', 'topology', 'diff'],
     description: 'difference between two topology descriptions',
+    acceptsReadToken: true,
     query: DIFF_QUERY,
     scope: GROUP_OWNER,
     produces: ['application/json', 'text/plain'],

@@ -1,7 +1,7 @@
 import type { Log } from '../../actors/ports.ts';
+import { type AdminTokenSet, adminTokenFiles } from '../config/admin-token-files.ts';
 import type { ListenerSecurityConfig, TlsFiles } from '../config/listener-security.ts';
 import { type SecretPair, secretPairFiles } from '../config/secret-source.ts';
-import { adminTokenProblem } from '../config/security-checks.ts';
 import { systemClock } from '../lib/clock.ts';
 import type { SecurityMetrics, WatchedFile } from '../observe/security-metrics.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
@@ -26,7 +26,7 @@ export type ListenerSecurity = {
   readonly recorder: SecurityRecorder;
   readonly tlsContext: TlsContext | undefined;
   readonly adminTlsContext: TlsContext | undefined;
-  readonly adminTokens: ReloadingFiles<SecretPair> | undefined;
+  readonly adminTokens: ReloadingFiles<AdminTokenSet> | undefined;
   readonly peerSecrets: ReloadingFiles<SecretPair> | undefined;
   readonly tlsAcceptor: TlsAcceptor | undefined;
   readonly gate: AuthenticationGate | undefined;
@@ -60,11 +60,7 @@ export async function openListenerSecurity(
     metrics.watchFile(name, files);
     return files;
   }
-  const adminTokens = secretPairFiles(
-    secrets,
-    ['admin.token', 'admin.previous.token'],
-    adminTokenProblem,
-  );
+  const adminTokens = adminTokenFiles(secrets);
   const peerSecrets = secretPairFiles(secrets, ['ha.peer.secret', 'ha.peer.previous.secret']);
 
   const recorder = createSecurityRecorder(metrics, log, clock);

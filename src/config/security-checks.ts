@@ -101,13 +101,28 @@ export function adminTokenProblem(token: Secret | undefined): string | undefined
     : undefined;
 }
 
+export function readTokenProblem(
+  token: Secret | undefined,
+  adminTokens: readonly (Secret | undefined)[],
+): string | undefined {
+  if (token === undefined) return undefined;
+  return adminTokens.some((other) => other?.reveal() === token.reveal())
+    ? 'it must differ from admin.token and admin.previous.token, whose holders can change groups. Generate it with "openssl rand -hex 32".'
+    : adminTokenProblem(token);
+}
+
 function* accessProblems(values: SettingValues): Iterable<Problem> {
   for (const name of ['admin.token', 'admin.previous.token'] as const) {
     const problem = adminTokenProblem(values[name]);
     if (problem !== undefined) yield [name, problem];
   }
-  if (values['admin.previous.token'] && !values['admin.token'])
-    yield ['admin.previous.token', 'the admin port requires no token unless admin.token is set.'];
+  const adminTokens = [values['admin.token'], values['admin.previous.token']];
+  const readProblem = readTokenProblem(values['admin.read.token'], adminTokens);
+  if (readProblem !== undefined) yield ['admin.read.token', readProblem];
+  for (const name of ['admin.previous.token', 'admin.read.token'] as const) {
+    if (values[name] && !values['admin.token'])
+      yield [name, 'the admin port requires no token unless admin.token is set.'];
+  }
   if (values['acl.file'] === undefined) return;
   if (isGateway(values))
     yield ['acl.file', "in gateway mode, the cluster's ACLs apply. Remove this setting."];

@@ -27,6 +27,7 @@ With no settings, Headgate runs standalone on loopback, without security. Most d
 | Secure the client ports | ${named('security.protocol')}, ${named('ssl.certificate.location')} and ${named('ssl.key.location')} | [Security](security.md) |
 | Serve health checks and metrics to other machines | ${named('metrics.host')} and ${named('metrics.port')} | [Monitoring](monitoring.md#setup) |
 | Use the console from other machines | ${named('admin.host')} and ${named('admin.token')} | [Admin port](security.md#admin-port) |
+| Share the console without the right to change anything | ${named('admin.read.token')} | [Read-only token](security.md#read-only-token) |
 
 ## Sources
 

@@ -8,6 +8,7 @@ const SASL_SSL = `security.protocol=SASL_SSL ${PAIR} sasl.users.file=u`;
 const GATEWAY = 'upstream.bootstrap.servers=localhost:1';
 const EXPOSED = 'host=0.0.0.0 advertised.host=h';
 const TOKEN = 'admin.token=0123456789abcdef';
+const READ_TOKEN = 'admin.read.token=fedcba9876543210';
 
 function resolve(settings: string) {
   return resolveConfig({
@@ -51,6 +52,11 @@ describe('listener security settings', () => {
       ['admin.ssl.certificate.location=c', 'needs admin.ssl.key.location'],
       ['admin.token=short', 'at least 16'],
       [`${TOKEN}é`, 'ASCII'],
+      [READ_TOKEN, 'requires no token unless admin.token is set'],
+      [`${TOKEN} admin.read.token=short`, 'at least 16'],
+      [`${TOKEN} ${READ_TOKEN}é`, 'ASCII'],
+      [`${TOKEN} admin.read.token=0123456789abcdef`, 'must differ'],
+      [`${TOKEN} ${READ_TOKEN} admin.previous.token=fedcba9876543210`, 'must differ'],
     ] as const) {
       expect(() => resolve(settings), settings).to.throw(message);
     }

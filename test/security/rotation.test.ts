@@ -6,9 +6,8 @@ import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { expect } from 'chai';
 import { aclFile } from '../../src/app/listener-security.ts';
+import { adminTokenFiles } from '../../src/config/admin-token-files.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
-import { secretPairFiles } from '../../src/config/secret-source.ts';
-import { adminTokenProblem } from '../../src/config/security-checks.ts';
 import type { ClientSecurity } from '../../src/security/client/client-security.ts';
 import { ReloadingFiles } from '../../src/security/reloading-files.ts';
 import { openTlsContext } from '../../src/server/security/listener/tls-context.ts';
@@ -248,8 +247,7 @@ describe('secrets that come from files', () => {
   describe('the admin token', () => {
     function follow(text: string) {
       const { secrets } = configure(text).security;
-      const names = ['admin.token', 'admin.previous.token'] as const;
-      const source = secretPairFiles(secrets, names, adminTokenProblem);
+      const source = adminTokenFiles(secrets);
       return new ReloadingFiles(source, secrets.readAtStartup).poll({ clock, log });
     }
     const damage: Record<string, () => void> = {
@@ -280,6 +278,23 @@ describe('secrets that come from files', () => {
       await waitFor('the reload', () => log.texts('info').length > 0, advancing(clock, 200));
       const { current, previous } = tokens.current;
       expect([current.reveal(), previous?.reveal()]).to.deep.equal([SECOND, FIRST]);
+    });
+
+    it('has a read-only token that can be added, replaced and removed, but never equal it', async () => {
+      const tokens = follow(`admin.token=${FIRST}`);
+      const readToken = () => tokens.current.readOnly?.reveal();
+      const until = (poll: () => boolean) => waitFor('the reload', poll, advancing(clock, 200));
+      write('read', SECOND);
+      write('server', `admin.token=${FIRST}\nadmin.read.token=${reference('read')}`);
+      await until(() => readToken() === SECOND);
+      write('read', FIRST);
+      await until(() => tokens.isStale);
+      expect(readToken()).to.equal(SECOND);
+      expect(inspect(log.lines)).to.include('admin.read.token: it must differ');
+      write('read', `${SECOND}-new`);
+      await until(() => readToken() === `${SECOND}-new`);
+      write('server', `admin.token=${FIRST}`);
+      await until(() => readToken() === undefined);
     });
 
     it('does not read a pipe again', () => {

@@ -101,6 +101,7 @@ export class ConsoleApi {
       defineRoute({
         path: ['api', 'groups'],
         description: 'groups with their diagnoses, those in trouble first',
+        acceptsReadToken: true,
         query: LIST_QUERY,
         // The console stays usable during a failure, and says how many shards its list omits.
         scope: {
@@ -119,6 +120,7 @@ export class ConsoleApi {
       defineRoute({
         path: ['api', 'classic-groups'],
         description: 'classic Streams groups that connect through the gateway',
+        acceptsReadToken: true,
         query: LIST_QUERY,
         scope: {
           kind: 'allShards',
@@ -136,6 +138,7 @@ export class ConsoleApi {
       {
         path: ['api', 'what-if'],
         description: 'task moves after a hypothetical change to a group',
+        acceptsReadToken: true,
         query: GROUP_QUERY,
         scope: GROUP_OWNER,
         body: WHAT_IF_BODY,
@@ -151,6 +154,7 @@ export class ConsoleApi {
       defineRoute({
         path: ['api', 'events'],
         description: 'server-sent events that announce changes',
+        acceptsReadToken: true,
         query: { group: text('The group to follow; the group list by default') },
         // The stream is served here, and `live` polls the other instances for it.
         scope: THIS_INSTANCE,
@@ -268,6 +272,7 @@ export class ConsoleApi {
     return {
       path: ['api', name],
       description: route.description,
+      acceptsReadToken: true,
       query: { ...GROUP_QUERY, ...route.query },
       scope: GROUP_OWNER,
       isLiveView: true,

@@ -30,7 +30,8 @@ export const NO_ROUTE = 'The instance has no route';
 
 /**
  * Runs admin routes on a given instance. The instance that received the HTTP request has already
- * authenticated it and validated its body, so its headers are not passed on.
+ * authorized it and validated its body, so its headers are not passed on. Every release selects the
+ * route by its name and never by the URL, so only the route that was authorized can run.
  */
 export class AdminCalls {
   readonly #local: LocalAdmin;

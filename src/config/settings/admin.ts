@@ -28,6 +28,10 @@ export const adminSettings = {
   'admin.previous.token': secret('A second token that is accepted while admin.token is rotated.', {
     lengthMin: 16,
   }),
+  'admin.read.token': secret(
+    'A token that opens the console and every view of the admin API, but cannot change a group or download a backup. It requires admin.token, and must differ from it.',
+    { lengthMin: 16 },
+  ),
   'admin.ssl.certificate.location': optional(
     file,
     'The PEM certificate chain with which the admin port serves HTTPS. It is reloaded when it changes.',

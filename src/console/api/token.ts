@@ -8,7 +8,7 @@ import { useLayoutEffect, useState } from 'preact/hooks';
 /** `anonymous` means that there is no token and that the server has not asked for one. */
 export type Access =
   | { readonly state: 'anonymous' | 'signed-out' | 'rejected' }
-  | { readonly state: 'signed-in'; readonly token: string };
+  | { readonly state: 'signed-in'; readonly token: string; readonly isReadOnly?: boolean };
 
 /** Several coordinators can share an origin under different path prefixes. */
 const STORAGE_KEY = `headgate-token:${location.pathname}`;
@@ -39,6 +39,12 @@ export function useAccess(): Access {
   return access;
 }
 
+/** Whether the server has said that the token cannot make changes. */
+export function useIsReadOnly(): boolean {
+  const access = useAccess();
+  return access.state === 'signed-in' && access.isReadOnly === true;
+}
+
 /** Like `fetch`, but sends the token, and asks the user to sign in if the server rejects the request. */
 export async function fetchWithToken(url: string, options: RequestInit): Promise<Response> {
   const access = current;
@@ -48,6 +54,9 @@ export async function fetchWithToken(url: string, options: RequestInit): Promise
   if (response.status === UNAUTHORIZED && access === current) {
     if (access.state === 'signed-in') setAccess({ state: 'rejected' });
     else if (access.state === 'anonymous') setAccess({ state: 'signed-out' });
+  } else if (response.ok && access === current && access.state === 'signed-in') {
+    const isReadOnly = response.headers.get('headgate-access') === 'read-only';
+    if (isReadOnly !== (access.isReadOnly ?? false)) setAccess({ ...access, isReadOnly });
   }
   return response;
 }

@@ -1,12 +1,24 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { setAccess, useAccess } from '../api/token.ts';
+import { setAccess, useAccess, useIsReadOnly } from '../api/token.ts';
 
 /** Replaces its children with the sign-in form while the server requires a token. */
 export function RequireSignIn({ children }: { readonly children: ComponentChildren }) {
   const { state } = useAccess();
   if (state === 'anonymous' || state === 'signed-in') return children;
   return <SignIn isRejected={state === 'rejected'} />;
+}
+
+export function ReadOnlyBadge() {
+  if (!useIsReadOnly()) return null;
+  return (
+    <span
+      class="badge neutral"
+      title="This token cannot drain processes. Sign in with admin.token."
+    >
+      Read-only
+    </span>
+  );
 }
 
 export function SignOut() {
@@ -40,8 +52,8 @@ function SignIn({ isRejected }: { readonly isRejected: boolean }) {
           Sign in to Headgate
         </h1>
         <p class="muted">
-          Enter the value of the <code>admin.token</code> setting. This tab keeps it until you sign
-          out or close the tab.
+          Enter the value of <code>admin.token</code> or <code>admin.read.token</code>. This tab
+          keeps it until you sign out or close the tab.
         </p>
         {isRejected && (
           <p class="notice error" role="alert">

@@ -2,7 +2,7 @@ import type { Connection } from '../api/live-updates.ts';
 import { Id } from '../components/text.tsx';
 import { useShortcut } from '../lib/use-shortcut.ts';
 import { ShortcutHelp } from './shortcut-help.tsx';
-import { SignOut } from './sign-in.tsx';
+import { ReadOnlyBadge, SignOut } from './sign-in.tsx';
 import { ThemeSelect } from './theme-select.tsx';
 
 const BADGES = {
@@ -50,6 +50,7 @@ export function TopBar({ groupId, connection, onTogglePause, onSkip }: Props) {
       </button>
       <ThemeSelect />
       <ShortcutHelp />
+      <ReadOnlyBadge />
       <SignOut />
     </header>
   );

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { ProcessDrain } from '../../../admin/api/types.ts';
+import { useIsReadOnly } from '../../api/token.ts';
 import { CappedList } from '../../components/capped-list.tsx';
 import { Card } from '../../components/card.tsx';
 import { countColumn } from '../../components/count-column.ts';
@@ -22,6 +23,7 @@ const STATES: Partial<Record<ProcessDrain['state'], typeof DRAINING>> = {
 /** Shows the progress of each marked process. An older instance reports no `drains`. */
 export function Drains({ group: { groupId, drains = [] } }: ViewProps) {
   const [undone, setUndone] = useState<ProcessDrain>();
+  const isReadOnly = useIsReadOnly();
   const columns: Column<ProcessDrain>[] = [
     {
       title: 'Process',
@@ -61,16 +63,16 @@ export function Drains({ group: { groupId, drains = [] } }: ViewProps) {
         </CappedList>
       ),
     },
-    {
-      title: 'Action',
-      class: 'narrow',
-      cell: (drain) => (
-        <button type="button" onClick={() => setUndone(drain)}>
-          Undo…
-        </button>
-      ),
-    },
   ];
+  const action: Column<ProcessDrain> = {
+    title: 'Action',
+    class: 'narrow',
+    cell: (drain) => (
+      <button type="button" onClick={() => setUndone(drain)}>
+        Undo…
+      </button>
+    ),
+  };
   return (
     <>
       {drains.length > 0 && (
@@ -78,7 +80,7 @@ export function Drains({ group: { groupId, drains = [] } }: ViewProps) {
           <Table
             label="Drains"
             prefix="drains-"
-            columns={columns}
+            columns={isReadOnly ? columns : [...columns, action]}
             rows={drains}
             rowKey={({ processId }) => processId}
             empty=""

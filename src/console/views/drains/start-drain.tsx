@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { ProcessRow } from '../../../admin/api/types.ts';
 import { escapeLine } from '../../../lib/escape.ts';
+import { useIsReadOnly } from '../../api/token.ts';
 import { DrainDialog } from './drain-dialog.tsx';
 
 type Props = { readonly groupId: string; readonly processes: readonly ProcessRow[] };
@@ -8,12 +9,15 @@ type Props = { readonly groupId: string; readonly processes: readonly ProcessRow
 export function StartDrain({ groupId, processes }: Props) {
   // Undefined while the dialog is closed.
   const [processId, setProcessId] = useState<string>();
+  const isReadOnly = useIsReadOnly();
   const candidates = processes.filter(({ draining }) => !draining);
   return (
     <>
-      <button type="button" disabled={candidates.length === 0} onClick={() => setProcessId('')}>
-        Drain a process…
-      </button>
+      {!isReadOnly && (
+        <button type="button" disabled={candidates.length === 0} onClick={() => setProcessId('')}>
+          Drain a process…
+        </button>
+      )}
       {processId !== undefined && (
         <DrainDialog
           groupId={groupId}
