@@ -78,6 +78,7 @@ export function sandboxRoutes(sandbox: Sandbox): readonly Route[] {
     {
       path: ['api', 'sandbox'],
       description: 'simulated processes of the demo',
+      acceptsReadToken: true,
       scope: THIS_INSTANCE,
       handle(_, dependencies) {
         observe(dependencies);
