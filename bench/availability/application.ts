@@ -37,6 +37,7 @@ export type Run = {
   readonly gateways: Map<string, Gateway>;
   /** Whether only steady cases are left. */
   isEnding(): boolean;
+  log(message: string): void;
 };
 
 /** Applications that run at the same time, with the same scenario and input. */
@@ -69,6 +70,8 @@ export class Application implements Steps {
   #gateway: Gateway | undefined;
   #error: string | undefined;
   #isFinished = false;
+  #step: string | undefined;
+  #preparation = 'waiting for the broker';
   #reportedInSetupS: number | null = null;
 
   /** @param index The case's position in the run, which is also its output partition. */
@@ -85,10 +88,18 @@ export class Application implements Steps {
     });
   }
 
+  /** Says what the application is doing. */
+  get status(): string {
+    if (this.#isFinished) return 'finished';
+    if (this.#step === undefined) return this.#preparation;
+    return `${this.#step}, ${this.#measurement.processing} of ${TASKS} tasks process`;
+  }
+
   /** Starts the gateway, fills the changelogs and creates the instances. */
   async prepare(): Promise<void> {
     const { coordinator, groupConfig, standbys, plan } = this.case;
     const host = this.#testbed.host();
+    this.#preparation = 'writing its state';
     if (coordinator === 'headgate') this.#gateway = this.#findGateway();
     await this.#gateway?.ready();
     for (const store of this.#batch.inputs.keys()) {
@@ -131,6 +142,7 @@ export class Application implements Steps {
 
   /** Starts the instances and waits until they are balanced. */
   async setUp(): Promise<void> {
+    this.#step = `starting ${this.case.plan.instances.join(', ')}`;
     await Promise.all(this.case.plan.instances.map((instance) => this.#call('start', instance)));
     await this.#testbed.until(() => this.#isSettled || this.#hasFailed, SETUP_TIMEOUT_MS);
     if (!this.#isSettled) this.#error = 'The group did not become balanced during setup.';
@@ -210,6 +222,7 @@ export class Application implements Steps {
   async start(instance: string): Promise<void> {
     if (this.#isFinished) return;
     this.#measurement.note(`${instance} START`);
+    this.#step = `added ${instance}`;
     await this.#create(instance);
     await this.#call('start', instance);
   }
@@ -219,6 +232,7 @@ export class Application implements Steps {
     await this.#runHook(instance);
     if (this.#isFinished) return;
     this.#measurement.note(`${instance} STOP`);
+    this.#step = `stopped ${instance}`;
     if (this.case.drain === undefined) this.#measurement.interrupt(instance);
     await this.#call(this.case.leaves ? 'leave' : 'close', instance);
     this.#measurement.remove(instance);
@@ -339,6 +353,7 @@ export class Application implements Steps {
   async #drain(instance: string): Promise<void> {
     const { drain } = this.case;
     if (drain === undefined || this.#gateway === undefined) return;
+    this.#step = `draining ${instance}`;
     if (drain === 'call') {
       this.#measurement.note(`${instance} DRAIN`);
       return this.#call('drain', instance, { group: this.id, timeoutS: this.case.drainTimeoutS });

@@ -26,18 +26,26 @@ const totalLoad = (applications: Iterable<Application>) =>
   [...applications].reduce((total, application) => total + loadOf(application.case), 0);
 const isSteady = (application: Application) => application.case.scenario === 'steady';
 
+export type Reporter = {
+  /** Receives the benchmark's own steps. */
+  log(message: string): void;
+  onStart?(applications: readonly Application[]): void;
+  onResult(result: CaseResult): void;
+};
+
 export async function runBatches(
   cases: readonly Case[],
   { testbed, options, concurrency }: Pick<Run, 'testbed' | 'options'> & { concurrency: number },
-  onResult: (result: CaseResult) => void,
+  { log, onStart, onResult }: Reporter,
 ): Promise<void> {
   const unfinished = new Set<Application>();
   const running = new Set<Application>();
   const isEnding = () => [...unfinished].every(isSteady);
-  const run: Run = { testbed, options, gateways: new Map(), isEnding };
+  const run: Run = { testbed, options, gateways: new Map(), isEnding, log };
   const waiting = formBatches(cases, run);
   for (const application of waiting.flatMap((batch) => batch.applications))
     unfinished.add(application);
+  onStart?.([...unfinished]);
 
   const measure = async (application: Application) => {
     const result = await application.measure();
@@ -87,7 +95,7 @@ function formBatches(cases: readonly Case[], run: Run): Batch[] {
 }
 
 /** Starts the input and the applications one by one. Returns each application's pending setup. */
-async function startBatch({ id, inputs, applications }: Batch, { testbed }: Run) {
+async function startBatch({ id, inputs, applications }: Batch, { testbed, log }: Run) {
   log(`Starting ${id}: ${applications.map((application) => application.id).join(' ')}`);
   const partitions = TASKS / inputs.length;
   for (const name of inputs)
@@ -124,7 +132,7 @@ function setInput(
 async function measureBatch(
   { id, inputs, applications }: Batch,
   setUps: readonly Promise<void>[],
-  { testbed, options }: Run,
+  { testbed, options, log }: Run,
   measure: (application: Application) => Promise<void>,
 ): Promise<void> {
   await Promise.all(setUps);
@@ -170,7 +178,7 @@ async function spareCpu(testbed: Testbed, timeoutMs: number): Promise<void> {
 }
 
 /** Logs a line with the machine's CPU use since the previous line. */
-export function log(message: string): void {
+export function logWithCpu(message: string): void {
   console.error(`[${Math.round(process.uptime())} s, CPU ${cpuPercentSince(lastCpu)}%] ${message}`);
   lastCpu = cpuTimes();
 }

@@ -211,13 +211,18 @@ export class Measurement {
     );
   }
 
+  /** The number of tasks with recent output. */
+  get processing(): number {
+    return this.#tasks.filter(({ at }) => this.#now() - at < FLOWING_MS).length;
+  }
+
   /** Whether every task is processing on a live instance, and the tasks are evenly spread. */
   get isBalanced(): boolean {
     const counts = Object.values(this.placement).map(({ length }) => length);
     const threads = this.#shape.balancedThreads ?? 1;
     const share = TASKS / (counts.length * threads);
     return (
-      this.#tasks.every(({ at }) => this.#now() - at < FLOWING_MS) &&
+      this.processing === TASKS &&
       sum(counts) === TASKS &&
       Math.min(...counts) >= threads * Math.floor(share) &&
       Math.max(...counts) <= threads * Math.ceil(share)

@@ -7,15 +7,16 @@ import { parseArgs } from 'node:util';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { mainFile } from '../../test/support/headgate-process.ts';
 import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';
-import { oracleSkipReason } from '../../test/support/oracle.ts';
 import { type Release, releasedMainFile } from '../../test/support/released-build.ts';
 import { UsageError } from '../lib/command-line.ts';
 import { describeMachine } from '../lib/output.ts';
 import type { CaseResult, RunOptions } from './application.ts';
-import { log, runBatches } from './batches.ts';
+import { logWithCpu, runBatches } from './batches.ts';
 import { type Case, COORDINATORS, parseCase } from './case.ts';
+import { checkPorts, checkTools } from './preflight.ts';
 import { SCENARIOS } from './scenarios.ts';
 import { SUITES } from './suites.ts';
+import { formatIntroduction, formatSummary, narrate } from './summary.ts';
 import { Testbed } from './testbed.ts';
 
 const THREADS_PER_CORE = 30;
@@ -31,6 +32,7 @@ Cases:
 
 Options:
   --json FILE            write the results to this file instead of standard output
+  --summary              show progress and a table of pauses instead of JSON, for a few cases
   --keep DIR             keep logs, timelines and journals in this folder
   --concurrency N        stream threads that may run at once (default: 30 per core)
   --cap SECONDS          longest measurement of a case (default: 700 with a drain, otherwise 300)
@@ -54,7 +56,7 @@ function parseOptions() {
         ...{ suite: text, scenario: text, arms: text, case: list, only: text, list: flag },
         ...{ json: text, keep: text, cap: text, rest: text, records: text, 'restore-rate': text },
         ...{ headgate: text, set: list, 'before-stop': text, port: text, help: flag },
-        concurrency: text,
+        ...{ concurrency: text, summary: flag },
       },
     }).values;
   } catch (error) {
@@ -137,26 +139,34 @@ async function main(): Promise<number> {
   };
   for (const path of [options.mainFile, dirname(flags.json ?? '.')])
     if (!existsSync(path)) throw new UsageError(`${path} does not exist`);
-  const skipReason = oracleSkipReason();
-  if (skipReason !== undefined) throw new Error(skipReason);
+  checkTools();
+  await checkPorts(options.port, cases.length);
+  if (flags.summary) console.error(formatIntroduction(options));
 
   const testbed = new Testbed(options);
-  for (const signal of ['SIGINT', 'SIGTERM']) {
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
     process.on(signal, () => {
       if (testbed.isInterrupted) process.exit(1);
       testbed.isInterrupted = true;
+      // A summary of an unfinished operation would mislead.
+      if (flags.summary) void testbed.scriptEnded().then(() => process.exit(1));
     });
   }
   const { records, restoreRate, restS } = options;
   const run = { machine: describeMachine(), kafka: KAFKA_VERSION, records, restoreRate, restS };
   const finished: CaseResult[] = [];
   const format = () => `${JSON.stringify({ ...run, results: finished }, null, 1)}\n`;
-  await runBatches(cases, { testbed, options, concurrency }, (result) => {
+  const log = flags.summary ? () => {} : logWithCpu;
+  const onResult = (result: CaseResult) => {
     finished.push(result);
     log(describeResult(result));
     if (flags.json !== undefined) writeFileSync(flags.json, format());
-  });
-  if (flags.json === undefined) await new Promise((done) => process.stdout.write(format(), done));
+  };
+  const reporter = { log, onResult, ...(flags.summary && { onStart: narrate }) };
+  await runBatches(cases, { testbed, options, concurrency }, reporter);
+  const print = (text: string) => new Promise((done) => process.stdout.write(text, done));
+  if (flags.summary) await print(formatSummary(finished));
+  else if (flags.json === undefined) await print(format());
   return testbed.isInterrupted || finished.some(({ error }) => error !== undefined) ? 1 : 0;
 }
 

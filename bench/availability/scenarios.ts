@@ -29,19 +29,23 @@ const READY_S = 15;
 const SKEW_S = 180;
 const THREE = ['a', 'b', 'c'];
 
+/** Starts an instance with an empty disk, and stops the old one when the new one is ready. */
+async function replace(steps: Steps, name: string): Promise<void> {
+  await steps.start(`${name}2`);
+  await steps.running(`${name}2`);
+  await steps.wait(READY_S);
+  await steps.stop(name);
+}
+
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   steady: { instances: THREE, act: (steps) => steps.othersFinished() },
   'scale-out': { instances: ['a', 'b'], act: (steps) => steps.start('c') },
   'scale-in': { instances: THREE, act: (steps) => steps.stop('c') },
+  replace: { instances: THREE, act: (steps) => replace(steps, 'c') },
   surge: {
     instances: THREE,
     async act(steps) {
-      for (const name of THREE) {
-        await steps.start(`${name}2`);
-        await steps.running(`${name}2`);
-        await steps.wait(READY_S);
-        await steps.stop(name);
-      }
+      for (const name of THREE) await replace(steps, name);
     },
   },
   'rolling-restart': {

@@ -92,7 +92,11 @@ const crashCases = [
 ].map((arm) => `kill-in-transaction:${arm}+repartition=true`);
 
 export const SUITES: Readonly<Record<string, readonly string[]>> = {
-  headline: casesOf(ROWS, '', HEADGATE_GROUPS),
+  quick: ['replace:kafka-streams', 'replace:headgate+drain=true'],
+  headline: [
+    ...casesOf(ROWS, '', HEADGATE_GROUPS),
+    ...casesOf(ROWS, '+direct=true', 1).filter((title) => title.includes(':headgate')),
+  ],
   parallel: casesOf(ROWS, '+threads=2+subtopologies=3', HEADGATE_GROUPS),
   'exactly-once': variantCases('+eos=true'),
   static: variantCases('+static=true'),

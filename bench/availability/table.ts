@@ -21,6 +21,8 @@ export type Handovers = {
 /** The median of the groups that count, in paused task-seconds. */
 export type Cell = {
   readonly pauseTaskS: number | undefined;
+  /** The lowest and the highest figure, if several groups count. */
+  readonly range: readonly [number, number] | undefined;
   readonly unmovedPauseTaskS: number | undefined;
   /** The handovers of all those groups. Undefined without any, or if the input is too slow to time them. */
   readonly handovers: Handovers | undefined;
@@ -52,6 +54,7 @@ type Entry = Outcome & { readonly spec: Case };
 const OPERATIONS: Readonly<Record<string, string>> = {
   'scale-out': 'Scale-out',
   'scale-in': 'Scale-in',
+  replace: 'Replacement of one instance',
   surge: 'Surge deployment',
   'rolling-restart': 'Rolling restart',
   kill: 'Crash',
@@ -153,8 +156,10 @@ function cellOf(entries: readonly Entry[]): Cell {
     ({ error, balancedS, spec }) =>
       error === undefined && (balancedS !== null || spec.coordinator !== 'headgate'),
   );
+  const pauses = counted.map(({ pauseTaskS }) => pauseTaskS);
   return {
-    pauseTaskS: median(counted.map(({ pauseTaskS }) => pauseTaskS)),
+    pauseTaskS: median(pauses),
+    range: pauses.length > 1 ? [Math.min(...pauses), Math.max(...pauses)] : undefined,
     unmovedPauseTaskS: median(counted.flatMap(({ unmovedPauseTaskS }) => unmovedPauseTaskS ?? [])),
     handovers: handoversOf(counted),
     counted: counted.length,
@@ -185,19 +190,29 @@ export function formatCell({ pauseTaskS, counted, groups, isBalanced }: Cell): s
   return `${formatNumber(pauseTaskS)}${isBalanced ? '' : '†'}${share}`;
 }
 
+function formatRange({ range }: Cell): string {
+  if (range === undefined || range[0] === range[1]) return '';
+  return ` (${range.map((value) => formatNumber(value)).join(' to ')})`;
+}
+
 /** Formats one Markdown table for each variant. */
 export function formatTables(rows: readonly Row[]): string {
   const tables = [...new Set(rows.map(({ variant }) => variant))].map((variant) => {
     const own = rows.filter((row) => row.variant === variant);
     const hasStatic = own.some(({ staticStreams }) => staticStreams.groups > 0);
+    const hasDirect = own.some(({ direct }) => direct.groups > 0);
     const header = [
       variant === '' ? 'Operation' : `With ${variant}`,
-      ...['Headgate', 'Kafka, streams', 'Kafka, classic', 'Ratio'],
+      'Headgate',
+      ...(hasDirect ? ['Direct mode'] : []),
+      ...['Kafka, streams', 'Kafka, classic', 'Ratio'],
       ...(hasStatic ? ['Kafka, static members'] : []),
     ];
     const lines = own.map((row) => [
       row.operation,
-      ...[row.headgate, row.streams, row.classic].map(formatCell),
+      formatCell(row.headgate) + formatRange(row.headgate),
+      ...(hasDirect ? [formatCell(row.direct)] : []),
+      ...[row.streams, row.classic].map(formatCell),
       formatNumber(ratioOf(row), 2),
       ...(hasStatic ? [formatCell(row.staticStreams)] : []),
     ]);

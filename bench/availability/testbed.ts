@@ -22,7 +22,11 @@ export const INITIAL_DELAY_MS = 5000;
 const JAVA_SOURCES = ['Host.java', 'random/RandomHost.java', 'random/RandomTopology.java'];
 const POLL_INTERVAL_MS = 200;
 /** The broker and the shared JVM run long enough to gain from the optimizing compiler. */
-const LONG_LIVED_JVM = ['-XX:+UseSerialGC', '-XX:+UseTransparentHugePages', '-Xmn128m'];
+const LONG_LIVED_JVM = [
+  '-XX:+UseSerialGC',
+  '-Xmn128m',
+  ...(process.platform === 'linux' ? ['-XX:+UseTransparentHugePages'] : []),
+];
 /** A heap or metaspace that has to grow causes a full collection, which would pause every group. */
 const fixedHeap = (size: string) => [`-Xms${size}`, `-Xmx${size}`, '-XX:MetaspaceSize=256m'];
 const BROKER_HEAP = '2g';
@@ -49,14 +53,10 @@ export type TestbedOptions = {
   readonly savesCpu?: boolean;
 };
 
-async function runToEnd(command: string, args: readonly string[], variables = {}): Promise<void> {
-  const env = { ...oracleEnvironment, ...variables };
-  const [code] = await once(spawn(command, args, { env, stdio: ['ignore', 2, 2] }), 'exit');
-  if (code !== 0) throw new Error(`${command} ${args.join(' ')} exited with ${code}`);
-}
-
 /** The broker, processes and folders of one run. They are removed when this process exits. */
 export class Testbed {
+  /** This comes first, so that a failed build leaves no folder behind. */
+  readonly #library = libraryJar();
   readonly broker: string;
   readonly dataDir = mkdtempSync(join(tmpdir(), 'availability-'));
   readonly logDir: string;
@@ -69,7 +69,7 @@ export class Testbed {
   /** Each child, and whether it leads a process group. */
   readonly #children = new Map<ChildProcess, boolean>();
   readonly #classes = join(this.dataDir, 'classes');
-  readonly #library = libraryJar();
+  #script: Promise<unknown> = Promise.resolve();
 
   constructor(options: TestbedOptions) {
     this.#options = options;
@@ -84,10 +84,10 @@ export class Testbed {
     await this.fetchKafka(KAFKA_VERSION);
     const sources = JAVA_SOURCES.map((file) => join(projectRoot, 'bench/availability', file));
     const flags = ['-J-XX:TieredStopAtLevel=1', '-nowarn', '-proc:none', '-d', this.#classes];
-    await runToEnd('javac', [...flags, '-cp', this.#classPath(KAFKA_VERSION), ...sources]);
+    await this.#runToEnd('javac', [...flags, '-cp', this.#classPath(KAFKA_VERSION), ...sources]);
     const jvm = [...this.#longLivedJvm, ...fixedHeap(BROKER_HEAP), this.#gcLog('broker')];
     const start = [oracleScript, 'start', join(this.dataDir, 'kafka'), `${this.#options.port}`];
-    await runToEnd('bash', [...start, ...BROKER_SETTINGS, ...settings], {
+    await this.#runToEnd('bash', [...start, ...BROKER_SETTINGS, ...settings], {
       KAFKA_VERSION: brokerVersion,
       ORACLE_JVM: jvm.join(' '),
     });
@@ -95,7 +95,22 @@ export class Testbed {
 
   /** Downloads the jars of a release, unless they are cached. */
   fetchKafka(version: string): Promise<void> {
-    return runToEnd('bash', [oracleScript, 'fetch'], { KAFKA_VERSION: version });
+    return this.#runToEnd('bash', [oracleScript, 'fetch'], { KAFKA_VERSION: version });
+  }
+
+  /** Resolves when no set-up script is running. Such a script has children that `destroy` cannot find. */
+  scriptEnded(): Promise<unknown> {
+    return this.#script.catch(() => {});
+  }
+
+  async #runToEnd(command: string, args: readonly string[], variables = {}): Promise<void> {
+    const env = { ...oracleEnvironment, ...variables };
+    const child = spawn(command, args, { env, stdio: ['ignore', 2, 2] });
+    this.#children.set(child, false);
+    this.#script = once(child, 'exit');
+    await this.#script;
+    const status = child.signalCode ?? child.exitCode;
+    if (status !== 0) throw new Error(`${command} ${args.join(' ')} exited with ${status}`);
   }
 
   logFile(name: string): string {

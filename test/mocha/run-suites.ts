@@ -54,6 +54,7 @@ const LONG_FILES = [
  */
 const TIMED_FILES = [
   'e2e/custom-assignor',
+  'interop/compare',
   'interop/deployment/layouts',
   'interop/drill',
   'interop/lag/long-run',

@@ -36,7 +36,7 @@ describe('the availability report', () => {
       '| Operation | Headgate | Kafka, streams | Kafka, classic | Ratio | Kafka, static members |',
       '|---|--:|--:|--:|--:|--:|',
       '| Rolling restart, with a drain | 0 | 500 | 400† | 0.00 | 150 |',
-      '| Rolling restart | 100 | 500 | 400† | 0.25 | 150 |',
+      '| Rolling restart | 100 (90 to 300) | 500 | 400† | 0.25 | 150 |',
       '',
       '† Not balanced when the measurement ended.',
       '',
@@ -59,6 +59,18 @@ describe('the availability report', () => {
     ]);
   });
 
+  it('has a column for direct mode if a group ran in it', () => {
+    const outcomes = [
+      outcome('kill:headgate', 40),
+      outcome('kill:headgate+direct=true', 45),
+      outcome('scale-out:headgate', 2),
+    ];
+    expect(bodyOf(outcomes)).to.deep.equal([
+      '| Scale-out | 2 | - | - | - | - |',
+      '| Crash, one standby | 40 | 45 | - | - | - |',
+    ]);
+  });
+
   it('never compares figures of different runs', () => {
     const kafka = [outcome('kill:kafka-streams', 100), outcome('kill:kafka-classic', 100)];
     expect(bodyOf([outcome('kill:headgate', 50)], kafka)).to.deep.equal([
@@ -67,7 +79,14 @@ describe('the availability report', () => {
   });
 
   it('has a ratio for every row of the suites, except for the drains of the small ones', () => {
-    const { release: _, direct: __, handover: ___, crash: ____, ...kafkaSuites } = SUITES;
+    const {
+      quick: _____,
+      release: _,
+      direct: __,
+      handover: ___,
+      crash: ____,
+      ...kafkaSuites
+    } = SUITES;
     const titles = new Set(Object.values(kafkaSuites).flat());
     const rows = formatTables(rowsOf([[...titles].map((title) => outcome(title, 10))])).split('\n');
     expect(rows.filter((row) => row.includes('| 1.00 |'))).to.have.length(2 * 8 + 3 * 6);

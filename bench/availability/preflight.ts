@@ -1,0 +1,32 @@
+// Checks the machine before a run starts anything.
+
+import { spawnSync } from 'node:child_process';
+import { isFree } from '../../test/support/oracle.ts';
+import { KAFKA_TOOLS, missingTool } from '../../test/support/prerequisites.ts';
+import { UsageError } from '../lib/command-line.ts';
+
+const PORTS_PER_SERVER = 10;
+const PORT_MAX = 65_535;
+/** Kafka's brokers need this release. */
+const JAVA_MIN = 17;
+
+export function checkTools(): void {
+  const missing = missingTool(...KAFKA_TOOLS, 'bash', 'nice');
+  if (missing !== undefined) throw new Error(missing);
+  for (const tool of ['java', 'javac']) {
+    const { status, stdout, stderr } = spawnSync(tool, ['-version'], { encoding: 'utf8' });
+    const version = /(?:version "|javac )(\d[\d._]*)/.exec(`${stdout}${stderr}`)?.[1];
+    if (status === 0 && Number.parseInt(version ?? '', 10) >= JAVA_MIN) continue;
+    const found = version === undefined ? 'reports no version' : `has version ${version}`;
+    throw new Error(`${tool} ${found}. Put JDK ${JAVA_MIN} or later first on the PATH.`);
+  }
+}
+
+/** The broker and each case take ten ports, from `first` on. */
+export async function checkPorts(first: number, cases: number): Promise<void> {
+  const last = first + PORTS_PER_SERVER * (cases + 1) - 1;
+  const advice = `The run needs the ports ${first} to ${last}. Choose another first port with --port.`;
+  if (last > PORT_MAX) throw new UsageError(`There is no port ${last}. ${advice}`);
+  for (let port = first; port <= last; port++)
+    if (!(await isFree(port))) throw new Error(`Port ${port} is in use or not allowed. ${advice}`);
+}

@@ -1,0 +1,110 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { expect } from 'chai';
+import { extended } from '../support/extended.ts';
+import { freePorts, projectRoot } from '../support/oracle.ts';
+import { requireKafka } from '../support/prerequisites.ts';
+import { waitFor } from '../support/wait-for.ts';
+
+describe('npm run compare', () => {
+  let folder: string;
+  let port: number;
+
+  beforeEach(async function () {
+    requireKafka(this);
+    folder = mkdtempSync(join(tmpdir(), 'compare-'));
+    port = await freePorts(40);
+  });
+
+  afterEach(() => rmSync(folder, { recursive: true, force: true }));
+
+  /** Runs the script of package.json, without the build that precedes it. */
+  function compare(variables = {}) {
+    const { scripts } = JSON.parse(readFileSync(join(projectRoot, 'package.json'), 'utf8'));
+    const args = [...scripts.compare.replace('exec node ', '').split(' '), '--port', `${port}`];
+    const env = { ...process.env, TMPDIR: folder, ...variables };
+    const child = spawn(process.execPath, args, { cwd: projectRoot, env });
+    const run = { child, stdout: '', stderr: '', closed: once(child, 'close') };
+    for (const stream of ['stdout', 'stderr'] as const) {
+      child[stream].on('data', (chunk) => {
+        run[stream] += chunk;
+      });
+    }
+    return run;
+  }
+
+  async function refusal(variables = {}) {
+    const run = compare(variables);
+    expect((await run.closed)[0]).to.equal(1);
+    return run.stderr.trim();
+  }
+
+  /** Every process of the run inherits its temporary folder. */
+  const processes = () =>
+    readdirSync('/proc').filter((pid) => {
+      try {
+        return readFileSync(`/proc/${pid}/environ`, 'utf8').includes(`TMPDIR=${folder}\0`);
+      } catch {
+        return false;
+      }
+    });
+
+  async function expectNothingLeft() {
+    await waitFor('the killed processes to exit', () => processes().length === 0);
+    expect(readdirSync(folder)).to.deep.equal([]);
+  }
+
+  it('names a missing tool', async () => {
+    for (const tool of ['java', 'javac']) writeFileSync(join(folder, tool), '');
+    expect(await refusal({ PATH: folder })).to.match(/^mvn was not found/);
+  });
+
+  it('names a Java release that is too old', async () => {
+    const bin = join(folder, 'bin');
+    mkdirSync(bin);
+    writeFileSync(join(bin, 'javac'), '#!/bin/sh\necho javac 11.0.2\n', { mode: 0o755 });
+    expect(await refusal({ PATH: bin + delimiter + process.env['PATH'] })).to.equal(
+      'javac has version 11.0.2. Put JDK 17 or later first on the PATH.',
+    );
+  });
+
+  it('names a taken port before it starts anything', async () => {
+    const server = createServer().listen(port + 29, '127.0.0.1');
+    await once(server, 'listening');
+    const message = await refusal().finally(() => server.close());
+    expect(message).to.match(new RegExp(`^Port ${port + 29} is in use.* with --port\\.$`));
+    await expectNothingLeft();
+  });
+
+  it('leaves no process and no file behind when its terminal closes', async () => {
+    const run = compare();
+    try {
+      await waitFor('an application to start', () => run.stderr.includes('tasks process'), {
+        timeoutMs: 300_000,
+        details: () => run.stderr,
+      });
+      expect(processes().length, 'the script, broker, gateway and JVM').to.be.at.least(4);
+    } finally {
+      run.child.kill('SIGHUP');
+      await run.closed;
+    }
+    expect(run.stdout).to.equal('');
+    await expectNothingLeft();
+  });
+
+  extended(() => {
+    it('prints a shorter pause for Headgate than for Kafka', async () => {
+      const run = compare();
+      expect((await run.closed)[0], run.stderr + run.stdout).to.equal(0);
+      const pauses = [...run.stdout.matchAll(/^(Kafka|Headgate).* (\d+) task-seconds /gm)];
+      expect(pauses.map(([, name]) => name)).to.deep.equal(['Kafka', 'Headgate']);
+      expect(Number(pauses[1]?.[2]), run.stdout).to.be.below(Number(pauses[0]?.[2]) / 2);
+      expect(run.stderr).to.include('Headgate: draining c, 12 of 12 tasks process');
+      await expectNothingLeft();
+    });
+  });
+});
