@@ -152,6 +152,7 @@ export class Application implements Steps {
     const hosts = new Set(this.case.plan.instances.map((instance) => this.#hostOf(instance)));
     for (const host of hosts) await host.call('throttle', throttle);
     this.#reportedInSetupS = await this.#reportedPauseS();
+    this.#step = 'waiting for a quiet machine';
   }
 
   async measure(): Promise<CaseResult> {
@@ -166,6 +167,7 @@ export class Application implements Steps {
     };
     if (this.#error === undefined) {
       measurement.begin();
+      this.#step = 'measuring';
       act().catch((error) => {
         this.#error ??= errorMessage(error);
       });
