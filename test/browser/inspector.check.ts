@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import type { Page } from 'playwright-core';
+import type { MachinesResponse } from '../../src/admin/api/types.ts';
 import { createTopics } from '../support/server/open-coordinator.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { expectAccessible, expectCount, link, rows, see, withPage } from './browser.ts';
@@ -21,6 +22,19 @@ describe('state machine inspector', () => {
   const button = (name: string) => page.getByRole('button', { name, exact: true });
   const boxOf = async (selector: string) =>
     (await page.locator(selector).boundingBox()) ?? expect.fail(`${selector} is not visible`);
+
+  /** Waits until the chart's area shows the whole of each part, including an arrow's label. */
+  async function expectFitted(parts: readonly string[]): Promise<void> {
+    const isFitted = `(() => {
+      const area = document.querySelector('.scroll:has(> .diagram)')?.getBoundingClientRect();
+      return ${JSON.stringify(parts)}.every((part) => {
+        const box = document.querySelector(part)?.getBoundingClientRect();
+        return box && box.left >= area.left && box.right <= area.right &&
+          box.top >= area.top && box.bottom <= area.bottom;
+      });
+    })()`;
+    await waitFor(`${parts} in view`, async () => (await page.evaluate(isFitted)) || undefined);
+  }
 
   it('steps through a past rebalance, and keeps the selection during live updates', async () => {
     const group = await server.group('orders').grow('orders-1', 'orders-2', 'orders-3');
@@ -74,17 +88,7 @@ describe('state machine inspector', () => {
         /memberCount > 0, topologyReady = true, assignmentEpoch = 2, groupEpoch = 3$/,
       );
       await expectRow(/orders-2 → stable.*No event/);
-      const area = await boxOf('.scroll:has(> .diagram)');
-      for (const part of ['.recent', '[data-name=Stable]', '[data-name=Assigning]']) {
-        const { x, y, width, height } = await boxOf(`${part} > path:not(.target)`);
-        const margins = [
-          x - area.x,
-          y - area.y,
-          area.x + area.width - x - width,
-          area.y + area.height - y - height,
-        ];
-        expect(Math.min(...margins), part).to.be.at.least(0);
-      }
+      await expectFitted(['.recent', '[data-name=Stable]', '[data-name=Assigning]']);
       await page.keyboard.press('j');
       await see(selected(), /· \+[\d.]+ m?s ·/);
       await expectRow(/Assigning → Reconciling.*membersAreReconciling/);
@@ -127,6 +131,29 @@ describe('state machine inspector', () => {
       await see(selected(), 'orders-2 joined');
     });
   }
+
+  it('fits each selected arrow and state on a phone, also after it is turned', async () => {
+    await server.group('orders').grow('orders-1');
+    const response = await fetch(server.url('/../api/machines?group=orders'));
+    const { machines } = (await response.json()) as MachinesResponse;
+    const pressed = '[aria-pressed=true]';
+    await page.setViewportSize({ width: 844, height: 390 });
+    await open('machines?part=group.Empty');
+    await expectCount(page.locator(pressed), 1);
+    await page.setViewportSize({ width: 390, height: 844 });
+    await waitFor('an enlarged state', async () => (await boxOf(pressed)).height > 60 || undefined);
+    await expectFitted([`[data-name=Empty]${pressed}`]);
+    expect(machines).to.have.length(4);
+    for (const { name, definition } of machines) {
+      for (const arrow of new Set(definition.flatMap(({ arrow }) => arrow ?? []))) {
+        const drawn = definition.filter((transition) => transition.arrow === arrow);
+        const sources = new Set(drawn.map(({ from }) => from));
+        const states = [drawn[0]?.to, ...(sources.size === 1 ? sources : [])];
+        await open(`machines?machine=${name}&part=${name}.${arrow}`);
+        await expectFitted([`.${arrow}${pressed}`, ...states.map((id) => `[data-name=${id}]`)]);
+      }
+    }
+  });
 
   it('plays the events of one member, and stops at the last', async () => {
     const group = await server.group('orders').grow('orders-1');

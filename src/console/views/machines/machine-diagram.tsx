@@ -1,7 +1,10 @@
+import { useLayoutEffect, useState } from 'preact/hooks';
 import type { LiveMachine, StateChange } from '../../../admin/api/types.ts';
 import { Diagram, parseSvg, type Selectable } from '../../components/diagram.tsx';
 import { Id } from '../../components/text.tsx';
 import { stateName, type Timeline } from './timeline.ts';
+
+const PHONE = matchMedia('(width < 700px)');
 
 type Props = {
   readonly machine: LiveMachine;
@@ -9,11 +12,10 @@ type Props = {
   readonly selectable?: Selectable;
 };
 
-export function MachineDiagram({
-  machine,
-  timeline: { states, arrows, shown },
-  selectable,
-}: Props) {
+export function MachineDiagram({ machine, timeline, selectable }: Props) {
+  const { states, arrows, shown } = timeline;
+  const isPhone = useIsPhone();
+
   function classify(name: string, element: Element): string | undefined {
     if (states.some(({ state }) => state === name)) return 'current';
     return arrows.some((change) => isArrowOf(change, name, element)) ? 'recent' : undefined;
@@ -37,23 +39,44 @@ export function MachineDiagram({
       svg={machine.svg}
       classify={classify}
       legend={legend}
-      focus={phoneFocus(machine.svg, states[0]?.state, shown ? arrows[0] : undefined)}
+      focus={isPhone ? phoneFocus(machine.svg, timeline, selectable) : []}
       selectable={selectable}
     />
   );
 }
 
-/** A whole machine is unreadable on a phone, which shows one transition or else the state. */
-function phoneFocus(svg: string, state?: string | null, change?: StateChange): readonly string[] {
-  if (!matchMedia('(width < 700px)').matches) return [];
-  const arrow =
-    change &&
-    Array.from(parseSvg(svg).querySelectorAll('.edge > title')).find(
-      ({ textContent, parentElement }) =>
-        isArrowOf(change, textContent ?? '', parentElement as Element),
-    );
-  const names = arrow ? [change.from, arrow.textContent, change.to] : [state];
-  return names.flatMap((name) => name ?? []);
+/** A whole machine is unreadable on a phone, which shows the selection or else the current state. */
+function phoneFocus(
+  svg: string,
+  { states, arrows: [change], shown }: Timeline,
+  selectable: Selectable | undefined,
+): readonly string[] {
+  const parts = Array.from(parseSvg(svg).querySelectorAll('.node, .edge'), (element) => ({
+    name: element.querySelector('title')?.textContent ?? '',
+    element,
+  }));
+  const part =
+    parts.find(({ name, element }) => selectable?.(name, element)?.isSelected) ??
+    parts.find(({ name, element }) => shown && change && isArrowOf(change, name, element));
+  if (part === undefined) return states.slice(0, 1).flatMap(({ state }) => state ?? []);
+  const statesIn = (prefix: string) =>
+    Array.from(part.element.classList)
+      .filter((name) => name.startsWith(prefix))
+      .map((name) => name.slice(prefix.length));
+  // An arrow with several sources starts at the box around them, which is too wide to fit.
+  const isFromBox = statesIn('from_').length > 1;
+  return [...new Set([part.name, ...(isFromBox ? statesIn('to_') : part.name.split('->'))])];
+}
+
+/** Follows the window's width, which changes when a phone is turned. */
+function useIsPhone(): boolean {
+  const [isPhone, setIsPhone] = useState(PHONE.matches);
+  useLayoutEffect(() => {
+    const update = () => setIsPhone(PHONE.matches);
+    PHONE.addEventListener('change', update);
+    return () => PHONE.removeEventListener('change', update);
+  }, []);
+  return isPhone;
 }
 
 function isArrowOf(
