@@ -53,6 +53,8 @@ describe('the sandbox in the console', () => {
       await see(page, 'The coordinator gives it 3 s to reconnect');
       await see(row('sandbox-2'), 'Not in the group');
       await see(events(), /→ Stable/);
+      // The first event is measured from the action, so it shows how long the crash went unnoticed.
+      await see(events().getByRole('button').first(), /· \+[\d.]+ s ·/);
       await page.getByText('Paused:').waitFor({ state: 'detached' });
       for (const name of ['sandbox-1', 'sandbox-3'])
         for (const role of ['active', 'standby']) await expectCount(chips(row(name), role), 3);

@@ -10,10 +10,15 @@ import { neighbours, type Timeline, type TimelineEvent } from './timeline.ts';
 const CHANGES_PER_ROW = 2;
 const TEXT_LENGTH_MAX = 160;
 
-type Props = { readonly timeline: Timeline; readonly isNumbered?: boolean };
+type Props = {
+  readonly timeline: Timeline;
+  readonly isNumbered?: boolean;
+  /** The time from which the first event is measured. */
+  readonly startMs?: number | undefined;
+};
 
 /** Lists events, oldest first, so that new ones do not move those in view. */
-export function EventList({ timeline, isNumbered }: Props) {
+export function EventList({ timeline, isNumbered, startMs }: Props) {
   const { events, earlier, later, selected, select } = timeline;
   const area = useRef<HTMLDivElement>(null);
   const isAtEnd = useRef(true);
@@ -67,7 +72,7 @@ export function EventList({ timeline, isNumbered }: Props) {
               onKeyDown={onKeyDown}
             >
               {isNumbered && <span class="number">{position + 1}</span>}
-              <EventSummary event={event} previous={events[position - 1]} />
+              <EventSummary event={event} previousMs={events[position - 1]?.atMs ?? startMs} />
             </button>
           </li>
         ))}
@@ -83,13 +88,13 @@ export function EventList({ timeline, isNumbered }: Props) {
 
 function EventSummary({
   event: { atMs, groupEpoch, text, changes },
-  previous,
+  previousMs,
 }: {
   readonly event: TimelineEvent;
-  readonly previous: TimelineEvent | undefined;
+  readonly previousMs: number | undefined;
 }) {
   const facts = [
-    ...(previous === undefined ? [] : [`+${formatDuration(atMs - previous.atMs)}`]),
+    ...(previousMs === undefined ? [] : [`+${formatDuration(atMs - previousMs)}`]),
     ...(groupEpoch === undefined ? [] : [`epoch ${groupEpoch}`]),
     ...changes.slice(0, CHANGES_PER_ROW).map(changeText),
     ...(changes.length > CHANGES_PER_ROW ? [`${changes.length - CHANGES_PER_ROW} more`] : []),

@@ -79,7 +79,11 @@ export function Transitions({ charts, lastAction, children }: Props) {
                 {events.length === 0 ? (
                   <EmptyState title="No state has changed yet" />
                 ) : (
-                  <EventList timeline={{ ...timeline, events, earlier }} isNumbered />
+                  <EventList
+                    timeline={{ ...timeline, events, earlier }}
+                    isNumbered
+                    startMs={earlier === 0 ? lastAction?.atMs : undefined}
+                  />
                 )}
               </Card>
               {(event || member) && <MomentDetails timeline={timeline} moment={history?.moment} />}
