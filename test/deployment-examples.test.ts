@@ -1,9 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { parseAllDocuments } from 'yaml';
 import type { Config } from '../src/config/config.ts';
+import { settingNames, settingsByName } from '../src/config/definitions.ts';
 import { resolveConfig } from '../src/config/resolve.ts';
+import { containerOf, findObject, parseManifest } from './support/kubernetes/manifest.ts';
+import { POD_IP, podSettings } from './support/kubernetes/pod.ts';
 import { projectRoot } from './support/oracle.ts';
 import { inTemporaryFolder } from './support/temporary-folder.ts';
 
@@ -42,21 +44,17 @@ describe('the deployment examples', () => {
     });
   });
 
-  it('give a pod valid settings that match its ports and its Service', () => {
-    const manifest = read('kubernetes.yaml').replace('$(NAMESPACE)', 'streams');
-    const [deployment, service] = parseAllDocuments(manifest).map((document) => document.toJS());
-    const [container] = deployment.spec.template.spec.containers;
-    const environment = variables(read('Dockerfile'), 'ENV ');
-    for (const { name, value, valueFrom } of container.env) {
-      environment[name] = value ?? (valueFrom.secretKeyRef ? SECRET : '192.0.2.1');
-    }
-    const { values } = resolveConfig({ environment }).config;
+  it('give a pod valid settings that match its ports and its Service', async () => {
+    const objects = parseManifest(read('kubernetes.yaml'));
+    const [container, service] = [containerOf(objects), findObject(objects, 'Service')];
+    const values = await podSettings(objects, { headgate: { 'peer-secret': SECRET } });
     expect(values).to.include({
       store: 'kafka',
       host: '0.0.0.0',
       'metrics.host': '0.0.0.0',
+      'admin.host': '127.0.0.1',
       'advertised.host': `${service.metadata.name}.streams.svc`,
-      'ha.peer.advertised.host': '192.0.2.1',
+      'ha.peer.advertised.host': POD_IP,
     });
     expect(container.ports).to.deep.equal([
       { name: 'peer', containerPort: values['ha.peer.port'] },
@@ -67,5 +65,11 @@ describe('the deployment examples', () => {
       { name: 'bootstrap', port: values.port },
       ...[0, 1, 2, 3].map((id) => ({ name: `broker-${id}`, port: values.port + 1 + id })),
     ]);
+  });
+
+  it('give the chart the type of every setting', () => {
+    expect(JSON.parse(read('chart/setting-types.json'))).to.deep.equal(
+      Object.fromEntries(settingNames.map((name) => [name, settingsByName[name].type])),
+    );
   });
 });

@@ -1,0 +1,101 @@
+{{/* The name of the resources. It is also the selector, so it is never truncated. */}}
+{{- define "headgate.name" -}}
+{{- $suffix := contains "headgate" .Release.Name | ternary "" "-headgate" -}}
+{{- .Values.fullnameOverride | default (print .Release.Name $suffix) -}}
+{{- end -}}
+
+{{- define "headgate.selector" -}}
+app: {{ include "headgate.name" . | quote }}
+{{- end -}}
+
+{{- define "headgate.labels" -}}
+{{ include "headgate.selector" . }}
+app.kubernetes.io/name: headgate
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{/* Takes the root context and a node id. */}}
+{{- define "headgate.brokerPort" -}}
+{{- $values := (first .).Values -}}
+{{- sub (add $values.ports.bootstrap 1 (last .)) $values.brokers.firstNodeId -}}
+{{- end -}}
+
+{{/* The text of a setting's value. Unlike toString, toJson does not print 1000000 as 1e+06. */}}
+{{- define "headgate.text" -}}
+{{- if kindIs "string" . }}{{ . }}
+{{- else if kindIs "slice" . }}{{ join "," . }}
+{{- else }}{{ toJson . }}
+{{- end }}
+{{- end -}}
+
+{{/* Takes whether SASL is on and whether TLS is on. */}}
+{{- define "headgate.protocol" -}}
+{{- if first . }}SASL_{{ end }}{{ if last . }}SSL{{ else }}PLAINTEXT{{ end -}}
+{{- end -}}
+
+{{/* `settings` as a JSON object of texts. Null removes an entry of an earlier values file. */}}
+{{- define "headgate.extraSettings" -}}
+{{- $settings := dict -}}
+{{- range $name, $value := .Values.settings -}}
+  {{- if not (kindIs "invalid" $value) -}}
+    {{- $_ := set $settings $name (include "headgate.text" $value) -}}
+  {{- end -}}
+{{- end -}}
+{{- toJson $settings -}}
+{{- end -}}
+
+{{/* A JSON object with the Secret's name and key for each setting that is mounted as a file. */}}
+{{- define "headgate.mountedSettings" -}}
+{{- $tls := .Values.tls -}}
+{{- $brokerTls := .Values.brokers.tls -}}
+{{- $own := dict
+  "ssl.certificate.location" (dict "name" $tls.secretName "key" "tls.crt")
+  "ssl.key.location" (dict "name" $tls.secretName "key" "tls.key")
+  "ssl.ca.location" $tls.clientCaSecret
+  "upstream.ssl.truststore.location" $brokerTls.caSecret
+  "upstream.ssl.keystore.certificate.chain" (dict "name" $brokerTls.clientSecretName "key" "tls.crt")
+  "upstream.ssl.keystore.key" (dict "name" $brokerTls.clientSecretName "key" "tls.key")
+  "upstream.sasl.password" .Values.sasl.passwordSecret
+-}}
+{{- $mounted := dict -}}
+{{- range list $own .Values.secretSettings -}}
+  {{- range $name, $secret := . -}}
+    {{- if and $secret $secret.name }}{{ $_ := set $mounted $name $secret }}{{ end -}}
+  {{- end -}}
+{{- end -}}
+{{- toJson $mounted -}}
+{{- end -}}
+
+{{/* A JSON object with the settings that the container gets as plain environment variables. */}}
+{{- define "headgate.plainSettings" -}}
+{{- $v := .Values -}}
+{{- $settings := dict
+  "store" "kafka"
+  "upstream.bootstrap.servers" (join "," $v.brokers.bootstrapServers)
+  "advertised.host" (printf "%s.$(NAMESPACE).svc" (include "headgate.name" .))
+  "port" (toJson $v.ports.bootstrap)
+  "ha.peer.port" (toJson $v.ports.peer)
+  "admin.port" (toJson $v.ports.admin)
+  "metrics.port" (toJson $v.ports.metrics)
+  "gateway.first.node.id" (toJson $v.brokers.firstNodeId)
+  "security.protocol" (include "headgate.protocol" (list $v.sasl.mechanism $v.tls.secretName))
+  "upstream.security.protocol" (include "headgate.protocol" (list $v.sasl.mechanism $v.brokers.tls.enabled))
+  "assignor.threads" "1"
+-}}
+{{- /* Headgate's defaults are omitted, so that `kubectl apply` keeps what `kubectl set env` has changed. */ -}}
+{{- range $name, $default := dict "port" "9092" "admin.port" "10093" "gateway.first.node.id" "0" "security.protocol" "PLAINTEXT" "upstream.security.protocol" "PLAINTEXT" -}}
+  {{- if eq (get $settings $name) $default }}{{ $_ := unset $settings $name }}{{ end -}}
+{{- end -}}
+{{- $extra := include "headgate.extraSettings" . | fromJson -}}
+{{- with $v.sasl.mechanism }}{{ $_ := set $extra "upstream.sasl.mechanism" . }}{{ end -}}
+{{- with $v.sasl.username }}{{ $_ := set $extra "upstream.sasl.username" . }}{{ end -}}
+{{- if $v.tls.secretName }}{{ $_ := set $extra "ssl.client.auth" $v.tls.clientAuth }}{{ end -}}
+{{- if $v.admin.tokenSecret.name }}{{ $_ := set $extra "admin.host" (get $extra "host" | default "0.0.0.0") }}{{ end -}}
+{{- /* Kubernetes would expand $(NAME) in a value, and reduces $$ to $. */ -}}
+{{- range $name, $text := $extra }}{{ $_ := set $settings $name (replace "$" "$$" $text) }}{{ end -}}
+{{- range $name, $secret := include "headgate.mountedSettings" . | fromJson -}}
+  {{- $format := hasSuffix ".location" $name | ternary "/etc/headgate/%s" "${directory:/etc/headgate:%s}" -}}
+  {{- $_ := set $settings $name (printf $format $name) -}}
+{{- end -}}
+{{- toJson $settings -}}
+{{- end -}}

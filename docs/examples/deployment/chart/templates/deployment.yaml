@@ -1,0 +1,139 @@
+{{- $settings := include "headgate.plainSettings" . | fromJson }}
+{{- $mounted := include "headgate.mountedSettings" . | fromJson }}
+{{- $annotations := deepCopy .Values.podAnnotations }}
+{{- if .Values.monitoring.scrapeAnnotations }}
+{{- $_ := set $annotations "prometheus.io/scrape" "true" }}
+{{- $_ := set $annotations "prometheus.io/port" (toJson .Values.ports.metrics) }}
+{{- end -}}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ include "headgate.name" . | quote }}
+  labels:
+    {{- include "headgate.labels" . | nindent 4 }}
+spec:
+  replicas: {{ int .Values.replicas }}
+  # A new pod receives its shards before the rollout stops the next old one.
+  minReadySeconds: 10
+  strategy:
+    rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
+  selector:
+    matchLabels:
+      {{- include "headgate.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "headgate.labels" . | nindent 8 }}
+      {{- with $annotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      # This covers the preStop delay, stop.timeout.ms and the 5 s until a forced exit.
+      terminationGracePeriodSeconds: {{ add 20 (div (get $settings "stop.timeout.ms" | default "10000" | atoi) 1000) }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              {{- include "headgate.selector" . | nindent 14 }}
+      containers:
+        - name: headgate
+          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+          {{- if .Values.admin.tokenSecret.name }}
+          # An empty variable would turn the token off, whereas a reference to one is an error.
+          args: [serve, --set, "admin.token=${env:HEADGATE_ADMIN_TOKEN}"]
+          {{- end }}
+          env:
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: { fieldPath: metadata.namespace }
+            - name: HEADGATE_HA_PEER_ADVERTISED_HOST
+              valueFrom:
+                fieldRef: { fieldPath: status.podIP }
+            {{- /* The admin token is not mounted, because commands under `kubectl exec` read it from this variable. */}}
+            {{- range $variable, $secret := dict "HEADGATE_HA_PEER_SECRET" .Values.peerSecret "HEADGATE_ADMIN_TOKEN" .Values.admin.tokenSecret "HEADGATE_ADMIN_READ_TOKEN" .Values.admin.readTokenSecret }}
+            {{- if $secret.name }}
+            - name: {{ $variable }}
+              valueFrom:
+                secretKeyRef: { name: {{ quote $secret.name }}, key: {{ quote $secret.key }} }
+            {{- end }}
+            {{- end }}
+            {{- with get $settings "admin.port" }}
+            # The address for commands under `kubectl exec`.
+            - name: HEADGATE_ADMIN
+              value: "127.0.0.1:{{ . }}"
+            {{- end }}
+            {{- range $name, $text := $settings }}
+            - name: HEADGATE_{{ $name | upper | replace "." "_" }}
+              value: {{ quote $text }}
+            {{- end }}
+          ports:
+            - { name: peer, containerPort: {{ int .Values.ports.peer }} }
+            - { name: bootstrap, containerPort: {{ int .Values.ports.bootstrap }} }
+            - { name: metrics, containerPort: {{ int .Values.ports.metrics }} }
+            {{- if .Values.admin.tokenSecret.name }}
+            - { name: admin, containerPort: {{ int .Values.ports.admin }} }
+            {{- end }}
+          # An instance opens its ports only after it has reached Kafka.
+          startupProbe:
+            httpGet: { path: /health/live, port: metrics }
+            periodSeconds: 2
+            failureThreshold: 300
+          readinessProbe:
+            httpGet: { path: /health/ready, port: metrics }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          # A Service keeps the connections of an unready pod, so a frozen instance must be killed.
+          livenessProbe:
+            httpGet: { path: /health/live, port: metrics }
+            periodSeconds: 3
+            timeoutSeconds: 3
+            failureThreshold: 4
+            terminationGracePeriodSeconds: 1
+          # The delay lets every node remove the pod from the Service before its ports close.
+          lifecycle:
+            preStop:
+              exec: { command: [sleep, "5"] }
+          {{- with .Values.resources }}
+          resources:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
+          securityContext:
+            runAsNonRoot: true
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+            seccompProfile: { type: RuntimeDefault }
+      {{- if $mounted }}
+          # Kubernetes updates these files, and Headgate reloads them. A subPath would prevent that.
+          volumeMounts:
+            - { name: secrets, mountPath: /etc/headgate, readOnly: true }
+      volumes:
+        # The files belong to root. Their default mode, 0644, lets the image's user read them.
+        - name: secrets
+          projected:
+            sources:
+              {{- range $name, $secret := $mounted }}
+              - secret:
+                  name: {{ quote $secret.name }}
+                  items: [{ key: {{ quote $secret.key }}, path: {{ quote $name }} }]
+              {{- end }}
+      {{- end }}

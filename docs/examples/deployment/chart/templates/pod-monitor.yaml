@@ -1,0 +1,16 @@
+{{- if .Values.monitoring.podMonitor.enabled -}}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ include "headgate.name" . | quote }}
+  labels:
+    {{- merge (dict) .Values.monitoring.podMonitor.labels (include "headgate.labels" . | fromYaml) | toYaml | nindent 4 }}
+spec:
+  # The alert HeadgateDown expects the job "headgate".
+  jobLabel: app.kubernetes.io/name
+  selector:
+    matchLabels:
+      {{- include "headgate.selector" . | nindent 6 }}
+  podMetricsEndpoints:
+    - port: metrics
+{{- end }}

@@ -1,0 +1,156 @@
+{{- /*
+Renders nothing, or fails with every problem that values.schema.json cannot describe. The rules follow
+those in src/config/, and each template below prints one line per problem.
+*/ -}}
+
+{{- define "headgate.basicProblems" }}
+{{- $name := include "headgate.name" . }}
+{{- /* A Service's name has at most 63 characters, which include "-admin". */}}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,55}[a-z0-9])?$" $name) }}
+The name {{ quote $name }} must have at most 57 lowercase letters, digits and hyphens, and start with a letter. Set fullnameOverride to such a name.
+{{- end }}
+{{- if not .Values.image.repository }}
+image.repository is required.
+{{- end }}
+{{- if not .Values.peerSecret.name }}
+peerSecret.name is required.
+{{- end }}
+{{- if not .Values.brokers.bootstrapServers }}
+brokers.bootstrapServers is required: a list of host:port.
+{{- end }}
+{{- range .Values.brokers.bootstrapServers }}
+{{- $port := regexFind "[0-9]+$" . | atoi }}
+{{- if or (not (regexMatch `^(\[[0-9a-fA-F:.]+\]|[\w.-]+):[0-9]+$` .)) (lt $port 1) (gt $port 65535) }}
+brokers.bootstrapServers has the entry {{ regexReplaceAll ".*@" . "...@" | quote }}; expected one host:port in each entry.
+{{- end }}
+{{- end }}
+{{- if not .Values.brokers.nodeIds }}
+brokers.nodeIds is required: a list with the node id of every broker.
+{{- end }}
+{{- end }}
+
+{{- define "headgate.portProblems" }}
+{{- $owners := dict }}
+{{- range $name, $port := .Values.ports }}
+{{- with get $owners (toJson $port) }}
+{{ . }} and ports.{{ $name }} are both {{ int $port }}.
+{{- end }}
+{{- $_ := set $owners (toJson $port) (print "ports." $name) }}
+{{- end }}
+{{- $first := int .Values.brokers.firstNodeId }}
+{{- range .Values.brokers.nodeIds }}
+{{- $port := include "headgate.brokerPort" (list $ .) }}
+{{- if lt (int .) $first }}
+brokers.nodeIds has {{ int . }}, which is below brokers.firstNodeId ({{ $first }}).
+{{- else if gt (atoi $port) 65535 }}
+brokers.nodeIds has {{ int . }}, whose port {{ $port }} is above 65535. Raise brokers.firstNodeId.
+{{- else if hasKey $owners $port }}
+brokers.nodeIds has {{ int . }}, whose port {{ $port }} is {{ get $owners $port }}. Change that value or brokers.firstNodeId.
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "headgate.settingProblems" }}
+{{- $types := .Files.Get "setting-types.json" | fromJson }}
+{{- /* The value that stands for each of these settings. The chart supports none for the empty ones. */}}
+{{- $reserved := dict
+  "port" "ports.bootstrap" "ha.peer.port" "ports.peer" "admin.port" "ports.admin" "metrics.port" "ports.metrics"
+  "upstream.bootstrap.servers" "brokers.bootstrapServers" "gateway.first.node.id" "brokers.firstNodeId"
+  "gateway.port.base" "brokers.firstNodeId" "gateway.addresses" "brokers.nodeIds"
+  "security.protocol" "tls.secretName and sasl.mechanism" "ssl.client.auth" "tls.clientAuth"
+  "ssl.certificate.location" "tls.secretName" "ssl.key.location" "tls.secretName" "ssl.ca.location" "tls.clientCaSecret"
+  "upstream.security.protocol" "brokers.tls.enabled and sasl.mechanism" "upstream.config" "brokers.tls and sasl"
+  "upstream.ssl.truststore.location" "brokers.tls.caSecret" "upstream.ssl.truststore.certificates" "brokers.tls.caSecret"
+  "upstream.ssl.keystore.key" "brokers.tls.clientSecretName" "upstream.ssl.keystore.certificate.chain" "brokers.tls.clientSecretName"
+  "upstream.sasl.mechanism" "sasl.mechanism" "upstream.sasl.username" "sasl.username" "upstream.sasl.password" "sasl.passwordSecret"
+  "ha.peer.secret" "peerSecret" "admin.host" "admin.tokenSecret" "admin.token" "admin.tokenSecret" "admin.read.token" "admin.readTokenSecret"
+  "store" "" "data.dir" "" "acl.file" "" "sasl.users.file" "" "ha.peer.host" "" "ha.peer.advertised.host" ""
+}}
+{{- range $field := list "settings" "secretSettings" }}
+{{- range $name, $value := get $.Values $field }}
+{{- $type := get $types $name }}
+{{- $text := include "headgate.text" $value }}
+{{- if kindIs "invalid" $value }}
+{{- else if and (eq $field "settings") (kindIs "map" $value) }}
+settings.{{ $name }} is a map; expected a whole name such as "log.level". With --set, write 'settings.log\.level=debug'.
+{{- else if not $type }}
+{{ $field }} has the unknown setting {{ quote $name }}. See docs/settings.md.
+{{- else if hasKey $reserved $name }}
+{{ $field }} must not have {{ $name }}. {{ with get $reserved $name }}Use {{ . }}.{{ else }}The chart runs a gateway with store=kafka on the pod's address.{{ end }}
+{{- else if eq $field "secretSettings" }}
+{{- if not (or (eq $type "password") (hasSuffix ".location" $name)) }}
+secretSettings has {{ $name }}, which is neither a secret nor a file. Move it to settings.
+{{- else if not $value.name }}
+secretSettings has {{ $name }} without the name of a Secret.
+{{- end }}
+{{- else if or (eq $type "password") (hasSuffix ".location" $name) }}
+settings has {{ $name }}, which must come from a Secret. Move it to secretSettings.
+{{- else if and (has $type (list "int" "long")) (not (regexMatch "^[+-]?[0-9]+$" $text)) }}
+settings has {{ $name }}={{ quote $text }}; expected an integer.
+{{- else if and (eq $type "boolean") (not (has (lower $text) (list "true" "false"))) }}
+settings has {{ $name }}={{ quote $text }}; expected true or false.
+{{- else if and (has $name (list "host" "metrics.host")) (not (has $text (list "0.0.0.0" "::"))) }}
+settings has {{ $name }}={{ quote $text }}; expected 0.0.0.0 or ::, so that the Service and the probes reach the pod.
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "headgate.securityProblems" }}
+{{- $v := .Values }}
+{{- $all := include "headgate.plainSettings" . | fromJson }}
+{{- /* A setting whose feature is off would suggest a protection that is not in effect. */}}
+{{- range $pattern, $feature := dict
+  `^ssl\.` (list "tls.secretName" $v.tls.secretName)
+  `^upstream\.ssl\.` (list "brokers.tls.enabled" $v.brokers.tls.enabled)
+  `^(upstream\.)?sasl\.` (list "sasl.mechanism" $v.sasl.mechanism)
+  `^admin\..*\.token$` (list "admin.tokenSecret.name" $v.admin.tokenSecret.name)
+}}
+{{- range $name, $text := $all }}
+{{- if and (regexMatch $pattern $name) (not (last $feature)) }}
+{{ first $feature }} is required, because the values set {{ $name }}.
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- if ne (eq $v.tls.clientAuth "none") (empty $v.tls.clientCaSecret.name) }}
+tls.clientAuth and tls.clientCaSecret.name must be set together.
+{{- end }}
+{{- if ne (hasKey $all "admin.ssl.certificate.location") (hasKey $all "admin.ssl.key.location") }}
+secretSettings must have both admin.ssl.certificate.location and admin.ssl.key.location, or neither.
+{{- end }}
+{{- $hasKeyStore := hasKey $all "upstream.ssl.keystore.location" }}
+{{- if and $hasKeyStore $v.brokers.tls.clientSecretName }}
+brokers.tls.clientSecretName and upstream.ssl.keystore.location are both set. Remove one of them.
+{{- end }}
+{{- if and (or $hasKeyStore $v.brokers.tls.clientSecretName) (not $v.sasl.mechanism) (ne (get $all "gateway.allow.shared.identity" | lower) "true") }}
+Every client would get the rights of Headgate's client certificate. Set sasl.mechanism, or accept this with gateway.allow.shared.identity=true in settings.
+{{- end }}
+
+{{- if hasKey $all "upstream.sasl.jaas.config" }}
+{{- else if eq $v.sasl.mechanism "OAUTHBEARER" }}
+{{- range list "token.endpoint.url" "client.credentials.client.id" "client.credentials.client.secret" }}
+{{- if not (get $all (print "upstream.sasl.oauthbearer." .)) }}
+sasl.mechanism OAUTHBEARER needs the setting upstream.sasl.oauthbearer.{{ . }}.
+{{- end }}
+{{- end }}
+{{- else if and $v.sasl.mechanism (not (and $v.sasl.username $v.sasl.passwordSecret.name)) }}
+sasl.mechanism {{ $v.sasl.mechanism }} needs sasl.username and sasl.passwordSecret.name.
+{{- end }}
+
+{{- with $v.admin.readTokenSecret }}
+{{- if and .name (not $v.admin.tokenSecret.name) }}
+admin.readTokenSecret needs admin.tokenSecret.name.
+{{- else if and .name (has . (list $v.admin.tokenSecret $v.peerSecret)) }}
+admin.readTokenSecret must differ from admin.tokenSecret and peerSecret, which allow changes.
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- $problems := "" }}
+{{- range list "basic" "port" "setting" "security" }}
+{{- $problems = print $problems (include (printf "headgate.%sProblems" .) $) }}
+{{- end }}
+{{- with $problems }}
+{{- fail (print "These values cannot work:" (replace "\n" "\n- " .)) }}
+{{- end }}

@@ -1,0 +1,85 @@
+# image.repository, brokers.bootstrapServers and brokers.nodeIds are required. See docs/deployment.md.
+# The chart creates no Secret. Those that it names must exist in the release's namespace.
+
+image:
+  repository: ""
+  # Defaults to the chart's appVersion.
+  tag: ""
+  # The names of Secrets with registry credentials.
+  pullSecrets: []
+
+replicas: 3
+
+brokers:
+  # A list of host:port.
+  bootstrapServers: []
+  # Broker N gets the Service port ports.bootstrap + 1 + N - firstNodeId. Add a broker's id before it
+  # joins the cluster.
+  nodeIds: []
+  # Raise this for ids such as 1001. It must be equal on all pods, so a rolling update cannot change it.
+  firstNodeId: 0
+  # TLS from Headgate to the brokers.
+  tls:
+    enabled: false
+    # A PEM, JKS or PKCS12 trust store. Without one, Headgate trusts the public authorities.
+    caSecret: { name: "", key: ca.crt }
+    # A Secret with tls.crt and tls.key, if the brokers demand a client certificate.
+    clientSecretName: ""
+
+# TLS from clients to Headgate, and between its pods.
+tls:
+  # A Secret with tls.crt and tls.key turns TLS on. The certificate must list NAME.NAMESPACE.svc.
+  secretName: ""
+  # none, requested or required. The last two need clientCaSecret.
+  clientAuth: none
+  clientCaSecret: { name: "", key: ca.crt }
+
+# Headgate's own login. It also turns SASL on for clients, whose logins the brokers verify.
+sasl:
+  # PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512. OAUTHBEARER takes its upstream.sasl.oauthbearer.* settings
+  # from `settings` and `secretSettings`.
+  mechanism: ""
+  username: ""
+  passwordSecret: { name: "", key: password }
+
+# The random secret with which the pods authenticate each other.
+peerSecret: { name: headgate, key: peer-secret }
+
+admin:
+  # With a token, the Service NAME-admin leads to the admin API and the console. Without one, the
+  # admin port stays on each pod's loopback address.
+  tokenSecret: { name: "", key: admin-token }
+  # A second token, which only reads.
+  readTokenSecret: { name: "", key: read-token }
+
+ports:
+  peer: 9091
+  bootstrap: 9092
+  admin: 10093
+  metrics: 10094
+
+monitoring:
+  # Adds the prometheus.io annotations to the pods.
+  scrapeAnnotations: false
+  # Needs the Prometheus Operator. The labels are those by which your Prometheus selects monitors.
+  podMonitor:
+    enabled: false
+    labels: {}
+
+# Other settings of docs/settings.md, such as `log.level: debug`. A list is joined with commas.
+settings: {}
+
+# Settings that are secrets or files (*.location), each from the key of a Secret:
+#   admin.previous.token: { name: headgate, key: previous-token }
+secretSettings: {}
+
+resources:
+  requests: { cpu: "1", memory: 2Gi }
+  limits: { memory: 2Gi }
+
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+
+# NAME, which defaults to the release's name, followed by "-headgate" unless it contains that word.
+fullnameOverride: ""
