@@ -26,9 +26,14 @@ export class HeadgateProcess {
   readonly #child: ChildProcess;
   readonly #watchers = new Set<() => void>();
 
-  constructor(args: readonly string[], nodeFlags: readonly string[] = [], main = mainFile) {
+  constructor(
+    args: readonly string[],
+    nodeFlags: readonly string[] = [],
+    main = mainFile,
+    environment: NodeJS.ProcessEnv = {},
+  ) {
     const child = spawn(process.execPath, [...nodeFlags, main, ...args], {
-      env: ambientEnvironment,
+      env: { ...ambientEnvironment, ...environment },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     this.#child = child;

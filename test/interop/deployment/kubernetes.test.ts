@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
@@ -7,10 +7,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect } from 'chai';
-import { parseAllDocuments } from 'yaml';
+import { parseAllDocuments, stringify } from 'yaml';
 import { extended } from '../../support/extended.ts';
+import { CHART, chartFlags, runClient } from '../../support/kubernetes/helm.ts';
+import { findObject, parseManifest } from '../../support/kubernetes/manifest.ts';
+import { podSettings } from '../../support/kubernetes/pod.ts';
+import { SECRETS, VARIANTS } from '../../support/kubernetes/samples.ts';
 import { freePorts, projectRoot } from '../../support/oracle.ts';
 import { requireTools } from '../../support/prerequisites.ts';
+import { DIRECT_RELEASE, skipWithoutRelease } from '../../support/released-build.ts';
 import { createAuthority, writeIdentity } from '../../support/security/certificates.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
@@ -82,6 +87,37 @@ class ApiServer {
     return responses;
   }
 
+  /** Runs Helm or kubectl in a namespace of this server, and returns its output. It must not warn. */
+  async run(
+    command: 'helm' | 'kubectl',
+    namespace: string,
+    args: readonly string[],
+    input?: string,
+  ): Promise<string> {
+    const file = (name: string) => join(this.#folder, name);
+    const server = `https://127.0.0.1:${this.#port}`;
+    const user = { 'client-certificate': file('test.crt'), 'client-key': file('test.key') };
+    const kubeconfig = {
+      ...{ apiVersion: 'v1', kind: 'Config', 'current-context': 'test' },
+      clusters: [{ name: 'test', cluster: { server, 'certificate-authority': file('ca.crt') } }],
+      users: [{ name: 'test', user }],
+      contexts: [{ name: 'test', context: { cluster: 'test', user: 'test', namespace } }],
+    };
+    writeFileSync(file('kubeconfig'), stringify(kubeconfig), { mode: 0o600 });
+    const flags = ['--kubeconfig', file('kubeconfig')];
+    const { code, out, errors } = await runClient(command, [...flags, ...args], input);
+    expect({ code, errors }, out).to.deep.equal({ code: 0, errors: '' });
+    return out;
+  }
+
+  /** Creates a namespace that warns about any pod outside the "restricted" security standard. */
+  async createNamespace(name: string): Promise<void> {
+    const labels = { 'pod-security.kubernetes.io/warn': 'restricted' };
+    const namespace = { apiVersion: 'v1', kind: 'Namespace', metadata: { name, labels } };
+    const { status, body } = await this.#send('POST', '/api/v1/namespaces', stringify(namespace));
+    expect(status, body).to.equal(201);
+  }
+
   async stop(): Promise<void> {
     for (const { child, closed } of this.#children) {
       child.kill('SIGKILL');
@@ -121,7 +157,7 @@ extended(() => {
     let server: ApiServer;
 
     before(async function () {
-      requireTools(this, 'etcd', 'kube-apiserver');
+      requireTools(this, 'etcd', 'kube-apiserver', 'kubectl', 'helm');
       server = new ApiServer();
       await server.start();
     });
@@ -156,5 +192,61 @@ extended(() => {
           expect(outcome, body).to.deep.equal({ status: 201, warning: undefined });
       });
     }
+
+    const names = async (namespace: string) => {
+      const get = ['get', 'deployments,services,poddisruptionbudgets', '--output=name'];
+      return (await server.run('kubectl', namespace, get)).split('\n').filter(Boolean);
+    };
+    const deployment = async (namespace: string) =>
+      parseManifest(
+        await server.run('kubectl', namespace, ['get', 'deployment/headgate', '--output=yaml']),
+      );
+
+    it('updates the objects of release 0.3.0 in place, and keeps their settings', async function () {
+      skipWithoutRelease(this, DIRECT_RELEASE);
+      const path = 'docs/examples/deployment/kubernetes.yaml';
+      const released = execFileSync('git', ['show', `${DIRECT_RELEASE}:${path}`], {
+        cwd: projectRoot,
+        encoding: 'utf8',
+      });
+      const apply = (manifest: string) =>
+        server.run('kubectl', 'update', ['apply', '--filename=-'], manifest);
+      const state = async () => ({
+        names: await names('update'),
+        settings: await podSettings(await deployment('update'), SECRETS),
+      });
+      await server.createNamespace('update');
+      await apply(released);
+      const changes = ['HEADGATE_ADMIN_HOST=0.0.0.0', 'HEADGATE_UPSTREAM_SECURITY_PROTOCOL=SSL'];
+      await server.run('kubectl', 'update', ['set', 'env', 'deployment/headgate', ...changes]);
+      const before = await state();
+      expect(await apply(readFileSync(join(projectRoot, path), 'utf8'))).not.to.include('created');
+      expect(await state()).to.deep.equal(before);
+    });
+
+    it('installs the chart, upgrades it to each variant and uninstalls it', async () => {
+      await server.createNamespace('streams');
+      for (const [name, { values, settings }] of Object.entries(VARIANTS)) {
+        const upgrade = ['upgrade', '--install', 'headgate', CHART, ...chartFlags];
+        const notes = await server.run('helm', 'streams', upgrade, stringify(values));
+        const stored = await podSettings(await deployment('streams'), SECRETS);
+        expect(stored, name).to.include(settings);
+        expect(notes).to.include(`bootstrap.servers=headgate.streams.svc:${stored.port}\n`);
+        expect(notes).to.include(`security.protocol=${stored['security.protocol']}\n`);
+      }
+      const { volumes } = findObject(await deployment('streams'), 'Deployment').spec.template.spec;
+      expect(volumes?.[0]?.projected.defaultMode).to.equal(0o644);
+      await server.run('helm', 'streams', ['uninstall', 'headgate']);
+      expect(await names('streams')).to.deep.equal([]);
+    });
+
+    it('installs two releases in one namespace, one with the longest name', async () => {
+      await server.createNamespace('shared');
+      const releases = [`headgate-${'x'.repeat(44)}`, 'y'.repeat(48)];
+      const values = stringify({ admin: { tokenSecret: { name: 'headgate' } } });
+      for (const release of releases)
+        await server.run('helm', 'shared', ['install', release, CHART, ...chartFlags], values);
+      expect(await names('shared')).to.have.length(8);
+    });
   });
 });

@@ -1,0 +1,197 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { parse, stringify } from 'yaml';
+import { extendedSuite } from '../../support/extended.ts';
+import { CHART, chartFlags, renderChart, runClient } from '../../support/kubernetes/helm.ts';
+import { containerOf, findObject, parseManifest } from '../../support/kubernetes/manifest.ts';
+import { podSettings } from '../../support/kubernetes/pod.ts';
+import { SASL, SECRETS, TOKENS, VARIANTS } from '../../support/kubernetes/samples.ts';
+import { requireTools } from '../../support/prerequisites.ts';
+
+const SECRET_KEY = { name: 'kafka', key: 'password' };
+
+/** Values that cannot work, and what the error must say. */
+const REFUSALS: readonly (readonly [values: object, message: RegExp])[] = [
+  [{ replica: 2 }, /replica\b/],
+  [{ tls: { secret: 'tls' } }, /tls.*secret\b/],
+  [{ tls: null }, /tls/],
+  [{ replicas: 0 }, /replicas/],
+  [{ image: { repository: '' } }, /image\.repository is required/],
+  [{ image: { repository: 'registry.example.com/headgate:1' } }, /image.repository/],
+  [{ image: { tag: 1.1 } }, /image.tag/],
+  [{ fullnameOverride: 'x'.repeat(58) }, /at most 57 .* Set fullnameOverride/],
+  [{ fullnameOverride: '1st.headgate' }, /"1st.headgate" must .* start with a letter/],
+  [{ peerSecret: { name: '' } }, /peerSecret\.name is required/],
+  [{ brokers: { bootstrapServers: [], nodeIds: [] } }, /Servers is required.*\n.*Ids is required/],
+  [{ brokers: { bootstrapServers: 'a:9092' } }, /brokers.bootstrapServers/],
+  [{ brokers: { bootstrapServers: ['a:9092,b:9092'] } }, /"a:9092,b:9092"; expected one host:port/],
+  [{ brokers: { bootstrapServers: ['a:65536'] } }, /bootstrapServers has the entry "a:65536"/],
+  [{ brokers: { bootstrapServers: ['user:pw@a:9092'] } }, /the entry "\.\.\.@a:9092"/],
+  [{ brokers: { nodeIds: [1, 1] } }, /brokers.nodeIds/],
+  [{ brokers: { nodeIds: [1_000] } }, /nodeIds has 1000, whose port 10093 is ports\.admin/],
+  [{ brokers: { nodeIds: [1_001] } }, /nodeIds has 1001, whose port 10094 is ports\.metrics/],
+  [{ brokers: { nodeIds: [1_000_000] } }, /has 1000000, whose port 1009093 is above 65535/],
+  [{ brokers: { firstNodeId: 1 } }, /nodeIds has 0, which is below brokers\.firstNodeId/],
+  [{ ports: { admin: 9_092 } }, /ports\.admin and ports\.bootstrap are both 9092/],
+  [{ ports: { bootstrap: 443 } }, /ports.bootstrap/],
+  [{ sasl: { mechanism: 'GSSAPI' } }, /sasl.mechanism/],
+  [{ sasl: { mechanism: 'PLAIN', username: 'a' } }, /PLAIN needs .* sasl\.passwordSecret\.name/],
+  [{ sasl: { ...SASL, username: '' } }, /SCRAM-SHA-512 needs sasl\.username/],
+  [{ sasl: { ...SASL, mechanism: '' } }, /sasl\.mechanism is required/],
+  [{ sasl: { mechanism: 'OAUTHBEARER' } }, /needs the setting .*token\.endpoint\.url/],
+  [{ tls: { secretName: 'tls', clientAuth: 'required' } }, /clientCaSecret\.name must be set/],
+  [{ tls: { clientAuth: 'required', clientCaSecret: SECRET_KEY } }, /tls\.secretName is required/],
+  [{ brokers: { tls: { caSecret: SECRET_KEY } } }, /brokers\.tls\.enabled is required/],
+  [{ brokers: { tls: { enabled: true, clientSecretName: 'kafka' } } }, /shared\.identity=true/],
+  [{ admin: { readTokenSecret: SECRET_KEY } }, /readTokenSecret needs admin\.tokenSecret\.name/],
+  [{ admin: { tokenSecret: SECRET_KEY, readTokenSecret: SECRET_KEY } }, /must differ/],
+  [{ settings: { 'log.levle': 'debug' } }, /settings has the unknown setting "log\.levle"/],
+  [{ settings: { log: { level: 'debug' } } }, /settings\.log is a map/],
+  [{ settings: { 'admin.host': '0.0.0.0' } }, /not have admin\.host\. Use admin\.tokenSecret/],
+  [{ settings: { store: 'level' } }, /settings must not have store/],
+  [{ settings: { host: '127.0.0.1' } }, /host="127\.0\.0\.1"; expected 0\.0\.0\.0/],
+  [{ settings: { 'stop.timeout.ms': '10s' } }, /stop\.timeout\.ms="10s"; expected an integer/],
+  [{ settings: { 'drain.enable': 'maybe' } }, /drain\.enable="maybe"; expected true or false/],
+  [{ settings: { 'journal.max.bytes': 2 ** 60 } }, /settings.journal\.max\.bytes/],
+  [{ settings: { 'ha.peer.previous.secret': 'x' } }, /previous\.secret, which must come from a/],
+  [{ secretSettings: { 'log.level': SECRET_KEY } }, /log\.level, which is neither a secret/],
+  [{ secretSettings: { 'admin.previous.token': SECRET_KEY } }, /tokenSecret\.name is required/],
+  [{ secretSettings: { 'admin.ssl.key.location': SECRET_KEY } }, /both admin\.ssl\.certificate/],
+];
+
+extendedSuite('the Helm chart', function () {
+  this.timeout(120_000);
+
+  before(function () {
+    requireTools(this, 'helm');
+  });
+
+  it('renders kubernetes.yaml', async () => {
+    const written = parseManifest(readFileSync(join(CHART, '../kubernetes.yaml'), 'utf8'));
+    expect(written, 'run the command in example-values.yaml').to.have.deep.members([
+      ...(await renderChart({})),
+    ]);
+  });
+
+  it('passes helm lint with its default values', async () => {
+    const { code, out } = await runClient('helm', ['lint', '--strict', CHART]);
+    expect(code, out).to.equal(0);
+  });
+
+  for (const [name, { values, settings }] of Object.entries(VARIANTS)) {
+    it(`passes helm lint and gives valid settings, without a secret in the manifest: ${name}`, async () => {
+      const lint = ['lint', '--strict', CHART, ...chartFlags];
+      const { code, out } = await runClient('helm', lint, stringify(values));
+      expect(code, out).to.equal(0);
+      const manifest = await renderChart(values);
+      expect(await podSettings(manifest, SECRETS)).to.include(settings);
+      const types = parse(readFileSync(join(CHART, 'setting-types.json'), 'utf8'));
+      for (const { name: variable, value } of containerOf(manifest).env) {
+        const setting = variable.replace('HEADGATE_', '').toLowerCase().replaceAll('_', '.');
+        if (types[setting] === 'password' && value !== undefined)
+          expect(value).to.equal(`\${directory:/etc/headgate:${setting}}`);
+      }
+    });
+  }
+
+  it('gives each broker the port on which Headgate listens for it', async () => {
+    const brokers = { nodeIds: [1_000_001, 1_000_003], firstNodeId: 1_000_001 };
+    expect(findObject(await renderChart({ brokers }), 'Service').spec.ports).to.deep.equal([
+      { name: 'bootstrap', port: 9_092 },
+      { name: 'broker-1000001', port: 9_093 },
+      { name: 'broker-1000003', port: 9_095 },
+    ]);
+  });
+
+  it('has a Service for the admin port only with a token', async () => {
+    const adminPorts = async (values: object) =>
+      (await renderChart(values)).flatMap(({ kind, metadata, spec }) =>
+        kind === 'Service' && spec.ports.some(({ port }) => port === 10_093) ? [metadata.name] : [],
+      );
+    expect(await adminPorts({})).to.deep.equal([]);
+    expect(await adminPorts({ admin: TOKENS })).to.deep.equal(['headgate-admin']);
+  });
+
+  it('selects only the pods of its own release', async () => {
+    const values = { admin: TOKENS, monitoring: { podMonitor: { enabled: true } } };
+    for (const [release, app] of Object.entries({ headgate: 'headgate', b: 'b-headgate' })) {
+      const manifest = await renderChart(values, { release });
+      const selectors = manifest.map(({ kind, spec }) =>
+        kind === 'Service' ? spec.selector : spec.selector.matchLabels,
+      );
+      expect(selectors).to.deep.equal(Array(5).fill({ app }));
+      const { labels } = findObject(manifest, 'Deployment', app).spec.template.metadata;
+      expect(labels).to.include({ app });
+    }
+  });
+
+  it('has Prometheus scrape the metrics port, under the job that the alerts expect', async () => {
+    const podMonitor = { enabled: true, labels: { release: 'prometheus' } };
+    const manifest = await renderChart({
+      monitoring: { scrapeAnnotations: true, podMonitor },
+      podAnnotations: { team: 'streams' },
+    });
+    const { annotations, labels } = findObject(manifest, 'Deployment').spec.template.metadata;
+    expect(annotations).to.deep.equal({
+      'prometheus.io/scrape': 'true',
+      'prometheus.io/port': '10094',
+      team: 'streams',
+    });
+    const { metadata, spec } = findObject(manifest, 'PodMonitor');
+    expect(metadata.labels).to.include(podMonitor.labels);
+    expect(spec).to.deep.include({ podMetricsEndpoints: [{ port: 'metrics' }] });
+    expect(labels[spec.jobLabel]).to.equal('headgate');
+  });
+
+  it('passes large numbers, false, zero, lists and dollar signs on unchanged', async () => {
+    const settings = {
+      'journal.max.bytes': 10_000_000_000,
+      'metrics.legacy.names': false,
+      'metrics.groups.max': 0,
+      'assignor.threads': 2,
+    };
+    const username = 'a$(NAMESPACE)$$"b';
+    const manifest = await renderChart({
+      sasl: { ...SASL, username },
+      settings: { ...settings, 'admin.allowed.hosts': ['a', 'b'], 'log.level': null },
+    });
+    expect(await podSettings(manifest, SECRETS)).to.deep.include({
+      ...settings,
+      'upstream.sasl.username': username,
+      'admin.allowed.hosts': ['a', 'b'],
+      'log.level': 'info',
+    });
+  });
+
+  it('takes lists and settings from --set, and extends the grace period for a longer stop', async () => {
+    const flags = [
+      'brokers.bootstrapServers={a:9092,[::1]:9093}',
+      'brokers.nodeIds={7,8}',
+      'settings.stop\\.timeout\\.ms=1200000',
+      'replicas=5',
+      'image.tag=1.2.3',
+    ].flatMap((value) => ['--set', value]);
+    const manifest = await renderChart({}, { flags });
+    expect(await podSettings(manifest, SECRETS)).to.deep.include({
+      'upstream.bootstrap.servers': [
+        { host: 'a', port: 9_092 },
+        { host: '::1', port: 9_093 },
+      ],
+      'stop.timeout.ms': 1_200_000,
+    });
+    const { replicas, template } = findObject(manifest, 'Deployment').spec;
+    expect([replicas, template.spec.terminationGracePeriodSeconds]).to.deep.equal([5, 1_220]);
+    expect(containerOf(manifest).image).to.equal('registry.example.com/headgate:1.2.3');
+    const { ports } = findObject(manifest, 'Service').spec;
+    expect(ports.map(({ port }) => port)).to.deep.equal([9_092, 9_100, 9_101]);
+  });
+
+  for (const [values, message] of REFUSALS) {
+    it(`refuses ${JSON.stringify(values)}`, async () => {
+      const outcome = await renderChart(values).then(() => 'The values were accepted.', String);
+      expect(outcome).to.match(/cannot work|don't meet the specifications/);
+      expect(outcome).to.match(message);
+    });
+  }
+});
