@@ -6,12 +6,13 @@ import { parseArgs } from 'node:util';
 import { parseProblemFile } from '../src/problem/read-problem-file.ts';
 import { ProblemFileError } from '../src/problem/validators.ts';
 import { AssignorPool } from '../workers/pool.ts';
+import { openModules, parseModules } from './assign/modules.ts';
 import { type CaseOptions, runCase } from './assign/run-case.ts';
 
 /** These counts warm up the JIT compiler and give a 95th percentile within a few seconds. */
 const REBALANCES = { warmup: 30, measured: 100 };
 
-function parseOptions(): CaseOptions {
+async function parseOptions(): Promise<CaseOptions> {
   const { values } = parseArgs({
     options: {
       once: { type: 'boolean', default: false },
@@ -20,10 +21,13 @@ function parseOptions(): CaseOptions {
       measure: { type: 'string', default: '1' },
       'throughput-only': { type: 'boolean', default: false },
       threads: { type: 'string' },
+      module: { type: 'string', multiple: true },
     },
   });
-  if (values.once) return { includeAssignment: true };
+  const modules = await openModules(parseModules(values.module));
+  if (values.once) return { includeAssignment: true, modules };
   return {
+    modules,
     includeAssignment: values.assignment,
     timing: { warmSeconds: Number(values.warm), measureSeconds: Number(values.measure) },
     ...(!values['throughput-only'] && { rebalances: REBALANCES }),
@@ -32,7 +36,13 @@ function parseOptions(): CaseOptions {
 }
 
 async function main(options: CaseOptions): Promise<void> {
-  const pool = new AssignorPool({ threads: 1, queueMax: 1, log: { warn() {} } });
+  const { modules } = options;
+  const pool = new AssignorPool({
+    threads: 1,
+    queueMax: 1,
+    log: { warn() {} },
+    ...(modules && { modules }),
+  });
   let lineNumber = 0;
   try {
     for await (const line of createInterface({ input: process.stdin, crlfDelay: Infinity })) {
@@ -48,7 +58,8 @@ async function main(options: CaseOptions): Promise<void> {
     // An open input pipe would keep the process alive after an error.
     process.stdin.destroy();
     await pool.close();
+    await modules?.close();
   }
 }
 
-await main(parseOptions());
+await main(await parseOptions());

@@ -3,6 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { ASSIGNORS } from '../machines/model/assignors.ts';
+import type { AssignorModule } from '../src/config/assignor-modules.ts';
 import { describeWriteError } from '../src/lib/file-errors.ts';
 import { AssignorProcess, type Command, runInNewProcess } from './assign/assignor-process.ts';
 import { drawChart, type SizeAxis } from './assign/chart.ts';
@@ -17,8 +18,17 @@ import {
   type Workload,
 } from './assign/grids.ts';
 import { KAFKA_TIMED, KAFKA_UNTIMED, prepareKafka } from './assign/kafka.ts';
+import { MODULE_OPTION, openModules, parseModules } from './assign/modules.ts';
+import type { CaseResult } from './assign/run-case.ts';
 import { runGrid } from './assign/run-grid.ts';
-import { listSizes, SIZE_NOTES, SIZE_OPTIONS, selectAxis, sizesWorkload } from './assign/sizes.ts';
+import {
+  listSizes,
+  SIZE_NOTES,
+  SIZE_OPTIONS,
+  selectAxis,
+  sizesWorkload,
+  sizeWarnings,
+} from './assign/sizes.ts';
 import {
   formatCaseLabel,
   formatDetails,
@@ -27,7 +37,6 @@ import {
   THROUGHPUT,
 } from './assign/table.ts';
 import {
-  choiceListOption,
   choiceOption,
   countListOption,
   countOption,
@@ -38,6 +47,7 @@ import {
   pathOption,
   runBench,
   secondsOption,
+  textListOption,
   textOption,
   UsageError,
 } from './lib/command-line.ts';
@@ -59,7 +69,11 @@ export const OPTIONS = {
   group: textOption('measure a running group, without changing it', 'a group id'),
   ...ADMIN_OPTIONS,
   grid: choiceOption(GRID_NAMES, undefined, 'measure a fixed list of cases'),
-  assignor: choiceListOption(ASSIGNORS, 'measure only these assignors'),
+  assignor: textListOption(
+    'measure only these assignors',
+    `any of ${ASSIGNORS.join(',')} and the names in --module`,
+  ),
+  module: MODULE_OPTION,
   chart: pathOption('write an SVG chart of time against size'),
   threads: countListOption(undefined, 'also measure worker pools of these sizes', THREADS_MAX),
   'against-kafka': flagOption("also time Kafka's assignor (needs a clone, JDK 17 and Maven)"),
@@ -75,6 +89,8 @@ type AssignFlags = OptionValues<typeof OPTIONS>;
 /** `chart` is the file and the horizontal axis of the chart, if one was requested. */
 type Plan = {
   readonly workload: Workload;
+  readonly modules: readonly AssignorModule[];
+  readonly warnings: readonly string[];
   readonly chart?: { readonly file: string; readonly axis: SizeAxis };
 };
 
@@ -102,6 +118,7 @@ const NOTES = `Examples:
   headgate bench assign --members 50 --tasks 600
   headgate bench assign --group orders --threads 1,2,4
   headgate bench assign --members 10,100,1000 --chart time.svg
+  headgate bench assign --members 50 --module mine=./mine.mjs
 
 ${SIZE_NOTES}
 Sizes, problem files and groups default to 1 round, and take about 30 s each.
@@ -135,19 +152,21 @@ export async function plan(flags: AssignFlags): Promise<Plan> {
   const sources = [firstGiven('grid'), firstGiven('problem'), firstGiven('group'), sizeFlag];
   const [source, other] = sources.filter((name) => name !== undefined);
   if (other !== undefined) throw new UsageError(`Cannot use --${source} with --${other}`);
-  if (flags.grid && flags.assignor) throw new UsageError('Cannot use --grid with --assignor');
+  const assignorFlag = firstGiven('assignor', 'module');
+  if (flags.grid && assignorFlag) throw new UsageError(`Cannot use --grid with --${assignorFlag}`);
   const adminFlag = firstGiven(...Object.keys(ADMIN_OPTIONS));
   if (adminFlag !== undefined && flags.group === undefined) {
     throw new UsageError(`Cannot use --${adminFlag} without --group`);
   }
 
-  const assignors = [...new Set(flags.assignor ?? ASSIGNORS)];
+  const { assignors, modules, warnings } = selectAssignors(flags);
   // biome-ignore lint/style/noProcessEnv: This is the entry point of a process.
   const io = { input: () => process.stdin, environment: process.env };
   const problem = await readGivenProblem(flags, io);
-  if (problem !== undefined) return { workload: problemWorkload(problem, assignors) };
-  if (sizeFlag === undefined && flags.assignor === undefined) {
-    return { workload: gridWorkload(selectGrid(flags)) };
+  if (problem !== undefined)
+    return { workload: problemWorkload(problem, assignors), modules, warnings };
+  if (sizeFlag === undefined && assignorFlag === undefined) {
+    return { workload: gridWorkload(selectGrid(flags)), modules, warnings };
   }
   const { chart: file } = flags;
   if (file !== undefined && !/\.svg$/i.test(file)) {
@@ -155,12 +174,43 @@ export async function plan(flags: AssignFlags): Promise<Plan> {
   }
   const sizes = listSizes(flags, file !== undefined);
   const workload = sizesWorkload(sizes, flags, assignors);
-  return { workload, ...(file && { chart: { file, axis: selectAxis(sizes) } }) };
+  return {
+    workload,
+    modules,
+    warnings: [...warnings, ...sizeWarnings(sizes)],
+    ...(file && { chart: { file, axis: selectAxis(sizes) } }),
+  };
+}
+
+function selectAssignors(
+  flags: AssignFlags,
+): Pick<Plan, 'modules' | 'warnings'> & { readonly assignors: readonly string[] } {
+  const modules = parseModules(flags.module);
+  const known = [...ASSIGNORS, ...modules.map(({ name }) => name)];
+  const assignors = [...new Set(flags.assignor ?? known)];
+  const unknown = assignors.find((name) => !known.includes(name));
+  if (unknown !== undefined) {
+    throw new UsageError(
+      `Cannot use --assignor "${unknown}": expected any of ${known.join(',')}. Load a custom assignor with --module NAME=PATH`,
+    );
+  }
+  return {
+    assignors,
+    modules: modules.filter(({ name }) => assignors.includes(name)),
+    warnings: modules
+      .filter(({ name }) => !assignors.includes(name))
+      .map(({ name }) => `Skipping module "${name}": it is not selected by --assignor`),
+  };
 }
 
 async function main(flags: AssignFlags): Promise<void> {
   const { 'against-kafka': againstKafka, warm, measure, threads, json } = flags;
-  const { workload, chart } = await plan(flags);
+  const { workload, modules, warnings, chart } = await plan(flags);
+  // A script may merge standard error into the JSON that it parses.
+  const isQuiet = json && !process.stderr.isTTY;
+  if (!isQuiet) for (const warning of warnings) console.error(warning);
+  // A module that cannot be loaded is reported before anything is measured.
+  await (await openModules(modules)).close();
   const { name: grid, description, caseCount } = workload;
   const rounds = flags.rounds ?? (isBrief(grid) ? 1 : 3);
   const startsFromKafka = flags.start === 'kafka' && grid !== 'small';
@@ -179,18 +229,20 @@ async function main(flags: AssignFlags): Promise<void> {
     ...(threads ? [`--threads=${[...new Set(threads)]}`] : []),
   ];
   const initialAssignor = new AssignorProcess(
-    startsFromKafka ? KAFKA_UNTIMED : [...CASE_RUNNER, '--once'],
+    startsFromKafka ? KAFKA_UNTIMED : [...CASE_RUNNER, '--once', ...moduleFlags(modules)],
   );
   try {
     const report = await runGrid({
       workload,
       rounds,
-      runHeadgate: (problem) => runInNewProcess(timedRunner, problem),
+      runHeadgate: async (problem) => {
+        const used = modules.filter(({ name }) => name === problem.assignor);
+        return checkCustom(await runInNewProcess([...timedRunner, ...moduleFlags(used)], problem));
+      },
       ...(againstKafka && { runKafka: (problem) => runInNewProcess(KAFKA_TIMED, problem) }),
-      assignInitial: (problem) => initialAssignor.run(problem),
+      assignInitial: async (problem) => checkCustom(await initialAssignor.run(problem)),
       onProgress: ({ caseName, caseNumber, round }) => {
-        // A script may merge standard error into the JSON that it parses.
-        if (json && !process.stderr.isTTY) return;
+        if (isQuiet) return;
         const label = formatCaseLabel(grid, caseName);
         const roundText = rounds > 1 ? `, round ${round} of ${rounds}` : '';
         showProgress(`Case ${caseNumber} of ${caseCount}${roundText}: ${label}`);
@@ -210,6 +262,18 @@ async function main(flags: AssignFlags): Promise<void> {
     clearProgress();
     await initialAssignor.close();
   }
+}
+
+function moduleFlags(modules: readonly AssignorModule[]): string[] {
+  return modules.map(({ name, file }) => `--module=${name}=${file}`);
+}
+
+/** A table has no room for the reason why a custom assignor failed, so its failure ends the run. */
+function checkCustom(result: CaseResult): CaseResult {
+  const { isCustom, assignor, cell, error } = result;
+  if (isCustom && error !== undefined)
+    throw new Error(`Assignor ${assignor} failed in the case ${cell}: ${error}`);
+  return result;
 }
 
 function writeChart(file: string, svg: string): void {

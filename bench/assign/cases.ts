@@ -50,6 +50,9 @@ export const SCENARIO_LABELS = {
 
 type Scenario = keyof typeof SCENARIO_LABELS;
 
+const CASE_NAME =
+  /^(.+?)-((?:m\d+-k\d+-s\d+-p[\d+]+-r\d+-)?(full|incremental|given)(?:-offsets|-none)?(?:-tags)?)$/;
+
 /** Generates a case. An incremental case starts from the result of `assign` for the old members. */
 export async function createCase(shape: CaseShape, assign: Assign): Promise<ProblemFile> {
   const isIncremental = shape.scenario === 'incremental';
@@ -120,10 +123,14 @@ export function setOffset(
   offsets[subtopologyId][partition] = offset;
 }
 
-export function parseCaseName(name: string): { assignor: string; scenario: Scenario } {
-  const [assignor = '', ...parameters] = name.split('-');
-  const scenario = parameters.find((part): part is Scenario => part in SCENARIO_LABELS);
-  return { assignor, scenario: scenario ?? 'full' };
+/** `input` is the name without the assignor. A custom assignor's name may contain hyphens. */
+export function parseCaseName(name: string): {
+  assignor: string;
+  input: string;
+  scenario: Scenario;
+} {
+  const [, assignor = name, input = '', scenario = 'full'] = CASE_NAME.exec(name) ?? [];
+  return { assignor, input, scenario: scenario as Scenario };
 }
 
 function formatCaseName(shape: CaseShape): string {

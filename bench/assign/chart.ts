@@ -1,7 +1,7 @@
 // Draws the time of an assignment against the size of the group, on logarithmic axes.
 
 import { formatNumber } from '../../src/lib/format.ts';
-import { drawCard, drawLegendEntry, text } from '../lib/svg.ts';
+import { CARD, drawCard, drawLegendEntry, text } from '../lib/svg.ts';
 import { parseCaseName, SCENARIO_LABELS } from './cases.ts';
 import type { AssignRow } from './report.ts';
 
@@ -17,10 +17,14 @@ const HEIGHT = 480;
 const PLOT = { left: 92, width: 310, pitch: 408, top: 136, height: 250 };
 const LEGEND_PITCH = 140;
 const US_PER_MS = 1_000;
+const CUSTOM_STYLES = ['#8957e5', '#db61a2', '#1b9aaa', '#9e6a03'].map(
+  (color, index) => `.custom${index}{color:${color}}`,
+);
 const STYLES = {
   light:
     '.series{fill:currentColor}polyline{fill:none;stroke:currentColor;stroke-width:2}' +
-    '.highly_available{color:#0969da}.sticky{color:#bc4c00}.balanced{color:#1a7f37}.kafka{color:#59636e}',
+    '.highly_available{color:#0969da}.sticky{color:#bc4c00}.balanced{color:#1a7f37}.kafka{color:#59636e}' +
+    CUSTOM_STYLES.join(''),
   dark: '.highly_available{color:#4493f8}.sticky{color:#f0883e}.balanced{color:#3fb950}.kafka{color:#b7bdc8}',
 };
 
@@ -28,9 +32,11 @@ const STYLES = {
 export function drawChart(rows: readonly AssignRow[], axis: SizeAxis, caption: string): string {
   const assignors = new Set(rows.map(({ cell }) => parseCaseName(cell).assignor));
   const series: Series[] = [
-    ...[...assignors].map((key) => {
-      const own = rows.filter(({ cell }) => parseCaseName(cell).assignor === key);
-      return { key, label: key, points: pointsOf(own, axis, 'wholeUs') };
+    ...[...assignors].map((label, index) => {
+      const own = rows.filter(({ cell }) => parseCaseName(cell).assignor === label);
+      // The name of a custom assignor need not be a valid or unused class name.
+      const key = own[0]?.isCustom ? `custom${index % CUSTOM_STYLES.length}` : label;
+      return { key, label, points: pointsOf(own, axis, 'wholeUs') };
     }),
     {
       key: 'kafka',
@@ -70,13 +76,13 @@ export function drawChart(rows: readonly AssignRow[], axis: SizeAxis, caption: s
       }),
     ];
   });
+  const pitch = Math.min(LEGEND_PITCH, (CARD.width - 2 * CARD.margin) / series.length);
   const legend = series.flatMap(({ key, label }, index) =>
-    drawLegendEntry(`series ${key}`, label, index * LEGEND_PITCH),
+    drawLegendEntry(`series ${key}`, label, index * pitch),
   );
   return drawCard({
     title: 'Assignment time by group size',
-    subtitle:
-      'CPU time of the fastest run, end to end. Both axes are logarithmic. Lower is better.',
+    subtitle: `CPU time${rows.some(({ isCustom }) => isCustom) ? ' (elapsed time for a custom assignor)' : ''} of the fastest run, end to end. Both axes are logarithmic. Lower is better.`,
     caption,
     height: HEIGHT,
     styles: STYLES,

@@ -1,6 +1,7 @@
 // The output of `bench assign --json`. In these public keys, "cell" means a case, "kernel" the
 // assignor alone, and "whole" an end-to-end run through the worker pool.
 
+import type { Distribution } from '../lib/cpu-time.ts';
 import type { LoopBlocking } from '../lib/loop-delay.ts';
 import type { Metrics } from './grader/quality.ts';
 import type { WorkloadName } from './grids.ts';
@@ -13,8 +14,14 @@ export type AssignRow = {
   readonly cell: string;
   readonly members: number;
   readonly tasks: number;
+  /** Whether a module assigned the tasks. It has no `kernelUs`, and its `wholeUs` is elapsed time. */
+  readonly isCustom: boolean;
   readonly kernelUs: number | null;
   readonly wholeUs: number | null;
+  /** The elapsed time of one assignment, end to end, in the round with the lowest median. */
+  readonly elapsedUs: (Distribution & { readonly runs: number }) | null;
+  /** Whether the runs were too few, or too different, for the times to be trusted. */
+  readonly isNoisy: boolean;
   readonly assignmentsPerSecond: number | null;
   readonly tasksPerSecond: number | null;
   readonly endToEndAssignmentsPerSecond: number | null;

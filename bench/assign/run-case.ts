@@ -1,12 +1,10 @@
 import { setImmediate as nextTick } from 'node:timers/promises';
-import type { AssignedRun } from '../../actors/ports.ts';
 import { runCooperatively } from '../../actors/runtime/run-cooperatively.ts';
 import { prepareTarget } from '../../machines/assignment/prepare-target.ts';
 import { explainTarget } from '../../machines/explain/explain-moves.ts';
 import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
 import type {
   AssignmentProblem,
-  GroupProblem,
   GroupResult,
   RunProblem,
 } from '../../machines/model/assignment.ts';
@@ -19,12 +17,13 @@ import {
 import { runAlgorithm } from '../../workers/assignors/index.ts';
 import { BufferPool } from '../../workers/buffer/buffer-pool.ts';
 import { encodeProblem, listResult, readResult } from '../../workers/encoding/encode.ts';
+import type { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
 import { AssignorError, type AssignorPool } from '../../workers/pool.ts';
-import { type Timing, type TimingLimits, timeRuns } from '../lib/cpu-time.ts';
+import { elapsedTimeUs, type Timing, type TimingLimits, timeRuns } from '../lib/cpu-time.ts';
 import { type LoopBlocking, measureLoopBlocking } from '../lib/loop-delay.ts';
 import type { AssignorOutput } from './cases.ts';
 import { installTarget, type MembershipChange, toMembershipChange } from './membership-change.ts';
-import { measurePoolThroughput, RUN_DEADLINE_MS } from './pool-throughput.ts';
+import { assign, measurePoolThroughput } from './pool-throughput.ts';
 import type { PoolThroughput } from './report.ts';
 
 type RebalanceCounts = { readonly warmup: number; readonly measured: number };
@@ -37,6 +36,8 @@ export type CaseOptions = {
   readonly rebalances?: RebalanceCounts;
   /** If set together with `timing`, a pool with each of these thread counts is measured too. */
   readonly poolThreads?: readonly number[];
+  /** The custom assignors with which the pool was created. */
+  readonly modules?: AssignorModules;
 };
 
 /** One line of output of `headgate assign --cells`. The property names are public JSON keys. */
@@ -45,7 +46,9 @@ export type CaseResult = AssignorOutput & {
   readonly cell: string;
   readonly implementation: string;
   readonly assignor: string;
-  /** The time of the assignor alone, from encoded input to encoded output. */
+  /** Set for a custom assignor. It runs in another process, whose CPU time is not measured. */
+  readonly isCustom?: true;
+  /** The time of a built-in assignor alone, from encoded input to encoded output. */
   readonly timing?: Timing;
   /** End to end: encoding, transfer to a worker thread, assignment, validation and decoding. */
   readonly wholeTiming?: Timing;
@@ -65,14 +68,17 @@ export type RunCase = (problem: ProblemFile) => Promise<CaseResult>;
  */
 export async function runCase(
   file: ProblemFile,
-  { includeAssignment, timing, rebalances, poolThreads }: CaseOptions,
+  { includeAssignment, timing: limits, rebalances, poolThreads, modules }: CaseOptions,
   pool: AssignorPool,
 ): Promise<CaseResult> {
   const problem = problemFromFile(file);
+  const isCustom = modules?.has(problem.assignor) === true;
+  const timing = limits && isCustom ? { ...limits, clockUs: elapsedTimeUs } : limits;
   const header = {
     cell: file.cell,
     implementation: `headgate ${VERSION}`,
     assignor: problem.assignor,
+    ...(isCustom && { isCustom }),
   };
   const change = toMembershipChange(file);
   try {
@@ -82,7 +88,7 @@ export async function runCase(
       ...header,
       ...(includeAssignment && describeResult(problem, listResult(problem, result))),
       ...(timing && {
-        timing: await timeAssignor(problem, timing),
+        ...(!isCustom && { timing: await timeAssignor(problem, timing) }),
         wholeTiming: await timeRuns(
           () => assign(pool, change.after),
           timing,
@@ -92,17 +98,13 @@ export async function runCase(
           installTiming: await timeInstall(change.after, result, timing),
           loopHoldsMs: await measureRebalances(pool, change, rebalances),
         }),
-        ...(poolThreads && { pool: await measurePools(change, poolThreads, timing) }),
+        ...(poolThreads && { pool: await measurePools(change, poolThreads, timing, modules) }),
       }),
     };
   } catch (error) {
     if (!(error instanceof AssignorError)) throw error;
     return { ...header, error: error.message };
   }
-}
-
-function assign(pool: AssignorPool, problem: GroupProblem): Promise<AssignedRun> {
-  return pool.assign(problem, { deadlineMs: RUN_DEADLINE_MS });
 }
 
 /** Resets the pool's cached encoding of the group, so that the next run must encode the change. */
@@ -153,10 +155,11 @@ async function measurePools(
   change: MembershipChange,
   threadCounts: readonly number[],
   limits: TimingLimits,
+  modules: AssignorModules | undefined,
 ): Promise<PoolThroughput[]> {
   const results: PoolThroughput[] = [];
   for (const threads of threadCounts) {
-    results.push(await measurePoolThroughput(change, threads, limits));
+    results.push(await measurePoolThroughput(change, threads, limits, modules));
   }
   return results;
 }

@@ -9,6 +9,9 @@ import type { AssignReport, AssignRow, PoolThroughput } from './report.ts';
 import type { CaseResult, RunCase } from './run-case.ts';
 
 const US_PER_SECOND = 1e6;
+const RUNS_MIN = 10;
+/** A median of more than this multiple of the best time means that most runs were disturbed. */
+const SPREAD_MAX = 2;
 
 /** Cases and rounds are numbered from 1. */
 export type Progress = {
@@ -65,6 +68,7 @@ function toRow(
 ): AssignRow {
   const kernelUs = bestTimeUs(headgate, 'timing');
   const wholeUs = bestTimeUs(headgate, 'wholeTiming');
+  const elapsedUs = elapsedTimeUs(headgate);
   const kafkaUs = bestTimeUs(kafka, 'timing');
   const taskCount = problem.topology.reduce((sum, { tasks }) => sum + tasks, 0);
   const loopBlocking = headgate.flatMap((result) => result.loopHoldsMs ?? []);
@@ -74,8 +78,11 @@ function toRow(
     cell: problem.cell,
     members: problem.members.length,
     tasks: taskCount,
+    isCustom: output?.isCustom === true,
     kernelUs,
     wholeUs,
+    elapsedUs,
+    isNoisy: isNoisy({ kernelUs, wholeUs, elapsedUs }),
     assignmentsPerSecond: divide(US_PER_SECOND, kernelUs),
     tasksPerSecond: divide(taskCount * US_PER_SECOND, kernelUs),
     endToEndAssignmentsPerSecond: divide(US_PER_SECOND, wholeUs),
@@ -92,7 +99,26 @@ function toRow(
 }
 
 function bestTimeUs(results: readonly CaseResult[], key: 'timing' | 'wholeTiming'): number | null {
-  return minimum(results.flatMap((result) => result[key]?.cpuUs.min ?? []));
+  return minimum(
+    results.flatMap((result) => result[key]?.[result.isCustom ? 'wallUs' : 'cpuUs'].min ?? []),
+  );
+}
+
+function elapsedTimeUs(results: readonly CaseResult[]): AssignRow['elapsedUs'] {
+  const timings = results.flatMap(({ wholeTiming }) => wholeTiming ?? []);
+  const [best] = timings.sort((a, b) => a.wallUs.median - b.wallUs.median);
+  return best === undefined ? null : { ...best.wallUs, runs: best.runs };
+}
+
+/** The assignor alone is a part of the whole, so only noise can make it take longer. */
+export function isNoisy({
+  kernelUs,
+  wholeUs,
+  elapsedUs,
+}: Pick<AssignRow, 'kernelUs' | 'wholeUs' | 'elapsedUs'>): boolean {
+  if (elapsedUs === null) return false;
+  const { runs, min, median } = elapsedUs;
+  return runs < RUNS_MIN || median > SPREAD_MAX * min || (kernelUs ?? 0) > (wholeUs ?? 0);
 }
 
 function bestThroughputs(results: readonly CaseResult[]): PoolThroughput[] {
@@ -116,7 +142,7 @@ function minimum(values: readonly number[]): number | null {
   return values.length === 0 ? null : Math.min(...values);
 }
 
-function geometricMean(values: readonly number[]): number | null {
+export function geometricMean(values: readonly number[]): number | null {
   if (values.length === 0) return null;
   return Math.exp(values.reduce((sum, value) => sum + Math.log(value), 0) / values.length);
 }

@@ -65,6 +65,16 @@ export function listSizes(
   }));
 }
 
+/** A size with idle members is valid, but it is more often a list that was meant as one number. */
+export function sizeWarnings(sizes: readonly Size[]): string[] {
+  return sizes
+    .filter(({ members, tasks }) => tasks < members)
+    .map(
+      ({ members, tasks }) =>
+        `Warning: one size has ${formatCount(members, 'member')} but only ${formatCount(tasks, 'task')}. A comma separates sizes, so write numbers without a thousands separator.`,
+    );
+}
+
 /** @throws {UsageError} If neither the tasks nor the members tell all sizes apart. */
 export function selectAxis(sizes: readonly Size[]): SizeAxis {
   const axis = (['tasks', 'members'] as const).find(

@@ -1,11 +1,14 @@
 // The text output of `bench assign`. Column widths are fixed, so rows can be printed as they arrive.
 
 import { availableParallelism } from 'node:os';
+import { truncateList } from '../../machines/lib/truncate-list.ts';
+import { assignmentSettings } from '../../src/config/settings/assignment.ts';
 import { formatCount } from '../../src/lib/format.ts';
 import { formatNumber } from '../lib/output.ts';
 import { parseCaseName, SCENARIO_LABELS } from './cases.ts';
 import { isBrief, type WorkloadName } from './grids.ts';
 import type { AssignReport, AssignRow } from './report.ts';
+import { geometricMean } from './run-grid.ts';
 
 type Column = {
   readonly heading: readonly [top: string, bottom: string];
@@ -18,12 +21,18 @@ const SHORT_LABEL_WIDTH = 30;
 const CASE_NAME_WIDTH = 58;
 const SIZE_WIDTH = '100,000'.length;
 
+const US_PER_MS = 1_000;
+const MODULE_TIMEOUT = 'assignor.module.timeout.ms';
+
 const SIZE_COLUMNS = (['members', 'tasks'] as const).map((key) =>
   numberColumn(['', key.padStart(SIZE_WIDTH)], (row) => row[key]),
 );
 
 const DISK_STATE_NOTE = `Disk state is state that a process has without a replica of the task. Reusing it moves a replica,
 so a value near 0% is good when a member joins an assigned group.`;
+
+const CUSTOM_NOTE = `A custom assignor runs in its own process, for one group at a time. All its figures are end to end
+and in elapsed time.`;
 
 export const THROUGHPUT: Table = {
   title: 'Throughput per CPU second, best run (end to end adds encoding, transfer and validation)',
@@ -33,6 +42,17 @@ export const THROUGHPUT: Table = {
     rateColumn('end to end', (row) => row.endToEndAssignmentsPerSecond),
     numberColumn(['end to end', 'tasks/s'], (row) => row.endToEndTasksPerSecond),
     { heading: ['', 'invariants'], format: ({ rules }) => formatViolations(rules) },
+  ],
+};
+
+const TIME: Table = {
+  title: 'Elapsed time of one assignment, end to end',
+  columns: [
+    timeColumn('best', 'min'),
+    timeColumn('median', 'median'),
+    timeColumn('p90', 'p90'),
+    numberColumn(['', '   runs'], (row) => row.elapsedUs?.runs),
+    { heading: ['', 'noisy'], format: ({ isNoisy }) => (isNoisy ? 'yes' : 'no') },
   ],
 };
 
@@ -96,7 +116,13 @@ export function formatRow(table: Table, grid: WorkloadName, row: AssignRow): str
 export function formatDetails({ grid, rows, summary }: AssignReport): string {
   const formatTable = (table: Table) =>
     [formatHeader(table, grid), ...rows.map((row) => formatRow(table, grid, row))].join('\n');
-  const sections = [formatTable(BALANCE), formatTable(PLACEMENT)];
+  const sections = [
+    formatTable(TIME),
+    ...compareAssignors(rows),
+    ...timeNotes(rows),
+    formatTable(BALANCE),
+    formatTable(PLACEMENT),
+  ];
   if (rows.some(({ quality }) => quality['Q9'] !== null && quality['Q5'] !== null)) {
     sections.push(DISK_STATE_NOTE);
   }
@@ -118,6 +144,53 @@ export function formatCaseLabel(grid: WorkloadName, caseName: string): string {
 export function formatViolations(counts: AssignRow['rules']): string {
   const violations = Object.entries(counts).map(([code, count]) => `${code}:${count}`);
   return violations.join(' ') || 'ok';
+}
+
+/** Compares the median times in the inputs that every assignor has, if there are several assignors. */
+function compareAssignors(rows: readonly AssignRow[]): string[] {
+  const medians = new Map<string, Map<string, number>>();
+  for (const { cell, elapsedUs } of rows) {
+    const { assignor, input } = parseCaseName(cell);
+    if (elapsedUs === null || input === '') continue;
+    medians.set(assignor, (medians.get(assignor) ?? new Map()).set(input, elapsedUs.median));
+  }
+  const isShared = (input: string) => [...medians.values()].every((times) => times.has(input));
+  const [fastest, ...others] = [...medians]
+    .flatMap(([assignor, times]) => {
+      const us = geometricMean(
+        [...times].flatMap(([input, time]) => (isShared(input) ? time : [])),
+      );
+      return us === null ? [] : { assignor, us };
+    })
+    .sort((a, b) => a.us - b.us);
+  if (fastest === undefined || others.length === 0) return [];
+  const ratios = others.map(
+    ({ assignor, us }) => `${assignor} ${formatNumber(us / fastest.us, 1)}x`,
+  );
+  return [
+    `Fastest: ${fastest.assignor}. Time relative to it: ${ratios.join(', ')} (geometric mean of the medians).`,
+  ];
+}
+
+function timeNotes(rows: readonly AssignRow[]): string[] {
+  const notes: string[] = [];
+  const noisy = rows.filter(({ isNoisy }) => isNoisy).length;
+  if (noisy > 0) {
+    notes.push(
+      `Warning: the times of ${formatCount(noisy, 'case')} are noisy. Use an idle machine, or raise --measure or --rounds.`,
+    );
+  }
+  const custom = rows.filter(({ isCustom }) => isCustom);
+  if (custom.length > 0) notes.push(CUSTOM_NOTE);
+  const timeoutMs = assignmentSettings[MODULE_TIMEOUT].defaultFor('kip');
+  const slow = custom.filter(({ elapsedUs }) => (elapsedUs?.p90 ?? 0) > timeoutMs * US_PER_MS);
+  if (slow.length > 0) {
+    const names = truncateList([...new Set(slow.map(({ cell }) => parseCaseName(cell).assignor))]);
+    notes.push(
+      `Warning: ${names} took longer than the default of ${MODULE_TIMEOUT} (${formatNumber(timeoutMs)} ms), after which a built-in assignor runs instead.`,
+    );
+  }
+  return notes;
 }
 
 function poolTable(threadCounts: readonly number[]): Table {
@@ -170,6 +243,11 @@ function rateColumn(top: string, getRate: (row: AssignRow) => number | null | un
     return formatNumber(rate, (rate ?? 0) < 10 ? 2 : 0);
   };
   return { heading: [top, 'assignments/s'], format };
+}
+
+function timeColumn(label: string, key: 'min' | 'median' | 'p90'): Column {
+  const heading = [label, 'ms'.padStart('10,000.00'.length)] as const;
+  return numberColumn(heading, ({ elapsedUs }) => elapsedUs && elapsedUs[key] / US_PER_MS, 2);
 }
 
 function metricColumn(heading: Column['heading'], key: string): Column {

@@ -19,6 +19,8 @@ export type BenchOption<T> = {
   readonly defaultValue: T;
   /** Returns undefined if the text is invalid. */
   readonly parse: (text: string) => T | undefined;
+  /** The value is a list, to which each occurrence adds. */
+  readonly isRepeatable?: true;
 };
 
 type Options = Readonly<Record<string, BenchOption<unknown>>>;
@@ -80,6 +82,14 @@ export function choiceListOption(
 ): BenchOption<readonly string[] | undefined> {
   const parse = (text: string) => parseList(text, choiceOption(choices, undefined, '').parse);
   const expected = `any of ${choices.join(',')}`;
+  return { description, expected, defaultValue: undefined, parse };
+}
+
+export function textListOption(
+  description: string,
+  expected: string,
+): BenchOption<readonly string[] | undefined> {
+  const parse = (text: string) => parseList(text, textOption(description, expected).parse);
   return { description, expected, defaultValue: undefined, parse };
 }
 
@@ -158,10 +168,12 @@ export function parseCommandLine<O extends Options>(
       const flags = Object.keys(options).map((key) => `--${key}`);
       throw new UsageError(`Unknown option ${token.rawName}: expected ${flags.join(', ')}`);
     }
-    if (option.expected !== undefined && Object.hasOwn(values, token.name)) {
+    const isRepeated = option.expected !== undefined && Object.hasOwn(values, token.name);
+    if (isRepeated && !option.isRepeatable) {
       throw new UsageError(`Cannot use ${token.rawName} more than once`);
     }
-    values[token.name] = parseValue(token.rawName, token.value, option);
+    const value = parseValue(token.rawName, token.value, option);
+    values[token.name] = isRepeated ? [values[token.name], value].flat() : value;
   }
   for (const [key, { defaultValue }] of Object.entries(options)) values[key] ??= defaultValue;
   return { kind: 'run', values: values as OptionValues<O> };
@@ -194,7 +206,12 @@ function parseValue(flag: string, text: string | undefined, option: BenchOption<
   }
   const value = option.parse(text ?? '');
   if (value === undefined) {
-    throw new UsageError(`Cannot use ${flag} "${text ?? ''}": expected ${option.expected}`);
+    const digits = text?.replace(/(?<=\d)[,_](?=\d{3}(?!\d))/g, '');
+    const isGrouped = digits !== undefined && digits !== text && option.parse(digits) !== undefined;
+    const advice = isGrouped ? '. Write numbers without a thousands separator' : '';
+    throw new UsageError(
+      `Cannot use ${flag} "${text ?? ''}": expected ${option.expected}${advice}`,
+    );
   }
   return value;
 }

@@ -10,7 +10,12 @@ export type Timing = {
 export type Distribution = { readonly min: number; readonly median: number; readonly p90: number };
 
 /** The limits are in CPU seconds, so that a busy machine does not reduce the number of runs. */
-export type TimingLimits = { readonly warmSeconds: number; readonly measureSeconds: number };
+export type TimingLimits = {
+  readonly warmSeconds: number;
+  readonly measureSeconds: number;
+  /** Replaces the CPU clock in the limits, for work that another process does. */
+  readonly clockUs?: () => number;
+};
 
 /** Shorter runs are timed in batches, because the CPU clock has a resolution of 1 µs. */
 const MIN_SAMPLE_US = 200;
@@ -28,23 +33,23 @@ export type Preparation = () => unknown;
  */
 export async function timeRuns(
   run: () => unknown,
-  { warmSeconds, measureSeconds }: TimingLimits,
+  { warmSeconds, measureSeconds, clockUs = cpuTimeUs }: TimingLimits,
   prepare?: Preparation,
 ): Promise<Timing> {
-  const warmEnd = cpuTimeUs() + warmSeconds * 1e6;
+  const warmEnd = clockUs() + warmSeconds * 1e6;
   let runUs = Infinity;
   do {
     await prepare?.();
     const before = cpuTimeUs();
     await repeat(run, prepare === undefined ? WARMUP_BATCH_RUNS : 1);
     runUs = Math.min(runUs, (cpuTimeUs() - before) / WARMUP_BATCH_RUNS);
-  } while (cpuTimeUs() < warmEnd);
+  } while (clockUs() < warmEnd);
 
   const runsPerSample =
     prepare !== undefined ? 1 : Math.max(1, Math.ceil(MIN_SAMPLE_US / Math.max(runUs, 0.1)));
   const cpu: number[] = [];
   const wall: number[] = [];
-  const end = cpuTimeUs() + measureSeconds * 1e6;
+  const end = clockUs() + measureSeconds * 1e6;
   do {
     await prepare?.();
     const wallBefore = performance.now();
@@ -52,7 +57,7 @@ export async function timeRuns(
     await repeat(run, runsPerSample);
     cpu.push((cpuTimeUs() - cpuBefore) / runsPerSample);
     wall.push(((performance.now() - wallBefore) * 1000) / runsPerSample);
-  } while (cpuTimeUs() < end);
+  } while (clockUs() < end);
   return { runs: cpu.length * runsPerSample, cpuUs: summarize(cpu), wallUs: summarize(wall) };
 }
 
@@ -67,6 +72,10 @@ async function repeat(run: () => unknown, times: number): Promise<void> {
 export function cpuTimeUs(): number {
   const { user, system } = process.cpuUsage();
   return user + system;
+}
+
+export function elapsedTimeUs(): number {
+  return performance.now() * 1_000;
 }
 
 function summarize(samples: readonly number[]): Distribution {

@@ -30,6 +30,13 @@ describe('the chart of bench assign', () => {
     expect(svg).to.contain('&#60;caption&#62;');
   });
 
+  it('gives a custom assignor a colour, whatever its name', () => {
+    const rows = [100, 200].map((tasks) => ({ ...rowOf('a.b-c-full', tasks, 1), isCustom: true }));
+    const svg = drawChart(rows, 'tasks', '');
+    expect(linesOf(svg)).to.deep.equal(['custom0 92,386 402,386']);
+    expect(svg).to.contain('.custom0{').and.contain('>a.b-c<');
+  });
+
   it('has an axis of some length for close sizes and equal times', () => {
     const rows = [rowOf('sticky-full', 100, 1_000), rowOf('sticky-full', 101, 1_000)];
     expect(linesOf(drawChart(rows, 'tasks', ''))).to.deep.equal(['sticky 92,386 96,386']);

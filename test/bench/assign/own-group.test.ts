@@ -12,6 +12,7 @@ import type { ProblemFile } from '../../../src/problem/problem-file.ts';
 import { readProblemFile } from '../../../src/problem/read-problem-file.ts';
 import { ProblemOnDisk, SAMPLE_PROBLEM } from '../../support/assignors/problem-on-disk.ts';
 import { ambientEnvironment, mainFile } from '../../support/headgate-process.ts';
+import { projectRoot } from '../../support/oracle.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { type InProcessServer, startInProcess } from '../../support/server/in-process-server.ts';
 import { createTopics } from '../../support/server/open-coordinator.ts';
@@ -85,6 +86,12 @@ describe("bench assign with the user's own group", function () {
       );
     });
 
+    it('warns of a size with fewer tasks than members', async () => {
+      expect((await planOf('--members 50 --tasks 1,200')).warnings).to.deep.equal([
+        'Warning: one size has 50 members but only 1 task. A comma separates sizes, so write numbers without a thousands separator.',
+      ]);
+    });
+
     it('charts against the tasks, or against the members if only they differ', async () => {
       const axisOf = async (args: string) => (await planOf(`--chart a.svg${args}`)).chart?.axis;
       expect(await axisOf('')).to.equal('tasks');
@@ -101,6 +108,52 @@ describe("bench assign with the user's own group", function () {
       expect(out).to.match(/^sticky, member joins +5 +53( +[\d,.]+){4} +ok$/m);
       expect(out).to.match(/1 thread +2 threads\n.*\n(sticky, [a-z ]+( +[\d,.]+){4}\n){3}$/);
       expect(readFileSync(chart, 'utf8').match(/<circle/g)).to.have.length(3);
+    });
+  });
+
+  describe('with a custom assignor', () => {
+    const example = join(projectRoot, 'docs/examples/nvme-first.mjs');
+
+    it('adds modules to the built-in assignors, unless --assignor selects', async () => {
+      const args = `--members 1 --module a=${example} --module b=${example}`;
+      const assignorsOf = async (text: string) =>
+        (await casesOf(text)).map((each) => each.assignor);
+      expect(await assignorsOf(args)).to.deep.equal([
+        'sticky',
+        'balanced',
+        'highly_available',
+        'a',
+        'b',
+      ]);
+      expect(await assignorsOf(`${args} --assignor b`)).to.deep.equal(['b']);
+    });
+
+    it('times and grades it, also on a worker pool', async () => {
+      const { code, out, err } = await bench(
+        `--members 3 --module my-own=${example} --assignor my-own --threads 1 --json ${UNTIMED}`,
+      );
+      expect({ code, err }).to.deep.equal({ code: 0, err: '' });
+      const { rows }: AssignReport = JSON.parse(out);
+      expect(rows).to.have.length(2);
+      for (const row of rows) {
+        expect(row).to.deep.include({ isCustom: true, kernelUs: null, rules: {} });
+        expect(row.wholeUs).to.be.above(0).and.to.equal(row.elapsedUs?.min);
+        expect(row.pool.map(({ threads }) => threads)).to.deep.equal([1]);
+      }
+    });
+
+    it('reports a module that cannot be loaded or fails, instead of timing the fallback', async () => {
+      const file = join(problem.folder, 'bad.mjs');
+      const args = `--members 1 --module bad=${file} --assignor bad --json ${UNTIMED}`;
+      expect(await bench(args)).to.deep.equal({
+        code: 1,
+        out: '',
+        err: `Cannot use assignor module "bad" (${file}): The file does not exist\n`,
+      });
+      writeFileSync(file, "export default () => { throw new Error('out of ideas'); };");
+      const { code, out, err } = await bench(args);
+      expect({ code, out }).to.deep.equal({ code: 1, out: '' });
+      expect(err).to.match(/^Assignor bad failed in the case bad-m1-\S+: out of ideas .*\n$/);
     });
   });
 
@@ -205,6 +258,10 @@ describe("bench assign with the user's own group", function () {
     ['--chart a.png', 'expected a name that ends with .svg'],
     ['--grid small --standbys 0', 'Cannot use --grid with --standbys'],
     ['--grid small --assignor sticky', 'Cannot use --grid with --assignor'],
+    ['--grid small --module a=b', 'Cannot use --grid with --module'],
+    ['--module a.mjs', 'is not of the form name=path'],
+    ['--module sticky=a.mjs', 'the name of a built-in assignor'],
+    ['--module --json', 'expected NAME=PATH'],
     ['--problem a.json --chart a.svg', 'Cannot use --problem with --chart'],
     ['--problem a.json --group orders', 'Cannot use --problem with --group'],
     ['--admin localhost:1', 'Cannot use --admin without --group'],

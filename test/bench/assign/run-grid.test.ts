@@ -4,7 +4,7 @@ import { expect } from 'chai';
 import { gridWorkload } from '../../../bench/assign/grids.ts';
 import type { AssignReport } from '../../../bench/assign/report.ts';
 import { runCase } from '../../../bench/assign/run-case.ts';
-import { type Progress, runGrid } from '../../../bench/assign/run-grid.ts';
+import { isNoisy, type Progress, runGrid } from '../../../bench/assign/run-grid.ts';
 import { AssignorPool } from '../../../workers/pool.ts';
 import { projectRoot } from '../../support/oracle.ts';
 
@@ -70,5 +70,19 @@ describe('runGrid()', () => {
     const [row] = report.rows;
     const keys = Object.keys({ ...report.summary, ...row, ...row?.loopHoldsMs, ...row?.quality });
     expect(keys.filter((key) => !manual.includes(`\`${key}\``))).to.deep.equal([]);
+  });
+});
+
+describe('isNoisy()', () => {
+  it('is true for few runs, for a wide spread, and for a part that took longer than the whole', () => {
+    const elapsedUs = { min: 100, median: 200, p90: 900, runs: 10 };
+    const steady = { kernelUs: 50, wholeUs: 90, elapsedUs };
+    const rows = [
+      steady,
+      { ...steady, elapsedUs: { ...elapsedUs, runs: 9 } },
+      { ...steady, elapsedUs: { ...elapsedUs, median: 201 } },
+      { ...steady, kernelUs: 91 },
+    ];
+    expect(rows.map(isNoisy)).to.deep.equal([false, true, true, true]);
   });
 });

@@ -3,11 +3,14 @@ import type { AssignRow } from '../../../bench/assign/report.ts';
 import { formatDetails, formatHeader, formatRow, THROUGHPUT } from '../../../bench/assign/table.ts';
 
 const ROW: AssignRow = {
-  cell: 'sticky-m12-incremental',
+  cell: 'sticky-incremental',
   members: 12,
   tasks: 1_000,
+  isCustom: false,
   kernelUs: 12.4,
   wholeUs: 50,
+  elapsedUs: { min: 60, median: 80, p90: 1_250, runs: 2_000 },
+  isNoisy: false,
   assignmentsPerSecond: 80_645.2,
   tasksPerSecond: 806_452,
   endToEndAssignmentsPerSecond: 20_000,
@@ -42,13 +45,41 @@ describe('the tables of bench assign', () => {
     ]);
   });
 
-  it('shows balance, movement, event loop delays and the comparison with Kafka', () => {
+  it('shows times, balance, movement, event loop delays and the comparison with Kafka', () => {
     const rows = details(ROW).match(/^sticky-.*/gm) ?? [];
     expect(rows.map((line) => line.split(/ +/).slice(1))).to.deep.equal([
+      ['0.06', '0.08', '1.25', '2,000', 'no'],
       ['1', '0', '2', '3'],
       ['91.7%', '0', '5', '48', '100.0%', '-'],
       ['0.3', '1.3', '0.8', '1.5', '0.5'],
       ['1,240', '12', '100.0', '50', '24.8'],
+    ]);
+  });
+
+  it('compares the assignors in the inputs that all of them have', () => {
+    const rows = Object.entries({
+      'sticky-full': 100,
+      'sticky-incremental': 400,
+      'my-full-one-full': 100,
+      'my-full-one-incremental': 100,
+      'my-full-one-given': 9_000,
+    }).map(([cell, median]) => ({ ...ROW, cell, elapsedUs: { min: 1, median, p90: 1, runs: 1 } }));
+    expect(formatDetails({ grid: 'problem', rows, summary: SUMMARY })).to.contain(
+      '\nFastest: my-full-one. Time relative to it: sticky 2.0x (',
+    );
+    expect(details(ROW)).to.not.contain('Fastest');
+  });
+
+  it('warns of noise, and of a custom assignor that a coordinator would not wait for', () => {
+    const elapsedUs = { min: 1, median: 1, p90: 3_000_001, runs: 1 };
+    const warnings = (changes: Partial<AssignRow>) =>
+      details({ ...ROW, ...changes }).match(/^Warning: .{30}/gm);
+    expect(
+      [{ elapsedUs }, { isNoisy: true }, { isCustom: true, elapsedUs }].map(warnings),
+    ).to.deep.equal([
+      null,
+      ['Warning: the times of 1 case are noisy.'],
+      ['Warning: sticky took longer than the de'],
     ]);
   });
 
@@ -82,7 +113,7 @@ describe('the tables of bench assign', () => {
       { threads: 4, assignmentsPerSecond: 3_100 },
     ];
     expect(details({ ...ROW, pool })).to.match(
-      /^Worker pool .*\n +1 thread +4 threads\n.*\nsticky-m12-incremental +900 +3,100$/m,
+      /^Worker pool .*\n +1 thread +4 threads\n.*\nsticky-incremental +900 +3,100$/m,
     );
   });
 

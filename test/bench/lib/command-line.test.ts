@@ -88,6 +88,17 @@ describe('parseCommandLine()', () => {
   }
 });
 
+describe('a number with a thousands separator', () => {
+  const options = { list: countListOption([1], '', 5_000), one: countOption(1, '', 5_000) };
+  const parse = (args: string) => () => parseCommandLine('example', args.split(' '), options);
+
+  it('is named in the error if the number is otherwise valid', () => {
+    for (const args of ['--list 1,000', '--list 10,2_000', '--one 1,200'])
+      expect(parse(args), args).to.throw(/\. Write numbers without a thousands separator$/);
+    expect(parse('--list 9,000')).to.throw(/from 1 to 5000$/);
+  });
+});
+
 describe('secondsOption()', () => {
   it('accepts the durations of the other commands, within its limit', () => {
     const texts = ['1.5', '2s', '1m30s', 'PT10M', '11m', 's'];
