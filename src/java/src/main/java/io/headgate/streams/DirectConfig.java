@@ -23,7 +23,8 @@ import org.slf4j.LoggerFactory;
 final class DirectConfig {
   private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
   private static final Pattern ADDRESS =
-      Pattern.compile("(?:\\[([0-9a-zA-Z:.%]+)]|([0-9a-zA-Z._-]+)):([0-9]{1,5})");
+      Pattern.compile(
+          "(?i:PLAINTEXT(?:_\\w+)?://)?(?:\\[([0-9a-zA-Z:.%]+)]|([0-9a-zA-Z._-]+)):([0-9]{1,5})");
   private static final Pattern SUPPORTED_VERSION = Pattern.compile("4\\.[234]\\..*");
   private static final int PORT_MAX = 65_535;
 

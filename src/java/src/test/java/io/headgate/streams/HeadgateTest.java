@@ -97,6 +97,10 @@ final class HeadgateTest {
             InetSocketAddress.createUnresolved("::1", 65_535));
     assertEquals(expected, DirectConfig.parseServers(" a.example:1 , [::1]:65535"));
     assertEquals(expected, DirectConfig.parseServers(List.of("a.example:1", "[::1]:65535")));
+    assertEquals(
+        expected,
+        DirectConfig.parseServers("PLAINTEXT://a.example:1,plaintext_host://[::1]:65535"));
+    assertRejected("is not an address", () -> DirectConfig.parseServers("SSL://a:1"));
     for (String text : List.of("", "a", "a:", ":1", "a:0", "a:65536", "a:1,", "::1:1", "a b:1")) {
       assertRejected("is not an address", () -> DirectConfig.parseServers(text));
     }
