@@ -64,6 +64,8 @@ const SETTINGS = {
 
 type Addresses = { readonly address: HostPort; readonly adminAddress: HostPort };
 
+type Connect = (clientId: string) => Promise<ClientConnection>;
+
 type Simulation = {
   readonly stateful: StatefulGroup;
   readonly sandbox: Sandbox;
@@ -92,24 +94,32 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
   try {
     const { address, adminAddress } = coordinator;
     if (adminAddress === undefined) throw new CommandError('The demo requires the admin server');
-    const connection = await ClientConnection.open(address, { clientId: CLIENT_ID });
+    // A process's client id is its name in the console, so each process has its own connection.
+    const clients: { close(): void }[] = [];
+    const connect: Connect = async (clientId) => {
+      const connection = await ClientConnection.open(address, { clientId });
+      clients.push(connection);
+      return connection;
+    };
     try {
-      const scenario = await runScenario(connection, { address, adminAddress }, io);
+      const scenario = await runScenario(connect, { address, adminAddress }, io);
       if (keep !== true) return;
       const signal = stopSignal(io);
+      const connection = await connect(CLIENT_ID);
       await describeTopology(connection, { groupId: GROUP, memberId: 'gamma' }, [
         { from: SOURCE_TOPIC, processors: { 'drop-bots': [], 'place-order': [] } },
       ]);
       const stateful = await withAdmin(address, (admin) =>
-        StatefulGroup.start(connection, admin, adminAddress),
+        StatefulGroup.start(connection, admin, { address, adminAddress }),
       );
+      clients.push(stateful);
       await withAdmin(address, (admin) => sandbox.open(address, admin));
       clock.replay((skippedMs) => records.replayUntil(skippedMs / TICK_MS));
       io.out(formatSuggestions({ address, adminAddress }, scenario.movedTask));
       await keepAlive(scenario.members, { stateful, sandbox, records }, signal, io);
     } finally {
       await sandbox.close();
-      connection.close();
+      for (const client of clients) client.close();
     }
   } finally {
     await coordinator.stop();
@@ -119,7 +129,7 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
 
 /** Runs and prints the scenario. Returns the remaining members and a task that moved. */
 async function runScenario(
-  connection: ClientConnection,
+  connect: Connect,
   { address, adminAddress }: Addresses,
   io: CommandIo,
 ): Promise<{ readonly members: readonly ScriptedMember[]; readonly movedTask: string }> {
@@ -130,7 +140,7 @@ async function runScenario(
   );
   const members: ScriptedMember[] = [];
   for (const memberId of ['alpha', 'beta', 'gamma']) {
-    const member = newMember(connection, memberId);
+    const member = newMember(await connect(memberId), memberId);
     expectAccepted(await member.join(), `join the group as ${memberId}`);
     members.push(member);
     await reconcile(members);

@@ -87,6 +87,21 @@ describe('headgate demo', () => {
       );
     });
 
+    it('gives each process the client id that the console shows as its name', async () => {
+      const [first = []] = await commands();
+      for (const [group, name] of [
+        ['payments', 'payments-1'],
+        ['orders', 'beta'],
+      ]) {
+        const response = await fetch(`http://${first.at(-1)}/groups/${group}/drain`, {
+          method: 'POST',
+          headers: { 'content-type': 'application/json' },
+          body: JSON.stringify({ clientIds: [name] }),
+        });
+        expect(await response.json()).to.have.nested.property('processes[0].name', name);
+      }
+    });
+
     /** Creates a member of the demo group on a separate connection. */
     async function connectMember(memberId: string): Promise<ScriptedMember> {
       const [first = []] = await commands();

@@ -1,6 +1,6 @@
 import type { DrainBody, DrainResponse } from '../../admin/api/types.ts';
 import type { AdminClient } from '../../client/admin.ts';
-import type { ClientConnection } from '../../client/connection.ts';
+import { ClientConnection } from '../../client/connection.ts';
 import type { MemberTopology, ScriptedMember } from '../../client/member.ts';
 import type { HostPort } from '../../lib/host-port.ts';
 import { requestAdmin } from '../fetch-admin.ts';
@@ -75,23 +75,25 @@ const STEPS = ['start', 'drain', 'awaitDrain', 'stop', 'start', 'crash'] as cons
  * instance, scales out again and loses an instance.
  */
 export class StatefulGroup {
-  readonly #connection: ClientConnection;
+  readonly #address: HostPort;
   readonly #adminAddress: HostPort;
   /** Oldest first. */
   readonly #instances: SimulatedInstance[] = [];
+  /** The members of the instance that ended last. Their connection stays open, as after a hang. */
+  #ended: readonly ScriptedMember[] = [];
   #started = 0;
   #steps = 0;
   #ticksToNextStep = REST_TICKS;
 
-  private constructor(connection: ClientConnection, adminAddress: HostPort) {
+  private constructor(address: HostPort, adminAddress: HostPort) {
     this.#adminAddress = adminAddress;
-    this.#connection = connection;
+    this.#address = address;
   }
 
   static async start(
     connection: ClientConnection,
     admin: AdminClient,
-    adminAddress: HostPort,
+    { address, adminAddress }: { readonly address: HostPort; readonly adminAddress: HostPort },
   ): Promise<StatefulGroup> {
     await admin.createTopic(SOURCE_TOPIC, PARTITIONS);
     await admin.createTopic(OUTPUT_TOPIC, PARTITIONS);
@@ -99,7 +101,7 @@ export class StatefulGroup {
       STATEFUL_GROUP,
       new Map(Object.entries(GROUP_CONFIGS).map(([name, value]) => [name, String(value)])),
     );
-    const group = new StatefulGroup(connection, adminAddress);
+    const group = new StatefulGroup(address, adminAddress);
     const memberId = `${await group.#startInstance()}-t1`;
     await group.#startInstance();
     await describeTopology(connection, { groupId: STATEFUL_GROUP, memberId }, PIPELINES);
@@ -109,6 +111,10 @@ export class StatefulGroup {
   /** The members of the instances that have neither stopped nor crashed. */
   get members(): readonly ScriptedMember[] {
     return this.#instances.flatMap(({ members }) => members);
+  }
+
+  close(): void {
+    for (const member of [...this.members, ...this.#ended]) member.close();
   }
 
   /** Call this every {@link TICK_MS}. Returns a description of the step that it took, if any. */
@@ -136,6 +142,8 @@ export class StatefulGroup {
       return undefined;
     }
     this.#instances.shift();
+    for (const member of this.#ended) member.close();
+    this.#ended = oldest.members;
     if (step === 'crash') {
       this.#ticksToNextStep += SESSION_TIMEOUT_MS / TICK_MS;
       return `${oldest.name} crashes. Standbys take over when its session expires in ${SESSION_TIMEOUT_MS / 1_000} s.`;
@@ -153,11 +161,10 @@ export class StatefulGroup {
   }
 
   async #startInstance(): Promise<string> {
-    const instance = new SimulatedInstance(
-      this.#connection,
-      `${STATEFUL_GROUP}-${++this.#started}`,
-      { groupId: STATEFUL_GROUP, topology: TOPOLOGY },
-    );
+    const name = `${STATEFUL_GROUP}-${++this.#started}`;
+    const connection = await ClientConnection.open(this.#address, { clientId: name });
+    const application = { groupId: STATEFUL_GROUP, topology: TOPOLOGY };
+    const instance = new SimulatedInstance(connection, name, application);
     await instance.join();
     this.#instances.push(instance);
     return instance.name;
