@@ -11,6 +11,8 @@ import { CommandError, EXIT_USAGE } from '../command-io.ts';
 /** A null offset means that the partition has no committed offset. */
 export type OffsetRow = TopicPartition & { readonly offset: bigint | null };
 
+export type Warn = (message: string) => void;
+
 /** Kafka's tools reject this word, whereas they could mistake a number for an offset. */
 const NO_COMMIT = 'none';
 const COLUMNS = ['topic', 'partition', 'offset'];
@@ -25,21 +27,21 @@ export function formatOffsetRows(rows: readonly OffsetRow[]): string {
 }
 
 /** @throws {CommandError} If the file is unreadable, invalid or empty. */
-export function readOffsetsFile(path: string): readonly OffsetRow[] {
+export function readOffsetsFile(path: string, warn?: Warn): readonly OffsetRow[] {
   let text: string;
   try {
     text = decodeText(readFileSync(path));
   } catch (error) {
     throw usageError(`Cannot read ${path}: ${describeReadError(error)}`);
   }
-  return parseOffsets(text, path);
+  return parseOffsets(text, path, warn);
 }
 
 /**
  * Parses one partition per line, and skips comments. With a header row, columns may be reordered or
  * added, and a title may come first.
  */
-export function parseOffsets(text: string, path: string): readonly OffsetRow[] {
+export function parseOffsets(text: string, path: string, warn?: Warn): readonly OffsetRow[] {
   const entries = new Map<string, OffsetRow>();
   let header: readonly string[] | undefined;
   const lines = text.split(/\r\n?|\n/).map((line) => ({ line, cells: splitCells(line) }));
@@ -47,10 +49,14 @@ export function parseOffsets(text: string, path: string): readonly OffsetRow[] {
   const first = lines.findIndex(({ cells }) => headerOf(cells) || resemblesOffset(cells));
   const titleLines = headerOf(lines[first]?.cells ?? []) ? first : 0;
   for (const [index, { line, cells }] of lines.entries()) {
-    if (index < titleLines) continue;
+    const location = `${path}, line ${index + 1}`;
+    if (index < titleLines) {
+      if (startsWithPartition(cells))
+        warn?.(`${location}: skipped ${quote(line)} as a title, because it has no offset`);
+      continue;
+    }
     // Excel reads the separator from a first line such as "sep=;".
     if (cells.length === 0 || (index === 0 && /^"?sep=.?"?$/i.test(line))) continue;
-    const location = `${path}, line ${index + 1}`;
     const isSkipped = isComment(cells, header);
     const names = entries.size === 0 && !(header && isSkipped) && headerOf(cells);
     if (names) {
@@ -98,9 +104,13 @@ function headerOf(cells: readonly string[]): readonly string[] | undefined {
   return COLUMNS.every((name) => names.includes(name)) ? names : undefined;
 }
 
+function startsWithPartition(cells: readonly string[]): boolean {
+  const [topic = '', partition = ''] = cells.filter(Boolean);
+  return TOPIC_NAME.test(topic) && /^\d+$/.test(partition);
+}
+
 function resemblesOffset(cells: readonly string[]): boolean {
-  const [topic = '', partition = '', offset] = cells.filter(Boolean);
-  return TOPIC_NAME.test(topic) && /^\d+$/.test(partition) && offset !== undefined;
+  return startsWithPartition(cells) && cells.filter(Boolean).length >= COLUMNS.length;
 }
 
 function isComment(cells: readonly string[], header: readonly string[] = []): boolean {

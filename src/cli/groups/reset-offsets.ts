@@ -45,9 +45,10 @@ export function addResetOffsetsCommand(groups: Command, io: CommandIo): void {
 }
 
 async function resetOffsets(groupId: string, flags: Flags, io: CommandIo): Promise<void> {
-  const request = parseResetRequest(flags, Date.now());
+  const warn = (message: string) => io.err(`${message}\n`);
+  const request = parseResetRequest(flags, Date.now(), warn);
   await withAdminClient(flags, async (client) => {
-    const plan = await planReset(client, groupId, request, (message) => io.err(`${message}\n`));
+    const plan = await planReset(client, groupId, request, warn);
     if (flags.exportUndo === undefined) warnOfFirstCommits(plan, io);
     else saveUndoFile(flags.exportUndo, plan, io);
     // Print first, so that the old offsets are known even if only some partitions are committed.

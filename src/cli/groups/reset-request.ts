@@ -6,7 +6,7 @@ import { partitionKey } from '../../client/partitions.ts';
 import { CommandError, EXIT_USAGE } from '../command-io.ts';
 import { listOption } from '../flags.ts';
 import { DURATION_FORMS, parseDurationMs, parseIsoTime } from '../parse-time.ts';
-import { readOffsetsFile } from './offsets-file.ts';
+import { readOffsetsFile, type Warn } from './offsets-file.ts';
 
 export type ScopeFlags = {
   readonly allInputTopics?: true;
@@ -41,9 +41,9 @@ export type ResetTarget =
 export type ResetRequest = { readonly scope: ResetScope; readonly target: ResetTarget };
 
 /** @throws {CommandError} Unless the flags give exactly one valid scope and one valid target. */
-export function parseResetRequest(flags: ResetFlags, nowMs: number): ResetRequest {
+export function parseResetRequest(flags: ResetFlags, nowMs: number, warn?: Warn): ResetRequest {
   const { toOffset, shiftBy, toDatetime, byDuration, fromFile } = flags;
-  const file = fromFile === undefined ? undefined : readOffsetsFile(fromFile);
+  const file = fromFile === undefined ? undefined : readOffsetsFile(fromFile, warn);
   const target = exactlyOne<ResetTarget>({
     '--to-earliest': flags.toEarliest && { kind: 'earliest' },
     '--to-latest': flags.toLatest && { kind: 'latest' },

@@ -68,6 +68,15 @@ describe('an offsets file', () => {
       expect(() => parseOffsets(text, 'f'), text).to.throw(/^f, line 1: /);
   });
 
+  it('names a skipped title that starts with a topic and a partition', () => {
+    const warnings: string[] = [];
+    const text = 'Offsets\norders,0,\ntopic,partition,offset\nin,1,7';
+    expect(parseOffsets(text, 'f', (warning) => warnings.push(warning))).to.have.length(1);
+    expect(warnings).to.deep.equal([
+      'f, line 2: skipped "orders,0," as a title, because it has no offset',
+    ]);
+  });
+
   it('is rejected if a cell continues on a line that could pass for a row', () => {
     const text = 'topic,partition,offset,note\nin,0,5,"before:\nin,1,7,rejected"';
     expect(() => parseOffsets(text, 'f')).to.throw(/^f, line 2: a quote is not closed/);
