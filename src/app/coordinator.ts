@@ -5,7 +5,6 @@ import { MemoryBudget } from '../../actors/memory-budget.ts';
 import type { Log } from '../../actors/ports.ts';
 import type { Router } from '../../actors/router.ts';
 import type { ShardRegistry } from '../../actors/shard-registry.ts';
-import { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
 import type { Route } from '../admin/route.ts';
 import { Catalogue } from '../cluster/catalogue.ts';
 import { InternalTopicMonitor } from '../cluster/internal-topic-monitor.ts';
@@ -21,7 +20,7 @@ import { type Authorizer, allowAll } from '../server/security/authorizer.ts';
 import { createGatewayMode, createStandaloneMode, type DeploymentMode } from './deployment-mode.ts';
 import { EffectiveGroupSettings } from './group-settings.ts';
 import { createHighAvailability } from './high-availability.ts';
-import { openListenerSecurity, watchUpstreamCredentials } from './listener-security.ts';
+import { watchUpstreamCredentials } from './listener-security.ts';
 import { Listeners } from './listeners.ts';
 import { Relay } from './relay.ts';
 import { createRequestDispatch } from './request-dispatch.ts';
@@ -29,6 +28,7 @@ import { startAdmin } from './start-admin.ts';
 import { startClassicHistory } from './start-classic-history.ts';
 import { startPatterns } from './start-patterns.ts';
 import { startShards } from './start-shards.ts';
+import { openStartupFiles } from './startup-files.ts';
 import { openStorage, type Storage } from './storage.ts';
 
 /** A handle to a started coordinator. */
@@ -103,18 +103,9 @@ async function start(
   closers: (() => Promise<void>)[],
 ): Promise<Omit<RunningCoordinator, 'stop'>> {
   const metrics = createMetrics({ processMetrics, legacyNames: config.metrics.legacyNames });
-  const security = await openListenerSecurity(config.security, metrics.security, log, closers);
+  const { security, modules } = await openStartupFiles(config, { metrics, log, signal }, closers);
   if (config.upstream !== undefined)
     watchUpstreamCredentials(config.upstream.security, metrics.security, log, closers);
-  const modules = await AssignorModules.open({
-    modules: config.assignor.modules,
-    timeoutMs: config.assignor.moduleTimeoutMs,
-    memoryMaxBytes: config.assignor.moduleMemoryMaxBytes,
-    signal,
-    log,
-    onIdleExit: metrics.moduleExitedIdle,
-  });
-  closers.push(() => modules.close());
   const storage = await openStorage(config, log, signal);
   closers.push(() => storage.close());
   const settings = new EffectiveGroupSettings({
@@ -183,7 +174,7 @@ async function start(
       settings,
       mode,
       ha,
-      modules,
+      modules: requireStarted(modules, 'assignor modules'),
       assignorThread,
       patterns: visiblePatterns ?? patterns,
       memory,

@@ -34,6 +34,9 @@ export type ListenerSecurity = {
   readonly aclAuthorizer: Authorizer | undefined;
 };
 
+/** Awaits the loading of a file. Only a check that serves nobody may turn a failure into undefined. */
+export type Attempt = <T>(loading: Promise<T>) => Promise<T | undefined>;
+
 /**
  * Loads the certificates, secrets, users and ACLs, and keeps them current until `closers` run.
  *
@@ -44,18 +47,24 @@ export async function openListenerSecurity(
   metrics: SecurityMetrics,
   log: Log,
   closers: (() => Promise<void>)[],
+  attempt: Attempt,
 ): Promise<ListenerSecurity> {
   const { tls, sasl, acls, admin, secrets, authenticationTimeoutMs: timeoutMs } = config;
   const clock = systemClock;
-  async function openCertificate(port: PortKind, files: TlsFiles): Promise<TlsContext> {
+  async function openCertificate(port: PortKind, files: TlsFiles): Promise<TlsContext | undefined> {
     const name = port === 'admin' ? 'admin.ssl.key.password' : 'ssl.key.password';
-    const context = await openTlsContext(files, { clock, log }, { source: secrets, name });
+    const context = await attempt(openTlsContext(files, { clock, log }, { source: secrets, name }));
+    if (context === undefined) return undefined;
     closers.push(async () => context.close());
     metrics.watchCertificate(port, context);
     return context;
   }
-  async function open<T>(name: WatchedFile, source: FileSource<T>): Promise<ReloadingFiles<T>> {
-    const files = await ReloadingFiles.open(source, { clock, log }, secrets.readAtStartup);
+  async function open<T>(
+    name: WatchedFile,
+    source: FileSource<T>,
+  ): Promise<ReloadingFiles<T> | undefined> {
+    const files = await attempt(ReloadingFiles.open(source, { clock, log }, secrets.readAtStartup));
+    if (files === undefined) return undefined;
     closers.push(async () => files.close());
     metrics.watchFile(name, files);
     return files;

@@ -13,6 +13,7 @@ import { openKafkaStore, type StoreHealth } from '../store/kafka/kafka-store.ts'
 import type { SharedLog } from '../store/kafka/shared-log.ts';
 import { StoreClient } from '../store/kafka/store-client.ts';
 import type { KeyValues } from '../store/key-values.ts';
+import { inspectStore } from '../store/level/inspect-store.ts';
 import { LevelJournal } from '../store/level/level-journal.ts';
 import { LevelKeyValues } from '../store/level/level-key-values.ts';
 import { defaultLevelLogBounds, LevelLog } from '../store/level/level-log.ts';
@@ -54,6 +55,14 @@ export async function openStorage(
   return config.store.kind === 'kafka' && config.upstream !== undefined
     ? openKafkaStorage(config, config.upstream, log, signal)
     : openLocalStorage(config, log);
+}
+
+/** Rejects if {@link openStorage} would reject the data directory. Writes and locks nothing. */
+export async function inspectStorage(config: Config, log: Log): Promise<void> {
+  const { kind, dataDir: folder } = config.store;
+  if (kind === 'kafka') warnAboutLocalStore(folder, log);
+  if (kind !== 'level') return;
+  await loadLocalIdentity(await inspectStore({ folder, shardCount: config.shards.count }), config);
 }
 
 /** Waits for the cluster, and never opens or creates the data directory. */
@@ -124,12 +133,7 @@ async function openLocalStorage(config: Config, log: Log): Promise<Storage> {
           log,
         });
   try {
-    const identity = await loadIdentity(keyValues, {
-      random: randomBytes,
-      mode: config.upstream === undefined ? 'standalone' : 'gateway',
-      dataDir: config.store.dataDir,
-      ...config.identity,
-    });
+    const identity = await loadLocalIdentity(keyValues, config);
     const recordLog = new LevelLog(keyValues, systemClock, defaultLevelLogBounds, () =>
       sleep(systemClock, LINGER_MS),
     );
@@ -158,4 +162,13 @@ async function openLocalStorage(config: Config, log: Log): Promise<Storage> {
     await keyValues.close();
     throw cause;
   }
+}
+
+function loadLocalIdentity(keyValues: KeyValues, config: Config): Promise<Identity> {
+  return loadIdentity(keyValues, {
+    random: randomBytes,
+    mode: config.upstream === undefined ? 'standalone' : 'gateway',
+    dataDir: config.store.dataDir,
+    ...config.identity,
+  });
 }

@@ -110,3 +110,22 @@ export function rejectDuplicateOptions(command: Command): void {
   }
   for (const subcommand of command.commands) rejectDuplicateOptions(subcommand);
 }
+
+/**
+ * Makes a command and its subcommands reject an option that stands in place of a `<file>` or
+ * `<directory>`, which Commander would take for the name. Only `<file|->` accepts `-`.
+ */
+export function requireFileNames(command: Command): void {
+  for (const option of command.options) {
+    const [, kind, orStream] = /<(file|directory)(\|-)?>/.exec(option.flags) ?? [];
+    if (kind === undefined) continue;
+    command.on(`option:${option.name()}`, (value: string) => {
+      const isMissing = value === '-' ? orStream === undefined : /^(--|-h$)/.test(value);
+      if (!isMissing) return;
+      command.error(
+        `error: ${option.long} needs a ${kind} name. Write a name that starts with "-" as ./NAME.`,
+      );
+    });
+  }
+  for (const subcommand of command.commands) requireFileNames(subcommand);
+}

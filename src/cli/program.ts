@@ -13,7 +13,13 @@ import { codecKeys, runCodec } from './codec.ts';
 import { applyCommandConfig } from './command-config.ts';
 import type { CommandIo } from './command-io.ts';
 import { type DemoFlags, demo } from './demo.ts';
-import { adminOption, applyAddressVariables, listOption, rejectDuplicateOptions } from './flags.ts';
+import {
+  adminOption,
+  applyAddressVariables,
+  listOption,
+  rejectDuplicateOptions,
+  requireFileNames,
+} from './flags.ts';
 import { addClientCommand, type ClientFlags, withAdminClient } from './groups/client-command.ts';
 import { addDeleteInternalTopicsCommand } from './groups/delete-internal-topics.ts';
 import { addDeleteOffsetsCommand } from './groups/delete-offsets.ts';
@@ -81,6 +87,7 @@ export function buildProgram(io: CommandIo): Command {
     });
   addAdminCredentialOptions(program);
   rejectDuplicateOptions(program);
+  requireFileNames(program);
   addUsageAdvice(program);
   program.hook('preAction', (_, command) => applyAddressVariables(command, io.environment));
   program.hook('preAction', (_, command) => applyAdminCredentials(command, io.environment));
@@ -119,6 +126,12 @@ function addServe(program: Command, io: CommandIo): void {
 function addConfig(program: Command, io: CommandIo): void {
   withConfigFlags(program.command('config'))
     .description('validate the settings and print each value with its source')
+    .addOption(
+      new Option(
+        '--check',
+        'Fail if a file would keep "serve" from starting, and omit the table.',
+      ).conflicts('markdown'),
+    )
     .option('--markdown', 'Print the settings reference as Markdown.')
     .option('--json', 'Print JSON instead of a table.')
     .action((flags: PrintConfigFlags) => printConfig(flags, io));

@@ -11,6 +11,7 @@ const WRITE_ERRORS: Readonly<Record<string, string>> = {
   ENOTDIR: 'no such directory',
   EISDIR: 'it is a directory',
   EACCES: 'permission denied',
+  EROFS: 'read-only file system',
   ENOSPC: 'no space left on device',
 };
 

@@ -69,7 +69,10 @@ describe('secrets in the configuration', () => {
   it('are not confused with ordinary values', async () => {
     const text =
       'data.dir=/run/secret/a@b\nupstream.bootstrap.servers=kafka.license:1,\\\n b:2\nassignors.modules=a=C:/@x/a.js,\\\n my.own=b.js';
-    expect(await load(text)).to.include({ code: 0, errors: '' });
+    const { code, errors } = await load(text);
+    expect(code).to.equal(0);
+    // Only the files that these values name are missing.
+    expect(errors).to.match(/^Warning: .* would not start .*\n( {2}Cannot (use|open) .*\n)+$/);
   });
 });
 

@@ -89,3 +89,19 @@ describe('repeated options', () => {
     }
   });
 });
+
+describe('an option that takes a file or a directory', () => {
+  it('takes neither the next option nor "-" for the name', async () => {
+    const fileOptions = commandOptions.filter(({ option }) => /file|dir/.test(option.flags));
+    // The options of the admin API are the same in every command.
+    const distinct = new Map(fileOptions.map((each) => [each.option.flags, each]));
+    expect([...distinct.keys()]).to.include('--export-undo <file>');
+    for (const { path, option } of distinct.values()) {
+      for (const value of option.long === '--problem' ? ['--json'] : ['--execute', '-']) {
+        const io = new FakeIo();
+        expect(await io.run(...path, `${option.long}`, value, '--no-such-option')).to.equal(2);
+        expect(io.errors).to.match(new RegExp(`^error: ${option.long} needs a \\w+ name\\.`));
+      }
+    }
+  });
+});

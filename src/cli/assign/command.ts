@@ -79,7 +79,7 @@ export function addAssignCommand(program: Command, io: CommandIo): void {
     .command('assign')
     .description('simulate an assignment and show which tasks would move')
     .option(
-      '--problem <file>',
+      '--problem <file|->',
       'read a problem file (JSON, optionally gzipped), or - for standard input',
     )
     .option('--group <id>', 'read a live group from the admin API')
@@ -107,7 +107,6 @@ export function addAssignCommand(program: Command, io: CommandIo): void {
       return command.error('error: --problem and --group cannot be used together');
     }
     if (flags.group === '') return command.error('error: --group requires a group id');
-    if (flags.write === '-') return command.error('error: --write requires a file path');
     if (flags.problem === undefined && flags.group === undefined) {
       return command.error('error: one of --problem, --group or --cells is required');
     }

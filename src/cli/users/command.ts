@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { decodeText } from '../../lib/decode-text.ts';
 import { describeReadError, describeWriteError } from '../../lib/file-errors.ts';
+import { LINE_BREAK } from '../../server/security/standalone/for-each-line.ts';
 import {
   createUserLine,
   isValidUserName,
-  LINE_BREAK,
   parseUsers,
   type Users,
 } from '../../server/security/standalone/users-file.ts';

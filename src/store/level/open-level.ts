@@ -1,17 +1,18 @@
 import { readdir } from 'node:fs/promises';
 import { ClassicLevel } from 'classic-level';
+import { WATERMARK_FILE } from '../integrity/file-names.ts';
 import { findDamage, holdsStore } from '../integrity/find-damage.ts';
 import { Watermark } from '../integrity/watermark.ts';
 import { encodeHeader, FORMAT_VERSION, HEADER_KEY } from '../layout.ts';
 import { damagedError, StoreError, singleLineMessage } from '../store-error.ts';
-import { makeFolder } from './make-folder.ts';
+import { makeFolder, requireWritable } from './make-folder.ts';
 
 export type Level = ClassicLevel<Buffer, Buffer>;
 export type OpenStore = { readonly level: Level; readonly watermark: Watermark };
 
 export const encodings = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
 
-type CheckedOptions = {
+export type CheckedOptions = {
   readonly folder: string;
   readonly shardCount: number;
   readonly allowsMoved?: boolean;
@@ -29,8 +30,18 @@ export async function openChecked(options: CheckedOptions): Promise<OpenStore> {
     return { level, watermark: await Watermark.open(folder) };
   } catch (thrown) {
     await level?.close();
+    // `headgate config` reports missing rights in the same words.
+    if (/permission denied|read-only file system/i.test(singleLineMessage(thrown)))
+      await requireWritableStore(folder);
     throw thrown instanceof StoreError ? thrown : unreadableError(folder, thrown);
   }
+}
+
+/** Checks the rights that opening needs, without changing anything. Returns whether the folder exists. */
+export function requireWritableStore(folder: string): Promise<boolean> {
+  return requireWritable(folder, ['LOCK', WATERMARK_FILE]).catch((cause: unknown) => {
+    throw unreadableError(folder, cause);
+  });
 }
 
 /**
@@ -63,7 +74,7 @@ async function requireUnlocked(folder: string): Promise<void> {
   );
 }
 
-function unreadableError(folder: string, cause: unknown): StoreError {
+export function unreadableError(folder: string, cause: unknown): StoreError {
   const text = `Cannot open the store in ${folder}: ${singleLineMessage(cause)}`;
   return new StoreError('unreadable', text, { cause });
 }
@@ -91,22 +102,19 @@ export async function openLevel(
 }
 
 /** Writes the header of a new store, or checks the format and shard count of an existing one. */
-async function checkHeader(
-  level: Level,
-  { folder, shardCount, allowsMoved }: CheckedOptions,
-): Promise<void> {
+async function checkHeader(level: Level, options: CheckedOptions): Promise<void> {
   const stored = await level.get(HEADER_KEY, encodings);
-  if (stored === undefined) {
-    for await (const _ of level.keys({ ...encodings, limit: 1 })) {
-      throw new StoreError(
-        'foreign',
-        `Cannot open the store in ${folder}: it is not a Headgate store. Use a different --data-dir.`,
-      );
-    }
-    await level.put(HEADER_KEY, encodeHeader(shardCount), { ...encodings, sync: true });
-    return;
-  }
-  const header = parseHeader(stored);
+  if (stored === undefined && (await level.keys({ ...encodings, limit: 1 }).all()).length === 0)
+    await level.put(HEADER_KEY, encodeHeader(options.shardCount), { ...encodings, sync: true });
+  else requireUsableHeader(stored, options);
+}
+
+/** Checks the header of a database that is not empty. */
+export function requireUsableHeader(
+  stored: Buffer | undefined,
+  { folder, shardCount, allowsMoved }: CheckedOptions,
+): void {
+  const header = stored && parseHeader(stored);
   if (header === undefined) {
     throw new StoreError(
       'foreign',

@@ -1,9 +1,5 @@
-import { readdir, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import type { KeyVersion } from '../integrity/encoding.ts';
-import { fileName, fileNumbers } from '../integrity/file-names.ts';
-import { readLogFile, readWriteBatch } from '../integrity/log-file.ts';
-import { readIntactBlocks } from '../integrity/table-file.ts';
+import { readIntactVersions } from '../integrity/read-intact-versions.ts';
 import type { Entry } from '../key-values.ts';
 import { encodeHeader, HEADER_KEY, prefixes } from '../layout.ts';
 import { requireStoppedStore } from '../level/open-level.ts';
@@ -58,21 +54,4 @@ export async function salvageStore(options: {
 function isSalvaged(key: Buffer): boolean {
   if (key[0] !== prefixes.records) return SALVAGED_PREFIXES.has(key[0]);
   return key.readInt16BE(RECORD_TYPE_OFFSET) === OFFSET_COMMIT_TYPE;
-}
-
-/** Reads every log and table in the folder, because the manifest may be damaged too. */
-async function* readIntactVersions(folder: string): AsyncGenerator<KeyVersion> {
-  const names = await readdir(folder);
-  for (const number of fileNumbers(names, 'log')) {
-    const { records } = readLogFile(await readFile(join(folder, fileName(number, 'log'))));
-    for (const record of records) yield* readWriteBatch(record);
-  }
-  for (const number of fileNumbers(names, 'ldb')) {
-    try {
-      yield* readIntactBlocks(await readFile(join(folder, fileName(number, 'ldb'))));
-    } catch (error) {
-      // A table with a damaged index is lost completely.
-      if (!(error instanceof RangeError)) throw error;
-    }
-  }
 }

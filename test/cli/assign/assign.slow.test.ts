@@ -232,7 +232,7 @@ describe('headgate assign', () => {
     const cases: readonly (readonly [args: readonly string[], said: RegExp])[] = [
       [[], /^error: one of --problem, --group or --cells is required\n/],
       [['--group', ''], /^error: --group requires a group id\n/],
-      [['--problem', 'x', '--write', '-'], /^error: --write requires a file path\n/],
+      [['--problem', 'x', '--write', '-'], /^error: --write needs a file name\./],
       [
         ['--problem', file, '--group', 'g'],
         /^error: --problem and --group cannot be used together\n/,

@@ -4,7 +4,6 @@
  */
 
 import { isIP, isIPv6, SocketAddress } from 'node:net';
-import { errorMessage } from '../../../../machines/lib/error-message.ts';
 import { orList } from '../../../config/setting.ts';
 import { clientHost } from '../../../lib/client-host.ts';
 import {
@@ -21,6 +20,7 @@ import {
   isLinkLocal,
   type Mistake,
 } from './acl-mistakes.ts';
+import { forEachLine } from './for-each-line.ts';
 
 export type AclRule = {
   readonly permission: 'ALLOW' | 'DENY';
@@ -40,27 +40,24 @@ const FIELD_COUNT = 6;
 const FIELD = /\s*(#.*|"(?:[^"]|"")+"|[^\s"]+)(?=\s|$)/gy;
 
 /**
- * Throws for the first invalid line, and for a DENY rule that can match nothing. Skipping the line
+ * Throws for invalid lines, and for a DENY rule that can match nothing. Skipping such a line
  * instead would allow what it was meant to deny.
  *
  * @param warn Receives the other mistakes, once the whole text has proved valid.
  */
 export function parseAcls(text: string, warn?: (message: string) => void): readonly AclRule[] {
   const warnings: string[] = [];
-  const rules = text.split(/\r\n?|\n/).flatMap((line, index) => {
-    try {
-      const fields = splitFields(line.trim());
-      if (fields.length === 0) return [];
-      const rule = parseRule(fields);
-      for (const { matchesNothing, cause } of findMistakes(rule, fields)) {
-        const message = matchesNothing ? `the rule can match nothing: ${cause}` : cause;
-        if (matchesNothing && rule.permission === 'DENY') throw new Error(message);
-        warnings.push(`line ${index + 1}: ${message}`);
-      }
-      return [rule];
-    } catch (cause) {
-      throw new Error(`line ${index + 1}: ${errorMessage(cause)}`, { cause });
+  const rules: AclRule[] = [];
+  forEachLine(text, (content, line) => {
+    const fields = splitFields(content);
+    if (fields.length === 0) return;
+    const rule = parseRule(fields);
+    for (const { matchesNothing, cause } of findMistakes(rule, fields)) {
+      const message = matchesNothing ? `the rule can match nothing: ${cause}` : cause;
+      if (matchesNothing && rule.permission === 'DENY') throw new Error(message);
+      warnings.push(`line ${line}: ${message}`);
     }
+    rules.push(rule);
   });
   for (const warning of warnings) warn?.(warning);
   return rules;

@@ -11,6 +11,7 @@ import {
   SCRAM_MECHANISMS,
   type ScramMechanism,
 } from '../../../security/scram.ts';
+import { forEachLine } from './for-each-line.ts';
 
 export type Credential = {
   readonly mechanism: ScramMechanism;
@@ -28,7 +29,6 @@ export type User = {
 
 export type Users = ReadonlyMap<string, User>;
 
-export const LINE_BREAK = /\r\n?|\n/;
 export const ITERATIONS = 8_192;
 export const SALT_BYTES = 24;
 /** Kafka's maximum. It also bounds the work that one PLAIN attempt can cause. */
@@ -41,25 +41,24 @@ export function isValidUserName(name: string): boolean {
   return /^(?!#)[^\s\p{C}]{1,255}$/u.test(name) && name !== '*' && name !== 'ANONYMOUS';
 }
 
-/** Throws for the first invalid line, without quoting it, because it may hold a password. */
+/** Throws for invalid lines, without quoting them, because they may hold a password. */
 export function parseUsers(text: string): Users {
   const users = new Map<string, User>();
-  for (const [index, content] of text.split(LINE_BREAK).entries()) {
-    const [name = '', ...fields] = content.trim().split(/\s+/);
-    if (name === '' || name.startsWith('#')) continue;
-    const line = index + 1;
+  forEachLine(text, (content, line) => {
+    const [name = '', ...fields] = content.split(/\s+/);
+    if (name === '' || name.startsWith('#')) return;
     const credentials = fields.flatMap((field) => parseCredential(field) ?? []);
     if (!isValidUserName(name) || fields.length === 0 || credentials.length < fields.length)
       throw new Error(
-        `line ${line}: expected a user name and salted credentials. Remove the line and use "headgate users add".`,
+        'expected a user name and salted credentials. Remove the line and use "headgate users add".',
       );
     const earlier = users.get(name);
     if (earlier !== undefined)
       throw new Error(
-        `line ${line}: the user is already defined on line ${earlier.line}. Remove one of the lines.`,
+        `the user is already defined on line ${earlier.line}. Remove one of the lines.`,
       );
     users.set(name, { line, credentials });
-  }
+  });
   return users;
 }
 
