@@ -54,7 +54,8 @@ const constraints: readonly Constraint[] = [
   {
     keys: ['host', 'advertised.host'],
     holds: (values) => values['advertised.host'] !== undefined || !WILDCARDS.includes(values.host),
-    expected: 'a non-wildcard address, or a value for advertised.host',
+    expected:
+      'a non-wildcard address, or the name that clients connect to in advertised.host or HEADGATE_ADVERTISED_HOST',
   },
   {
     keys: ['ha.heartbeat.interval.ms', 'ha.session.timeout.ms'],

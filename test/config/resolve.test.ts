@@ -215,7 +215,7 @@ describe('resolveConfig()', () => {
 
     it('rejects a wildcard host without advertised.host', () => {
       expect(configErrors({ flags: { host: '0.0.0.0' } })).to.deep.equal([
-        'host = "0.0.0.0" (command line): expected a non-wildcard address, or a value for advertised.host (not set)',
+        'host = "0.0.0.0" (command line): expected a non-wildcard address, or the name that clients connect to in advertised.host or HEADGATE_ADVERTISED_HOST (not set)',
       ]);
       expect(configErrors({ flags: { host: '::', 'advertised.host': 'me' } })).to.deep.equal([]);
     });
