@@ -23,8 +23,9 @@ function variables(text: string, prefix: string): Record<string, string> {
 function systemdConfig(): Promise<Config> {
   return inTemporaryFolder(async (credentials) => {
     writeFileSync(join(credentials, 'peer-secret'), `${SECRET}\n`);
+    const unit = read('headgate.service').replace('/run/credentials/%n', credentials);
     return resolveConfig({
-      environment: variables(read('headgate.service').replace('%d', credentials), 'Environment='),
+      environment: variables(unit, 'Environment='),
       properties: { file: 'headgate.properties', text: read('headgate.properties') },
     }).config;
   });
