@@ -1,10 +1,11 @@
-# Runs the unit tests on each supported Node.js release. `.ci/run` runs every suite.
+# Runs the checks and the unit tests, and starts the image. `.ci/run` runs every suite.
 name: Test
 
 on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
@@ -28,3 +29,50 @@ jobs:
       - run: npm ci
       - run: npm test
       - run: npm run test:slow
+
+  check:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          cache: npm
+      - run: npm ci --ignore-scripts
+      - run: npm run check
+
+  java:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 17
+          cache: maven
+      - run: mvn -B -f src/java -Pcheck verify
+
+  image:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: docker build -f docs/examples/deployment/Dockerfile -t headgate .
+      - name: Start the image, and stop it cleanly
+        run: |
+          docker run -d --name headgate -p 127.0.0.1:10094:10094 \
+            -v headgate-data:/home/node/headgate-data -e HEADGATE_ADVERTISED_HOST=localhost headgate
+          curl --fail --retry 30 --retry-delay 1 --retry-all-errors http://127.0.0.1:10094/health/ready
+          docker exec headgate headgate groups list
+          docker stop headgate
+          test "$(docker wait headgate)" = 0
+      - if: failure()
+        run: docker logs headgate

@@ -1,0 +1,67 @@
+# Builds the files of a release and the image for a tag, and attaches them to a GitHub release.
+name: Release
+
+on:
+  push:
+    tags: ['v*']
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+
+  build:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 17
+      - run: npm ci --ignore-scripts
+      - run: npm run release:build -- "$GITHUB_REF_NAME"
+      - name: Build the image
+        shell: bash
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          docker build -f docs/examples/deployment/Dockerfile -t "headgate:$version" .
+          cd release
+          docker save "headgate:$version" | gzip > "headgate-image-$version.tar.gz"
+          sha256sum "headgate-image-$version.tar.gz" >> SHA256SUMS
+      - uses: actions/upload-artifact@v6
+        with:
+          name: release
+          path: release
+          if-no-files-found: error
+
+  # Only this job may write, and it runs no code from the repository or its dependencies.
+  publish:
+    needs: [test, build]
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: release
+          path: release
+      - name: Attach the files
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+          NOTES: See the [changelog](${{ github.server_url }}/${{ github.repository }}/blob/${{ github.ref_name }}/CHANGELOG.md).
+        run: |
+          if gh release view "$GITHUB_REF_NAME" > /dev/null; then
+            gh release upload "$GITHUB_REF_NAME" release/* --clobber
+          else
+            gh release create "$GITHUB_REF_NAME" release/* --verify-tag --notes "$NOTES"
+          fi
