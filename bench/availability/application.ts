@@ -92,7 +92,7 @@ export class Application implements Steps {
   get status(): string {
     if (this.#isFinished) return 'finished';
     if (this.#step === undefined) return this.#preparation;
-    return `${this.#step}, ${this.#measurement.processing} of ${TASKS} tasks process`;
+    return `${this.#step}, ${this.#measurement.processing} of ${TASKS} tasks working`;
   }
 
   /** Starts the gateway, fills the changelogs and creates the instances. */

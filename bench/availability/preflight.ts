@@ -25,7 +25,7 @@ export function checkTools(): void {
 /** The broker and each case take ten ports, from `first` on. */
 export async function checkPorts(first: number, cases: number): Promise<void> {
   const last = first + PORTS_PER_SERVER * (cases + 1) - 1;
-  const advice = `The run needs the ports ${first} to ${last}. Choose another first port with --port.`;
+  const advice = `The run needs the ports ${first} to ${last}. Choose another first port, as in "npm run compare -- --port 30000".`;
   if (last > PORT_MAX) throw new UsageError(`There is no port ${last}. ${advice}`);
   for (let port = first; port <= last; port++)
     if (!(await isFree(port))) throw new Error(`Port ${port} is in use or not allowed. ${advice}`);

@@ -24,7 +24,8 @@ export type Summarized = Pick<
 
 export function formatIntroduction({ records, restoreRate }: RunOptions): string {
   return `The same Kafka Streams application runs on Kafka's coordinator and on Headgate. It has ${TASKS} stateful tasks,
-and restoring one takes ${formatNumber(records / restoreRate)} s. The first run downloads Kafka ${KAFKA_VERSION} with Maven. Ctrl-C stops everything.
+and restoring one takes ${formatNumber(records / restoreRate)} s. Its instances are named a, b and c; a replacement, such as c2, has an empty disk.
+The first run downloads Kafka ${KAFKA_VERSION} with Maven. Ctrl-C stops everything.
 `;
 }
 
@@ -51,7 +52,7 @@ export function formatSummary(results: readonly Summarized[]): string {
     .map(({ spec, longestPauseS, pauseTaskS, balancedS, lost }) => [
       nameOf(spec),
       longestPauseS === 0 ? 'at most 1 s' : `${formatNumber(longestPauseS, 1)} s`,
-      `${formatNumber(pauseTaskS)} task-seconds`,
+      `${formatNumber(pauseTaskS)} task-second${pauseTaskS === 1 ? '' : 's'}`,
       balancedS === null ? 'unfinished' : `${formatNumber(balancedS)} s`,
       `${lost}`,
     ]);

@@ -76,14 +76,14 @@ describe('npm run compare', () => {
     const server = createServer().listen(port + 29, '127.0.0.1');
     await once(server, 'listening');
     const message = await refusal().finally(() => server.close());
-    expect(message).to.match(new RegExp(`^Port ${port + 29} is in use.* with --port\\.$`));
+    expect(message).to.match(new RegExp(`^Port ${port + 29} is in use.* -- --port `));
     await expectNothingLeft();
   });
 
   it('leaves no process and no file behind when its terminal closes', async () => {
     const run = compare();
     try {
-      await waitFor('an application to start', () => run.stderr.includes('tasks process'), {
+      await waitFor('an application to start', () => run.stderr.includes('tasks working'), {
         timeoutMs: 300_000,
         details: () => run.stderr,
       });
@@ -103,7 +103,7 @@ describe('npm run compare', () => {
       const pauses = [...run.stdout.matchAll(/^(Kafka|Headgate).* (\d+) task-seconds /gm)];
       expect(pauses.map(([, name]) => name)).to.deep.equal(['Kafka', 'Headgate']);
       expect(Number(pauses[1]?.[2]), run.stdout).to.be.below(Number(pauses[0]?.[2]) / 2);
-      expect(run.stderr).to.include('Headgate: draining c, 12 of 12 tasks process');
+      expect(run.stderr).to.include('Headgate: draining c, 12 of 12 tasks working');
       await expectNothingLeft();
     });
   });
