@@ -2,11 +2,12 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { HostPort } from '../../src/lib/host-port.ts';
+import { cpuTimesOf, timeoutExcluding } from './cpu-wait.ts';
 
 /** The compiled entry point of the CLI. */
 export const mainFile = fileURLToPath(new URL('../../src/main.js', import.meta.url));
 const LINES_MAX = 10_000;
-/** Loading the code takes a second of CPU time, which is a long wait beside starting JVMs. */
+/** Beside starting JVMs, a process can get 5% of a core or less, so its waits for a CPU do not count. */
 const OUTPUT_TIMEOUT_MS = 90_000;
 const EXIT_TIMEOUT_MS = 20_000;
 /** The environment without `HEADGATE_*`, so that a developer's settings cannot affect tests. */
@@ -98,7 +99,7 @@ export class HeadgateProcess {
    */
   async waitForLine(lines: readonly string[], pattern: RegExp, fromIndex = 0): Promise<string> {
     let check = () => {};
-    let timer: NodeJS.Timeout | undefined;
+    let cancel = () => {};
     const match = new Promise<string>((resolve, reject) => {
       const recentOutput = () => [...this.out, ...this.err].slice(-20).join('\n');
       check = () => {
@@ -107,10 +108,11 @@ export class HeadgateProcess {
         );
         if (line !== undefined) resolve(line);
       };
-      timer = setTimeout(
-        () => reject(new Error(`Timed out waiting for ${pattern}: ${recentOutput()}`)),
-        OUTPUT_TIMEOUT_MS,
-      );
+      const expire = () => {
+        const times = JSON.stringify(cpuTimesOf(this.pid));
+        reject(new Error(`Timed out waiting for ${pattern} ${times}: ${recentOutput()}`));
+      };
+      cancel = timeoutExcluding(() => cpuTimesOf(this.pid).waitMs, OUTPUT_TIMEOUT_MS, expire);
       void this.exited.then((status) => {
         check();
         reject(new Error(`Exited with ${status} before printing ${pattern}: ${recentOutput()}`));
@@ -121,7 +123,7 @@ export class HeadgateProcess {
     try {
       return await match;
     } finally {
-      clearTimeout(timer);
+      cancel();
       this.#watchers.delete(check);
     }
   }
