@@ -8,7 +8,11 @@ import { NO_TASKS_BY_ROLE } from '../../../machines/model/tasks.ts';
 import type { CachedRefinement } from '../../../machines/model/transient-state.ts';
 import type { DecisionContext } from '../../../machines/state/decision.ts';
 import type { RefinerInput } from '../../../machines/warmup/refine.ts';
-import { taskEndLookup, taskSizeLookup } from '../../../machines/warmup/task-sizes.ts';
+import {
+  taskEndLookup,
+  taskSizeLookup,
+  transactionLookup,
+} from '../../../machines/warmup/task-sizes.ts';
 import { materialize, refineOrThrow } from '../../support/warmup/refiner.ts';
 import { checkRefinement } from '../../support/warmup/refiner-invariants.ts';
 
@@ -72,6 +76,7 @@ function inputOf(
     isSubset: false,
     sizeOf: configured && taskSizeLookup(configured, context),
     measuredEndOf: configured && taskEndLookup(configured, context),
+    transactionOf: configured && transactionLookup(configured, context),
     waits,
     standbyWaits,
     ...limits,
