@@ -100,7 +100,7 @@ describe('npm run compare', () => {
     it('prints a shorter pause for Headgate than for Kafka', async () => {
       const run = compare();
       expect((await run.closed)[0], run.stderr + run.stdout).to.equal(0);
-      const pauses = [...run.stdout.matchAll(/^(Kafka|Headgate).* (\d+) task-seconds /gm)];
+      const pauses = [...run.stdout.matchAll(/^(Kafka|Headgate).* (\d+) task-seconds? /gm)];
       expect(pauses.map(([, name]) => name)).to.deep.equal(['Kafka', 'Headgate']);
       expect(Number(pauses[1]?.[2]), run.stdout).to.be.below(Number(pauses[0]?.[2]) / 2);
       expect(run.stderr).to.include('Headgate: draining c, 12 of 12 tasks working');
