@@ -79,15 +79,8 @@ describe('the availability report', () => {
   });
 
   it('has a ratio for every row of the suites, except for the drains of the small ones', () => {
-    const {
-      quick: _____,
-      release: _,
-      direct: __,
-      handover: ___,
-      crash: ____,
-      ...kafkaSuites
-    } = SUITES;
-    const titles = new Set(Object.values(kafkaSuites).flat());
+    const suites = ['headline', 'parallel', 'exactly-once', 'static', 'memory'];
+    const titles = new Set(suites.flatMap((name) => SUITES[name] ?? []));
     const rows = formatTables(rowsOf([[...titles].map((title) => outcome(title, 10))])).split('\n');
     expect(rows.filter((row) => row.includes('| 1.00 |'))).to.have.length(2 * 8 + 3 * 6);
     expect(rows.filter((row) => row.startsWith('| With')).map((row) => row.split(' | ')[0])).to.eql(
