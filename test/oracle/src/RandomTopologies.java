@@ -62,7 +62,7 @@ import org.slf4j.helpers.NOPLogger;
 public final class RandomTopologies {
     private static final int[] WIDTHS = {1, 2, 3, 4, 6};
     private static final int STEPS_MAX = 12;
-    private static final StreamsConfig CONFIG = new StreamsConfig(Map.of(
+    static final StreamsConfig CONFIG = new StreamsConfig(Map.of(
         StreamsConfig.APPLICATION_ID_CONFIG, "app",
         StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, "127.0.0.1:9092",
         StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class,
@@ -111,9 +111,13 @@ public final class RandomTopologies {
             properties.put(StreamsConfig.TOPOLOGY_OPTIMIZATION_CONFIG, StreamsConfig.OPTIMIZE);
             steps.add("optimize");
         }
+        return internalsOf(builder.build(properties));
+    }
+
+    static InternalTopologyBuilder internalsOf(Topology topology) throws ReflectiveOperationException {
         Field field = Topology.class.getDeclaredField("internalTopologyBuilder");
         field.setAccessible(true);
-        return (InternalTopologyBuilder) field.get(builder.build(properties));
+        return (InternalTopologyBuilder) field.get(topology);
     }
 
     private void step() {
@@ -183,7 +187,7 @@ public final class RandomTopologies {
     // ---- sizes ----
 
     @SuppressWarnings("unchecked")
-    private static StreamsGroupHeartbeatRequestData.Topology request(InternalTopologyBuilder internal)
+    static StreamsGroupHeartbeatRequestData.Topology request(InternalTopologyBuilder internal)
             throws ReflectiveOperationException {
         Method describe = StreamThread.class.getDeclaredMethod(
             "initBrokerTopology", StreamsConfig.class, InternalTopologyBuilder.class);
