@@ -24,7 +24,7 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import type { OffsetCommitRecord } from '../state/records.ts';
 import { validateGrowth } from '../state/validate-growth.ts';
 import { effectiveTopology, hasPatterns, isUnresolved } from '../topology/resolve-topology.ts';
-import { topologyAt } from '../topology/stale-members.ts';
+import { topologyAt } from '../topology/stored-topologies.ts';
 import { endGroup } from './end-group.ts';
 
 /** The first OffsetCommit version that supports member epochs. */
@@ -332,9 +332,9 @@ function validateCommitter(
   const readersOf = (topic: string): readonly string[] => {
     const readers = readerIds(topology, topic);
     const isStale = hasUpdates && member.topologyEpoch < (topology?.epoch ?? 0);
-    if (readers.length > 0 || !isStale || entry === undefined) return readers;
+    if (readers.length > 0 || !isStale) return readers;
     // A stale member still reads an input that an update has removed, and could not rejoin.
-    const own = topologyAt({ group, transient: entry.transient }, member.topologyEpoch);
+    const own = topologyAt(group, member.topologyEpoch);
     if (own !== undefined && !hasPatterns(own)) return readerIds(own, topic);
     const held = [...member.assigned.active, ...member.pendingRevocation.active];
     return held.map(({ subtopologyId }) => subtopologyId);

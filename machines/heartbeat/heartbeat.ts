@@ -46,6 +46,11 @@ import { guardUpdate } from '../topology/guard-update.ts';
 import { awaitPatterns, refreshPatterns } from '../topology/patterns.ts';
 import { dropInheritedTasks } from '../topology/stale-members.ts';
 import { adoptTopology, refreshTopology, validatedEpoch } from '../topology/topology-refresh.ts';
+import {
+  awaitCrashedCanary,
+  removeReplacedCanary,
+  returnIfDue,
+} from '../topology/topology-return.ts';
 import { maybeAdvanceWarmups } from '../warmup/intermediate.ts';
 import { recordReport } from '../warmup/record-report.ts';
 import { concludeHeartbeat } from './conclude.ts';
@@ -87,7 +92,9 @@ export function decideHeartbeat(
   }
   const waiting = awaitPatterns(builder, request);
   if (waiting !== undefined) return waiting;
-  const admission = { isNew: false, created: false, resumed: false };
+  const isStale = member.topologyEpoch !== builder.group.topology?.epoch;
+  const undone = isStale ? returnIfDue(builder, request) : undefined;
+  const admission = { isNew: false, created: false, resumed: false, undone };
   return processHeartbeat(builder, member, request, client, admission);
 }
 
@@ -111,9 +118,11 @@ function decideJoin(
         )
       : new DecisionBuilder(entry, context);
   const waiting =
-    awaitPatterns(builder, request) ?? awaitStaticPredecessor(builder, request, client);
+    awaitPatterns(builder, request) ??
+    awaitStaticPredecessor(builder, request, client) ??
+    awaitCrashedCanary(builder, request, client);
   if (waiting !== undefined) return waiting;
-  const join = classifyJoin(builder.group, request, context);
+  let join = classifyJoin(builder.group, request, context);
   if (join.kind === 'rejoin' || join.kind === 'resume') {
     const repetition = requestRepetition(builder, join.member, request, client);
     if (repetition !== undefined) return repetition;
@@ -122,9 +131,13 @@ function decideJoin(
     const repetition = confirmSuccessor(builder, request, client);
     if (repetition !== undefined) return repetition;
   }
+  const removal = removeReplacedCanary(builder, request);
+  if (removal !== undefined) join = { kind: 'new' };
+  const returned = returnIfDue(builder, request);
+  const undone = removal && returned ? `${returned}; ${removal}` : (returned ?? removal);
   const refusal = guardUpdate(builder, request, client);
   if (refusal !== undefined) return refusal;
-  const admission = { isNew: false, created, resumed: false };
+  const admission = { isNew: false, created, resumed: false, undone };
   switch (join.kind) {
     case 'new': {
       const processId = context.behaviour.processIdDefaultsToMemberId ? memberId : '';
@@ -186,6 +199,8 @@ type Admission = {
   readonly created: boolean;
   /** Whether a static member is rejoining after a temporary leave. */
   readonly resumed: boolean;
+  /** The reason to bump the group epoch if this heartbeat has undone a topology update. */
+  readonly undone?: string | undefined;
 };
 
 /** The common path of joins and regular heartbeats, once the member is identified. */
@@ -194,7 +209,7 @@ export function processHeartbeat(
   stored: Member,
   request: HeartbeatRequest,
   client: Client,
-  { isNew, created, resumed }: Admission,
+  { isNew, created, resumed, undone }: Admission,
 ): HeartbeatDecision {
   const { context } = builder;
   // The stored id is the string that the maps hold, so lookups compare it by reference.
@@ -205,6 +220,7 @@ export function processHeartbeat(
   const member = updateBorrowerMark(updateMetadata(stored, request, client), request, client);
   validateMemberSize(isNew ? undefined : stored, member, context.limits);
   const reasons = registerMember(builder, stored, member, request, isNew);
+  if (undone !== undefined) reasons.unshift(undone);
   if (isNew) reasons.push(...removePredecessor(builder, member, request, client));
   if (joined && !isNew && member.processId !== stored.processId)
     dropDuplicateReplicas(builder, memberId);

@@ -37,6 +37,7 @@ export function copyGroup(group: Group, changes: Partial<Group>): Group {
     assignmentEpoch: group.assignmentEpoch,
     assignmentTimestampMs: group.assignmentTimestampMs,
     topology: group.topology,
+    otherTopologies: group.otherTopologies,
     members: group.members,
     staticMembers: group.staticMembers,
     processMembers: group.processMembers,
@@ -48,6 +49,7 @@ export function copyGroup(group: Group, changes: Partial<Group>): Group {
     offTarget: group.offTarget,
     targetTaskCount: group.targetTaskCount,
     stableMembersByEpoch: group.stableMembersByEpoch,
+    membersByTopologyEpoch: group.membersByTopologyEpoch,
     state: group.state,
   };
   if (group.migration !== undefined) copy.migration = group.migration;

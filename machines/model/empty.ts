@@ -18,6 +18,8 @@ const NO_HOLDERS: Holders = {
   warmup: PersistentMap.empty(),
 };
 
+export const NO_TOPOLOGIES: Group['otherTopologies'] = [];
+
 /** Creates an empty group with group epoch and assignment epoch 1. */
 export function newGroup(groupId: string): Group {
   return {
@@ -31,6 +33,7 @@ export function newGroup(groupId: string): Group {
     assignmentEpoch: FIRST_GROUP_EPOCH,
     assignmentTimestampMs: 0,
     topology: undefined,
+    otherTopologies: NO_TOPOLOGIES,
     members: PersistentMap.empty(),
     staticMembers: PersistentMap.empty(),
     processMembers: PersistentMap.empty(),
@@ -42,6 +45,7 @@ export function newGroup(groupId: string): Group {
     offTarget: PersistentMap.empty(),
     targetTaskCount: 0,
     stableMembersByEpoch: PersistentMap.empty(),
+    membersByTopologyEpoch: PersistentMap.empty(),
     state: 'Empty',
   };
 }
@@ -90,7 +94,12 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   onShortInterval: false,
 };
 
-export const NO_UPDATES: TopologyUpdates = { stale: [], waiting: undefined, explained: [] };
+export const NO_UPDATES: TopologyUpdates = {
+  waiting: undefined,
+  explained: [],
+  doubt: undefined,
+  search: undefined,
+};
 
 /** Creates the transient state of a new or loaded group. `incarnation` must never be reused. */
 export function newTransientState(incarnation: number): GroupTransientState {

@@ -65,6 +65,8 @@ export function storedGrowthBytes(
   const [oldTopology, newTopology] = [before.group?.topology, after.group?.topology];
   const [oldTasks, newTasks] = [taskCount(before), taskCount(after)];
   if (oldTopology !== newTopology) bytes += topologyBytes(newTopology) - topologyBytes(oldTopology);
+  if (before.group?.otherTopologies !== after.group?.otherTopologies)
+    bytes += otherTopologiesBytes(after) - otherTopologiesBytes(before);
   if (oldTopology !== newTopology || oldTasks !== newTasks) {
     bytes += newTasks * bytesPerTask(newTopology) - oldTasks * bytesPerTask(oldTopology);
   }
@@ -154,6 +156,10 @@ function topologyBytes(topology: Topology | undefined): number {
   if (topology === undefined) return 0;
   const patterns = topology.subtopologies.flatMap(({ sourceTopicRegex }) => sourceTopicRegex);
   return 2 * plainBytes(topology) + PATTERN_BYTES * patterns.length;
+}
+
+function otherTopologiesBytes({ group }: GroupEntry): number {
+  return group?.otherTopologies.reduce((sum, other) => sum + topologyBytes(other), 0) ?? 0;
 }
 
 function plainBytes(value: unknown): number {

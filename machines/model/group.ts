@@ -35,6 +35,8 @@ export type Group = {
   /** Wall-clock time at which the installed target was computed. 0 allows an immediate run. */
   readonly assignmentTimestampMs: number;
   readonly topology: Topology | undefined;
+  /** Earlier topologies that members may still run, and withdrawn ones, which have higher epochs. */
+  readonly otherTopologies: readonly Topology[];
   readonly members: PersistentMap<Member>;
   /** Instance id to member id. */
   readonly staticMembers: PersistentMap<string>;
@@ -58,6 +60,8 @@ export type Group = {
    * allow `state` to be derived without scanning the members.
    */
   readonly stableMembersByEpoch: PersistentMap<number>;
+  /** The number of members at each topology epoch, keyed by the epoch as a string. */
+  readonly membersByTopologyEpoch: PersistentMap<number>;
   /** Derived after every record and never set directly. */
   readonly state: GroupState;
   /** Present from the arrival of the first classic member until the group is empty. */

@@ -10,10 +10,10 @@ import type { ChangelogQuery, ChangelogSizes } from './changelog-sizes.ts';
 import type { Group } from './group.ts';
 import type { ClassicOffer } from './migration.ts';
 import type { MovementIndex } from './movement-index.ts';
-import type { GroupPatterns } from './patterns.ts';
+import type { GroupPatterns, PatternSearch } from './patterns.ts';
 import type { Interruption, Refinement, RefinerLimits } from './refinement.ts';
 import type { TaskOffset } from './tasks.ts';
-import type { ConfiguredTopology, CreatableTopic, Topology } from './topology.ts';
+import type { ConfiguredTopology, CreatableTopic } from './topology.ts';
 
 /** The last heartbeat of a member that may receive a task. */
 export type RecordedHeartbeat = {
@@ -169,11 +169,21 @@ export type WaitingUpdate = {
 };
 
 export type TopologyUpdates = {
-  /** The earlier topologies that members may still run. A shard load loses them. */
-  readonly stale: readonly Topology[];
   readonly waiting: WaitingUpdate | undefined;
   /** The latest journal lines about updates that were not adopted, so that none is repeated. */
   readonly explained: readonly string[];
+  /** The latest adopted update that may have left a store without its state. */
+  readonly doubt:
+    | { readonly topologyEpoch: number; readonly text: string; readonly atMs: number }
+    | undefined;
+  /** The latest search for the patterns of a topology to which the group is due to return. */
+  readonly search:
+    | {
+        readonly topologyEpoch: number;
+        readonly startedAtMs: number;
+        readonly result: PatternSearch | undefined;
+      }
+    | undefined;
 };
 
 /** Group state that is not persisted. It commits and rolls back with the decision's write batch. */

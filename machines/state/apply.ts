@@ -1,7 +1,7 @@
 import { nextGroupState } from '../charts/group-machine.ts';
 import type { PersistentMap } from '../lib/persistent-map.ts';
 import { copyEntry, copyGroup, copyMember, withoutBorrowerMark } from '../model/copy.ts';
-import { newGroup, newMember } from '../model/empty.ts';
+import { NO_TOPOLOGIES, newGroup, newMember } from '../model/empty.ts';
 import { invariant, unreachable } from '../model/errors.ts';
 import type { CommittedOffset, Group, GroupEntry, Offsets } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
@@ -83,7 +83,10 @@ function applyToGroup(group: Group, record: StreamsRecord): Group | undefined {
     case 'currentAssignment':
       return applyCurrentAssignment(group, record);
     case 'topology':
-      return copyGroup(group, { topology: record.value ?? undefined });
+      return copyGroup(group, {
+        topology: record.value ?? undefined,
+        otherTopologies: record.others ?? NO_TOPOLOGIES,
+      });
     case 'migration': {
       const { migration: _, ...rest } = group;
       return record.value === null ? rest : { ...rest, migration: record.value };
@@ -194,6 +197,7 @@ function withMember(group: Group, member: Member): Group {
       member,
       1,
     ),
+    membersByTopologyEpoch: updateTopologyEpochs(group.membersByTopologyEpoch, before, member),
   });
 }
 
@@ -214,6 +218,7 @@ function withoutMember(group: Group, member: Member): Group {
     offTarget,
     targetTaskCount,
     stableMembersByEpoch: adjustStableCount(group.stableMembersByEpoch, member, -1),
+    membersByTopologyEpoch: adjustCount(group.membersByTopologyEpoch, member.topologyEpoch, -1),
   });
 }
 
@@ -243,7 +248,25 @@ function adjustStableCount(
   delta: 1 | -1,
 ): PersistentMap<number> {
   if (member === undefined || member.state !== 'stable') return map;
-  const key = String(member.memberEpoch);
+  return adjustCount(map, member.memberEpoch, delta);
+}
+
+function updateTopologyEpochs(
+  map: PersistentMap<number>,
+  before: Member | undefined,
+  { topologyEpoch }: Member,
+): PersistentMap<number> {
+  if (before?.topologyEpoch === topologyEpoch) return map;
+  const others = before === undefined ? map : adjustCount(map, before.topologyEpoch, -1);
+  return adjustCount(others, topologyEpoch, 1);
+}
+
+function adjustCount(
+  map: PersistentMap<number>,
+  epoch: number,
+  delta: 1 | -1,
+): PersistentMap<number> {
+  const key = String(epoch);
   const count = (map.get(key) ?? 0) + delta;
   return count === 0 ? map.delete(key) : map.set(key, count);
 }

@@ -78,6 +78,8 @@ export type TopologyRecord = {
   readonly type: 'topology';
   readonly groupId: string;
   readonly value: Topology | null;
+  /** The group's other topologies, if it has any. Headgate stores them in a tagged field. */
+  readonly others?: readonly Topology[];
 };
 
 /** Kafka record type 1. */

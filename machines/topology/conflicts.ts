@@ -1,40 +1,145 @@
-/** Decides whether members of two topologies can run side by side. */
+/**
+ * Decides whether members of two topologies can run side by side. A task can pass between the two
+ * versions in either direction, so only the differences that are safe for every mix of owners are
+ * accepted: topics that are added, and sources and changelogs that are removed.
+ */
 
 import type { Subtopology, TopicInfo, Topology } from '../model/topology.ts';
 
-/** Clients choose subtopology ids, so their length in a message must be limited. */
+/** Clients choose subtopology ids and patterns, so their length in a message must be limited. */
 const NAME_LENGTH_MAX = 250;
 
+/** Kafka Streams pads the index of a generated name to ten digits. */
+const GENERATED_INDEX = /(?<!\d)0\d{9}(?!\d)/g;
+
+export const STOP_ALL = 'stop all instances';
+export const STOP_INPUT_FIRST =
+  'stop the input, wait until the group has no lag, and stop all instances';
+
+/** Its texts name only topics of the new topology, whose sender may not be allowed to know others. */
+export type Conflict = {
+  readonly problem: string;
+  /** How to change the application so that it can be rolled out, as a sentence. */
+  readonly remedy: string;
+  /** What must precede a start of the unchanged topology. Undefined if that would lose state too. */
+  readonly fullStop: string | undefined;
+};
+
+type Role = 'input' | 'input pattern' | 'repartition source' | 'repartition sink' | 'changelog';
+type Use = { readonly name: string; readonly role: Role; readonly subtopologyId: string };
+
 /**
- * Describes the first conflict between a topology that is running and the next one, if there is any.
- * The text names only topics of `next`, because its sender may not be allowed to know the others.
+ * Returns the first conflict between a running topology and the next one, if there is any. Those
+ * that a plain full stop does not solve come first, so that the remedy is safe for the others too.
  */
-export function findConflict(running: Topology, next: Topology): string | undefined {
-  const before = usersOf(running);
-  for (const [resource, ids] of usersOf(next)) {
-    const formerIds = before.get(resource) ?? ids;
-    const id = ids.find((candidate) => !formerIds.includes(candidate));
-    if (id === undefined) continue;
-    return `${resource} passes from subtopology ${quote(formerIds[0] ?? '')} to ${quote(id)}, so two members would use the same partition`;
-  }
-  const byId = subtopologiesById(running);
-  for (const { subtopologyId, repartitionSourceTopics: topics } of next.subtopologies) {
-    const former = byId.get(subtopologyId)?.repartitionSourceTopics ?? [];
-    const [gained] = namesMissingFrom(former, topics);
-    if (gained === undefined || namesMissingFrom(topics, former).length === 0) continue;
-    return `repartition topic ${quote(gained)} replaces another one in subtopology ${quote(subtopologyId)}, so running members would write records that nobody reads`;
+export function findConflict(running: Topology, next: Topology): Conflict | undefined {
+  return (
+    findShiftedChangelog(running, next) ??
+    findDroppedRepartition(running, next) ??
+    findChangedUse(running, next) ??
+    findUnreadRepartition(running, next) ??
+    findPatternOverlap(running, next)
+  );
+}
+
+/** Describes the first topic or pattern that a subtopology uses only in `next`, if there is any. */
+export function findGain(current: Topology, next: Topology): string | undefined {
+  const [gain] = usesMissingFrom(current, next);
+  return gain && `subtopology ${quote(gain.subtopologyId)} gains the ${describe(gain)}`;
+}
+
+function findShiftedChangelog(running: Topology, next: Topology): Conflict | undefined {
+  const lost = new Set(namesOnlyIn(running, next, 'changelog').map(withoutIndex));
+  const name = namesOnlyIn(next, running, 'changelog').find((gain) => lost.has(withoutIndex(gain)));
+  if (name === undefined) return undefined;
+  return {
+    problem: `the generated name of changelog topic ${quote(name)} has shifted, so its store would start empty`,
+    remedy:
+      'Give the store its former generated name, for example with Materialized.as. "headgate groups topology" shows that name.',
+    fullStop: undefined,
+  };
+}
+
+function findDroppedRepartition(running: Topology, next: Topology): Conflict | undefined {
+  const roles = ['repartition source', 'repartition sink'] as const;
+  if (namesOnlyIn(running, next, ...roles).length === 0) return undefined;
+  return {
+    problem:
+      'it drops a repartition topic, so running members would write records that nobody reads',
+    remedy:
+      'Keep that topic, which "headgate groups topology" shows. If its generated name has shifted, give the operator its former name.',
+    fullStop: STOP_INPUT_FIRST,
+  };
+}
+
+/** A topic would have two readers or writers, or a mix of owners would write a record twice or never. */
+function findChangedUse(running: Topology, next: Topology): Conflict | undefined {
+  const [gained, lost] = [usesMissingFrom(running, next), usesMissingFrom(next, running)];
+  const [before, after] = [namesOf(running), namesOf(next)];
+  const gain = gained.find(({ name }) => before.has(name));
+  const loss = lost.find(({ name }) => after.has(name));
+  const use = gain ?? loss;
+  if (use === undefined) return undefined;
+  const former = gain && lost.find(({ name, role }) => name === gain.name && role === gain.role);
+  const id = quote(use.subtopologyId);
+  const change = former
+    ? `passes from subtopology ${quote(former.subtopologyId)} to ${id}`
+    : `is ${gain ? 'added to' : 'removed from'} subtopology ${id}, but both versions use it`;
+  return {
+    problem: `${describe(use)} ${change}, so records could be processed twice or never`,
+    remedy:
+      'Keep each topic in its subtopology, and declare new parts last, because subtopologies are numbered in that order.',
+    fullStop: STOP_ALL,
+  };
+}
+
+function findUnreadRepartition(running: Topology, next: Topology): Conflict | undefined {
+  const read = namesOf(next, 'repartition source');
+  const name = namesOnlyIn(next, running, 'repartition sink').find((sink) => !read.has(sink));
+  if (name === undefined) return undefined;
+  return {
+    problem: `no subtopology reads the new repartition topic ${quote(name)}`,
+    remedy: 'Add its reader in the same update.',
+    fullStop: STOP_ALL,
+  };
+}
+
+/** Patterns are not expanded, because a topic that matches can be created at any time. */
+function findPatternOverlap(running: Topology, next: Topology): Conflict | undefined {
+  const changes = [...usesMissingFrom(running, next), ...usesMissingFrom(next, running)];
+  const changedIds = [...new Set(changes.map(({ subtopologyId }) => subtopologyId))];
+  for (const { role, subtopologyId } of [...usesOf(next), ...usesOf(running)]) {
+    if (role !== 'input pattern') continue;
+    const otherId = changedIds.find((id) => id !== subtopologyId);
+    if (otherId === undefined) continue;
+    return {
+      problem: `subtopology ${quote(otherId)} changes its topics, which a pattern of subtopology ${quote(subtopologyId)} may match`,
+      remedy: 'While a subtopology has a pattern, keep the topics and patterns of all others.',
+      fullStop: STOP_ALL,
+    };
   }
   return undefined;
 }
 
-/** Describes the first input or changelog that a subtopology has only in `next`, if there is any. */
-export function findGain(current: Topology, next: Topology): string | undefined {
-  const before = usersOf(current);
-  for (const [resource, ids] of usersOf(next)) {
-    const id = ids.find((candidate) => before.get(resource)?.includes(candidate) !== true);
-    if (id !== undefined) return `subtopology ${quote(id)} gains ${resource}`;
-  }
-  return undefined;
+/** Returns a name in which any generated index is replaced by a character that no topic name has. */
+export function withoutIndex(name: string): string {
+  return name.replace(GENERATED_INDEX, '#');
+}
+
+/** Returns the topics that `topology` uses in one of the roles, and that `other` does not use at all. */
+export function namesOnlyIn(
+  topology: Topology,
+  other: Topology,
+  ...roles: readonly Role[]
+): readonly string[] {
+  const known = namesOf(other);
+  return [...namesOf(topology, ...roles)].filter((name) => !known.has(name));
+}
+
+/** Returns the topics and patterns that have one of the roles, or all of them if none is given. */
+export function namesOf(topology: Topology, ...roles: readonly Role[]): ReadonlySet<string> {
+  const uses = usesOf(topology).filter(({ role }) => roles.length === 0 || roles.includes(role));
+  return new Set(uses.map(({ name }) => name));
 }
 
 export function subtopologiesById({ subtopologies }: Topology): ReadonlyMap<string, Subtopology> {
@@ -50,23 +155,32 @@ export function namesMissingFrom(
   return topics.map(({ name }) => name).filter((name) => !known.has(name));
 }
 
-/** Maps each input and changelog, in the words of a message, to the ids of its subtopologies. */
-function usersOf({ subtopologies }: Topology): ReadonlyMap<string, readonly string[]> {
-  const users = new Map<string, string[]>();
-  for (const subtopology of subtopologies) {
-    const resources = [
-      ...subtopology.sourceTopics.map((name) => `input topic "${name}"`),
-      ...subtopology.repartitionSourceTopics.map(({ name }) => `input topic "${name}"`),
-      ...subtopology.sourceTopicRegex.map((pattern) => `input pattern "${pattern}"`),
-      ...subtopology.stateChangelogTopics.map(({ name }) => `changelog topic "${name}"`),
-    ];
-    for (const resource of resources) {
-      const ids = users.get(resource) ?? [];
-      ids.push(subtopology.subtopologyId);
-      users.set(resource, ids);
-    }
+function usesMissingFrom(other: Topology, topology: Topology): readonly Use[] {
+  const keyOf = ({ role, name }: Use): string => `${role}:${name}`;
+  const known = new Map<string, Set<string>>();
+  for (const use of usesOf(other))
+    known.set(
+      use.subtopologyId,
+      (known.get(use.subtopologyId) ?? new Set<string>()).add(keyOf(use)),
+    );
+  return usesOf(topology).filter((use) => known.get(use.subtopologyId)?.has(keyOf(use)) !== true);
+}
+
+function usesOf(topology: Topology): readonly Use[] {
+  const uses: Use[] = [];
+  for (const { subtopologyId, ...lists } of topology.subtopologies) {
+    const add = (role: Role, name: string): number => uses.push({ name, role, subtopologyId });
+    for (const name of lists.sourceTopics) add('input', name);
+    for (const pattern of lists.sourceTopicRegex) add('input pattern', pattern);
+    for (const { name } of lists.repartitionSourceTopics) add('repartition source', name);
+    for (const name of lists.repartitionSinkTopics) add('repartition sink', name);
+    for (const { name } of lists.stateChangelogTopics) add('changelog', name);
   }
-  return users;
+  return uses;
+}
+
+function describe({ role, name }: Use): string {
+  return `${role === 'input pattern' ? role : `${role} topic`} ${quote(name)}`;
 }
 
 function quote(name: string): string {

@@ -1,59 +1,64 @@
 /** Keeps a topology update from harming the members that are running. */
 
-import { ApiError, type ErrorName } from '../model/errors.ts';
-import type { GroupEntry } from '../model/group.ts';
+import { truncateList } from '../lib/truncate-list.ts';
+import { ApiError, type ErrorName, invariant } from '../model/errors.ts';
+import type { Group, GroupEntry } from '../model/group.ts';
 import { limitTasks } from '../model/group-limits.ts';
 import { STATIC_LEAVE_EPOCH } from '../model/ids.ts';
-import type { ConfiguredTopology, Topology } from '../model/topology.ts';
+import type { TopicsView } from '../model/topics.ts';
+import type { Topology } from '../model/topology.ts';
 import type { WaitingUpdate } from '../model/transient-state.ts';
 import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
-import { findConflict, findGain } from './conflicts.ts';
+import { type Conflict, findConflict, findGain, namesOf, STOP_ALL } from './conflicts.ts';
 import { describeUpdate } from './describe-difference.ts';
-import { configureTopology } from './internal-topics.ts';
-import { resolveTopology } from './resolve-topology.ts';
-import { topologyAt } from './stale-members.ts';
+import { configureWithSearch } from './internal-topics.ts';
+import { isUpdateEpoch, topologyAt } from './stored-topologies.ts';
 import { requestInternalTopics, topologyStatus } from './topology-status.ts';
 
 const EXPLAINED_MAX = 4;
 
-type Update = {
-  readonly current: Topology;
-  readonly next: Topology;
-  readonly runningEpochs: ReadonlySet<number>;
-};
+type Update = { readonly current: Topology; readonly next: Topology };
 
 /**
- * Rejects a join with the next topology epoch if it conflicts with a running member, and makes a
- * direct-mode member repeat it until its topics are ready. Neither changes the stored group.
+ * Rejects a topology update if it conflicts with a running member or does not fit the existing
+ * topics, and makes a direct-mode member repeat it while topics are missing. Neither changes the
+ * stored group, so the records that `admitting` has so far are dropped.
  *
  * @returns Undefined if the join may be processed.
  * @throws ApiError STREAMS_INVALID_TOPOLOGY if the topology could never become ready.
  */
 export function guardUpdate(
-  builder: DecisionBuilder,
+  admitting: DecisionBuilder,
   request: HeartbeatRequest,
   client: Client,
 ): HeartbeatDecision | undefined {
-  const { group, context } = builder;
-  const update = findUpdate(builder, request);
+  const { group, context, original } = admitting;
+  const update = findUpdate(admitting, request);
   if (update === undefined) return undefined;
+  invariant(original !== undefined, 'a group with running members must be stored');
+  const builder = new DecisionBuilder(original, context);
   const { current, next } = update;
-  const danger = findDanger(builder, update);
-  if (danger !== undefined) {
-    const text = `Cannot update the topology to epoch ${next.epoch} while other members run: ${danger.problem}. ${danger.remedy}`;
-    explainOnce(builder, update, `was rejected: ${danger.problem}`);
-    return respond(builder, 'STREAMS_INVALID_TOPOLOGY', text);
-  }
-  if (client.direct === undefined || group.validatedTopologyEpoch !== current.epoch)
-    return undefined;
-  const configured = configure(next, request, context);
-  if (configured.problem === undefined) return undefined;
+  const danger = findDanger(group, next, request.memberId);
+  if (danger !== undefined)
+    return reject(builder, update, danger.problem, describeRemedy(danger, context));
+  // `awaitPatterns` has ensured that a join with patterns has a conclusive search result.
+  const configured = limitTasks(
+    configureWithSearch(next, request.patternSearch, context.topics, context.behaviour),
+    true,
+    context.limits,
+  );
+  const { problem, missingInternalTopics } = configured;
+  if (problem === undefined) return undefined;
+  if (problem.status === 'INCORRECTLY_PARTITIONED_TOPICS')
+    return reject(builder, update, problem.detail, partitioningRemedy(admitting, next, request));
+  const hasReturned = current !== builder.group.topology;
+  const isReady = hasReturned || group.validatedTopologyEpoch === current.epoch;
+  if (client.direct === undefined || !isReady) return undefined;
   const { detail } = topologyStatus(configured, client, context);
-  const { missingInternalTopics } = configured;
   requestInternalTopics(builder, missingInternalTopics, client);
-  explainOnce(builder, update, `is waiting: ${configured.problem.detail}`);
+  explainOnce(builder, update, `is waiting: ${problem.detail}`);
   return delay(builder, { topologyEpoch: next.epoch, detail, missingInternalTopics });
 }
 
@@ -76,6 +81,51 @@ export function decideDeniedUpdate(
   return delay(builder, { topologyEpoch: update.next.epoch, detail, missingInternalTopics: [] });
 }
 
+/** Returns the topology epochs of the members that run beside the given one, highest first. */
+export function runningEpochs({ members }: Group, memberId: string): readonly number[] {
+  const epochs = new Set<number>();
+  for (const member of members.values()) {
+    if (member.memberId !== memberId && member.memberEpoch !== STATIC_LEAVE_EPOCH)
+      epochs.add(member.topologyEpoch);
+  }
+  return [...epochs].sort((a, b) => b - a);
+}
+
+/**
+ * Returns the first conflict of a member's new topology with those of the running members. The
+ * group's topology has no conflict with any of them, so it stands in for one that is not stored, as
+ * long as the update only removes from it.
+ */
+export function findDanger(group: Group, next: Topology, memberId: string): Conflict | undefined {
+  const { topology: current = next } = group;
+  for (const epoch of runningEpochs(group, memberId)) {
+    const stored = topologyAt(group, epoch);
+    const running = stored ?? current;
+    const conflict = findConflict(running, next);
+    if (conflict !== undefined) {
+      const problem = `compared with topology epoch ${running.epoch}, ${conflict.problem}`;
+      return { ...conflict, problem };
+    }
+    const gain = stored === undefined ? findGain(current, next) : undefined;
+    if (gain === undefined) continue;
+    return {
+      problem: `${gain}, and the coordinator no longer knows the topology of epoch ${epoch}`,
+      remedy: `Replace the members of epoch ${epoch} before this update.`,
+      fullStop: STOP_ALL,
+    };
+  }
+  return undefined;
+}
+
+export function describeRemedy(
+  { remedy, fullStop }: Conflict,
+  { settings }: DecisionContext,
+): string {
+  return fullStop === undefined
+    ? remedy
+    : `${remedy} Otherwise, ${fullStop} before you start this version. Crashed instances count until their session expires (${settings.sessionTimeoutMs} ms).`;
+}
+
 /** Returns the update in a join, if other members are running. */
 function findUpdate(
   { group, context }: DecisionBuilder,
@@ -83,13 +133,48 @@ function findUpdate(
 ): Update | undefined {
   const { topology: current } = group;
   if (!context.behaviour.topologyUpdates || current === undefined) return undefined;
-  if (next?.epoch !== current.epoch + 1) return undefined;
-  const runningEpochs = new Set<number>();
-  for (const member of group.members.values()) {
-    if (member.memberId !== memberId && member.memberEpoch !== STATIC_LEAVE_EPOCH)
-      runningEpochs.add(member.topologyEpoch);
+  if (next === null || !isUpdateEpoch(group, next.epoch)) return undefined;
+  return runningEpochs(group, memberId).length === 0 ? undefined : { current, next };
+}
+
+/** Advises a deletion only if the update would fit without the internal topics that no member uses. */
+function partitioningRemedy(
+  { group, context }: DecisionBuilder,
+  next: Topology,
+  { patternSearch }: HeartbeatRequest,
+): string {
+  const unused = new Set(namesOf(next, 'changelog', 'repartition source'));
+  for (const name of namesOf(next, 'input')) unused.delete(name);
+  for (const epoch of group.membersByTopologyEpoch.keys()) {
+    const running = topologyAt(group, Number(epoch));
+    if (running === undefined) unused.clear();
+    else for (const name of namesOf(running)) unused.delete(name);
   }
-  return runningEpochs.size === 0 ? undefined : { current, next, runningEpochs };
+  const topics: TopicsView = {
+    topic: (name) => (unused.has(name) ? undefined : context.topics.topic(name)),
+  };
+  const leftovers = configureWithSearch(next, patternSearch, topics, context.behaviour)
+    .missingInternalTopics.filter(
+      ({ name, partitions }) =>
+        (context.topics.topic(name)?.partitionCount ?? partitions) !== partitions,
+    )
+    .map(({ name }) => name);
+  return leftovers.length > 0
+    ? `No running member uses ${truncateList(leftovers)}. Choose another name for each, or delete those topics if their records are not needed.`
+    : 'Do not change a topic that is in use. Keep the partition counts of the running version, or follow the full stop in docs/deployment.md#adding-partitions-to-an-input-topic.';
+}
+
+function reject(
+  builder: DecisionBuilder,
+  update: Update,
+  problem: string,
+  remedy: string,
+): HeartbeatDecision {
+  explainOnce(builder, update, `was rejected: ${problem}`);
+  // An update that has waited for a topic may be rejected once that exists.
+  builder.updateTransient({ updates: { ...builder.transient.updates, waiting: undefined } });
+  const text = `Cannot update the topology to epoch ${update.next.epoch} while other members run: ${problem}. ${remedy}`;
+  return respond(builder, 'STREAMS_INVALID_TOPOLOGY', text);
 }
 
 function delay(builder: DecisionBuilder, update: Omit<WaitingUpdate, 'atMs'>): HeartbeatDecision {
@@ -101,48 +186,6 @@ function delay(builder: DecisionBuilder, update: Omit<WaitingUpdate, 'atMs'>): H
 
 function respond(builder: DecisionBuilder, error: ErrorName, text: string): HeartbeatDecision {
   return builder.build({ kind: 'response', value: heartbeatErrorResponse(error, text) });
-}
-
-/**
- * The current topology has no conflict with any running member. An update that only removes from it
- * is therefore safe even for a member whose topology is lost.
- */
-function findDanger(
-  builder: DecisionBuilder,
-  { current, next, runningEpochs }: Update,
-): { readonly problem: string; readonly remedy: string } | undefined {
-  const epochs = [...runningEpochs].sort((a, b) => b - a);
-  const stop = `stop all instances first. Crashed instances count until their session expires (${builder.context.settings.sessionTimeoutMs} ms).`;
-  for (const epoch of epochs) {
-    const running = topologyAt(builder, epoch);
-    const conflict = running && findConflict(running, next);
-    if (conflict === undefined) continue;
-    const problem = `compared with topology epoch ${epoch}, ${conflict}`;
-    return { problem, remedy: `Name the operators and add new parts last, or ${stop}` };
-  }
-  const lostEpoch = epochs.find((epoch) => topologyAt(builder, epoch) === undefined);
-  const gain = lostEpoch === undefined ? undefined : findGain(current, next);
-  if (gain === undefined) return undefined;
-  return {
-    problem: `${gain}, and the coordinator no longer knows the topology of epoch ${lostEpoch}`,
-    remedy: `Replace the members of epoch ${lostEpoch} before this update, or ${stop}`,
-  };
-}
-
-/** `awaitPatterns` has ensured that a join with patterns has a conclusive search result. */
-function configure(
-  topology: Topology,
-  { patternSearch }: HeartbeatRequest,
-  { topics, behaviour, limits }: DecisionContext,
-): ConfiguredTopology {
-  const matches = patternSearch?.kind === 'found' ? patternSearch.matches : [];
-  const fault = patternSearch?.kind === 'unusable' ? patternSearch.reason : undefined;
-  const { topology: resolved, conflict } = resolveTopology(topology, matches, topics);
-  return limitTasks(
-    configureTopology(resolved, topics, behaviour, { fault, conflict }),
-    true,
-    limits,
-  );
 }
 
 function explainOnce(builder: DecisionBuilder, { current, next }: Update, outcome: string): void {

@@ -4,7 +4,7 @@ import { truncateList } from '../lib/truncate-list.ts';
 import { ApiError } from '../model/errors.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import { metadataHash } from '../model/metadata-hash.ts';
-import type { ResolvedPatterns } from '../model/patterns.ts';
+import type { PatternSearch, ResolvedPatterns } from '../model/patterns.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { TopicsView } from '../model/topics.ts';
 import type {
@@ -17,6 +17,7 @@ import type {
   TopologyProblem,
 } from '../model/topology.ts';
 import { RepartitionPlan } from './repartition-plan.ts';
+import { resolveTopology } from './resolve-topology.ts';
 import { requiredTopics } from './topology.ts';
 
 /** Every heartbeat response repeats the list until the topics exist. */
@@ -90,6 +91,19 @@ export function configureTopology(
     ...(ambiguousTopics.length > 0 && { ambiguousTopics }),
     ...(toleratedMismatch !== undefined && { toleratedMismatch }),
   };
+}
+
+/** Configures a topology that is not the group's, given the result of a search for its patterns. */
+export function configureWithSearch(
+  topology: Topology,
+  search: PatternSearch | undefined,
+  topics: TopicsView,
+  behaviour: Behaviour,
+): ConfiguredTopology {
+  const matches = search?.kind === 'found' ? search.matches : [];
+  const fault = search?.kind === 'unusable' ? search.reason : undefined;
+  const { topology: resolved, conflict } = resolveTopology(topology, matches, topics);
+  return configureTopology(resolved, topics, behaviour, { fault, conflict });
 }
 
 function taskCountOf(subtopology: Subtopology, repartitions: RepartitionPlan): number {

@@ -174,6 +174,11 @@ export function decideSearchFinished(
   const { search } = outcome;
   const failed = !isConclusive(search);
   updatePatterns(builder, { searching: false, failed });
+  const { updates } = entry.transient;
+  if (!failed && outcome.topologyEpoch === updates.search?.topologyEpoch)
+    builder.updateTransient({
+      updates: { ...updates, search: { ...updates.search, result: search } },
+    });
   if (failed)
     builder.explain(
       `The search for topics matching the source topic patterns failed: ${search.reason}`,
@@ -182,6 +187,29 @@ export function decideSearchFinished(
   else if (isNewer(search, topology, entry.transient.patterns))
     applySearch(builder, topology, search);
   return builder.build({ kind: 'response', value: undefined });
+}
+
+/** Starts a search for the patterns of an earlier topology, unless one has started recently. */
+export function searchForReturn(builder: DecisionBuilder, topology: Topology): void {
+  const { transient, context } = builder;
+  const { updates, incarnation } = transient;
+  if (!hasPatterns(topology) || !context.behaviour.resolveSourceTopicRegex) return;
+  const { epoch: topologyEpoch } = topology;
+  const last = updates.search?.topologyEpoch === topologyEpoch ? updates.search : undefined;
+  if (last !== undefined && Math.abs(context.nowMs - last.startedAtMs) < SEARCH_INTERVAL_MS) return;
+  const search = { topologyEpoch, startedAtMs: context.nowMs, result: last?.result };
+  builder.updateTransient({ updates: { ...updates, search } });
+  const query = { incarnation, topologyEpoch, patterns: patternsOf(topology) };
+  builder.addEffect({ type: 'searchTopics', query });
+}
+
+/** Gives the group the matches of the topology to which it has just returned. */
+export function adoptSearch(
+  builder: DecisionBuilder,
+  topology: Topology,
+  search: PatternSearch | undefined,
+): void {
+  if (hasPatterns(topology) && isConclusive(search)) applySearch(builder, topology, search);
 }
 
 /** A search result that does not need a retry. */

@@ -1,37 +1,17 @@
 /** Tracks what the members of earlier topology epochs run, and what their successors may inherit. */
 
-import { NO_UPDATES } from '../model/empty.ts';
 import type { Group } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import { intersectTasks, sameTasksByRole, selectTasks } from '../model/task-list.ts';
 import type { TasksByRole } from '../model/tasks.ts';
 import type { Topology } from '../model/topology.ts';
-import type { GroupTransientState } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentOf } from '../state/member-fields.ts';
 import { findConflict, namesMissingFrom, subtopologiesById } from './conflicts.ts';
+import { topologyAt, writeTopologies } from './stored-topologies.ts';
 import { sameTopology } from './topology.ts';
 
-/** The memory budget does not cover stale topologies. Any beyond this number count as lost. */
-const STALE_TOPOLOGIES_MAX = 4;
-
-type View = { readonly group: Group; readonly transient: GroupTransientState };
 type TaskFilter = (subtopologyId: string, partition: number) => boolean;
-
-/** Returns the topology of an epoch that members run, or undefined if it has been lost. */
-export function topologyAt({ group, transient }: View, epoch: number): Topology | undefined {
-  if (epoch === group.topology?.epoch) return group.topology;
-  return transient.updates.stale.find((topology) => topology.epoch === epoch);
-}
-
-/** Keeps a replaced topology while members have its epoch, and forgets the updates that failed. */
-export function rememberTopology(builder: DecisionBuilder, replaced: Topology): void {
-  const epochs = new Set(Array.from(builder.group.members.values(), (m) => m.topologyEpoch));
-  const stale = [...builder.transient.updates.stale, replaced]
-    .filter(({ epoch }) => epochs.has(epoch))
-    .slice(-STALE_TOPOLOGIES_MAX);
-  builder.updateTransient({ updates: { ...NO_UPDATES, stale } });
-}
 
 const otherChangelogsCache = new WeakMap<Topology, WeakMap<Topology, ReadonlySet<string>>>();
 
@@ -40,12 +20,12 @@ const otherChangelogsCache = new WeakMap<Topology, WeakMap<Topology, ReadonlySet
  * changelogs than the group's. Returns undefined for a member of the group's topology.
  */
 export function subtopologiesWithOtherChangelogs(
-  view: View,
+  group: Group,
   { topologyEpoch }: Member,
 ): ReadonlySet<string> | undefined {
-  const current = view.group.topology;
+  const current = group.topology;
   if (current === undefined || topologyEpoch >= current.epoch) return undefined;
-  const own = topologyAt(view, topologyEpoch);
+  const own = topologyAt(group, topologyEpoch);
   const cache = otherChangelogsCache.get(current) ?? new WeakMap<Topology, ReadonlySet<string>>();
   // The group's own topology is the key for all that are lost.
   const cached = cache.get(own ?? current);
@@ -114,13 +94,13 @@ function configuredTasks({ transient: { configured } }: DecisionBuilder): TaskFi
  * no conflict, and its epoch counts as lost if it stands for two topologies.
  */
 function admitStaleTopology(builder: DecisionBuilder, topology: Topology): TaskFilter {
-  const { group, transient, context } = builder;
-  const { updates } = transient;
-  const stale = updates.stale.filter(
-    (other) => other.epoch !== topology.epoch || sameTopology(other, topology, context.behaviour),
+  const { topology: current = topology, otherTopologies } = builder.group;
+  const known = otherTopologies.filter(
+    (other) =>
+      other.epoch !== topology.epoch || sameTopology(other, topology, builder.context.behaviour),
   );
-  builder.updateTransient({ updates: { ...updates, stale } });
-  const others = [group.topology ?? topology, ...updates.stale];
+  if (known.length < otherTopologies.length) writeTopologies(builder, current, known);
+  const others = [current, ...otherTopologies.filter(({ epoch }) => epoch < current.epoch)];
   if (others.some((other) => findConflict(topology, other) !== undefined)) return () => false;
   const byId = subtopologiesById(topology);
   return (subtopologyId) => byId.has(subtopologyId);

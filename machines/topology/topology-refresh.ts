@@ -2,11 +2,9 @@
 
 import { truncateList } from '../lib/truncate-list.ts';
 import { NO_UPDATES } from '../model/empty.ts';
-import { ApiError } from '../model/errors.ts';
 import { limitTasks, totalTasks } from '../model/group-limits.ts';
 import { JOIN_EPOCH, NOT_VALIDATED } from '../model/ids.ts';
-import { NO_PATTERNS, type ResolvedPatterns } from '../model/patterns.ts';
-import type { Behaviour } from '../model/profile.ts';
+import type { ResolvedPatterns } from '../model/patterns.ts';
 import type { TopicsView } from '../model/topics.ts';
 import type { ConfiguredTopology, Topology } from '../model/topology.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
@@ -16,15 +14,24 @@ import {
   describeDifference,
   describeUpdate,
 } from './describe-difference.ts';
+import { findDoubt } from './doubtful-changes.ts';
+import { epochError } from './epoch-errors.ts';
+import { runningEpochs } from './guard-update.ts';
 import { configureTopology, topicsHash } from './internal-topics.ts';
 import { resolveTopology } from './resolve-topology.ts';
-import { rememberTopology } from './stale-members.ts';
+import {
+  discardDerivedState,
+  isUpdateEpoch,
+  switchTopology,
+  topologyAt,
+  writeTopologies,
+} from './stored-topologies.ts';
 import { replacesTopologyIfEmpty, sameTopology } from './topology.ts';
 
 /**
  * Stores the topology of a join if the group has none. Otherwise compares the topology epochs:
  *
- * - The next epoch replaces the group's topology if `topologyUpdates` is set. See `guardUpdate`.
+ * - An update replaces the group's topology if `topologyUpdates` is set. See `guardUpdate`.
  * - An empty group adopts any other topology if {@link replacesTopologyIfEmpty} says so.
  * - An older epoch is fenced, or accepted without comparison with `acceptStaleTopologyJoin`.
  * - The same epoch must have the same topology.
@@ -33,8 +40,7 @@ import { replacesTopologyIfEmpty, sameTopology } from './topology.ts';
  * @param wasEmpty Whether the group had no members before this request.
  * @param isDirect Whether the sender has the Java library, with which it can set its epoch.
  * @returns The reason to bump the group epoch, if any.
- * @throws ApiError STREAMS_TOPOLOGY_FENCED for an older epoch. Other mismatches get
- *   STREAMS_INVALID_TOPOLOGY_EPOCH, or INVALID_REQUEST without `topologyUpdates`.
+ * @throws ApiError if the join is rejected. See {@link epochError}.
  */
 export function adoptTopology(
   builder: DecisionBuilder,
@@ -46,90 +52,47 @@ export function adoptTopology(
   if (request.memberEpoch !== JOIN_EPOCH || topology === null) return undefined;
   const current = builder.group.topology;
   if (current === undefined) {
-    writeTopology(builder, topology);
+    writeTopologies(builder, topology, []);
     return `Member ${memberId} initialized the topology at epoch ${topology.epoch}`;
   }
-  const { behaviour, settings } = builder.context;
+  const { behaviour } = builder.context;
   if (sameTopology(topology, current, behaviour)) return undefined;
-  const isUpdate = behaviour.topologyUpdates && topology.epoch === current.epoch + 1;
-  if (isUpdate || (wasEmpty && replacesTopologyIfEmpty(current, topology, behaviour))) {
-    replaceTopology(builder, current, topology, isUpdate);
-    return topology.epoch === current.epoch
-      ? `The empty group adopted a changed topology: ${describeDifference(current, topology)}`
-      : `Member ${memberId} updated the topology from epoch ${current.epoch} to ${topology.epoch}`;
-  }
-  if (topology.epoch < current.epoch && behaviour.acceptStaleTopologyJoin) return undefined;
-  const advice =
-    isDirect && behaviour.topologyUpdates ? epochAdvice(current, topology, behaviour) : undefined;
-  if (topology.epoch === current.epoch) {
-    const remedy = behaviour.emptyGroupAdoptsTopology
-      ? 'Stop all instances, then start the new version. Static members and crashed instances ' +
-        `stay in the group until their session expires (${settings.sessionTimeoutMs} ms).`
-      : 'Use a new application.id, or stop all instances and delete the group and its offsets.';
-    throw topologyMismatch(
-      behaviour,
-      `Cannot join with a topology that differs from the group's: ${describeDifference(current, topology)}. ${advice === undefined ? '' : `${advice} Otherwise: `}${remedy}`,
-    );
-  }
-  const cannotJoin = `Cannot join with topology epoch ${topology.epoch}`;
-  const suffix = advice === undefined ? '' : `. ${advice}`;
-  if (topology.epoch < current.epoch) {
-    throw new ApiError(
-      'STREAMS_TOPOLOGY_FENCED',
-      `${cannotJoin}: the group is already at topology epoch ${current.epoch}${suffix}`,
-    );
-  }
-  const orNextEpoch = behaviour.topologyUpdates ? ` or ${current.epoch + 1}` : '';
-  throw topologyMismatch(
-    behaviour,
-    `${cannotJoin}: expected ${current.epoch}${orNextEpoch}${suffix}`,
-  );
-}
-
-function epochAdvice(current: Topology, topology: Topology, behaviour: Behaviour): string {
-  const { epoch } = current;
-  if (sameTopology({ ...topology, epoch }, current, behaviour))
-    return `Set topology.epoch=${epoch}, because this topology has the same topics as the group's.`;
-  const advice = `Set topology.epoch=${epoch + 1} to roll the group over to this topology`;
-  return topology.epoch < epoch
-    ? `If this is the old version, deploy the one with epoch ${epoch} instead. ${advice} only to undo that update.`
-    : `${advice}.`;
-}
-
-function replaceTopology(
-  builder: DecisionBuilder,
-  current: Topology,
-  topology: Topology,
-  isUpdate: boolean,
-): void {
-  const { behaviour, freshIncarnation } = builder.context;
-  writeTopology(builder, topology);
+  const isUpdate = behaviour.topologyUpdates && isUpdateEpoch(builder.group, topology.epoch);
+  if (isUpdate) storeUpdate(builder, topology, memberId);
+  else if (wasEmpty && replacesTopologyIfEmpty(current, topology, behaviour))
+    storeInEmptyGroup(builder, topology);
+  else if (topology.epoch < current.epoch && behaviour.acceptStaleTopologyJoin) return undefined;
+  else throw epochError(builder, { memberId, current, topology, isDirect });
   if (topology.epoch !== current.epoch) builder.explain(describeUpdate(current, topology));
   if (behaviour.topologyUpdates)
     for (const warning of describeAbandonedTopics(current, topology)) builder.explain(warning);
-  if (isUpdate) {
-    rememberTopology(builder, current);
-    return;
-  }
-  // Derived state is cached by topology epoch, which may have been used before, so discard it. The
-  // new incarnation number makes the group ignore the results of jobs that are still running.
-  builder.updateTransient({
-    incarnation: freshIncarnation,
-    configured: undefined,
-    patterns: NO_PATTERNS,
-    updates: NO_UPDATES,
-    run: undefined,
-    runFailedAtMs: undefined,
-  });
+  return topology.epoch === current.epoch
+    ? `The empty group adopted a changed topology: ${describeDifference(current, topology)}`
+    : `Member ${memberId} updated the topology from epoch ${current.epoch} to ${topology.epoch}`;
 }
 
-function topologyMismatch(behaviour: Behaviour, message: string): ApiError {
-  const error = behaviour.topologyUpdates ? 'STREAMS_INVALID_TOPOLOGY_EPOCH' : 'INVALID_REQUEST';
-  return new ApiError(error, message);
+function storeUpdate(builder: DecisionBuilder, topology: Topology, memberId: string): void {
+  const { group, transient, context } = builder;
+  const text = runningEpochs(group, memberId)
+    .map((epoch) => findDoubt(topologyAt(group, epoch) ?? group.topology ?? topology, topology))
+    .find((doubt) => doubt !== undefined);
+  const doubt =
+    text === undefined
+      ? transient.updates.doubt
+      : { topologyEpoch: topology.epoch, text, atMs: context.nowMs };
+  if (text !== undefined)
+    builder.explain(`The update to topology epoch ${topology.epoch} may lose state: ${text}`);
+  switchTopology(builder, topology);
+  builder.updateTransient({ updates: { ...NO_UPDATES, doubt } });
 }
 
-function writeTopology(builder: DecisionBuilder, topology: Topology): void {
-  builder.write({ type: 'topology', groupId: builder.group.groupId, value: topology });
+/** Going back to a stored topology withdraws the later ones. Any other topology starts afresh. */
+function storeInEmptyGroup(builder: DecisionBuilder, topology: Topology): void {
+  const stored = topologyAt(builder.group, topology.epoch);
+  if (stored !== undefined && sameTopology(stored, topology, builder.context.behaviour))
+    switchTopology(builder, topology);
+  else writeTopologies(builder, topology, []);
+  discardDerivedState(builder);
 }
 
 /**

@@ -15,6 +15,8 @@ const OVERHEAD_BYTES = 3;
 /** An int32 partition count and an int16 replication factor. */
 const TOPIC_NUMERIC_FIELDS_BYTES = 6;
 const INDEX_BYTES = 2;
+/** Room for the key, whose group id can have 32,767 bytes, and for the headers of the batch. */
+const RECORD_RESERVE_BYTES = 65_536;
 
 /**
  * Rejects a topology that has too many subtopologies or would not fit in a record. Call this before
@@ -36,6 +38,12 @@ export function validateTopologySize(topology: Topology): void {
     'STREAMS_INVALID_TOPOLOGY',
     `Cannot use topology: its record has about ${bytes} bytes, but the limit is ${RECORD_BYTES_MAX}`,
   );
+}
+
+/** Whether one record has room for all the topologies. */
+export function fitsInRecord(topologies: readonly Topology[]): boolean {
+  const bytes = topologies.reduce((sum, topology) => sum + topologyBytes(topology), 0);
+  return bytes <= RECORD_BYTES_MAX - RECORD_RESERVE_BYTES;
 }
 
 /**

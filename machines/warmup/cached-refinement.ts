@@ -236,9 +236,7 @@ function toRefinerMember(
     target: group.targets.get(memberId) ?? NO_TASKS_BY_ROLE,
     taskOffsets: isAway ? [] : (state?.taskOffsets ?? []),
     taskEndOffsets: isAway ? [] : (state?.taskEndOffsets ?? []),
-    otherChangelogs: isStale
-      ? subtopologiesWithOtherChangelogs({ group, transient }, member)
-      : undefined,
+    otherChangelogs: isStale ? subtopologiesWithOtherChangelogs(group, member) : undefined,
     reportedAtMs: state?.reportedAtMs,
     reportsOffsets: reportsOffsets(state),
     reportDueAtMs:

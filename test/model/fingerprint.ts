@@ -177,7 +177,7 @@ function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
   if (group !== undefined) {
     const { groupEpoch, assignmentEpoch } = group;
     if (setup.faults.deletion) out.push(groupEpoch, assignmentEpoch);
-    out.push(transient.updates.stale.reduce((bits, { epoch }) => bits | (1 << epoch), 0));
+    out.push(group.otherTopologies.reduce((bits, { epoch }) => bits | (1 << epoch), 0));
     out.push(
       groupEpoch > assignmentEpoch ? 1 : 0,
       hashCode(group.metadataHash),

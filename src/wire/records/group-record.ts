@@ -27,6 +27,7 @@ import {
   recordTypeOf,
   type ValueOfRecord,
 } from './record-types.ts';
+import { decodeTopologies, encodeTopologies } from './topology-record.ts';
 
 /** A serialized record. A null value is a tombstone. */
 export type EncodedRecord = { readonly key: Buffer; readonly value: Buffer | null };
@@ -132,7 +133,7 @@ function encodeValue(record: GroupRecord): Buffer | null {
     case 'currentAssignment':
       return record.value && encodeCurrentAssignment(record.value);
     case 'topology':
-      return record.value && encodeRecordValue('StreamsGroupTopology', VALUE_VERSION, record.value);
+      return record.value && encodeTopologies(record.value, record.others);
     case 'migration':
       return record.value && encodeMigration(record.value);
     case 'classicMember':
@@ -233,11 +234,7 @@ export function decodeRecord(
     }
     case 'StreamsGroupTopology': {
       const { groupId } = decodeRecordKey(recordType.name, new Reader(key));
-      return {
-        type: 'topology',
-        groupId,
-        value: value && decodeRecordValue('StreamsGroupTopology', new Reader(value)).value,
-      };
+      return { type: 'topology', groupId, ...(value ? decodeTopologies(value) : { value }) };
     }
     case 'HeadgateGroupMigration': {
       const { groupId } = decodeRecordKey(recordType.name, new Reader(key));

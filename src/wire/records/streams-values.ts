@@ -108,27 +108,35 @@ const topicInfo = struct({
   topicConfigs: array(topicConfig),
 });
 
+const topologyFields = {
+  epoch: i32,
+  subtopologies: array(
+    struct({
+      subtopologyId: str,
+      sourceTopics: array(str),
+      sourceTopicRegex: array(str),
+      stateChangelogTopics: array(topicInfo),
+      repartitionSinkTopics: array(str),
+      repartitionSourceTopics: array(topicInfo),
+      copartitionGroups: array(
+        struct({
+          sourceTopics: array(i16),
+          sourceTopicRegex: array(i16),
+          repartitionSourceTopics: array(i16),
+        }),
+      ),
+    }),
+  ),
+};
+
 /** Record type 23. */
 export const streamsGroupTopologyValue = message(
   { versions: [0, 0], flexibleSince: 0 },
-  {
-    epoch: i32,
-    subtopologies: array(
-      struct({
-        subtopologyId: str,
-        sourceTopics: array(str),
-        sourceTopicRegex: array(str),
-        stateChangelogTopics: array(topicInfo),
-        repartitionSinkTopics: array(str),
-        repartitionSourceTopics: array(topicInfo),
-        copartitionGroups: array(
-          struct({
-            sourceTopics: array(i16),
-            sourceTopicRegex: array(i16),
-            repartitionSourceTopics: array(i16),
-          }),
-        ),
-      }),
-    ),
-  },
+  topologyFields,
+);
+
+/** Record type 23 with Headgate's tagged field, which Kafka and releases up to 0.4.0 skip. */
+export const storedTopologyValue = message(
+  { versions: [0, 0], flexibleSince: 0 },
+  { ...topologyFields, others: array(struct(topologyFields)).tagged(10_000) },
 );

@@ -1,52 +1,26 @@
 import { expect } from 'chai';
 import { validateCommit } from '../../../machines/admin/offsets.ts';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
-import type { Subtopology } from '../../../machines/model/topology.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
 import { decideDeniedUpdate } from '../../../machines/topology/guard-update.ts';
 import { subtopologiesWithOtherChangelogs } from '../../../machines/topology/stale-members.ts';
-import { activeOf, errorOf, GroupFixture } from '../../support/machines/group-fixture.ts';
+import { activeOf, errorOf } from '../../support/machines/group-fixture.ts';
 import { subtopology, topicInfo } from '../../support/machines/topology-samples.ts';
+import {
+  IN,
+  IN2,
+  type Part,
+  reads,
+  repartitions,
+  STATIC,
+  stores,
+  UpdateFixture,
+} from '../../support/machines/update-fixture.ts';
 import { refineToText } from '../../support/warmup/refiner.ts';
 import { commitOf } from '../admin/offset-samples.ts';
 
-type Part = Partial<Subtopology>;
-
-const reads = (...sourceTopics: string[]): Part => ({ sourceTopics });
-const stores = (part: Part, ...names: string[]): Part => ({
-  ...part,
-  stateChangelogTopics: names.map((name) => topicInfo(name)),
-});
-const repartitions = (name: string): Part[] => [
-  { sourceTopics: ['in'], repartitionSinkTopics: [name] },
-  { repartitionSourceTopics: [topicInfo(name)] },
-];
-const [IN, IN2] = [reads('in'), reads('in2')];
-const STATIC = { instanceId: 'i' };
-
-/** A group whose members join with subtopologies that are numbered by position. */
-class UpdateFixture extends GroupFixture {
-  readonly journal: string[] = [];
-
-  constructor(...parts: Part[]) {
-    super();
-    const { coordinator } = this;
-    for (const name of ['in2', 'log', 'log2', 'r1', 'r2']) coordinator.setTopic(name, 2);
-    const heartbeat = coordinator.heartbeat.bind(coordinator);
-    coordinator.heartbeat = (request, client) => {
-      const outcome = heartbeat(request, client);
-      this.journal.push(...outcome.because);
-      return outcome;
-    };
-    if (parts.length > 0) this.joinWith('A', 0, parts);
-    this.journal.length = 0;
-  }
-
-  joinWith(name: string, epoch: number, parts: Part[], fields: Partial<HeartbeatRequest> = {}) {
-    const subtopologies = parts.map((part, index) => subtopology(String(index), part));
-    return this.join(name, { with: { topology: { epoch, subtopologies }, ...fields } });
-  }
-}
+const LAG_FIRST = 'Otherwise, stop the input, wait until the group has no lag, and stop all';
+const generated = (index: number) => `app-STATE-STORE-000000000${index}-changelog`;
 
 describe('a topology update', () => {
   for (const [change, before, after] of [
@@ -64,7 +38,7 @@ describe('a topology update', () => {
     });
   }
 
-  for (const [before, after, conflict] of [
+  for (const [before, after, conflict, remedy = 'declare new parts last'] of [
     [[IN], [IN2, IN], 'input topic "in" passes from subtopology "0" to "1"'],
     [
       [stores(IN, 'log'), IN2],
@@ -76,21 +50,44 @@ describe('a topology update', () => {
       [IN, { sourceTopicRegex: ['in2.*'] }],
       'input pattern "in2.*" passes from subtopology "0" to "1"',
     ],
+    [repartitions('r1'), repartitions('r2'), 'it drops a repartition topic', LAG_FIRST],
+    [repartitions('r1'), [IN, IN2], 'it drops a repartition topic', LAG_FIRST],
     [
-      repartitions('r1'),
-      repartitions('r2'),
-      'repartition topic "r2" replaces another one in subtopology "1"',
+      [...repartitions('r1'), IN2],
+      [...repartitions('r1'), { ...IN2, repartitionSinkTopics: ['r1'] }],
+      'repartition sink topic "r1" is added to subtopology "2", but both versions use it',
     ],
-  ] as [Part[], Part[], string][]) {
+    [
+      [stores(IN, 'in'), IN2],
+      [IN, stores(IN2, 'log')],
+      'changelog topic "in" is removed from subtopology "0", but both versions use it',
+    ],
+    [
+      [IN],
+      [{ ...IN, repartitionSinkTopics: ['r1'] }],
+      'no subtopology reads the new repartition topic "r1"',
+      'Add its reader',
+    ],
+    [
+      [{ sourceTopicRegex: ['in.*'] }],
+      [{ sourceTopicRegex: ['in.*'] }, IN2],
+      'subtopology "1" changes its topics, which a pattern of subtopology "0" may match',
+      'keep the topics and patterns of all others',
+    ],
+    [
+      [stores(IN, generated(1))],
+      [stores(IN, generated(2))],
+      `the generated name of changelog topic "${generated(2)}" has shifted`,
+      'Give the store its former generated name',
+    ],
+  ] as [Part[], Part[], string, string?][]) {
     it(`is rejected and journaled once if ${conflict}`, () => {
       const fixture = new UpdateFixture(...before);
       const { group } = fixture.coordinator.entry;
       fixture.joinWith('C', 1, after);
       const response = fixture.joinWith('B', 1, after);
       expect(response?.error).to.equal('STREAMS_INVALID_TOPOLOGY');
-      expect(response?.errorMessage)
-        .to.include(conflict)
-        .and.include('add new parts last, or stop all');
+      expect(response?.errorMessage).to.include(conflict).and.include(remedy);
       expect(fixture.coordinator.entry.group).to.deep.equal(group);
       expect(fixture.journal).to.have.length(1);
       expect(fixture.journal[0]).to.include(conflict).and.include(' was added');
@@ -100,6 +97,7 @@ describe('a topology update', () => {
   it('is compared with the topology of a stale member, until that has gone', () => {
     const fixture = new UpdateFixture(IN, IN2);
     fixture.joinWith('B', 1, [IN]);
+    fixture.coordinator.failOver();
     expect(fixture.joinWith('C', 2, [reads('in', 'in2')])?.errorMessage).to.include(
       'compared with topology epoch 0, input topic "in2" passes',
     );
@@ -107,12 +105,12 @@ describe('a topology update', () => {
     expect(errorOf(fixture.joinWith('C', 2, [reads('in', 'in2')]))).to.equal('NONE');
   });
 
-  it('may only remove parts while a load has lost the topology of a running member', () => {
+  it('may only remove parts while the topology of a running member is not stored', () => {
     const fixture = new UpdateFixture(IN);
     fixture.joinWith('B', 1, [IN, IN2]);
-    fixture.coordinator.failOver();
+    fixture.forgetOtherTopologies();
     expect(fixture.joinWith('C', 2, [stores(IN, 'log'), IN2])?.errorMessage).to.include(
-      'subtopology "0" gains changelog topic "log", and the coordinator no longer knows the topology of epoch 0. Replace the members of epoch 0',
+      'subtopology "0" gains the changelog topic "log", and the coordinator no longer knows the topology of epoch 0. Replace the members of epoch 0',
     );
     expect(errorOf(fixture.joinWith('C', 2, [IN]))).to.equal('NONE');
   });
@@ -122,12 +120,70 @@ describe('a topology update', () => {
       { ...stores(IN, 'log'), repartitionSinkTopics: ['r1'] },
       { repartitionSourceTopics: [topicInfo('r1')] },
     );
+    fixture.leave('A');
+    fixture.journal.length = 0;
     fixture.joinWith('B', 1, [IN]);
     expect(fixture.journal.slice(0, 3)).to.deep.equal([
       'Compared with topology epoch 0, repartition sink topic "r1" of subtopology "0" was removed, changelog topic "log" of subtopology "0" was removed, subtopology "1" was removed',
       'The topology abandons the changelog topic log: that state is no longer used',
       'The topology abandons the repartition topic r1: unread records remain unprocessed',
     ]);
+  });
+
+  describe('that may lose state', () => {
+    for (const [before, after, text] of [
+      [['log'], ['log2'], 'it drops log and adds log2. If a store was renamed, it starts empty'],
+      [[generated(1)], ['log'], `it drops ${generated(1)} and adds log`],
+      [[generated(1)], [1, 5].map(generated), `it adds ${generated(5)} and keeps ${generated(1)}`],
+      [[1, 5].map(generated), [generated(1)], `it drops ${generated(5)} and keeps ${generated(1)}`],
+    ] as [string[], string[], string][]) {
+      it(`is adopted with the warning "${text}"`, () => {
+        const fixture = new UpdateFixture(stores(IN, ...before));
+        expect(errorOf(fixture.joinWith('B', 1, [stores(IN, ...after)]))).to.equal('NONE');
+        expect(fixture.journal[0]).to.include(`epoch 1 may lose state: ${text}`);
+        expect(fixture.coordinator.entry.transient.updates.doubt?.text).to.include(text);
+      });
+    }
+
+    it('has no warning if it only adds or only removes a named store', () => {
+      const fixture = new UpdateFixture(stores(IN, 'log', generated(1)));
+      fixture.joinWith('B', 1, [stores(IN, 'log', 'log2', generated(1))]);
+      fixture.leave('A');
+      fixture.joinWith('C', 2, [stores(IN, 'log2', generated(1))]);
+      expect(fixture.epoch).to.equal(2);
+      expect(fixture.coordinator.entry.transient.updates.doubt).to.equal(undefined);
+    });
+  });
+
+  describe('that does not fit the partition counts', () => {
+    const sized = (name: string, partitions: number): Part[] => [
+      { ...IN, repartitionSinkTopics: [name] },
+      { repartitionSourceTopics: [{ ...topicInfo(name), partitions }] },
+    ];
+
+    for (const isReady of [true, false]) {
+      it(`is rejected for every client in a group that is ${isReady ? 'ready' : 'not ready'}`, () => {
+        const fixture = new UpdateFixture(...sized('r1', 2), isReady ? IN2 : reads('late'));
+        fixture.directMembers.add('B');
+        for (const name of ['B', 'C']) {
+          const response = fixture.joinWith(name, 1, sized('r1', 4));
+          expect(response?.error).to.equal('STREAMS_INVALID_TOPOLOGY');
+          expect(response?.errorMessage).to.include(
+            'Internal topic r1 has 2 partitions, expected 4. Do not change a topic that is in use.',
+          );
+        }
+        expect(fixture.epoch).to.equal(0);
+      });
+    }
+
+    it('is told to delete an internal topic only if no member uses it', () => {
+      const fixture = new UpdateFixture(IN);
+      expect(fixture.joinWith('B', 1, sized('r1', 4))?.errorMessage).to.include(
+        'No running member uses r1. Choose another name for each, or delete',
+      );
+      fixture.coordinator.setTopic('r1', 0);
+      expect(errorOf(fixture.joinWith('B', 1, sized('r1', 4)))).to.equal('NONE');
+    });
   });
 
   describe('in direct mode', () => {
@@ -166,12 +222,22 @@ describe('a topology update', () => {
       expect(coordinator.createdTopics).to.deep.equal(['new-log:2']);
     });
 
-    it('waits if an added input has more partitions than a changelog', () => {
+    it('stops waiting if a topic is created with a partition count that does not fit', () => {
       const { coordinator, retry } = waiting(stores(reads('in', 'wide'), 'log'));
+      expect(errorOf(retry())).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
       coordinator.setTopic('wide', 3);
-      expect(retry()?.errorMessage).to.match(
-        /waiting: Internal topic log has 2 partitions, expected 3$/,
-      );
+      expect(errorOf(retry())).to.equal('STREAMS_INVALID_TOPOLOGY');
+      expect(coordinator.entry.transient.updates.waiting).to.equal(undefined);
+    });
+
+    it('is not told to set the next epoch for a change that would be rejected with it', () => {
+      const fixture = new UpdateFixture(stores(IN, generated(1)));
+      fixture.directMembers.add('B');
+      for (const name of ['B', 'C']) {
+        expect(fixture.joinWith(name, 0, [stores(IN, generated(2))])?.errorMessage)
+          .to.include('Give the store its former generated name')
+          .and.not.match(/topology\.epoch|stop all/i);
+      }
     });
 
     it('waits for the right to describe a topic only if it updates a running group', () => {
@@ -211,8 +277,13 @@ describe('a topology update', () => {
     });
 
     for (const [epoch, parts, advice] of [
-      [0, [IN], 'deploy the one with epoch 1 instead. Set topology.epoch=2 to roll'],
+      [
+        0,
+        [IN],
+        'To undo the update, stop every instance with a higher epoch, or deploy the old code with topology.epoch=2.',
+      ],
       [0, [IN, IN2], 'Set topology.epoch=1, because'],
+      [5, [IN, IN2], 'Set topology.epoch=1, because'],
       [1, [IN], 'Set topology.epoch=2 to roll'],
       [5, [IN], 'Set topology.epoch=2 to roll'],
     ] as [number, Part[], string][]) {
@@ -311,21 +382,20 @@ describe('a stale member', () => {
     expect(errors('kafka')).to.deep.equal(['STALE_MEMBER_EPOCH', 'STALE_MEMBER_EPOCH']);
     coordinator.failOver();
     expect(errors()).to.deep.equal(['NONE', 'STALE_MEMBER_EPOCH']);
+    fixture.forgetOtherTopologies();
+    expect(errors()).to.deep.equal(['NONE', 'STALE_MEMBER_EPOCH']);
   });
 
-  it('has other offset sums where its changelogs differ, and everywhere after a load', () => {
+  it('has other offset sums where its changelogs differ, and everywhere if its topology is not stored', () => {
     const fixture = new UpdateFixture(stores(IN, 'log'), IN2);
     fixture.joinWith('B', 1, [stores(IN, 'log'), stores(IN2, 'log2')]);
     const differing = (name: string) => {
-      const { group = expect.fail(), transient } = fixture.coordinator.entry;
-      const ids = subtopologiesWithOtherChangelogs(
-        { group, transient },
-        group.members.get(name) ?? expect.fail(),
-      );
+      const { group = expect.fail() } = fixture.coordinator.entry;
+      const ids = subtopologiesWithOtherChangelogs(group, group.members.get(name) ?? expect.fail());
       return ids && [...ids];
     };
     expect([differing('A'), differing('B')]).to.deep.equal([['1'], undefined]);
-    fixture.coordinator.failOver();
+    fixture.forgetOtherTopologies();
     expect(differing('A')).to.deep.equal(['0', '1']);
   });
 

@@ -15,6 +15,7 @@ export function plainGroup(group: Group | undefined): unknown {
     drainDepartures: plainMap(group.drainDepartures),
     offTarget: plainMap(group.offTarget),
     stableMembersByEpoch: plainMap(group.stableMembersByEpoch),
+    membersByTopologyEpoch: plainMap(group.membersByTopologyEpoch),
     holders: plainHolders(group.holders),
   };
 }

@@ -1,0 +1,195 @@
+/**
+ * Returns a group to an earlier topology once no member has its current one, as after an aborted
+ * canary. No member is ever above the group's epoch, and each return needs the last new member to
+ * have gone, so two versions that both run cannot make the group alternate.
+ */
+
+import { renewDescription } from '../description/solicit.ts';
+import { hasClassicMembers } from '../membership/migration-phase.ts';
+import { deleteMember } from '../membership/remove-member.ts';
+import { hasTemporarilyLeft } from '../membership/static-member.ts';
+import type { Group } from '../model/group.ts';
+import { limitTasks } from '../model/group-limits.ts';
+import type { Member } from '../model/member.ts';
+import type { PatternSearch } from '../model/patterns.ts';
+import { isConnected, presenceOf } from '../model/presence.ts';
+import type { Behaviour } from '../model/profile.ts';
+import type { ConfiguredTopology, Topology } from '../model/topology.ts';
+import type { GroupTransientState } from '../model/transient-state.ts';
+import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
+import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { describeAbandonedTopics } from './describe-difference.ts';
+import { configureWithSearch } from './internal-topics.ts';
+import { adoptSearch, searchForReturn } from './patterns.ts';
+import { hasPatterns } from './resolve-topology.ts';
+import { discardDerivedState, switchTopology, topologyAt } from './stored-topologies.ts';
+import { sameTopology } from './topology.ts';
+
+type View = { readonly group: Group; readonly transient: GroupTransientState };
+type Context = Pick<DecisionContext, 'behaviour' | 'topics' | 'limits'>;
+
+/** A return that is due. `obstacle` is a clause that can follow "because", and `remedy` a sentence. */
+export type PlannedReturn =
+  | { readonly epoch: number; readonly topology: Topology }
+  | { readonly epoch: number; readonly obstacle: string; readonly remedy: string };
+
+/** Returns the highest topology epoch that a member has, if that is below the group's. */
+export function dueEpoch({ topology, membersByTopologyEpoch }: Group): number | undefined {
+  if (topology === undefined || membersByTopologyEpoch.has(String(topology.epoch)))
+    return undefined;
+  let highest = -1;
+  for (const key of membersByTopologyEpoch.keys()) highest = Math.max(highest, Number(key));
+  return highest >= 0 && highest < topology.epoch ? highest : undefined;
+}
+
+/**
+ * Tells whether the group returns at its next heartbeat. Undefined means that no return is due.
+ *
+ * @param search The matches of the earlier topology's patterns, if they are newer than the group's.
+ */
+export function planReturn(
+  { group, transient }: View,
+  context: Context,
+  search?: PatternSearch,
+): PlannedReturn | undefined {
+  const epoch = context.behaviour.topologyUpdates ? dueEpoch(group) : undefined;
+  if (epoch === undefined) return undefined;
+  const remedy = `Start an instance of the new version, or deploy the old version with topology.epoch=${(group.topology?.epoch ?? 0) + 1}.`;
+  const prevent = (obstacle: string): PlannedReturn => ({ epoch, obstacle, remedy });
+  const setting = preventingSetting(context.behaviour);
+  if (setting !== undefined) return prevent(setting);
+  if (group.migration !== undefined && hasClassicMembers(group))
+    return prevent('the group has classic members');
+  const topology = topologyAt(group, epoch);
+  if (topology === undefined) return prevent('that topology is not stored');
+  const result = search ?? searchOf(transient, epoch);
+  if (hasPatterns(topology) && result === undefined)
+    return prevent('the source topic patterns of that topology are not resolved yet');
+  const { problem } = limitTasks(configureOnce(topology, result, context), false, context.limits);
+  if (problem === undefined) return { epoch, topology };
+  const obstacle = `that topology is not ready (${problem.detail})`;
+  return problem.status === 'MISSING_SOURCE_TOPICS'
+    ? { epoch, obstacle, remedy: 'Create the missing topics again, or deploy the new version.' }
+    : prevent(obstacle);
+}
+
+/**
+ * Performs the return, if one is due and possible. The caller must bump the group epoch.
+ *
+ * @returns The reason for that bump, or undefined if the group keeps its topology.
+ */
+export function returnIfDue(
+  builder: DecisionBuilder,
+  { topology: sent, patternSearch }: HeartbeatRequest,
+): string | undefined {
+  const { group, transient, context } = builder;
+  const { behaviour } = context;
+  const { topology: current } = group;
+  const epoch = dueEpoch(group);
+  if (epoch === undefined || current === undefined || !mayReturn(behaviour)) return undefined;
+  // The new version is back, or a later one takes its place.
+  if (sent !== null && (sent.epoch > current.epoch || sameTopology(sent, current, behaviour)))
+    return undefined;
+  const earlier = topologyAt(group, epoch);
+  if (earlier === undefined) return undefined;
+  const isSent = sent !== null && sameTopology(sent, earlier, behaviour);
+  const search = (isSent ? patternSearch : undefined) ?? searchOf(transient, epoch);
+  const plan = planReturn(builder, context, search);
+  if (plan === undefined || 'obstacle' in plan) {
+    searchForReturn(builder, earlier);
+    return undefined;
+  }
+  switchTopology(builder, earlier);
+  discardDerivedState(builder);
+  adoptSearch(builder, earlier, search);
+  renewDescription(builder, { topologyChanged: true, wasEmpty: false });
+  // The endpoint map lists the input topics of each task.
+  if (group.endpointCount > 0)
+    builder.updateTransient({ endpointEpoch: transient.endpointEpoch + 1 });
+  for (const warning of describeAbandonedTopics(current, earlier)) builder.explain(warning);
+  return `The group returned from topology epoch ${current.epoch} to ${epoch}, because no member has epoch ${current.epoch}`;
+}
+
+/**
+ * Asks a Java member to repeat a join with an earlier topology while the members of later ones seem
+ * to have crashed. The threads of a process expire one by one, and fencing would stop its successor.
+ *
+ * @returns Undefined if the join may be processed.
+ */
+export function awaitCrashedCanary(
+  builder: DecisionBuilder,
+  request: HeartbeatRequest,
+  { connectionId }: Client,
+): HeartbeatDecision | undefined {
+  if (connectionId === undefined) return undefined;
+  const newer = newerMembers(builder, request);
+  const presences = newer.map((member) => presenceOf(member, builder.transientOf(member.memberId)));
+  if (presences.some(isConnected) || newer.every(hasTemporarilyLeft)) return undefined;
+  const text = `The members with a topology epoch above ${request.topology?.epoch} are disconnected, but stay in the group until their sessions end`;
+  const value = heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', text);
+  return builder.build({ kind: 'response', value });
+}
+
+/**
+ * Removes the members of later topologies if all have left temporarily and the join has the instance
+ * id of one, as when a StatefulSet is rolled back. The caller must bump the group epoch.
+ *
+ * @returns The reason for that bump, or undefined if no member was removed.
+ */
+export function removeReplacedCanary(
+  builder: DecisionBuilder,
+  request: HeartbeatRequest,
+): string | undefined {
+  const { instanceId, topology } = request;
+  if (instanceId === null) return undefined;
+  const newer = newerMembers(builder, request);
+  if (!newer.every(hasTemporarilyLeft) || !newer.some((member) => member.instanceId === instanceId))
+    return undefined;
+  for (const { memberId } of newer) deleteMember(builder, memberId);
+  return `Instance ${instanceId} came back with topology epoch ${topology?.epoch}, so the absent members of later epochs were removed`;
+}
+
+/** Returns the members whose topology epoch keeps the sender of a join out. */
+function newerMembers(
+  { group, context }: DecisionBuilder,
+  { topology }: HeartbeatRequest,
+): readonly Member[] {
+  if (topology === null || topology.epoch >= (group.topology?.epoch ?? 0)) return [];
+  if (!mayReturn(context.behaviour)) return [];
+  return [...group.members.values()].filter(({ topologyEpoch }) => topologyEpoch > topology.epoch);
+}
+
+export function mayReturn(behaviour: Behaviour): boolean {
+  return behaviour.topologyUpdates && preventingSetting(behaviour) === undefined;
+}
+
+function preventingSetting(behaviour: Behaviour): string | undefined {
+  if (behaviour.acceptStaleTopologyJoin) return 'join.with.stale.topology is on';
+  return behaviour.emptyGroupAdoptsTopology ? undefined : 'empty.group.adopts.topology is off';
+}
+
+function searchOf({ updates }: GroupTransientState, epoch: number): PatternSearch | undefined {
+  return updates.search?.topologyEpoch === epoch ? updates.search.result : undefined;
+}
+
+const configuredCache = new WeakMap<
+  Topology,
+  Pick<Context, 'topics'> & {
+    readonly search: PatternSearch | undefined;
+    readonly configured: ConfiguredTopology;
+  }
+>();
+
+/** While the earlier topology is not ready, every heartbeat asks for this result. */
+function configureOnce(
+  topology: Topology,
+  search: PatternSearch | undefined,
+  { topics, behaviour }: Context,
+): ConfiguredTopology {
+  const cached = configuredCache.get(topology);
+  if (cached?.topics === topics && cached.search === search) return cached.configured;
+  const configured = configureWithSearch(topology, search, topics, behaviour);
+  configuredCache.set(topology, { topics, search, configured });
+  return configured;
+}
