@@ -18,6 +18,7 @@ import type { Behaviour } from '../../machines/model/profile.ts';
 import type { DescriptionReader } from '../description/history.ts';
 import type { MigrationAdmin } from '../gateway/migration/status.ts';
 import type { ClassicHistory } from '../history/classic/classic-history.ts';
+import type { JoinRefusals } from '../history/join-refusals.ts';
 import type { HistoryRecorder } from '../history/recorder.ts';
 import type { LagReader } from '../lag/ports.ts';
 import type { HostPort } from '../lib/host-port.ts';
@@ -54,6 +55,7 @@ export type AdminDependencies = {
     | undefined;
   /** Undefined if topology descriptions are disabled. */
   readonly descriptions?: DescriptionReader | undefined;
+  readonly refusals?: Pick<JoinRefusals, 'latest'> | undefined;
   readonly observer?: Pick<GroupObserver, 'of'> | undefined;
   /** Undefined if the store is in memory. */
   readonly backup?: BackupSource | undefined;

@@ -9,6 +9,7 @@ import type { Route } from '../admin/route.ts';
 import { Catalogue } from '../cluster/catalogue.ts';
 import { InternalTopicMonitor } from '../cluster/internal-topic-monitor.ts';
 import type { Config } from '../config/config.ts';
+import { JoinRefusals } from '../history/join-refusals.ts';
 import { LagSampler, type LagSamplerDependencies } from '../lag/lag-sampler.ts';
 import { systemClock } from '../lib/clock.ts';
 import { findOversizedBudget } from '../lib/heap-limit.ts';
@@ -229,6 +230,13 @@ async function start(
   });
   mode.registerMetrics(metrics);
 
+  const refusals = new JoinRefusals({
+    coordinator: router,
+    isClassicGroup: (groupId) => classic?.subject(groupId) !== undefined,
+    clock: systemClock,
+    log,
+  });
+  shards.watch(refusals);
   lateBound.dispatch = createRequestDispatch({
     config,
     storage,
@@ -242,6 +250,7 @@ async function start(
     catalogue,
     authorizer,
     relay,
+    refusals,
     security,
     errorCounter: metrics.server,
     log,
@@ -256,6 +265,7 @@ async function start(
   });
   const components = {
     internalTopics,
+    refusals,
     shards,
     router,
     descriptions,

@@ -6,6 +6,8 @@ import type { Catalogue } from '../cluster/catalogue.ts';
 import { TopicConfigResources } from '../cluster/topic-config-resources.ts';
 import type { Config } from '../config/config.ts';
 import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
+import type { JoinRefusals } from '../history/join-refusals.ts';
+import { refusalStage } from '../history/refusal-stage.ts';
 import { brokerConfigResources } from '../server/broker-config-resources.ts';
 import { createDispatch, type Dispatch, type ErrorCounter } from '../server/dispatch.ts';
 import { groupConfigResources } from '../server/group-config-resources.ts';
@@ -34,6 +36,7 @@ export function createRequestDispatch(dependencies: {
   readonly catalogue: Catalogue;
   readonly authorizer: Authorizer;
   readonly relay: Relay | undefined;
+  readonly refusals: JoinRefusals;
   readonly security: Pick<ListenerSecurity, 'gate' | 'usersBackend'>;
   readonly errorCounter: ErrorCounter;
   readonly log: Log;
@@ -63,6 +66,7 @@ export function createRequestDispatch(dependencies: {
     handlers: composePipeline({
       authentication: authenticationStage(security, mode),
       relay: relay?.stage,
+      refusals: refusalStage(dependencies.refusals, coordinator),
       ...mode.gateway?.stages,
       local: () => standalone.handlers,
     }),

@@ -26,7 +26,7 @@ import type { Storage } from './storage.ts';
 
 type Components = Pick<
   AdminDependencies,
-  'settings' | 'pool' | 'classic' | 'descriptions' | 'lag'
+  'settings' | 'pool' | 'classic' | 'descriptions' | 'lag' | 'refusals'
 > & {
   readonly settings: EffectiveGroupSettings;
   readonly history: HistoryRecorder;
@@ -133,6 +133,7 @@ function toDependencies(config: Config, components: Components): Omit<AdminDepen
     topicCreator: mode.topicCreator,
     pool,
     lag: components.lag,
+    refusals: components.refusals,
     migrations: mode.gateway?.migrations,
     classic,
     descriptions,

@@ -80,6 +80,11 @@ export type IncomingRequest = {
     readonly waitedMs: number;
     readonly disconnectedMemberIds: readonly string[];
   };
+  /**
+   * Present on a join. Tells the operator why it is being refused, where the response cannot. A
+   * retriable error with such a reason counts as a refusal at once.
+   */
+  readonly explainRefusal?: (reason: string) => void;
   readonly limits: RequestLimits;
   /** Set by the first gateway layer that reads these fields from `frame`. */
   memberFields?: MemberFields;

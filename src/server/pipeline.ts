@@ -10,6 +10,8 @@ const STAGE_ORDER = [
   'authentication',
   // With `store=kafka`: sends a group's request to the owner of its shard, where it enters the next stage.
   'relay',
+  // Records the joins that a later stage refuses, for the log and the diagnosis.
+  'refusals',
   // In a gateway whose clients, or those of another instance, can use SASL: asks the cluster for the client's rights.
   'authorization',
   // In a gateway: sends a classic group request or a commit to its sender's current coordinator.

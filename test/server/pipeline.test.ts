@@ -25,11 +25,13 @@ describe('composePipeline()', () => {
       local: visit('local'),
       migration: visit('migration'),
       relay: visit('relay'),
+      refusals: visit('refusals'),
     };
     handlerOf(composePipeline(stages), 'Heartbeat')(incoming(0));
     expect(visited).to.deep.equal([
       'authentication',
       'relay',
+      'refusals',
       'authorization',
       'migration',
       'gateway',

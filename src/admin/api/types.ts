@@ -72,6 +72,7 @@ export type FindingKind =
   | 'neverCommitted'
   | 'lagUnknown'
   | 'repeatedRejoin'
+  | 'joinRefused'
   | 'rebalanceStorm'
   | 'missingOutputTopic'
   | 'unsafeChangelog'

@@ -19,6 +19,7 @@ import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { delayDeniedUpdate } from '../direct/denied-update.ts';
 import type { Migrations } from '../migration/migrations.ts';
+import { FENCED_TEXT } from '../placeholder/failure.ts';
 import type { GroupOwnership, PlaceholderStatus } from '../placeholder/placeholder.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import { responseBody } from '../proxy/local-response.ts';
@@ -68,7 +69,7 @@ const PLACEHOLDER_ERRORS: Readonly<Record<Exclude<PlaceholderStatus, 'joined'>, 
     'GROUP_ID_NOT_FOUND',
     'The group id is in use by a group of another type in the upstream cluster',
   ],
-  fenced: ['NOT_COORDINATOR', 'Another gateway has taken over this group'],
+  fenced: ['NOT_COORDINATOR', FENCED_TEXT],
   forbidden: [
     'GROUP_AUTHORIZATION_FAILED',
     'The gateway is not authorized to join this group upstream',
@@ -292,5 +293,6 @@ function topicsOf(topology: Topology | null | undefined): readonly string[] {
 }
 
 function reject(request: IncomingRequest, [error, message]: Rejection): HandlerResult {
+  if (message === FENCED_TEXT) request.explainRefusal?.(message);
   return replyWithError('StreamsGroupHeartbeat', request, errorCode(error), message);
 }

@@ -10,6 +10,7 @@ import { replyWithError, retryLater } from '../../server/reply-with-error.ts';
 import { apis } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import type { IdentityLoans } from '../direct/identity-loans.ts';
+import { FENCED_TEXT } from '../placeholder/failure.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { responseBody, withBody } from '../proxy/local-response.ts';
@@ -151,8 +152,10 @@ class ClassicRouter {
       return this.#duringHandBack(call, handBack);
     const state = coordinator().view(groupId)?.group.state ?? 'Empty';
     if (state === 'Empty' || isCommit(api)) return this.#send(call, 'ordinary');
-    if (placeholders.isFenced(groupId))
+    if (placeholders.isFenced(groupId)) {
+      request.explainRefusal?.(FENCED_TEXT);
       return replyWithError(api, request, ERROR_CODES.NOT_COORDINATOR);
+    }
     return this.#send(call, 'local');
   }
 

@@ -17,6 +17,8 @@ export type Failure = {
   readonly reason: string;
 };
 
+export const FENCED_TEXT = 'Another gateway has taken over this group';
+
 /** Converts an error code in a broker's response to an exception. */
 export function rejection(api: string, code: number): UpstreamError {
   return new UpstreamError(

@@ -245,6 +245,7 @@ async function denyStreamsMember(
   const code = denyRequest(body, denied);
   if (code !== TOPIC_AUTHORIZATION_FAILED) return code;
   const detail = `DESCRIBE is not authorized on ${truncateList([...namesOf(denied, 'TOPIC')])}`;
+  request.explainRefusal?.(detail);
   const errorMessage = await delayDeniedUpdate(coordinator, request, body, detail);
   if (errorMessage === undefined) return code;
   return { errorCode: ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS, errorMessage };

@@ -8,8 +8,6 @@ import {
   type ClassicSubscription,
 } from '../../../machines/model/classic-metadata.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
-import { systemClock } from '../../lib/clock.ts';
-import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import type { RequestOf } from '../../wire/apis.ts';
 import { encodeAssignment } from '../../wire/classic-streams/assignment.ts';
 import { decodeSubscription } from '../../wire/classic-streams/subscription.ts';
@@ -22,10 +20,7 @@ import { hideMatches, withTopicVerdict } from './classic-topic-rights.ts';
 import { lendRights } from './hidden-topics.ts';
 import { MIN_VERSION_WITH_BATCH_LEAVE, MIN_VERSION_WITH_NULL_PROTOCOL } from './other-groups.ts';
 
-type Dependencies = Pick<
-  HandlerDependencies,
-  'coordinator' | 'authorizer' | 'visiblePatterns' | 'log'
->;
+type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'visiblePatterns'>;
 
 /** From this version, a dynamic member fetches its id first, so a lost response adds no member. */
 const MIN_VERSION_WITH_REQUIRED_ID = 4;
@@ -43,14 +38,6 @@ const VERDICT_ERRORS = {
   denied: 'REBALANCE_IN_PROGRESS',
   undecided: 'COORDINATOR_NOT_AVAILABLE',
 } as const;
-/** These errors stop a client. JoinGroup has no error message, so their reasons are logged. */
-const FATAL_JOIN_ERRORS: ReadonlySet<WireErrorName> = new Set([
-  'INCONSISTENT_GROUP_PROTOCOL',
-  'GROUP_MAX_SIZE_REACHED',
-  'INVALID_SESSION_TIMEOUT',
-  'INVALID_REQUEST',
-  'TOPIC_AUTHORIZATION_FAILED',
-] as const);
 
 export function classicMemberHandlers(
   dependencies: Dependencies,
@@ -65,7 +52,6 @@ export function classicMemberHandlers(
 
 /** The response names no leader, so no client runs its own assignor. */
 function handleJoin(dependencies: Dependencies): ApiHandler<'JoinGroup'> {
-  const log = rateLimitedWarnings(dependencies.log, systemClock);
   return async (request, incoming) => {
     const { groupId, groupInstanceId: instanceId, sessionTimeoutMs } = request;
     const {
@@ -79,8 +65,8 @@ function handleJoin(dependencies: Dependencies): ApiHandler<'JoinGroup'> {
       memberId,
     });
     const fail = ({ error, text }: ApiError) => {
-      if (FATAL_JOIN_ERRORS.has(error))
-        log.warn({ groupId, clientId, clientHost, reason: text }, 'Rejected a classic member');
+      // JoinGroup has no error message.
+      if (text !== null) incoming.explainRefusal?.(text);
       // Kafka omits the member id when it refuses a classic member for a streams group.
       return reject(error, error === 'INCONSISTENT_GROUP_PROTOCOL' ? '' : request.memberId);
     };

@@ -186,7 +186,7 @@ function searchPatterns(
 function checkTopics(
   topology: Topology,
   authorizer: Authorizer,
-  { connection }: IncomingRequest,
+  { connection, explainRefusal }: IncomingRequest,
 ): Response | undefined {
   try {
     validateTopicNames(topology);
@@ -194,10 +194,12 @@ function checkTopics(
     if (error instanceof ApiError) return rejectHeartbeat(error.error, error.text);
     throw error;
   }
-  const isAllowed = mentionedTopics(topology).every((name) =>
-    authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name),
+  const denied = mentionedTopics(topology).find(
+    (name) => !authorizer.allows(connection, 'DESCRIBE', 'TOPIC', name),
   );
-  return isAllowed ? undefined : rejectHeartbeat('TOPIC_AUTHORIZATION_FAILED', null);
+  if (denied === undefined) return undefined;
+  explainRefusal?.(`DESCRIBE is not authorized on ${denied}`);
+  return rejectHeartbeat('TOPIC_AUTHORIZATION_FAILED', null);
 }
 
 /** Builds an error response. All other fields keep their wire defaults. */

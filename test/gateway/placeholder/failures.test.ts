@@ -137,7 +137,8 @@ describe('Placeholder failures', () => {
         expect(errorName(errorCode)).to.equal(clientError);
       }
       expect(running.groups.states.get('g')).to.equal('Empty');
-      expect(running.log.texts('warn')).to.deep.equal(['Placeholder could not leave']);
+      const refusals = clientError === 'GROUP_AUTHORIZATION_FAILED' ? ['Join refused'] : [];
+      expect(running.log.texts('warn')).to.deep.equal(['Placeholder could not leave', ...refusals]);
 
       cluster.broker(1).on('LeaveGroup', () => ({}));
       await waitFor(
@@ -156,8 +157,11 @@ describe('Placeholder failures', () => {
         cluster.broker(1).on(api, () => response);
         expect(await join()).to.equal('GROUP_AUTHORIZATION_FAILED');
         expect(await join()).to.equal('GROUP_AUTHORIZATION_FAILED');
-        expect(logged('warn', 'reason')).to.have.length(1);
-        expect(logged('warn', 'reason')[0]).to.contain('READ on group "g"');
+        const [placeholder, ...refusals] = logged('warn', 'reason');
+        expect(placeholder).to.contain('READ on group "g"');
+        expect(refusals).to.deep.equal([
+          'The gateway is not authorized to join this group upstream',
+        ]);
         // The group was never created, so the gateway forgets it.
         await waitFor(
           'the gateway to forget the placeholder',

@@ -84,6 +84,9 @@ describe('Placeholder lifecycle', () => {
     fixture.setGroupState('Stable');
     await takeOver();
     expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NOT_COORDINATOR);
+    expect(running.log.lines.find(({ text }) => text === 'Join refused')?.fields).to.include({
+      reason: 'Another gateway has taken over this group',
+    });
     expect(
       (await fixture.heartbeat({ ...fixture.join, memberEpoch: 2, topology: null })).errorCode,
     ).to.equal(ERROR_CODES.NOT_COORDINATOR);

@@ -186,6 +186,14 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       expect(await join(/alice DESCRIBE TOPIC/)).to.equal(TOPIC_AUTHORIZATION_FAILED);
       expect(placeholderJoins()).not.to.include('late');
       expect(await join(undefined)).to.equal(NONE);
+      const refusals = log.lines
+        .filter(({ text }) => text === 'Join refused')
+        .map(({ fields }) => fields as { groupId: string; reason: string })
+        .filter(({ groupId }) => groupId === 'late');
+      expect(refusals.map(({ reason }) => reason)).to.deep.equal([
+        'READ is not authorized on the group',
+        'DESCRIBE is not authorized on in',
+      ]);
     });
 
     /** Makes the broker answer its next FindCoordinator, the DESCRIBE probe, after a group is created. */

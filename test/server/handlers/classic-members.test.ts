@@ -320,7 +320,7 @@ describe('classic members of a streams group', () => {
     });
   });
 
-  it('rejects unsuitable members, logs why and changes nothing', async () => {
+  it('rejects unsuitable members, says why and changes nothing', async () => {
     await fixture.streams();
     const before = fixture.group;
     const responses = [
@@ -329,7 +329,7 @@ describe('classic members of a streams group', () => {
       await fixture.join('', {}, { protocols: [{ name: 'stream', metadata: Buffer.of(0) }] }),
     ];
     expect(responses.map(({ error }) => error)).to.deep.equal(Array(3).fill(REFUSED));
-    expect(JSON.stringify(fixture.harness.log.nonDebugLines)).to.match(
+    expect(fixture.refusalReasons.join()).to.match(
       /does not subscribe to in2.*not a Kafka Streams application.*Cannot decode/,
     );
     expect(fixture.group).to.equal(before);

@@ -12,6 +12,7 @@ import { createRequestDispatch } from '../../../src/app/request-dispatch.ts';
 import { Catalogue } from '../../../src/cluster/catalogue.ts';
 import type { AddressBook } from '../../../src/gateway/broker-listeners.ts';
 import type { Gateway } from '../../../src/gateway/gateway.ts';
+import { JoinRefusals } from '../../../src/history/join-refusals.ts';
 import type { HostPort } from '../../../src/lib/host-port.ts';
 import type { ClientSecurity } from '../../../src/security/client/client-security.ts';
 import type { Dispatch, ListenerInfo } from '../../../src/server/dispatch.ts';
@@ -260,6 +261,7 @@ export async function openGateway(
     catalogue: await Catalogue.open({ keyValues, random: randomBytes, defaultPartitionCount: 1 }),
     authorizer: mode.authorizer ?? allowAll,
     relay: undefined,
+    refusals: new JoinRefusals({ coordinator, isClassicGroup: () => false, clock, log }),
     security: { gate: undefined, usersBackend: undefined },
     errorCounter: { recordError() {} },
     log,

@@ -62,6 +62,7 @@ export const MEMBER_A = importedMember(joiningMember('A'), readTasks(ALL_TASKS))
 /** Real shards behind the classic handlers. Group `g` has classic member A and streams member S. */
 export class ClassicMembersFixture {
   readonly topics = new FakeTopics();
+  readonly refusalReasons: string[] = [];
   harness!: Harness;
   authorizer: Authorizer = allowAll;
   visiblePatterns: VisiblePatterns | undefined;
@@ -125,13 +126,12 @@ export class ClassicMembersFixture {
     body: RequestInput<N>,
     version: number = apis[name].maxVersion,
   ) {
-    const { router: coordinator, log } = this.harness;
+    const { router: coordinator } = this.harness;
     const { key } = apis[name];
     const handler = new Map(
       bindHandlers(
         classicMemberHandlers({
           coordinator,
-          log,
           authorizer: this.authorizer,
           visiblePatterns: this.visiblePatterns,
         }),
@@ -146,6 +146,7 @@ export class ClassicMembersFixture {
     const request = {
       ...incoming(version),
       apiKey: key,
+      explainRefusal: (reason: string) => void this.refusalReasons.push(reason),
       frame,
       bodyOffset: decodeRequestHeader(frame).bodyOffset,
     };

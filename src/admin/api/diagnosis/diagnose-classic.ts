@@ -6,13 +6,14 @@ import type { AdminDependencies } from '../../dependencies.ts';
 import type { Diagnosis } from '../types.ts';
 import { type Draft, duration, type Naming, toFindings } from './finding.ts';
 import { lagFindings, unknownLag } from './lag-findings.ts';
+import { refusedJoin } from './refusal-finding.ts';
 import { classicStop, requestedShutdown, stoppedFindings } from './stop-cause.ts';
 import { classicOwnership, judgeTasks, tasksOfNote } from './task-verdicts.ts';
 import { mispartitionedTopics, missingSources, missingTopics } from './topic-findings.ts';
 
 type Dependencies = Pick<
   AdminDependencies,
-  'classic' | 'migrations' | 'lag' | 'settings' | 'clock'
+  'classic' | 'migrations' | 'lag' | 'refusals' | 'settings' | 'clock'
 >;
 
 /**
@@ -47,6 +48,7 @@ export function* diagnoseClassic(
       ...(members.length === 0
         ? stoppedFindings(stop, [failure], tasks, naming)
         : [failure, ...lagFindings(tasks, undefined, naming)]),
+      refusedJoin(dependencies.refusals?.latest(groupId), nowMs),
       absence === undefined
         ? undefined
         : { kind: 'disconnectedProcess', severity: 'info', text: absence },

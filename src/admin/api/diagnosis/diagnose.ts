@@ -19,6 +19,7 @@ import {
   unsafeChangelogs,
 } from './observed-findings.ts';
 import { placementFindings } from './placement-findings.ts';
+import { refusedJoin } from './refusal-finding.ts';
 import { sharedProcessFinding } from './shared-processes.ts';
 import { requestedShutdown, stoppedFindings, streamsStop } from './stop-cause.ts';
 import { type ExplainedTask, judgeTasks, streamsOwnership } from './task-verdicts.ts';
@@ -60,11 +61,13 @@ function emptyFindings(
   tasks: readonly ExplainedTask[],
 ): readonly (Draft | undefined)[] {
   const { observed } = context;
-  if (observed === undefined) return [];
+  const refusal = refusedJoin(context.refusal, context.nowMs);
+  if (observed === undefined) return [refusal];
   const { departure, topicFinding } = observed;
   const requester = departure?.known?.shutdownRequester;
   const causes = [topicFinding, requester && requestedShutdown(requester)];
   return [
+    refusal,
     repeatedRejoin(observed),
     ...stoppedFindings(streamsStop(departure, context.nowMs), causes, tasks, context),
     unsafeChangelogs(observed),
@@ -86,6 +89,7 @@ function* runningFindings(
     ...(yield* memberFindings(context)),
     observed && missingOutputs(observed),
     ...lagFindings(tasks, undefined, context),
+    refusedJoin(context.refusal, nowMs),
     observed && unsafeChangelogs(observed),
     yield* warmupFinding(context),
     ...placementFindings(context),

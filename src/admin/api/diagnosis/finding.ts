@@ -8,6 +8,7 @@ import type { Member } from '../../../../machines/model/member.ts';
 import type { Behaviour } from '../../../../machines/model/profile.ts';
 import type { GroupSettings } from '../../../../machines/model/settings.ts';
 import type { Blocker } from '../../../gateway/migration/status.ts';
+import type { Refusal } from '../../../history/join-refusals.ts';
 import type { MemberNames } from '../../../history/member-names.ts';
 import { formatCount } from '../../../lib/format.ts';
 import type { InspectedShard } from '../../dependencies.ts';
@@ -24,6 +25,7 @@ export type DiagnosisInput = GroupView & {
   readonly drains: DrainProgress;
   readonly drainExpiryMs: number;
   readonly observed?: Observations | undefined;
+  readonly refusal?: Refusal | undefined;
   readonly behaviour: Behaviour;
   readonly nowMs: number;
 };

@@ -20,7 +20,7 @@ import { lagSummary, troubledTasks } from './lag.ts';
 
 type Dependencies = Pick<
   AdminDependencies,
-  'coordinator' | 'classic' | 'migrations' | 'observer' | 'settings' | 'lag' | 'clock'
+  'coordinator' | 'classic' | 'migrations' | 'observer' | 'refusals' | 'settings' | 'lag' | 'clock'
 >;
 type Summary = { readonly row: ClassicGroupRow; readonly diagnosis: Diagnosis };
 

@@ -30,6 +30,7 @@ export type GroupViewDependencies = Pick<
   | 'lag'
   | 'migrations'
   | 'observer'
+  | 'refusals'
   | 'clock'
   | 'log'
 >;
@@ -214,6 +215,7 @@ export class GroupViews {
     return {
       ...view,
       observed: this.#dependencies.observer?.of(view),
+      refusal: this.#dependencies.refusals?.latest(groupId),
       behaviour: this.#dependencies.behaviour,
       settings: settings.group(groupId),
       timers: shardFor(groupId, shards).timers,

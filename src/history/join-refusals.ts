@@ -1,0 +1,137 @@
+import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
+import type { Clock, Log, ShardWatcher } from '../../actors/ports.ts';
+import { configuredClientId } from '../../machines/model/stream-thread.ts';
+import { escapeLine } from '../lib/escape.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
+import type { WireErrorName } from '../wire/errors.ts';
+
+/** Kubernetes waits up to five minutes before it starts a failed container again. */
+const REFUSAL_LASTS_MS = 360_000;
+/** A retriable error that lasts this long is more than a failover. */
+const RETRYING_MAX_MS = 15_000;
+const RETRY_GAP_MAX_MS = 60_000;
+const LOG_INTERVAL_MS = 10_000;
+const LINES_PER_INTERVAL = 10;
+const GROUPS_MAX = 1_000;
+const ID_LENGTH_MAX = 200;
+const TEXT_LENGTH_MAX = 2_000;
+
+export type Joiner = {
+  readonly groupId: string;
+  readonly clientId: string;
+  readonly clientHost: string;
+};
+
+/** A group's latest refused join. Its strings are printable and limited in length. */
+export type Refusal = Omit<Joiner, 'groupId'> & {
+  readonly error: WireErrorName;
+  readonly text: string;
+  /** The number of refusals since the group last had none. */
+  readonly count: number;
+  readonly atMs: number;
+};
+
+export type JoinRefusalsDependencies = {
+  readonly coordinator: Pick<GroupCoordinator, 'view'>;
+  readonly isClassicGroup: (groupId: string) => boolean;
+  readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
+  readonly log: Pick<Log, 'warn'>;
+};
+
+/** Logs refused joins, and keeps the latest one of each existing group for its diagnosis. */
+export class JoinRefusals implements ShardWatcher {
+  readonly #deps: JoinRefusalsDependencies;
+  readonly #latest = new Map<string, Refusal>();
+  readonly #nextLogMs = new Map<string, number>();
+  readonly #retrying = new Map<string, { readonly firstMs: number; readonly lastMs: number }>();
+  /** Any client can invent group ids, so those have a rate limit of their own. */
+  readonly #logs: Readonly<Record<'existing' | 'unknown', Pick<Log, 'warn'>>>;
+
+  constructor(deps: JoinRefusalsDependencies) {
+    this.#deps = deps;
+    const limited = () => rateLimitedWarnings(deps.log, deps.clock, LINES_PER_INTERVAL);
+    this.#logs = { existing: limited(), unknown: limited() };
+  }
+
+  latest(groupId: string): Refusal | undefined {
+    const refusal = this.#latest.get(groupId);
+    if (refusal === undefined || this.#deps.clock.nowMs() - refusal.atMs < REFUSAL_LASTS_MS)
+      return refusal;
+    this.#latest.delete(groupId);
+    return undefined;
+  }
+
+  refused(joiner: Joiner, error: WireErrorName, reason: string): void {
+    const { coordinator, isClassicGroup, clock } = this.#deps;
+    const { groupId, clientHost } = joiner;
+    const clientId = printable(joiner.clientId, ID_LENGTH_MAX);
+    const text = printable(reason, TEXT_LENGTH_MAX);
+    const [count, atMs] = [(this.latest(groupId)?.count ?? 0) + 1, clock.nowMs()];
+    const exists = coordinator.view(groupId) !== undefined || isClassicGroup(groupId);
+    if (exists) putLast(this.#latest, groupId, { clientId, clientHost, error, text, count, atMs });
+    const key = `${error} ${groupId.slice(0, ID_LENGTH_MAX)}`;
+    if (clock.monotonicMs() < (this.#nextLogMs.get(key) ?? 0)) return;
+    putLast(this.#nextLogMs, key, clock.monotonicMs() + LOG_INTERVAL_MS);
+    const fields = { groupId: printable(groupId, ID_LENGTH_MAX), clientId, clientHost };
+    this.#logs[exists ? 'existing' : 'unknown'].warn(
+      { ...fields, errorName: error, reason: text, ...(exists && { count }) },
+      'Join refused',
+    );
+  }
+
+  /** Counts a retriable error as a refusal once the group's joins have failed for a while. */
+  delayed(joiner: Joiner, error: WireErrorName, reason: string): void {
+    const key = joiner.groupId.slice(0, ID_LENGTH_MAX);
+    const lastMs = this.#deps.clock.monotonicMs();
+    const known = this.#retrying.get(key);
+    const firstMs = known && lastMs - known.lastMs < RETRY_GAP_MAX_MS ? known.firstMs : lastMs;
+    putLast(this.#retrying, key, { firstMs, lastMs });
+    if (lastMs - firstMs >= RETRYING_MAX_MS) this.refused(joiner, error, reason);
+  }
+
+  joined(joiner: Joiner): void {
+    this.#retrying.delete(joiner.groupId.slice(0, ID_LENGTH_MAX));
+    const refusal = this.latest(joiner.groupId);
+    if (refusal !== undefined && this.#isRefusedClient(joiner, refusal))
+      this.#latest.delete(joiner.groupId);
+  }
+
+  shardUnloaded(_: number, groupIds: readonly string[]): void {
+    for (const groupId of groupIds) {
+      this.#latest.delete(groupId);
+      this.#retrying.delete(groupId.slice(0, ID_LENGTH_MAX));
+    }
+  }
+
+  /**
+   * A restarted instance can have other threads and another address. Its address matters only if
+   * other instances have the same `client.id`.
+   */
+  #isRefusedClient({ groupId, clientId, clientHost }: Joiner, refusal: Refusal): boolean {
+    const name = configuredClientId(clientId);
+    if (
+      configuredClientId(printable(clientId, ID_LENGTH_MAX)) !==
+      configuredClientId(refusal.clientId)
+    )
+      return false;
+    if (clientHost === refusal.clientHost) return true;
+    for (const member of this.#deps.coordinator.view(groupId)?.group.members.values() ?? []) {
+      if (member.clientHost !== clientHost && configuredClientId(member.clientId) === name)
+        return false;
+    }
+    return true;
+  }
+}
+
+/** Makes a key the newest one, and drops the oldest if the map is full. */
+function putLast<V>(map: Map<string, V>, key: string, value: V): void {
+  map.delete(key);
+  const [oldest = key] = map.set(key, value).keys();
+  if (map.size > GROUPS_MAX) map.delete(oldest);
+}
+
+function printable(text: string, lengthMax: number): string {
+  const escaped = escapeLine(text.slice(0, lengthMax + 1));
+  // The cut can leave half of a surrogate pair.
+  return escaped.length > lengthMax ? `${escapeLine(escaped.slice(0, lengthMax))}...` : escaped;
+}
