@@ -1,5 +1,6 @@
 import { renewDescription } from '../description/solicit.ts';
 import { updateDrainMarks } from '../drain/marks.ts';
+import { awaitCrashedCanary, removeReplacedCanary } from '../membership/absent-canary.ts';
 import { recordConnection } from '../membership/closed-connections.ts';
 import { ownsOnlyAssigned, rejectUnknownState, validateMemberEpoch } from '../membership/epoch.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
@@ -46,11 +47,7 @@ import { guardUpdate } from '../topology/guard-update.ts';
 import { awaitPatterns, refreshPatterns } from '../topology/patterns.ts';
 import { dropInheritedTasks } from '../topology/stale-members.ts';
 import { adoptTopology, refreshTopology, validatedEpoch } from '../topology/topology-refresh.ts';
-import {
-  awaitCrashedCanary,
-  removeReplacedCanary,
-  returnIfDue,
-} from '../topology/topology-return.ts';
+import { returnIfDue } from '../topology/topology-return.ts';
 import { maybeAdvanceWarmups } from '../warmup/intermediate.ts';
 import { recordReport } from '../warmup/record-report.ts';
 import { concludeHeartbeat } from './conclude.ts';

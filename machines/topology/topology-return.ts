@@ -5,19 +5,14 @@
  */
 
 import { renewDescription } from '../description/solicit.ts';
-import { hasClassicMembers } from '../membership/migration-phase.ts';
-import { deleteMember } from '../membership/remove-member.ts';
-import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import type { Group } from '../model/group.ts';
 import { limitTasks } from '../model/group-limits.ts';
-import type { Member } from '../model/member.ts';
 import type { PatternSearch } from '../model/patterns.ts';
-import { isConnected, presenceOf } from '../model/presence.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { ConfiguredTopology, Topology } from '../model/topology.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
-import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
-import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
+import type { HeartbeatRequest } from '../state/commands.ts';
+import type { DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { describeAbandonedTopics } from './describe-difference.ts';
 import { configureWithSearch } from './internal-topics.ts';
@@ -59,7 +54,7 @@ export function planReturn(
   const prevent = (obstacle: string): PlannedReturn => ({ epoch, obstacle, remedy });
   const setting = preventingSetting(context.behaviour);
   if (setting !== undefined) return prevent(setting);
-  if (group.migration !== undefined && hasClassicMembers(group))
+  if (group.migration !== undefined && [...group.members.values()].some(({ classic }) => classic))
     return prevent('the group has classic members');
   const topology = topologyAt(group, epoch);
   if (topology === undefined) return prevent('that topology is not stored');
@@ -109,55 +104,6 @@ export function returnIfDue(
     builder.updateTransient({ endpointEpoch: transient.endpointEpoch + 1 });
   for (const warning of describeAbandonedTopics(current, earlier)) builder.explain(warning);
   return `The group returned from topology epoch ${current.epoch} to ${epoch}, because no member has epoch ${current.epoch}`;
-}
-
-/**
- * Asks a Java member to repeat a join with an earlier topology while the members of later ones seem
- * to have crashed. The threads of a process expire one by one, and fencing would stop its successor.
- *
- * @returns Undefined if the join may be processed.
- */
-export function awaitCrashedCanary(
-  builder: DecisionBuilder,
-  request: HeartbeatRequest,
-  { connectionId }: Client,
-): HeartbeatDecision | undefined {
-  if (connectionId === undefined) return undefined;
-  const newer = newerMembers(builder, request);
-  const presences = newer.map((member) => presenceOf(member, builder.transientOf(member.memberId)));
-  if (presences.some(isConnected) || newer.every(hasTemporarilyLeft)) return undefined;
-  const text = `The members with a topology epoch above ${request.topology?.epoch} are disconnected, but stay in the group until their sessions end`;
-  const value = heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', text);
-  return builder.build({ kind: 'response', value });
-}
-
-/**
- * Removes the members of later topologies if all have left temporarily and the join has the instance
- * id of one, as when a StatefulSet is rolled back. The caller must bump the group epoch.
- *
- * @returns The reason for that bump, or undefined if no member was removed.
- */
-export function removeReplacedCanary(
-  builder: DecisionBuilder,
-  request: HeartbeatRequest,
-): string | undefined {
-  const { instanceId, topology } = request;
-  if (instanceId === null) return undefined;
-  const newer = newerMembers(builder, request);
-  if (!newer.every(hasTemporarilyLeft) || !newer.some((member) => member.instanceId === instanceId))
-    return undefined;
-  for (const { memberId } of newer) deleteMember(builder, memberId);
-  return `Instance ${instanceId} came back with topology epoch ${topology?.epoch}, so the absent members of later epochs were removed`;
-}
-
-/** Returns the members whose topology epoch keeps the sender of a join out. */
-function newerMembers(
-  { group, context }: DecisionBuilder,
-  { topology }: HeartbeatRequest,
-): readonly Member[] {
-  if (topology === null || topology.epoch >= (group.topology?.epoch ?? 0)) return [];
-  if (!mayReturn(context.behaviour)) return [];
-  return [...group.members.values()].filter(({ topologyEpoch }) => topologyEpoch > topology.epoch);
 }
 
 export function mayReturn(behaviour: Behaviour): boolean {

@@ -1,0 +1,59 @@
+/** Handles a join with an earlier topology while only absent members have later ones. */
+
+import type { Member } from '../model/member.ts';
+import { isConnected, presenceOf } from '../model/presence.ts';
+import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
+import type { HeartbeatDecision } from '../state/decision.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { mayReturn } from '../topology/topology-return.ts';
+import { deleteMember } from './remove-member.ts';
+import { hasTemporarilyLeft } from './static-member.ts';
+
+/**
+ * Asks a Java member to repeat a join with an earlier topology while the members of later ones seem
+ * to have crashed. The threads of a process expire one by one, and fencing would stop its successor.
+ *
+ * @returns Undefined if the join may be processed.
+ */
+export function awaitCrashedCanary(
+  builder: DecisionBuilder,
+  request: HeartbeatRequest,
+  { connectionId }: Client,
+): HeartbeatDecision | undefined {
+  if (connectionId === undefined) return undefined;
+  const newer = newerMembers(builder, request);
+  const presences = newer.map((member) => presenceOf(member, builder.transientOf(member.memberId)));
+  if (presences.some(isConnected) || newer.every(hasTemporarilyLeft)) return undefined;
+  const text = `The members with a topology epoch above ${request.topology?.epoch} are disconnected, but stay in the group until their sessions end`;
+  const value = heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', text);
+  return builder.build({ kind: 'response', value });
+}
+
+/**
+ * Removes the members of later topologies if all have left temporarily and the join has the instance
+ * id of one, as when a StatefulSet is rolled back. The caller must bump the group epoch.
+ *
+ * @returns The reason for that bump, or undefined if no member was removed.
+ */
+export function removeReplacedCanary(
+  builder: DecisionBuilder,
+  request: HeartbeatRequest,
+): string | undefined {
+  const { instanceId, topology } = request;
+  if (instanceId === null) return undefined;
+  const newer = newerMembers(builder, request);
+  if (!newer.every(hasTemporarilyLeft) || !newer.some((member) => member.instanceId === instanceId))
+    return undefined;
+  for (const { memberId } of newer) deleteMember(builder, memberId);
+  return `Instance ${instanceId} came back with topology epoch ${topology?.epoch}, so the absent members of later epochs were removed`;
+}
+
+/** Returns the members whose topology epoch keeps the sender of a join out. */
+function newerMembers(
+  { group, context }: DecisionBuilder,
+  { topology }: HeartbeatRequest,
+): readonly Member[] {
+  if (topology === null || topology.epoch >= (group.topology?.epoch ?? 0)) return [];
+  if (!mayReturn(context.behaviour)) return [];
+  return [...group.members.values()].filter(({ topologyEpoch }) => topologyEpoch > topology.epoch);
+}
