@@ -174,7 +174,10 @@ function usesOf(topology: Topology): readonly Use[] {
     for (const pattern of lists.sourceTopicRegex) add('input pattern', pattern);
     for (const { name } of lists.repartitionSourceTopics) add('repartition source', name);
     for (const name of lists.repartitionSinkTopics) add('repartition sink', name);
-    for (const { name } of lists.stateChangelogTopics) add('changelog', name);
+    // Nobody writes a source topic that its subtopology reuses as a changelog.
+    const sources = new Set(lists.sourceTopics);
+    for (const { name } of lists.stateChangelogTopics)
+      if (!sources.has(name)) add('changelog', name);
   }
   return uses;
 }

@@ -58,9 +58,9 @@ describe('a topology update', () => {
       'repartition sink topic "r1" is added to subtopology "2", but both versions use it',
     ],
     [
-      [stores(IN, 'in'), IN2],
-      [IN, stores(IN2, 'log')],
-      'changelog topic "in" is removed from subtopology "0", but both versions use it',
+      [stores(IN, 'log'), stores(IN2, 'log')],
+      [IN, stores(IN2, 'log', 'log2')],
+      'changelog topic "log" is removed from subtopology "0", but both versions use it',
     ],
     [
       [IN],
@@ -133,6 +133,8 @@ describe('a topology update', () => {
   describe('that may lose state', () => {
     for (const [before, after, text] of [
       [['log'], ['log2'], 'it drops log and adds log2. If a store was renamed, it starts empty'],
+      [['log'], ['in'], 'it drops log and adds in'],
+      [['in'], ['log'], 'it drops in and adds log'],
       [[generated(1)], ['log'], `it drops ${generated(1)} and adds log`],
       [[generated(1)], [1, 5].map(generated), `it adds ${generated(5)} and keeps ${generated(1)}`],
       [[1, 5].map(generated), [generated(1)], `it drops ${generated(5)} and keeps ${generated(1)}`],
