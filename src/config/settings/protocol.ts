@@ -33,7 +33,7 @@ export const protocolSettings = {
   'empty.group.adopts.topology': flag(
     { kip: true, kafka: false },
     { listedOnlyWhenSet: true },
-    'Whether the first member to join an empty group may change its topology without the next topology epoch.',
+    'Whether the first member to join an empty group may change its topology without the next topology epoch, and whether a group returns to an earlier topology that its members run.',
   ),
   'group.streams.migration.policy': choice(
     MIGRATION_POLICIES,
