@@ -140,6 +140,10 @@ export class ShardActor implements Schedulable {
     return this.#timers;
   }
 
+  get limits(): ShardEnvironment['limits'] {
+    return this.#env.limits;
+  }
+
   /** Resolves after the first attempt to load the shard, which is retried if it fails. Never rejects. */
   load(): Promise<void> {
     this.#lifecycle.send({ type: 'LOAD' });

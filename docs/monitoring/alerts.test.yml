@@ -622,7 +622,7 @@ tests:
           - exp_labels: { severity: warning, group: orders, kind: fallingBehind }
             exp_annotations:
               summary: Group orders cannot keep up with its input
-              description: Run "headgate groups lag" to find the tasks, then add instances or threads.
+              description: Run "headgate groups lag" to find the tasks, and what to add.
 
   - name: a brief unsafeChangelog finding is tolerated, a lasting one names its group
     interval: 1m

@@ -162,7 +162,7 @@ groups:
           severity: warning
         annotations:
           summary: Group {{ $labels.group }} cannot keep up with its input
-          description: Run "headgate groups lag" to find the tasks, then add instances or threads.
+          description: Run "headgate groups lag" to find the tasks, and what to add.
 
       - alert: HeadgateApplicationAtRisk
         expr: max by (job, group, kind) (headgate_group_findings{kind=~"missingOutputTopic|unsafeChangelog|standbyNotReady|tooFewProcesses|sharedProcessId"})

@@ -15,6 +15,7 @@ import type { RebalanceOutcome } from '../../machines/admin/rebalance.ts';
 import type { HandoverView } from '../../machines/handover/view.ts';
 import { shardOf } from '../../machines/model/ids.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
+import type { UpstreamTopics } from '../cluster/upstream-topics.ts';
 import type { DescriptionReader } from '../description/history.ts';
 import type { MigrationAdmin } from '../gateway/migration/status.ts';
 import type { ClassicHistory } from '../history/classic/classic-history.ts';
@@ -30,7 +31,10 @@ import type { LiveUpdates } from './api/live-updates.ts';
 import type { BackupSource } from './backup-stream.ts';
 import type { HttpResponse } from './route.ts';
 
-export type InspectedShard = Pick<ShardActor, 'shard' | 'state' | 'timers' | 'transitions'>;
+export type InspectedShard = Pick<
+  ShardActor,
+  'shard' | 'state' | 'timers' | 'transitions' | 'limits'
+>;
 
 /** The components of this instance that the admin routes use. */
 export type AdminDependencies = {
@@ -44,7 +48,7 @@ export type AdminDependencies = {
   readonly drainExpiryMs: number;
   readonly history: Pick<HistoryRecorder, 'subscribe' | 'recentPauses'>;
   readonly journal: JournalReader;
-  readonly topics: TopicLookup;
+  readonly topics: TopicLookup & Partial<Pick<UpstreamTopics, 'authorizationFailure'>>;
   readonly topicCreator: Pick<TopicCreatorPort, 'failures'>;
   readonly pool: Pick<AssignorPort, 'assign' | 'forget'>;
   readonly lag: LagReader;

@@ -13,6 +13,7 @@ import { DescribingRouter } from '../description/describing-router.ts';
 import { openPlugin } from '../description/open-plugin.ts';
 import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
 import { logEvents } from '../history/log-events.ts';
+import { logTopologyChanges } from '../history/log-topology-changes.ts';
 import { HistoryRecorder } from '../history/recorder.ts';
 import { systemClock } from '../lib/clock.ts';
 import { findHeapShortage } from '../lib/heap-limit.ts';
@@ -66,6 +67,7 @@ export async function startShards(
     journal: storage.journal,
     settings,
     log: rateLimitedWarnings(log, systemClock),
+    onChange: logTopologyChanges(log, systemClock),
   });
   const routing = {
     ...shared,

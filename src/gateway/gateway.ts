@@ -40,6 +40,7 @@ import { GroupDescriber } from './group-describer.ts';
 import { HeartbeatGuard } from './handlers/heartbeat-guard.ts';
 import { migrationStage } from './migration/migration-stage.ts';
 import { Migrations, type MigrationsDependencies } from './migration/migrations.ts';
+import { topicsOfOtherTopologies } from './other-topologies.ts';
 import { GroupExpiry } from './placeholder/group-expiry.ts';
 import type { GroupOwnership, PlaceholderStatus } from './placeholder/placeholder.ts';
 import { Placeholders } from './placeholder/placeholders.ts';
@@ -321,5 +322,9 @@ function topicsOf(coordinator: GroupCoordinator, groupId: string): readonly stri
 }
 
 function* namesInUse(coordinator: GroupCoordinator): Iterable<string> {
-  for (const groupId of coordinator.groupIds()) yield* topicsOf(coordinator, groupId);
+  for (const groupId of coordinator.groupIds()) {
+    yield* topicsOf(coordinator, groupId);
+    const group = coordinator.view(groupId)?.group;
+    if (group !== undefined) yield* topicsOfOtherTopologies(group);
+  }
 }

@@ -1,6 +1,7 @@
 import type { GroupView } from '../../actors/group-coordinator.ts';
 import type {
   Clock,
+  GroupChange,
   JournalDraft,
   JournalPort,
   Log,
@@ -30,6 +31,7 @@ type Dependencies = {
   readonly journal: { write(entry: UnwordedEntry): void };
   readonly settings: SettingsPort;
   readonly log: Pick<Log, 'warn'>;
+  readonly onChange?: (groupId: string, change: GroupChange) => void;
 };
 
 /**
@@ -85,7 +87,7 @@ export class HistoryRecorder implements JournalPort {
 
   /** Writes an entry. Never throws, because the shard calls this before it responds to clients. */
   write(draft: JournalDraft): void {
-    const { journal, settings, log } = this.#dependencies;
+    const { journal, settings, log, onChange } = this.#dependencies;
     const { groupId, change } = draft;
     let entry = change === undefined ? draft : withoutChange(draft);
     try {
@@ -99,6 +101,7 @@ export class HistoryRecorder implements JournalPort {
         if (history.pauses.awaitsReports) this.#restoring.set(groupId, entry);
         else this.#restoring.delete(groupId);
         this.#schedulePoll();
+        onChange?.(groupId, change);
       }
       for (const event of entry.events ?? []) {
         for (const listener of this.#listeners) listener(event, entry);

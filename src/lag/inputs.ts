@@ -4,6 +4,7 @@ import { taskKeys } from '../../machines/model/task-list.ts';
 import type { TopicsView } from '../../machines/model/topics.ts';
 import { effectiveTopology, isUnresolved } from '../../machines/topology/resolve-topology.ts';
 import type { ClassicSubject, Unknown } from './ports.ts';
+import { findStaleInputs, inputNames, type StaleInputs } from './stale-inputs.ts';
 
 export type InputTopic = {
   readonly name: string;
@@ -12,6 +13,10 @@ export type InputTopic = {
   readonly partitionCount: number;
   /** Present if `name` is a pattern whose topics are not known yet. */
   readonly isPattern?: true;
+  /** The partitions that the owners of their tasks do not read, during a rollout. */
+  readonly unread?: ReadonlySet<number>;
+  /** Present if only stale members read the topic. */
+  readonly isRemoved?: true;
 };
 
 export type SubtopologyInputs = {
@@ -22,7 +27,8 @@ export type SubtopologyInputs = {
 };
 
 /**
- * Lists the source and repartition topics of each subtopology.
+ * Lists the source and repartition topics of each subtopology. A task's inputs are those that its
+ * owner reads.
  *
  * @param taskCountOf The last known task count, which stands in for a missing topic's partitions.
  */
@@ -33,7 +39,7 @@ export function inputsOf(
 ): readonly SubtopologyInputs[] | Unknown {
   const inputs = 'inputs' in subject ? classicInputs(subject) : topologyInputs(subject);
   if ('reason' in inputs) return inputs;
-  return inputs.map(({ subtopologyId, names, patterns, changelogs }) => {
+  return inputs.map(({ subtopologyId, names, patterns, changelogs, stale }) => {
     const found = names.map((name) => metadata.topic(name));
     const taskCount = found.reduce(
       (most, topic) => Math.max(most, topic?.partitionCount ?? 0),
@@ -41,8 +47,16 @@ export function inputsOf(
     );
     const topics = names.map((name, index): InputTopic => {
       const { topicId, partitionCount = taskCount } = found[index] ?? {};
-      return { name, topicId, partitionCount };
+      const unread = stale?.unread.get(name);
+      return { name, topicId, partitionCount, ...(unread && { unread }) };
     });
+    for (const [name, read] of stale?.removed ?? []) {
+      const { topicId, partitionCount: count = taskCount } = metadata.topic(name) ?? {};
+      const partitionCount = Math.min(count, taskCount);
+      const all = Array.from({ length: partitionCount }, (_, partition) => partition);
+      const unread = new Set(all.filter((partition) => !read.has(partition)));
+      topics.push({ name, topicId, partitionCount, unread, isRemoved: true });
+    }
     for (const name of patterns)
       topics.push({ name, topicId: undefined, partitionCount: taskCount, isPattern: true });
     return { subtopologyId, topics, changelogs };
@@ -52,6 +66,7 @@ export function inputsOf(
 type NamedInputs = Omit<SubtopologyInputs, 'topics'> & {
   readonly names: readonly string[];
   readonly patterns: readonly string[];
+  readonly stale?: StaleInputs | undefined;
 };
 
 function classicInputs({ inputs }: ClassicSubject): readonly NamedInputs[] | Unknown {
@@ -68,15 +83,18 @@ function classicInputs({ inputs }: ClassicSubject): readonly NamedInputs[] | Unk
  * This does not use the configured topology, which a group lacks while a topic is missing, and after
  * a load until its next heartbeat.
  */
-function topologyInputs({ group, transient }: GroupView): readonly NamedInputs[] | Unknown {
+function topologyInputs(view: GroupView): readonly NamedInputs[] | Unknown {
+  const { group, transient } = view;
   const topology = effectiveTopology(group, transient);
   if (topology === undefined) return { reason: 'no member has sent the topology yet' };
   const hasUnmatched = isUnresolved(group, transient);
+  const staleInputs = findStaleInputs(view);
   return topology.subtopologies.map((subtopology) => {
-    const { subtopologyId, sourceTopics, repartitionSourceTopics } = subtopology;
+    const { subtopologyId, sourceTopics } = subtopology;
     return {
       subtopologyId,
-      names: [...new Set([...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)])],
+      names: inputNames(subtopology),
+      stale: staleInputs.get(subtopologyId),
       patterns: hasUnmatched ? subtopology.sourceTopicRegex : [],
       // A source topic is restored only up to the committed offset, so no transaction blocks it.
       changelogs: subtopology.stateChangelogTopics

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { taskKey } from '../../machines/model/task-list.ts';
 import type { Work } from '../lib/time-slicer.ts';
 import type { InputTopic, SubtopologyInputs } from './inputs.ts';
@@ -37,7 +38,11 @@ export class SubtopologyTracker {
       const input = known.get(topic.name);
       const kept = input?.topicId === topic.topicId ? input?.partitions : undefined;
       const length = topic.partitionCount;
-      const partitions = Array.from({ length }, (_, i) => kept?.[i] ?? new PartitionTracker());
+      // An unread partition is not observed, so its earlier state would later look like a stall.
+      const partitions = Array.from(
+        { length },
+        (_, i) => (topic.unread?.has(i) ? undefined : kept?.[i]) ?? new PartitionTracker(),
+      );
       return { ...topic, partitions };
     });
     const taskCount = topics.reduce((most, topic) => Math.max(most, topic.partitionCount), 0);
@@ -59,12 +64,14 @@ export class SubtopologyTracker {
     return (
       changelogs?.join() === this.changelogs?.join() &&
       topics.length === this.#inputs.length &&
-      topics.every(({ name, topicId, partitionCount }, index) => {
+      topics.every(({ name, topicId, partitionCount, unread, isRemoved }, index) => {
         const input = this.#inputs[index];
         return (
           input?.name === name &&
           input.topicId === topicId &&
-          input.partitionCount === partitionCount
+          input.partitionCount === partitionCount &&
+          input.isRemoved === isRemoved &&
+          isDeepStrictEqual(input.unread, unread)
         );
       })
     );
@@ -88,15 +95,18 @@ export class SubtopologyTracker {
       if (readsOldRecords) for (const each of partitions) each.readsOldRecords = true;
     }
     for (const [index, task] of this.tasks.entries()) {
-      const readings = topics
-        .filter((_, topic) => index < (this.#inputs[topic]?.partitionCount ?? 0))
-        .map((read) => read(index));
+      const readings: Reading[] = [];
+      // The total must not jump when the task passes to another version.
+      let total = 0;
+      for (const [topic, read] of topics.entries()) {
+        const input = this.#inputs[topic] as Input;
+        if (index >= input.partitionCount) continue;
+        const reading = read(index);
+        if (!input.unread?.has(index)) readings.push(reading);
+        if (!input.isRemoved) total += typeof reading.end === 'number' ? reading.end : Number.NaN;
+      }
       task.update(readings, this.#recent, index, moment);
       this.#history[index * HISTORY_MINUTES + slot] = task.lag.records ?? Number.NaN;
-      const total = readings.reduce(
-        (sum, { end }) => sum + (typeof end === 'number' ? end : Number.NaN),
-        0,
-      );
       if (!Number.isNaN(total)) ends.set(taskKey(this.subtopologyId, index), total);
       if (index % TASKS_PER_STEP === 0) yield;
     }
@@ -147,6 +157,8 @@ export class SubtopologyTracker {
   }
 
   #inputsOf(task: number): readonly Input[] {
-    return this.#inputs.filter(({ partitionCount }) => task < partitionCount);
+    return this.#inputs.filter(
+      ({ partitionCount, unread }) => task < partitionCount && !unread?.has(task),
+    );
   }
 }

@@ -50,6 +50,8 @@ export type FindingKind =
   | 'staleTopology'
   | 'topologyUpdateWaiting'
   | 'noEligibleMember'
+  | 'doubtfulUpdate'
+  | 'withdrawnTopic'
   | 'missingTags'
   | 'migration'
   | 'drain'

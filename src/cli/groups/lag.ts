@@ -18,7 +18,12 @@ import { requireLagRoute } from './live-details.ts';
 const DEFAULT_ROWS = 30;
 /** The most tasks that the admin API returns. */
 const TASKS_MAX = 100_000;
-const LAG_FINDINGS: readonly FindingKind[] = ['stalledTask', 'neverCommitted', 'lagUnknown'];
+const LAG_FINDINGS: readonly FindingKind[] = [
+  'stalledTask',
+  'neverCommitted',
+  'lagUnknown',
+  'staleTopology',
+];
 const FILTERS = ['task', 'subtopology', 'member'] as const;
 
 type LagQuery = { readonly [Name in (typeof FILTERS)[number]]?: string } & {

@@ -19,6 +19,7 @@ import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { delayDeniedUpdate } from '../direct/denied-update.ts';
 import type { Migrations } from '../migration/migrations.ts';
+import { topicsOfOtherTopologies } from '../other-topologies.ts';
 import { FENCED_TEXT } from '../placeholder/failure.ts';
 import type { GroupOwnership, PlaceholderStatus } from '../placeholder/placeholder.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
@@ -244,7 +245,8 @@ export class HeartbeatGuard {
     const { coordinator, topics } = this.deps;
     const view = coordinator().view(groupId);
     const inUse = topicsOf(view && effectiveTopology(view.group, view.transient));
-    if (!(await topics.ensureCurrent([...requested, ...inUse]))) return WAITING;
+    const others = view ? topicsOfOtherTopologies(view.group) : [];
+    if (!(await topics.ensureCurrent([...requested, ...inUse, ...others]))) return WAITING;
     const denial = topics.authorizationFailure(requested);
     if (denial !== undefined) return ['TOPIC_AUTHORIZATION_FAILED', denial];
     // Skip the stored topology's topics if the group is empty: it has no tasks to lose, and this
@@ -254,10 +256,11 @@ export class HeartbeatGuard {
 
   private async loadStoredTopics(groupId: string): Promise<Outcome> {
     const { coordinator, topics } = this.deps;
-    const stored = coordinator().view(groupId)?.group.topology;
-    if (stored === undefined) return 'ready';
-    const names = requiredTopics(stored);
-    await topics.ensureCached(names);
+    const group = coordinator().view(groupId)?.group;
+    if (group?.topology === undefined) return 'ready';
+    const names = requiredTopics(group.topology);
+    // The group runs even if the others are unavailable. Only a return waits for them.
+    await topics.ensureCached([...names, ...topicsOfOtherTopologies(group)]);
     if (!topics.isCached(names)) {
       const denial = topics.authorizationFailure(names);
       return denial === undefined ? WAITING : ['COORDINATOR_LOAD_IN_PROGRESS', denial];

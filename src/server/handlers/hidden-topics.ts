@@ -6,7 +6,9 @@ import type {
   StatusName,
 } from '../../../machines/state/commands.ts';
 import { effectiveTopology, hasPatterns } from '../../../machines/topology/resolve-topology.ts';
+import { topologyAt } from '../../../machines/topology/stored-topologies.ts';
 import { mentionedTopics } from '../../../machines/topology/topology.ts';
+import { dueEpoch } from '../../../machines/topology/topology-return.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { describableTopics } from '../security/authorizer.ts';
@@ -74,10 +76,19 @@ export async function hideTopics(
       ? namesSources(entry) || entry.status === 'MISSING_INTERNAL_TOPICS'
       : namesSources(entry) && hasPatterns(stored);
   if (!isMismatch && !result.statuses.some(isRevealing)) return filtered;
-  const names = mentionedTopics(effectiveTopology(view.group, view.transient) ?? stored);
+  // While a return is due, a join is compared with the earlier topology.
+  const earlier = isMismatch ? topologyAt(view.group, dueEpoch(view.group) ?? -1) : undefined;
+  const topologies = [
+    effectiveTopology(view.group, view.transient) ?? stored,
+    earlier ?? [],
+  ].flat();
+  const names = [...new Set(topologies.flatMap(mentionedTopics))];
   const visible = await describableTopics(dependencies.authorizer, incoming, names);
   if (visible?.size === names.length) return filtered;
-  if (isMismatch) return { ...filtered, errorMessage: `Cannot join the group. ${HIDDEN_DETAIL}` };
+  if (isMismatch) {
+    if (result.errorMessage !== null) incoming.explainRefusal?.(result.errorMessage);
+    return { ...filtered, errorMessage: `Cannot join the group. ${HIDDEN_DETAIL}` };
+  }
   const statuses = result.statuses.map((status) =>
     isRevealing(status) ? { ...status, detail: HIDDEN_DETAIL } : status,
   );

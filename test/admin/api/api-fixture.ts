@@ -23,6 +23,7 @@ export function dependenciesOf({
         entries.map((entry, sequence) => ({ ...entry, sequence })).slice(after + 1),
       pruned: async () => undefined,
     },
+    topics: harness.topics,
     topicCreator: { failures: () => undefined },
     lag: noLag(),
     pool: harness.assignor,

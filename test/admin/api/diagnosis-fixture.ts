@@ -60,7 +60,6 @@ export class ObservedGroup {
     });
     this.#observer = new GroupObserver({
       ...dependenciesOf(group),
-      topics: group.harness.topics,
       lag: this.lag,
       rejoins: group.recorder.rejoins,
       unsafeChangelogs: () => this.unsafeChangelogs,

@@ -255,15 +255,6 @@ describe('diagnosis', () => {
     expect(diagnosisOf(group)).to.deep.equal(['[ok] Stable: 2 members run 6 tasks.']);
   });
 
-  it('reports the tasks that no member may take after a topology update', async () => {
-    const group = await twoMembers({ topology: { ...STATEFUL, epoch: 1 } });
-    await group.stop(2);
-    await group.run(3);
-    expect(diagnosisOf(group)[0]).to.equal(
-      '[error] Stable: no member can take 3 tasks, because none has topology epoch 1.',
-    );
-  });
-
   it('reports missing tags and stale topologies', async () => {
     const group = await RecordedGroup.start({ rackAwareAssignmentTags: ['zone'] });
     await group.join(1);

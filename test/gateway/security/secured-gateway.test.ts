@@ -415,6 +415,21 @@ describe('a gateway in front of a cluster with SASL and ACLs', () => {
       expect(await messageFor('alice')).to.match(/^Cannot join the group. The details require/);
     });
 
+    it('does not name the hidden topics of the topology to which a group is about to return', async () => {
+      security.denied = /alice DESCRIBE TOPIC other$/;
+      const [alice, bob] = [await connect('alice'), await connect('bob')];
+      const join = (memberId: string, epoch: number, sourceTopics: string[]) => {
+        const request = joinRequest('returning', memberId, { sourceTopics });
+        return { ...request, topology: { ...request.topology, epoch } };
+      };
+      await call(bob, HEARTBEAT, join('old', 0, ['in', 'other']));
+      await call(bob, HEARTBEAT, join('new', 1, ['in']));
+      await call(bob, HEARTBEAT, { groupId: 'returning', memberId: 'new', memberEpoch: -1 });
+      const { errorMessage } = await call(alice, HEARTBEAT, join('m', 0, ['in']));
+      expect(errorMessage).to.match(/^Cannot join the group. The details require/);
+      expect(JSON.stringify(log.lines.at(-1))).to.match(/differs.*\bother\b.*Join refused/);
+    });
+
     it('does not name the missing topics of a newer topology to a stale member', async () => {
       security.denied = /alice DESCRIBE TOPIC secret/;
       const alice = await connect('alice');

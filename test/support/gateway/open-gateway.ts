@@ -76,6 +76,7 @@ export class ScriptedGroups {
           groupId,
           state,
           members: new Map(),
+          otherTopologies: [],
           topology: this.topologies.get(groupId),
         };
         return { group: group as unknown as Group, transient: newTransientState(1) };

@@ -20,6 +20,7 @@ import {
 } from './observed-findings.ts';
 import { placementFindings } from './placement-findings.ts';
 import { refusedJoin } from './refusal-finding.ts';
+import { doubtfulUpdate, hasStaleMembers, withdrawnTopics } from './rollout-findings.ts';
 import { sharedProcessFinding } from './shared-processes.ts';
 import { requestedShutdown, stoppedFindings, streamsStop } from './stop-cause.ts';
 import { type ExplainedTask, judgeTasks, streamsOwnership } from './task-verdicts.ts';
@@ -61,15 +62,19 @@ function emptyFindings(
   tasks: readonly ExplainedTask[],
 ): readonly (Draft | undefined)[] {
   const { observed } = context;
-  const refusal = refusedJoin(context.refusal, context.nowMs);
-  if (observed === undefined) return [refusal];
+  const rollout = [
+    refusedJoin(context.refusal, context.nowMs),
+    withdrawnTopics(context),
+    doubtfulUpdate(context),
+  ];
+  if (observed === undefined) return rollout;
   const { departure, topicFinding } = observed;
   const requester = departure?.known?.shutdownRequester;
   const causes = [topicFinding, requester && requestedShutdown(requester)];
   return [
-    refusal,
     repeatedRejoin(observed),
     ...stoppedFindings(streamsStop(departure, context.nowMs), causes, tasks, context),
+    ...rollout,
     unsafeChangelogs(observed),
     unknownLag(observed.lag, tasks, context.nowMs),
   ];
@@ -88,7 +93,7 @@ function* runningFindings(
     ...drainFindings(context),
     ...(yield* memberFindings(context)),
     observed && missingOutputs(observed),
-    ...lagFindings(tasks, undefined, context),
+    ...lagFindings(tasks, undefined, context, hasStaleMembers(context)),
     refusedJoin(context.refusal, nowMs),
     observed && unsafeChangelogs(observed),
     yield* warmupFinding(context),

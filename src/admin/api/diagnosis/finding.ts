@@ -4,6 +4,7 @@ import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import type { TopicCreatorPort } from '../../../../actors/ports.ts';
 import type { MemberRef } from '../../../../machines/explain/events.ts';
 import type { DrainProgress } from '../../../../machines/model/drain.ts';
+import type { LimitsView } from '../../../../machines/model/group-limits.ts';
 import type { Member } from '../../../../machines/model/member.ts';
 import type { Behaviour } from '../../../../machines/model/profile.ts';
 import type { GroupSettings } from '../../../../machines/model/settings.ts';
@@ -11,13 +12,15 @@ import type { Blocker } from '../../../gateway/migration/status.ts';
 import type { Refusal } from '../../../history/join-refusals.ts';
 import type { MemberNames } from '../../../history/member-names.ts';
 import { formatCount } from '../../../lib/format.ts';
-import type { InspectedShard } from '../../dependencies.ts';
+import type { AdminDependencies, InspectedShard } from '../../dependencies.ts';
 import type { Finding, Severity } from '../types.ts';
 import type { Observations } from './group-observer.ts';
 
 export type DiagnosisInput = GroupView & {
   readonly settings: GroupSettings;
   readonly timers: InspectedShard['timers'];
+  readonly topics: AdminDependencies['topics'];
+  readonly limits: LimitsView | undefined;
   readonly topicCreator: Pick<TopicCreatorPort, 'failures'>;
   /** The member that requested a shutdown, if it has left and so has no name in the group. */
   readonly departedRequester: MemberRef | undefined;

@@ -4,14 +4,19 @@ import { initialDelayKey } from '../../../../actors/shard/shard-timers.ts';
 import { delayOf } from '../../../../machines/assignment/assignment-run.ts';
 import { fallbackText } from '../../../../machines/model/assignors.ts';
 import type { Member } from '../../../../machines/model/member.ts';
-import { taskKey } from '../../../../machines/model/task-list.ts';
 import {
   findMissingTags,
   RACK_AWARE_TAGS_KEY,
   storedTags,
 } from '../../../../machines/state/client-tags.ts';
-import { formatCount } from '../../../lib/format.ts';
 import { type Context, type Draft, duration, toClause, who } from './finding.ts';
+import {
+  doubtfulUpdate,
+  staleFindings,
+  unreadyUpdateAdvice,
+  waitingUpdate,
+  withdrawnTopics,
+} from './rollout-findings.ts';
 import { mispartitionedTopics, missingTopics } from './topic-findings.ts';
 
 type Drafts = readonly (Draft | undefined)[];
@@ -23,17 +28,20 @@ type Drafts = readonly (Draft | undefined)[];
 export function groupFindings(context: Context): { blocking: Drafts; degrading: Drafts } {
   const members = [...context.group.members.values()];
   const topology = topologyFinding(context);
+  const stale = staleFindings(context);
   return {
     blocking: [
       shutdown(context),
       topology,
-      noEligibleMember(members, context),
+      stale.blocking,
       initialDelay(context) ?? (topology === undefined ? assignment(context) : undefined),
     ],
     degrading: [
       fallback(context),
       waitingUpdate(context),
-      staleTopology(members, context),
+      stale.degrading,
+      withdrawnTopics(context),
+      doubtfulUpdate(context),
       ...missingTags(members, context),
     ],
   };
@@ -54,7 +62,8 @@ function shutdown({ transient, names, departedRequester }: Context): Draft | und
   };
 }
 
-function topologyFinding({ group, transient, topicCreator }: Context): Draft | undefined {
+function topologyFinding(context: Context): Draft | undefined {
+  const { group, transient, topicCreator } = context;
   const { configured } = transient;
   if (configured?.problem === undefined) {
     if (group.state !== 'NotReady') return undefined;
@@ -67,9 +76,9 @@ function topologyFinding({ group, transient, topicCreator }: Context): Draft | u
   const text = toClause(configured.problem.detail);
   switch (configured.problem.status) {
     case 'MISSING_SOURCE_TOPICS':
-      return missingTopics(text);
+      return withUpdateAdvice(missingTopics(text), context);
     case 'INCORRECTLY_PARTITIONED_TOPICS':
-      return mispartitionedTopics(text);
+      return withUpdateAdvice(mispartitionedTopics(text), context);
     case 'MISSING_INTERNAL_TOPICS': {
       const kind = 'missingInternalTopics';
       const failure = topicCreator.failures(configured.missingInternalTopics);
@@ -84,6 +93,10 @@ function topologyFinding({ group, transient, topicCreator }: Context): Draft | u
       };
     }
   }
+}
+
+function withUpdateAdvice(finding: Draft, context: Context): Draft {
+  return { ...finding, advice: unreadyUpdateAdvice(context) ?? finding.advice };
 }
 
 function initialDelay({ group, transient, timers }: Context): Draft | undefined {
@@ -128,53 +141,6 @@ function fallback({ transient }: Context): Draft | undefined {
     severity: 'warning',
     text: toClause(fallbackText(transient.fallback)),
     advice: 'The configured assignor is tried again at the next rebalance.',
-  };
-}
-
-function staleTopology(members: readonly Member[], context: Context): Draft | undefined {
-  const epoch = context.group.topology?.epoch ?? 0;
-  const stale = members.filter(({ topologyEpoch }) => topologyEpoch < epoch);
-  if (stale.length === 0) return undefined;
-  return {
-    kind: 'staleTopology',
-    severity: 'info',
-    text: `waiting for ${who(stale, context)} to upgrade to topology epoch ${epoch}`,
-    advice: 'Complete the rolling upgrade.',
-    members: stale,
-  };
-}
-
-/** A client repeats its join every second, so an update that has been silent for a session is gone. */
-function waitingUpdate({ transient, settings, nowMs }: Context): Draft | undefined {
-  const { waiting } = transient.updates;
-  if (waiting === undefined || nowMs - waiting.atMs > settings.sessionTimeoutMs) return undefined;
-  return {
-    kind: 'topologyUpdateWaiting',
-    severity: 'warning',
-    text: `the update to topology epoch ${waiting.topologyEpoch} is waiting: ${toClause(waiting.detail)}`,
-    advice:
-      'Create or correct the topics, or grant the missing permission. The new instance then joins by itself, and the running ones are not affected.',
-  };
-}
-
-function noEligibleMember(members: readonly Member[], context: Context): Draft | undefined {
-  const { configured } = context.transient;
-  if (configured === undefined || configured.problem !== undefined) return undefined;
-  const { topologyEpoch, subtopologies } = configured;
-  const isEligible = (member: Member): boolean => member.topologyEpoch === topologyEpoch;
-  if (context.behaviour.assignToStaleMembers || members.some(isEligible)) return undefined;
-  const tasks = subtopologies
-    .flatMap(({ subtopologyId, taskCount: length }) =>
-      Array.from({ length }, (_, partition) => taskKey(subtopologyId, partition)),
-    )
-    .filter((task) => !context.group.holders.active.has(task));
-  if (tasks.length === 0) return undefined;
-  return {
-    kind: 'noEligibleMember',
-    severity: 'error',
-    text: `no member can take ${formatCount(tasks.length, 'task')}, because none has topology epoch ${topologyEpoch}`,
-    advice: `Start an instance of the new version, or deploy the old version with topology.epoch=${topologyEpoch + 1}.`,
-    tasks,
   };
 }
 

@@ -65,12 +65,14 @@ const STATES: Readonly<Record<State, GroupVerdict>> = {
 /** @param lag The group's latest sample. It is `none` in standalone mode, which has no records. */
 export function groupVerdict(
   state: State,
-  findings: readonly Pick<Finding, 'kind' | 'severity'>[],
+  findings: readonly (Pick<Finding, 'kind' | 'severity'> & Partial<Pick<Finding, 'tasks'>>)[],
   lag: Pick<LagSample, 'records' | 'progress'> | 'none' | undefined,
 ): GroupVerdict {
-  const verdicts = findings.map(({ kind, severity }) => {
+  const verdicts = findings.map(({ kind, severity, tasks }) => {
     // A group that has died of an error is Stopped, and its headline names the cause.
     if (severity === 'error') return state === 'Empty' ? 'Stopped' : 'Failing';
+    // These tasks have inputs that nobody reads, which their lag does not count.
+    if (kind === 'staleTopology' && severity === 'info' && tasks?.length) return 'Waiting';
     return severity === 'warning' ? (WARNINGS[kind] ?? 'Degraded') : (NOTES[kind] ?? 'Waiting');
   });
   verdicts.push(STATES[state]);

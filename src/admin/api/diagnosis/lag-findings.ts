@@ -111,6 +111,13 @@ const fallingBehind: Wording = (first) => {
   };
 };
 
+/** A stale instance would be fenced with a new thread, and its tasks could not move to another. */
+const fallingBehindInRollout: Wording = (first, nowMs) => ({
+  ...fallingBehind(first, nowMs),
+  advice:
+    'Complete the rollout, or add instances of the new version. Do not add to the old version, whose joins are fenced.',
+});
+
 const neverCommitted: Wording = (first) => ({
   kind: 'neverCommitted',
   predicate: `has no committed offset and counts as ${behind(first)}`,
@@ -126,6 +133,7 @@ export function lagFindings(
   tasks: readonly ExplainedTask[],
   emptyText: string | undefined,
   context: Naming,
+  hasStaleMembers = false,
 ): readonly (Draft | undefined)[] {
   const sorted = tasks
     .filter(({ severity }) => severity !== 'ok')
@@ -146,7 +154,7 @@ export function lagFindings(
     describe(noted.filter(isStall), stalled, context),
     describe(
       warned.filter(({ progress }) => progress === 'fallingBehind'),
-      fallingBehind,
+      hasStaleMembers ? fallingBehindInRollout : fallingBehind,
       context,
     ),
     describe(warned.filter(isNew), neverCommitted, context),

@@ -26,6 +26,7 @@ export type GroupViewDependencies = Pick<
   | 'behaviour'
   | 'drainExpiryMs'
   | 'history'
+  | 'topics'
   | 'topicCreator'
   | 'lag'
   | 'migrations'
@@ -212,13 +213,16 @@ export class GroupViews {
     const drains = progress ?? (yield* this.#drains(view));
     const { settings, shards, topicCreator, clock } = this.#dependencies;
     const { groupId } = view.group;
+    const { timers, limits } = shardFor(groupId, shards);
     return {
       ...view,
       observed: this.#dependencies.observer?.of(view),
       refusal: this.#dependencies.refusals?.latest(groupId),
       behaviour: this.#dependencies.behaviour,
       settings: settings.group(groupId),
-      timers: shardFor(groupId, shards).timers,
+      timers,
+      limits,
+      topics: this.#dependencies.topics,
       topicCreator,
       migrationBlockers: this.#dependencies.migrations?.blockers(groupId),
       departedRequester: this.#activity.get(groupId)?.departedRequester,
