@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { OverviewResponse } from '../../src/admin/api/types.ts';
 import { expectAccepted, type MemberTopology, ScriptedMember } from '../../src/client/member.ts';
+import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { sampleDescription } from '../description/samples.ts';
 import { FakeDeployment, groupOn } from '../support/gateway/fake-deployment.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -21,15 +22,22 @@ const CANARY = {
   ],
 };
 const FIX = reading(1, ['in'], 'a-changelog');
+const KINDS = [
+  'joinRefused',
+  'doubtfulUpdate',
+  'withdrawnTopic',
+  'staleTopology',
+  'noEligibleMember',
+];
 
 describe('an aborted canary, with default settings', () => {
   let deployment: FakeDeployment;
-  before(async () => {
+  beforeEach(async () => {
     deployment = await FakeDeployment.open();
     for (const name of ['legacy', 'r', 'a-changelog', 'b-changelog'])
       deployment.cluster.setTopic(name, 2);
   });
-  after(() => deployment.close());
+  afterEach(() => deployment.close());
 
   it('is visible in the diagnosis, the log and the descriptions, across a failover', async () => {
     const [owner, other] = await Promise.all([deployment.start(), deployment.start()]);
@@ -59,7 +67,7 @@ describe('an aborted canary, with default settings', () => {
     };
     const warnings = async () =>
       (await other.get<OverviewResponse>(`/api/group?group=${groupId}`)).diagnosis.findings.filter(
-        ({ kind, severity }) => severity !== 'info' && kind !== 'missingOutputTopic',
+        ({ kind, severity }) => severity !== 'info' && KINDS.includes(kind),
       );
     const logged = (text: string) =>
       deployment.log.lines.filter((line) => line.text === text).map(({ fields }) => fields);
@@ -109,5 +117,43 @@ describe('an aborted canary, with default settings', () => {
           'it drops a-changelog and adds b-changelog. If a store was renamed, it starts empty',
       },
     ]);
+  });
+
+  it('keeps running after a restart if Headgate may not describe a topic of the old version', async () => {
+    const groupId = 'orders';
+    const first = await deployment.start();
+    await deployment.balanced();
+    const connection = await first.connect('app');
+    const old = new ScriptedMember(connection, { groupId, topology: OLD });
+    const canary = new ScriptedMember(connection, { groupId, topology: FIX });
+    for (const step of [() => old.join(), () => canary.join(), () => canary.leave()])
+      expectAccepted(await step(), 'a step of the rollout');
+    await first.stop();
+    const { cluster } = deployment;
+    for (const broker of cluster.brokers) {
+      broker.on('Metadata', async (body) => {
+        const { topics = [] } = await cluster.kafka.handle('Metadata', body);
+        const denied = { name: 'legacy', errorCode: ERROR_CODES.TOPIC_AUTHORIZATION_FAILED };
+        return {
+          brokers: cluster.nodes(),
+          clusterId: cluster.clusterId,
+          topics: topics.map((topic) => (topic.name === denied.name ? denied : topic)),
+        };
+      });
+    }
+    const second = await deployment.start();
+    await deployment.balanced();
+    const { memberId, memberEpoch } = old;
+    const heartbeat = { groupId, memberId, memberEpoch };
+    const response = await (await second.connect('app')).request(
+      'StreamsGroupHeartbeat',
+      heartbeat,
+    );
+    expectAccepted(response, 'heartbeat');
+    const { diagnosis } = await second.get<OverviewResponse>(`/api/group?group=${groupId}`);
+    expect(diagnosis.findings.find(({ kind }) => kind === 'staleTopology')).to.include({
+      severity: 'warning',
+      text: 'no member has topology epoch 1, and the group cannot return to epoch 0, because the gateway needs the DESCRIBE permission on these upstream topics: legacy',
+    });
   });
 });

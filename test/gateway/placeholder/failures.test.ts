@@ -83,6 +83,9 @@ describe('Placeholder failures', () => {
       expect(cluster.broker(1).requests('JoinGroup')).to.have.length(2 * sent);
       expect(logged('warn', 'reason')).to.have.length(1);
       expect(logged('warn', 'reason')[0]).to.contain('gateway.placeholder.session.timeout.ms');
+      await clock.advance(14_000);
+      await join();
+      expect(logged('warn', 'errorName')).to.deep.equal(['COORDINATOR_NOT_AVAILABLE']);
     });
   });
 
