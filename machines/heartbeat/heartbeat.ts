@@ -1,6 +1,6 @@
 import { renewDescription } from '../description/solicit.ts';
 import { updateDrainMarks } from '../drain/marks.ts';
-import { awaitCrashedCanary, removeReplacedCanary } from '../membership/absent-canary.ts';
+import { awaitAbsentCanary, removeReplacedCanary } from '../membership/absent-canary.ts';
 import { recordConnection } from '../membership/closed-connections.ts';
 import { ownsOnlyAssigned, rejectUnknownState, validateMemberEpoch } from '../membership/epoch.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
@@ -117,7 +117,7 @@ function decideJoin(
   const waiting =
     awaitPatterns(builder, request) ??
     awaitStaticPredecessor(builder, request, client) ??
-    awaitCrashedCanary(builder, request, client);
+    awaitAbsentCanary(builder, request, client);
   if (waiting !== undefined) return waiting;
   let join = classifyJoin(builder.group, request, context);
   if (join.kind === 'rejoin' || join.kind === 'resume') {

@@ -10,12 +10,12 @@ import { deleteMember } from './remove-member.ts';
 import { hasTemporarilyLeft } from './static-member.ts';
 
 /**
- * Asks a Java member to repeat a join with an earlier topology while the members of later ones seem
- * to have crashed. The threads of a process expire one by one, and fencing would stop its successor.
+ * Asks a Java member to repeat a join with an earlier topology while no member of a later one is
+ * connected. The threads of a process expire one by one, and fencing would stop its successor.
  *
  * @returns Undefined if the join may be processed.
  */
-export function awaitCrashedCanary(
+export function awaitAbsentCanary(
   builder: DecisionBuilder,
   request: HeartbeatRequest,
   { connectionId }: Client,
@@ -23,8 +23,9 @@ export function awaitCrashedCanary(
   if (connectionId === undefined) return undefined;
   const newer = newerMembers(builder, request);
   const presences = newer.map((member) => presenceOf(member, builder.transientOf(member.memberId)));
-  if (presences.some(isConnected) || newer.every(hasTemporarilyLeft)) return undefined;
-  const text = `The members with a topology epoch above ${request.topology?.epoch} are disconnected, but stay in the group until their sessions end`;
+  if (newer.length === 0 || presences.some(isConnected) || replaces(request, newer))
+    return undefined;
+  const text = `The members with a topology epoch above ${request.topology?.epoch} are absent, but stay in the group until their sessions end`;
   const value = heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', text);
   return builder.build({ kind: 'response', value });
 }
@@ -40,12 +41,17 @@ export function removeReplacedCanary(
   request: HeartbeatRequest,
 ): string | undefined {
   const { instanceId, topology } = request;
-  if (instanceId === null) return undefined;
   const newer = newerMembers(builder, request);
-  if (!newer.every(hasTemporarilyLeft) || !newer.some((member) => member.instanceId === instanceId))
-    return undefined;
+  if (!replaces(request, newer)) return undefined;
   for (const { memberId } of newer) deleteMember(builder, memberId);
+  if (builder.group.members.size === 0) builder.updateTransient({ shutdownRequestedBy: undefined });
   return `Instance ${instanceId} came back with topology epoch ${topology?.epoch}, so the absent members of later epochs were removed`;
+}
+
+function replaces({ instanceId }: HeartbeatRequest, members: readonly Member[]): boolean {
+  return (
+    members.every(hasTemporarilyLeft) && members.some((member) => member.instanceId === instanceId)
+  );
 }
 
 /** Returns the members whose topology epoch keeps the sender of a join out. */

@@ -28,41 +28,66 @@ export type Conflict = {
 type Role = 'input' | 'input pattern' | 'repartition source' | 'repartition sink' | 'changelog';
 type Use = { readonly name: string; readonly role: Role; readonly subtopologyId: string };
 
+/** The uses that only one of two topologies has, and the topics and patterns that each has at all. */
+type Comparison = {
+  readonly running: Topology;
+  readonly next: Topology;
+  readonly gained: readonly Use[];
+  readonly lost: readonly Use[];
+  readonly before: ReadonlySet<string>;
+  readonly after: ReadonlySet<string>;
+};
+
 /**
  * Returns the first conflict between a running topology and the next one, if there is any. Those
- * that a plain full stop does not solve come first, so that the remedy is safe for the others too.
+ * that a plain full stop does not solve come first.
  */
 export function findConflict(running: Topology, next: Topology): Conflict | undefined {
+  const comparison = compare(running, next);
   return (
-    findShiftedChangelog(running, next) ??
-    findDroppedRepartition(running, next) ??
-    findChangedUse(running, next) ??
-    findUnreadRepartition(running, next) ??
-    findPatternOverlap(running, next)
+    findShiftedChangelog(comparison) ??
+    findDroppedRepartition(comparison) ??
+    findChangedUse(comparison) ??
+    findUnreadRepartition(comparison) ??
+    findPatternOverlap(comparison)
   );
 }
 
 /** Describes the first topic or pattern that a subtopology uses only in `next`, if there is any. */
 export function findGain(current: Topology, next: Topology): string | undefined {
-  const [gain] = usesMissingFrom(current, next);
+  const [gain] = usesMissingFrom(usesOf(current), usesOf(next));
   return gain && `subtopology ${quote(gain.subtopologyId)} gains the ${describe(gain)}`;
 }
 
-function findShiftedChangelog(running: Topology, next: Topology): Conflict | undefined {
-  const lost = new Set(namesOnlyIn(running, next, 'changelog').map(withoutIndex));
-  const name = namesOnlyIn(next, running, 'changelog').find((gain) => lost.has(withoutIndex(gain)));
+function compare(running: Topology, next: Topology): Comparison {
+  const [oldUses, newUses] = [usesOf(running), usesOf(next)];
+  return {
+    running,
+    next,
+    gained: usesMissingFrom(oldUses, newUses),
+    lost: usesMissingFrom(newUses, oldUses),
+    before: new Set(oldUses.map(({ name }) => name)),
+    after: new Set(newUses.map(({ name }) => name)),
+  };
+}
+
+function findShiftedChangelog({ gained, lost, before, after }: Comparison): Conflict | undefined {
+  const stems = new Set(unknownNames(lost, after, 'changelog').map(withoutIndex));
+  const name = unknownNames(gained, before, 'changelog').find((gain) =>
+    stems.has(withoutIndex(gain)),
+  );
   if (name === undefined) return undefined;
   return {
     problem: `the generated name of changelog topic ${quote(name)} has shifted, so its store would start empty`,
     remedy:
-      'Give the store its former generated name, for example with Materialized.as. "headgate groups topology" shows that name.',
+      'Give the store its former generated name, for example with Materialized.as. "headgate groups topology" shows that name. If it is a new store, give it a new explicit name.',
     fullStop: undefined,
   };
 }
 
-function findDroppedRepartition(running: Topology, next: Topology): Conflict | undefined {
-  const roles = ['repartition source', 'repartition sink'] as const;
-  if (namesOnlyIn(running, next, ...roles).length === 0) return undefined;
+function findDroppedRepartition({ lost, after }: Comparison): Conflict | undefined {
+  const dropped = unknownNames(lost, after, 'repartition source', 'repartition sink');
+  if (dropped.length === 0) return undefined;
   return {
     problem:
       'it drops a repartition topic, so running members would write records that nobody reads',
@@ -73,9 +98,7 @@ function findDroppedRepartition(running: Topology, next: Topology): Conflict | u
 }
 
 /** A topic would have two readers or writers, or a mix of owners would write a record twice or never. */
-function findChangedUse(running: Topology, next: Topology): Conflict | undefined {
-  const [gained, lost] = [usesMissingFrom(running, next), usesMissingFrom(next, running)];
-  const [before, after] = [namesOf(running), namesOf(next)];
+function findChangedUse({ gained, lost, before, after }: Comparison): Conflict | undefined {
   const gain = gained.find(({ name }) => before.has(name));
   const loss = lost.find(({ name }) => after.has(name));
   const use = gain ?? loss;
@@ -93,9 +116,9 @@ function findChangedUse(running: Topology, next: Topology): Conflict | undefined
   };
 }
 
-function findUnreadRepartition(running: Topology, next: Topology): Conflict | undefined {
-  const read = namesOf(next, 'repartition source');
-  const name = namesOnlyIn(next, running, 'repartition sink').find((sink) => !read.has(sink));
+function findUnreadRepartition({ gained, before }: Comparison): Conflict | undefined {
+  const read = new Set(unknownNames(gained, before, 'repartition source'));
+  const name = unknownNames(gained, before, 'repartition sink').find((sink) => !read.has(sink));
   if (name === undefined) return undefined;
   return {
     problem: `no subtopology reads the new repartition topic ${quote(name)}`,
@@ -105,11 +128,13 @@ function findUnreadRepartition(running: Topology, next: Topology): Conflict | un
 }
 
 /** Patterns are not expanded, because a topic that matches can be created at any time. */
-function findPatternOverlap(running: Topology, next: Topology): Conflict | undefined {
-  const changes = [...usesMissingFrom(running, next), ...usesMissingFrom(next, running)];
-  const changedIds = [...new Set(changes.map(({ subtopologyId }) => subtopologyId))];
-  for (const { role, subtopologyId } of [...usesOf(next), ...usesOf(running)]) {
-    if (role !== 'input pattern') continue;
+function findPatternOverlap({ running, next, gained, lost }: Comparison): Conflict | undefined {
+  const changedIds = [...new Set([...gained, ...lost].map(({ subtopologyId }) => subtopologyId))];
+  for (const { sourceTopicRegex, subtopologyId } of [
+    ...next.subtopologies,
+    ...running.subtopologies,
+  ]) {
+    if (sourceTopicRegex.length === 0) continue;
     const otherId = changedIds.find((id) => id !== subtopologyId);
     if (otherId === undefined) continue;
     return {
@@ -126,14 +151,15 @@ export function withoutIndex(name: string): string {
   return name.replace(GENERATED_INDEX, '#');
 }
 
-/** Returns the topics that `topology` uses in one of the roles, and that `other` does not use at all. */
-export function namesOnlyIn(
-  topology: Topology,
-  other: Topology,
+/** Returns the names of the uses in one of the roles, without those that are known. */
+function unknownNames(
+  uses: readonly Use[],
+  known: ReadonlySet<string>,
   ...roles: readonly Role[]
 ): readonly string[] {
-  const known = namesOf(other);
-  return [...namesOf(topology, ...roles)].filter((name) => !known.has(name));
+  return uses
+    .filter(({ name, role }) => roles.includes(role) && !known.has(name))
+    .map(({ name }) => name);
 }
 
 /** Returns the topics and patterns that have one of the roles, or all of them if none is given. */
@@ -155,15 +181,15 @@ export function namesMissingFrom(
   return topics.map(({ name }) => name).filter((name) => !known.has(name));
 }
 
-function usesMissingFrom(other: Topology, topology: Topology): readonly Use[] {
+function usesMissingFrom(others: readonly Use[], uses: readonly Use[]): readonly Use[] {
   const keyOf = ({ role, name }: Use): string => `${role}:${name}`;
   const known = new Map<string, Set<string>>();
-  for (const use of usesOf(other))
+  for (const use of others)
     known.set(
       use.subtopologyId,
       (known.get(use.subtopologyId) ?? new Set<string>()).add(keyOf(use)),
     );
-  return usesOf(topology).filter((use) => known.get(use.subtopologyId)?.has(keyOf(use)) !== true);
+  return uses.filter((use) => known.get(use.subtopologyId)?.has(keyOf(use)) !== true);
 }
 
 function usesOf(topology: Topology): readonly Use[] {

@@ -2,16 +2,17 @@
 
 import { ApiError } from '../model/errors.ts';
 import type { Topology } from '../model/topology.ts';
+import type { HeartbeatRequest } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { type Conflict, findConflict, STOP_ALL, STOP_INPUT_FIRST } from './conflicts.ts';
 import { describeDifference } from './describe-difference.ts';
-import { describeRemedy, findDanger } from './guard-update.ts';
+import { describeRemedy, findDanger, KEEP_NAMES } from './guard-update.ts';
 import { highestUpdateEpoch } from './stored-topologies.ts';
 import { sameTopology } from './topology.ts';
-import { dueEpoch, mayReturn } from './topology-return.ts';
+import { dueEpoch, highestEpochUpTo, planReturnTo } from './topology-return.ts';
 
 export type RefusedJoin = {
-  readonly memberId: string;
+  readonly request: HeartbeatRequest;
   readonly current: Topology;
   readonly topology: Topology;
   /** Whether the sender has the Java library, with which it can set its epoch. */
@@ -47,59 +48,69 @@ export function epochError(builder: DecisionBuilder, join: RefusedJoin): ApiErro
 
 function changeAdvice(builder: DecisionBuilder, join: RefusedJoin): string {
   const { behaviour, settings } = builder.context;
-  const conflict = behaviour.topologyUpdates ? conflictOf(builder, join) : undefined;
-  const isDirect = behaviour.topologyUpdates && join.isDirect;
-  if (conflict !== undefined && (isDirect || conflict.fullStop !== STOP_ALL))
-    return `No topology epoch makes that change safe: ${conflict.problem}. ${describeRemedy(conflict, builder.context)}`;
-  const remedy = behaviour.emptyGroupAdoptsTopology
+  const { emptyGroupAdoptsTopology, topologyUpdates } = behaviour;
+  const conflict = topologyUpdates ? conflictOf(builder, join) : undefined;
+  const isDirect = topologyUpdates && join.isDirect;
+  const newGroup =
+    'Use a new application.id, or stop all instances and delete the group and its offsets.';
+  if (conflict !== undefined && (isDirect || conflict.fullStop !== STOP_ALL)) {
+    const advice = `No topology epoch makes that change safe while instances run: ${conflict.problem}. ${describeRemedy(conflict, builder.context)}`;
+    if (emptyGroupAdoptsTopology) return advice;
+    return `${advice} An empty group does not adopt a changed topology either. ${isDirect ? epochAdvice(builder, join) : newGroup}`;
+  }
+  const remedy = emptyGroupAdoptsTopology
     ? 'Stop all instances, then start the new version. Static members and crashed instances ' +
-      `stay in the group until their session expires (${settings.sessionTimeoutMs} ms).`
-    : 'Use a new application.id, or stop all instances and delete the group and its offsets.';
+      `stay in the group until their session expires (${settings.sessionTimeoutMs} ms).${conflict === undefined ? '' : ` ${KEEP_NAMES}`}`
+    : newGroup;
   return isDirect ? `${epochAdvice(builder, join)} Otherwise: ${remedy}` : remedy;
 }
 
-function epochAdvice({ context }: DecisionBuilder, { current, topology }: RefusedJoin): string {
-  const { epoch } = current;
-  return sameTopology({ ...topology, epoch }, current, context.behaviour)
+function epochAdvice(builder: DecisionBuilder, join: RefusedJoin): string {
+  const { epoch } = join.current;
+  return hasSameTopics(builder, join)
     ? `Set topology.epoch=${epoch}, because this topology has the same topics as the group's.`
     : `Set topology.epoch=${epoch + 1} to roll the group over to this topology.`;
 }
 
-/** Offers the next epoch only if the old code would be accepted with it. */
+function hasSameTopics({ context }: DecisionBuilder, { current, topology }: RefusedJoin): boolean {
+  return sameTopology({ ...topology, epoch: current.epoch }, current, context.behaviour);
+}
+
+/** Offers only the ways back that would work. */
 function fencingAdvice(builder: DecisionBuilder, join: RefusedJoin): string {
   const { group, context } = builder;
-  const { current, topology, isDirect } = join;
+  const { request, current, topology, isDirect } = join;
+  if (isDirect && hasSameTopics(builder, join)) return epochAdvice(builder, join);
   const conflict = conflictOf(builder, join);
-  const isReturnBlocked = (dueEpoch(group) ?? Number.POSITIVE_INFINITY) <= topology.epoch;
-  const needsNoLag = conflict?.fullStop === STOP_INPUT_FIRST;
-  const stopNewer = `${needsNoLag ? 'stop the input, wait until the group has no lag, and ' : ''}stop every instance with a higher epoch`;
-  const stopAll = context.behaviour.emptyGroupAdoptsTopology ? conflict?.fullStop : undefined;
-  const ways = [
-    mayReturn(context.behaviour) && !isReturnBlocked ? stopNewer : stopAll,
-    isDirect && conflict === undefined
-      ? `deploy the old code with topology.epoch=${current.epoch + 1}`
-      : undefined,
-  ].filter((way) => way !== undefined);
-  const hasSameTopics = sameTopology(
-    { ...topology, epoch: current.epoch },
-    current,
-    context.behaviour,
-  );
-  if (isDirect && hasSameTopics) return epochAdvice(builder, join);
-  return [
-    isReturnBlocked
+  // The sender has been added to the group by now.
+  const epoch = highestEpochUpTo(builder.original?.group ?? group, topology.epoch);
+  const search = epoch === topology.epoch ? request.patternSearch : undefined;
+  const plan = planReturnTo(epoch, builder, context, search);
+  const isBlocked = plan !== undefined && 'obstacle' in plan;
+  const ways: string[] = [];
+  if (context.behaviour.emptyGroupAdoptsTopology)
+    ways.push(isBlocked ? STOP_ALL : 'stop every instance with a higher epoch');
+  if (isDirect && conflict === undefined)
+    ways.push(`deploy the old code with topology.epoch=${current.epoch + 1}`);
+  const sentences = [
+    isBlocked && dueEpoch(group) === topology.epoch
       ? 'No member has that epoch, but the group cannot return to an earlier one. "headgate groups describe" says why.'
       : `If this is the old version, deploy the one with epoch ${current.epoch} instead.`,
-    ...(ways.length > 0 ? [`To undo the update, ${ways.join(', or ')}.`] : []),
-  ].join(' ');
+  ];
+  if (ways.length > 0) sentences.push(`To undo the update, ${ways.join(', or ')}.`);
+  if (ways.length > 0 && conflict?.fullStop === STOP_INPUT_FIRST)
+    sentences.push(
+      'That can leave records in a repartition topic, so read docs/deployment.md#rolling-back first.',
+    );
+  return sentences.join(' ');
 }
 
 /** An update of a group without running members is not checked, but it should not be advised either. */
 function conflictOf(
   { group }: DecisionBuilder,
-  { memberId, current, topology }: RefusedJoin,
+  { request, current, topology }: RefusedJoin,
 ): Conflict | undefined {
-  const conflict = findDanger(group, topology, memberId);
+  const conflict = findDanger(group, topology, request.memberId);
   if (conflict !== undefined || dueEpoch(group) !== undefined) return conflict;
   return findConflict(current, topology);
 }

@@ -14,10 +14,14 @@ import { DecisionBuilder } from '../state/decision-builder.ts';
 import { type Conflict, findConflict, findGain, namesOf, STOP_ALL } from './conflicts.ts';
 import { describeUpdate } from './describe-difference.ts';
 import { configureWithSearch } from './internal-topics.ts';
+import { resolveTopology } from './resolve-topology.ts';
 import { isUpdateEpoch, topologyAt } from './stored-topologies.ts';
 import { requestInternalTopics, topologyStatus } from './topology-status.ts';
 
 const EXPLAINED_MAX = 4;
+
+/** After a full stop nothing is checked, and a generated name may have passed to another store. */
+export const KEEP_NAMES = 'Before a full stop, make sure that every store keeps its name.';
 
 type Update = { readonly current: Topology; readonly next: Topology };
 
@@ -123,7 +127,7 @@ export function describeRemedy(
 ): string {
   return fullStop === undefined
     ? remedy
-    : `${remedy} Otherwise, ${fullStop} before you start this version. Crashed instances count until their session expires (${settings.sessionTimeoutMs} ms).`;
+    : `${remedy} Otherwise, ${fullStop} before you start this version. Crashed instances count until their session expires (${settings.sessionTimeoutMs} ms). ${KEEP_NAMES}`;
 }
 
 /** Returns the update in a join, if other members are running. */
@@ -143,6 +147,9 @@ function partitioningRemedy(
   next: Topology,
   { patternSearch }: HeartbeatRequest,
 ): string {
+  const matches = patternSearch?.kind === 'found' ? patternSearch.matches : [];
+  if (resolveTopology(next, matches, context.topics).conflict !== undefined)
+    return 'Change the patterns so that each topic has one reader.';
   const unused = new Set(namesOf(next, 'changelog', 'repartition source'));
   for (const name of namesOf(next, 'input')) unused.delete(name);
   for (const epoch of group.membersByTopologyEpoch.keys()) {

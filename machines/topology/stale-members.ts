@@ -7,7 +7,7 @@ import type { TasksByRole } from '../model/tasks.ts';
 import type { Topology } from '../model/topology.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentOf } from '../state/member-fields.ts';
-import { findConflict, namesMissingFrom, subtopologiesById } from './conflicts.ts';
+import { type Conflict, findConflict, namesMissingFrom, subtopologiesById } from './conflicts.ts';
 import { topologyAt, writeTopologies } from './stored-topologies.ts';
 import { sameTopology } from './topology.ts';
 
@@ -101,7 +101,9 @@ function admitStaleTopology(builder: DecisionBuilder, topology: Topology): TaskF
   );
   if (known.length < otherTopologies.length) writeTopologies(builder, current, known);
   const others = [current, ...otherTopologies.filter(({ epoch }) => epoch < current.epoch)];
-  if (others.some((other) => findConflict(topology, other) !== undefined)) return () => false;
+  const conflictWith = (other: Topology): Conflict | undefined =>
+    other.epoch < topology.epoch ? findConflict(other, topology) : findConflict(topology, other);
+  if (others.some(conflictWith)) return () => false;
   const byId = subtopologiesById(topology);
   return (subtopologyId) => byId.has(subtopologyId);
 }

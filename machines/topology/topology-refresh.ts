@@ -14,7 +14,7 @@ import {
   describeDifference,
   describeUpdate,
 } from './describe-difference.ts';
-import { findDoubt } from './doubtful-changes.ts';
+import { findDoubt, findUnreadTopics } from './doubtful-changes.ts';
 import { epochError } from './epoch-errors.ts';
 import { runningEpochs } from './guard-update.ts';
 import { configureTopology, topicsHash } from './internal-topics.ts';
@@ -24,6 +24,7 @@ import {
   isUpdateEpoch,
   switchTopology,
   topologyAt,
+  withdrawnTopologies,
   writeTopologies,
 } from './stored-topologies.ts';
 import { replacesTopologyIfEmpty, sameTopology } from './topology.ts';
@@ -58,11 +59,11 @@ export function adoptTopology(
   const { behaviour } = builder.context;
   if (sameTopology(topology, current, behaviour)) return undefined;
   const isUpdate = behaviour.topologyUpdates && isUpdateEpoch(builder.group, topology.epoch);
-  if (isUpdate) storeUpdate(builder, topology, memberId);
+  if (isUpdate) storeUpdate(builder, current, topology, memberId);
   else if (wasEmpty && replacesTopologyIfEmpty(current, topology, behaviour))
     storeInEmptyGroup(builder, topology);
   else if (topology.epoch < current.epoch && behaviour.acceptStaleTopologyJoin) return undefined;
-  else throw epochError(builder, { memberId, current, topology, isDirect });
+  else throw epochError(builder, { request, current, topology, isDirect });
   if (topology.epoch !== current.epoch) builder.explain(describeUpdate(current, topology));
   if (behaviour.topologyUpdates)
     for (const warning of describeAbandonedTopics(current, topology)) builder.explain(warning);
@@ -71,11 +72,23 @@ export function adoptTopology(
     : `Member ${memberId} updated the topology from epoch ${current.epoch} to ${topology.epoch}`;
 }
 
-function storeUpdate(builder: DecisionBuilder, topology: Topology, memberId: string): void {
+function storeUpdate(
+  builder: DecisionBuilder,
+  current: Topology,
+  topology: Topology,
+  memberId: string,
+): void {
   const { group, transient, context } = builder;
-  const text = runningEpochs(group, memberId)
-    .map((epoch) => findDoubt(topologyAt(group, epoch) ?? group.topology ?? topology, topology))
-    .find((doubt) => doubt !== undefined);
+  const running = runningEpochs(group, memberId).map(
+    (epoch) => topologyAt(group, epoch) ?? current,
+  );
+  const doubts = running.map((other) => findDoubt(other, topology));
+  // The update has no conflict, so it lacks only repartition topics that no running member has.
+  if (running.length > 0)
+    doubts.push(
+      findUnreadTopics([current, ...withdrawnTopologies(group)], topology, context.topics),
+    );
+  const text = doubts.find((doubt) => doubt !== undefined);
   const doubt =
     text === undefined
       ? transient.updates.doubt

@@ -30,43 +30,71 @@ export type PlannedReturn =
   | { readonly epoch: number; readonly obstacle: string; readonly remedy: string };
 
 /** Returns the highest topology epoch that a member has, if that is below the group's. */
-export function dueEpoch({ topology, membersByTopologyEpoch }: Group): number | undefined {
+export function dueEpoch(group: Group): number | undefined {
+  const { topology, membersByTopologyEpoch } = group;
   if (topology === undefined || membersByTopologyEpoch.has(String(topology.epoch)))
     return undefined;
-  let highest = -1;
-  for (const key of membersByTopologyEpoch.keys()) highest = Math.max(highest, Number(key));
-  return highest >= 0 && highest < topology.epoch ? highest : undefined;
+  return highestEpochUpTo(group, topology.epoch);
+}
+
+export function highestEpochUpTo(group: Group, limit: number): number | undefined {
+  const epochs = Array.from(group.membersByTopologyEpoch.keys(), Number);
+  const highest = epochs.reduce((max, epoch) => (epoch <= limit ? Math.max(max, epoch) : max), -1);
+  return highest < 0 ? undefined : highest;
+}
+
+/** Tells whether the group returns at its next heartbeat. Undefined means that no return is due. */
+export function planReturn(view: View, context: Context): PlannedReturn | undefined {
+  return planReturnTo(dueEpoch(view.group), view, context);
 }
 
 /**
- * Tells whether the group returns at its next heartbeat. Undefined means that no return is due.
+ * Tells whether the group could return to an epoch once no member has a higher one.
  *
- * @param search The matches of the earlier topology's patterns, if they are newer than the group's.
+ * @param search The matches of that topology's patterns, if they are newer than the group's.
  */
-export function planReturn(
+export function planReturnTo(
+  epoch: number | undefined,
   { group, transient }: View,
   context: Context,
   search?: PatternSearch,
 ): PlannedReturn | undefined {
-  const epoch = context.behaviour.topologyUpdates ? dueEpoch(group) : undefined;
-  if (epoch === undefined) return undefined;
-  const remedy = `Start an instance of the new version, or deploy the old version with topology.epoch=${(group.topology?.epoch ?? 0) + 1}.`;
-  const prevent = (obstacle: string): PlannedReturn => ({ epoch, obstacle, remedy });
-  const setting = preventingSetting(context.behaviour);
-  if (setting !== undefined) return prevent(setting);
+  if (epoch === undefined || !context.behaviour.topologyUpdates) return undefined;
+  const prevent = (obstacle: string, alternative = ''): PlannedReturn => ({
+    epoch,
+    obstacle,
+    remedy: `Start an instance of the new version${alternative}.`,
+  });
   if (group.migration !== undefined && [...group.members.values()].some(({ classic }) => classic))
     return prevent('the group has classic members');
   const topology = topologyAt(group, epoch);
-  if (topology === undefined) return prevent('that topology is not stored');
+  if (topology === undefined) {
+    const orStop = ', or stop all instances before you start the old one';
+    return prevent(
+      'that topology is not stored',
+      context.behaviour.emptyGroupAdoptsTopology ? orStop : '',
+    );
+  }
+  const orUpdate = `, or deploy the old version with topology.epoch=${(group.topology?.epoch ?? 0) + 1}`;
+  const setting = preventingSetting(context.behaviour);
   const result = search ?? searchOf(transient, epoch);
   if (hasPatterns(topology) && result === undefined)
-    return prevent('the source topic patterns of that topology are not resolved yet');
+    return prevent(
+      setting ?? 'the source topic patterns of that topology are not resolved yet',
+      orUpdate,
+    );
   const { problem } = limitTasks(configureOnce(topology, result, context), false, context.limits);
-  if (problem === undefined) return { epoch, topology };
-  const obstacle = `that topology is not ready (${problem.detail})`;
-  return problem.status === 'MISSING_SOURCE_TOPICS'
-    ? { epoch, obstacle, remedy: 'Create the missing topics again, or deploy the new version.' }
-    : prevent(obstacle);
+  if (problem === undefined)
+    return setting === undefined ? { epoch, topology } : prevent(setting, orUpdate);
+  const obstacle = setting ?? `that topology is not ready (${problem.detail})`;
+  if (problem.status === 'MISSING_SOURCE_TOPICS' && setting === undefined)
+    return {
+      epoch,
+      obstacle,
+      remedy: 'Create the missing topics again, or deploy the new version.',
+    };
+  // An update creates the internal topics that it lacks.
+  return prevent(obstacle, problem.status === 'MISSING_INTERNAL_TOPICS' ? orUpdate : '');
 }
 
 /**
@@ -90,7 +118,7 @@ export function returnIfDue(
   if (earlier === undefined) return undefined;
   const isSent = sent !== null && sameTopology(sent, earlier, behaviour);
   const search = (isSent ? patternSearch : undefined) ?? searchOf(transient, epoch);
-  const plan = planReturn(builder, context, search);
+  const plan = planReturnTo(epoch, builder, context, search);
   if (plan === undefined || 'obstacle' in plan) {
     searchForReturn(builder, earlier);
     return undefined;

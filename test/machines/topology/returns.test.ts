@@ -26,6 +26,13 @@ function withCanary(old: Part[] = OLD, next: Part[] = NEW, fields = {}): UpdateF
   return fixture;
 }
 
+function joinAsJava(fixture: UpdateFixture, instanceId: string | null = null) {
+  const topology = { epoch: 0, subtopologies: [subtopology('0', IN)] };
+  const request = { ...fixture.member(instanceId ?? 'B').join(), topology, instanceId };
+  const client = { clientId: 'b', clientHost: '/127.0.0.1', apiVersion: 1, connectionId: 7 };
+  return errorOf(fixture.coordinator.heartbeat(request, client).response);
+}
+
 function planOf({ coordinator }: UpdateFixture) {
   const { group = expect.fail(), transient } = coordinator.entry;
   return planReturn({ group, transient }, coordinator.context());
@@ -125,6 +132,18 @@ describe('a group whose last member of the current topology has gone', () => {
     expect(fixture.coordinator.log).to.have.length(length);
   });
 
+  for (const hasReturned of [true, false]) {
+    it(`warns if a fix ${hasReturned ? 'after' : 'before'} its return leaves the canary's repartition topic unread`, () => {
+      const fixture = withCanary(OLD, repartitions('r1'));
+      fixture.leave('C');
+      if (hasReturned) fixture.heartbeat('A');
+      expect(errorOf(fixture.joinWith('F', 2, OLD))).to.equal('NONE');
+      expect(fixture.coordinator.entry.transient.updates.doubt?.text).to.include(
+        'no longer reads r1',
+      );
+    });
+  }
+
   it('does not return for a canary that is back before the next heartbeat', () => {
     const fixture = withCanary();
     fixture.leave('C');
@@ -161,7 +180,6 @@ describe('a group whose last member of the current topology has gone', () => {
     });
 
     for (const [obstacle, prevent] of [
-      ['that topology is not stored', (fixture) => fixture.forgetOtherTopologies()],
       ['join.with.stale.topology is on', withSwitches({ acceptStaleTopologyJoin: true })],
       ['empty.group.adopts.topology is off', withSwitches({ emptyGroupAdoptsTopology: false })],
     ] as [string, (fixture: UpdateFixture) => void][]) {
@@ -175,6 +193,29 @@ describe('a group whose last member of the current topology has gone', () => {
         expect(errorOf(fixture.joinWith('B', 2, OLD))).to.equal('NONE');
       });
     }
+
+    it('if the old topology is not stored, and never advises stopping only the canary', () => {
+      const fixture = withCanary(OLD, repartitions('r1'));
+      fixture.forgetOtherTopologies();
+      expect(fixture.joinWith('B', 0, OLD)?.errorMessage).to.include('update, stop all instances.');
+      fixture.leave('C');
+      fixture.settle('A');
+      expect(planOf(fixture)).to.deep.equal({
+        epoch: 0,
+        obstacle: 'that topology is not stored',
+        remedy:
+          'Start an instance of the new version, or stop all instances before you start the old one.',
+      });
+      fixture.leave('A');
+      expect(errorOf(fixture.joinWith('B', 0, OLD))).to.equal('NONE');
+    });
+
+    it('if the old topology no longer fits, and does not advise an update to it', () => {
+      const fixture = withCanary([stores(reads('in', 'in2'), 'log')], [stores(IN, 'log')]);
+      fixture.coordinator.setTopic('in2', 4);
+      fixture.leave('C');
+      expect(planOf(fixture)).to.include({ remedy: 'Start an instance of the new version.' });
+    });
 
     function withSwitches(switches: object) {
       return ({ coordinator }: UpdateFixture) => {
@@ -191,7 +232,7 @@ describe('a join with an old topology epoch', () => {
     expect(fixture.joinWith('B', 0, OLD)).to.include({
       error: 'STREAMS_TOPOLOGY_FENCED',
       errorMessage:
-        'Cannot join with topology epoch 0: the group is already at topology epoch 1. If this is the old version, deploy the one with epoch 1 instead. To undo the update, stop the input, wait until the group has no lag, and stop every instance with a higher epoch.',
+        'Cannot join with topology epoch 0: the group is already at topology epoch 1. If this is the old version, deploy the one with epoch 1 instead. To undo the update, stop every instance with a higher epoch. That can leave records in a repartition topic, so read docs/deployment.md#rolling-back first.',
     });
   });
 
@@ -227,12 +268,20 @@ describe('a join with an old topology epoch', () => {
       expect([fixture.epoch, withdrawnEpochs(fixture)]).to.deep.equal([0, [1]]);
     });
 
-    it('replaces them as the only instance of the group', () => {
+    it('replaces them as the only instance of the group, without their shutdown request', () => {
+      const fixture = withStaticCanary();
+      fixture.leave('D', { ...SECOND, ...AWAY, shutdownApplication: true });
+      fixture.leave('A');
+      const response = fixture.joinWith('B', 0, OLD, FIRST);
+      expect([activeOf(response), statusesOf(response)]).to.deep.equal(['0:[0-1]', []]);
+      expect([fixture.epoch, withdrawnEpochs(fixture)]).to.deep.equal([0, [1]]);
+    });
+
+    it('is repeated by a Java thread without a namesake, until another has removed them', () => {
       const fixture = withStaticCanary();
       fixture.leave('D', { ...SECOND, ...AWAY });
-      fixture.leave('A');
-      expect(activeOf(fixture.joinWith('B', 0, OLD, FIRST))).to.equal('0:[0-1]');
-      expect([fixture.epoch, withdrawnEpochs(fixture)]).to.deep.equal([0, [1]]);
+      const joins = ['c-3', 'c-1', 'c-3'].map((instanceId) => joinAsJava(fixture, instanceId));
+      expect(joins).to.deep.equal(['COORDINATOR_LOAD_IN_PROGRESS', 'NONE', 'NONE']);
     });
 
     it('removes neither if the group cannot return', () => {
@@ -247,10 +296,7 @@ describe('a join with an old topology epoch', () => {
   it('of a Java member is repeated until a canary that has not been heard has expired', () => {
     const fixture = withCanary();
     const { coordinator } = fixture;
-    const topology = { epoch: 0, subtopologies: [subtopology('0', IN)] };
-    const client = { clientId: 'b', clientHost: '/127.0.0.1', apiVersion: 1, connectionId: 7 };
-    const join = () =>
-      errorOf(coordinator.heartbeat({ ...fixture.member('B').join(), topology }, client).response);
+    const join = () => joinAsJava(fixture);
     expect(join()).to.equal('STREAMS_TOPOLOGY_FENCED');
     coordinator.failOver();
     expect(join()).to.equal('COORDINATOR_LOAD_IN_PROGRESS');

@@ -224,6 +224,24 @@ describe('a topology update', () => {
       expect(coordinator.createdTopics).to.deep.equal(['new-log:2']);
     });
 
+    it('is told to check the names of its stores before a full stop, and what follows that', () => {
+      const fixture = new UpdateFixture(stores(IN, generated(1)));
+      const prepended = [stores(IN2, generated(1)), stores(IN, generated(5))];
+      fixture.directMembers.add('B');
+      for (const [name, epoch] of [
+        ['B', 0],
+        ['B', 1],
+        ['C', 0],
+      ] as const)
+        expect(fixture.joinWith(name, epoch, prepended)?.errorMessage).to.include(
+          'every store keeps its name',
+        );
+      fixture.leave('A');
+      fixture.coordinator.behaviour = resolveBehaviour('kip', { emptyGroupAdoptsTopology: false });
+      expect(fixture.joinWith('B', 0, prepended)?.errorMessage).to.include('Set topology.epoch=1');
+      expect(errorOf(fixture.joinWith('B', 1, prepended))).to.equal('NONE');
+    });
+
     it('stops waiting if a topic is created with a partition count that does not fit', () => {
       const { coordinator, retry } = waiting(stores(reads('in', 'wide'), 'log'));
       expect(errorOf(retry())).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
@@ -342,6 +360,16 @@ describe('a topology update', () => {
 
     it('may conflict with members that have left, and passes on only the tasks that exist', () => {
       expect(activeOf(left(0, IN, IN2).joinWith('B', 1, [IN2], STATIC))).to.equal('0:[0-1]');
+    });
+
+    it('keeps the tasks of a middle epoch that joins with its stale topology', () => {
+      const fixture = new UpdateFixture(IN);
+      fixture.coordinator.behaviour = resolveBehaviour('kip', { acceptStaleTopologyJoin: true });
+      fixture.joinWith('C', 1, repartitions('r1'), STATIC);
+      fixture.settle('A', 'C');
+      fixture.joinWith('D', 2, [...repartitions('r1'), IN2]);
+      fixture.leave('C', { ...STATIC, memberEpoch: -2 });
+      expect(activeOf(fixture.joinWith('E', 1, repartitions('r1'), STATIC))).to.include('1:[');
     });
 
     it('passes on no task while the new topology is not ready', () => {

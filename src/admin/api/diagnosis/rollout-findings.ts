@@ -10,7 +10,12 @@ import {
   withdrawnTopologies,
 } from '../../../../machines/topology/stored-topologies.ts';
 import { requiredTopics } from '../../../../machines/topology/topology.ts';
-import { mayReturn, planReturn } from '../../../../machines/topology/topology-return.ts';
+import {
+  highestEpochUpTo,
+  mayReturn,
+  planReturn,
+  planReturnTo,
+} from '../../../../machines/topology/topology-return.ts';
 import { findStaleInputs } from '../../../lag/stale-inputs.ts';
 import { formatCount } from '../../../lib/format.ts';
 import { type Context, type Draft, duration, toClause, who } from './finding.ts';
@@ -106,9 +111,10 @@ function tasksWithoutEligibleMember({ group, transient, behaviour }: Context): r
 export function unreadyUpdateAdvice(context: Context): string | undefined {
   const { group, transient, topics, behaviour, limits } = context;
   if (!hasStaleMembers(context)) return undefined;
-  const membersByTopologyEpoch = group.membersByTopologyEpoch.delete(String(group.topology?.epoch));
-  const plan = planReturn(
-    { group: { ...group, membersByTopologyEpoch }, transient },
+  const epoch = highestEpochUpTo(group, (group.topology?.epoch ?? 0) - 1);
+  const plan = planReturnTo(
+    epoch,
+    { group, transient },
     { behaviour, topics: topics.view(), limits },
   );
   if (plan === undefined || 'obstacle' in plan) return undefined;
@@ -136,7 +142,7 @@ export function doubtfulUpdate({ transient, nowMs }: Context): Draft | undefined
     severity: 'warning',
     text: `the update to topology epoch ${doubt.topologyEpoch}, ${duration(nowMs - doubt.atMs)} ago, may lose state: ${doubt.text}`,
     advice:
-      'If that is not intended, give each operator its former name, and deploy that with the next topology epoch. A store then lacks the records in between. This warning ends after an hour.',
+      'If that is not intended, restore the former operators and their names, and deploy that with the next topology epoch. A store then lacks the records in between. This warning ends after an hour.',
   };
 }
 
