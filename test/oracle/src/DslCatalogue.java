@@ -4,7 +4,7 @@ import java.util.EnumSet;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
-import java.util.function.Supplier;
+import java.util.function.Function;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.common.utils.Bytes;
 import org.apache.kafka.streams.StreamsBuilder;
@@ -24,6 +24,8 @@ import org.apache.kafka.streams.kstream.TableJoined;
 import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.processor.StateStore;
 import org.apache.kafka.streams.state.KeyValueStore;
+import org.apache.kafka.streams.state.Stores;
+import org.apache.kafka.streams.state.WindowBytesStoreSupplier;
 import org.apache.kafka.streams.state.WindowStore;
 
 /**
@@ -38,6 +40,7 @@ import org.apache.kafka.streams.state.WindowStore;
  * edits            an array of {@link Edit}s, such as ["filter", "table-join"]
  * storeName        the name of the base's count, whatever "named" says
  * repartitionName  the same for the repartition topic before that count
+ * joinStoreNames   the same for the two stores of the join in "windows"
  * partitions       the partition count of the edit "repartition", by default that of its input
  * in2, out2        the input and the output that edits add
  * </pre>
@@ -120,10 +123,10 @@ final class DslCatalogue {
     }
 
     /** The order of the calls decides the generated names and the subtopology ids, so the source is created here. */
-    void build(Supplier<KStream<String, String>> source, String out) {
+    void build(Function<String, KStream<String, String>> source, String in, String out) {
         if (has(Edit.PREPENDED)) countSecondInput();
         if (has(Edit.FIRST_GLOBAL)) globalCustomers();
-        KStream<String, String> input = has(Edit.OTHER_INPUT) ? builder.stream(in2) : source.get();
+        KStream<String, String> input = source.apply(has(Edit.OTHER_INPUT) ? in2 : in);
         KStream<String, String> prepared = beforeBase(input);
         String base = options.path("base").asText("count");
         KStream<String, String> result = switch (base) {
@@ -149,7 +152,7 @@ final class DslCatalogue {
         if (has(Edit.FILTER)) stream = stream.filter((k, v) -> v != null);
         if (has(Edit.FIRST_SINK)) stream.to(out2);
         if (has(Edit.FIRST_STORE)) stream.groupByKey().count(Materialized.as("audit"));
-        if (has(Edit.FIRST_COUNT)) stream.groupByKey().count();
+        if (has(Edit.FIRST_COUNT)) stream.groupByKey().count(keyValueStore(null));
         if (has(Edit.MERGE)) stream = stream.merge(builder.stream(in2));
         if (has(Edit.LOOKUP)) stream = stream.leftJoin(customers(), (v, customer) -> v);
         if (has(Edit.REPARTITION)) {
@@ -173,13 +176,22 @@ final class DslCatalogue {
         Duration size = Duration.ofHours(has(Edit.LONGER_WINDOW) ? 2 : 1);
         JoinWindows within = JoinWindows.ofTimeDifferenceWithNoGrace(size);
         StreamJoined<String, String, String> joined = StreamJoined.<String, String, String>as(name("pairs")).withName(name("pair"));
+        JsonNode names = options.path("joinStoreNames");
+        if (names.isArray()) {
+            joined = joined.withThisStoreSupplier(joinStore(names.get(0), size)).withOtherStoreSupplier(joinStore(names.get(1), size));
+        }
         KStream<String, String> pairs = has(Edit.LEFT_JOIN)
             ? left.leftJoin(right, (l, r) -> l, within, joined)
             : left.join(right, (l, r) -> l, within, joined);
         var counts = pairs.groupBy((k, v) -> k, Grouped.as(options.path("repartitionName").asText(name("regroup"))))
-            .windowedBy(TimeWindows.ofSizeWithNoGrace(size))
+            .windowedBy(TimeWindows.ofSizeAndGrace(size, size))
             .count(this.<WindowStore<Bytes, byte[]>>countStore());
         return suppressed(counts).toStream((window, count) -> window.key()).mapValues(count -> count.toString());
+    }
+
+    /** Only a supplier can give a join's store a former name, because withStoreName() appends a suffix. */
+    private static WindowBytesStoreSupplier joinStore(JsonNode name, Duration difference) {
+        return Stores.persistentWindowStore(name.asText(), difference.multipliedBy(2), difference.multipliedBy(2), true);
     }
 
     private <S extends StateStore> Materialized<String, Long, S> countStore() {
