@@ -12,7 +12,13 @@ const PROCESS_TIMEOUT_MS = 300_000;
 export const SERVER_WAIT = { timeoutMs: 30_000, pause: () => sleep(20) };
 
 export type Settings = Readonly<Record<string, string | number>>;
-type LogRecord = { level?: number | string; admin?: string; nodeId?: number; port?: number };
+type LogRecord = {
+  level?: number | string;
+  tokenKind?: string;
+  admin?: string;
+  nodeId?: number;
+  port?: number;
+};
 
 export type Server = {
   readonly client: WireClient;

@@ -6,7 +6,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect } from 'chai';
 import type { RequestInput } from '../../src/wire/apis.ts';
-import { decodeResponseFrame, encodeRequestFrame } from '../../src/wire/headers.ts';
+import {
+  decodeResponseFrame,
+  encodeRequestFrame,
+  encodeResponseFrame,
+} from '../../src/wire/headers.ts';
 import { PARTITIONS, streamsJoin } from '../support/migration/scripted-members.ts';
 import type { WireClient } from '../support/server/wire-client.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -15,9 +19,16 @@ import { readRoutes } from './server-probes.ts';
 import { keysOf, type Probe } from './snapshot.ts';
 import { withGateway } from './stored-data.ts';
 
+type Heartbeat = RequestInput<typeof HEARTBEAT>;
+
 const HEARTBEAT = 'StreamsGroupHeartbeat';
+const HEADER = { correlationId: 1, clientId: 'app' };
 /** How the released library ends a heartbeat: with the one tagged field 10000, whose value is 1. */
 const LIBRARY_TAGS = Buffer.from('01904e0101', 'hex');
+/** From release 0.4.0 on, field 9998, 9997 or 9999 can precede that one. */
+const HOLDING_TAGS = Buffer.from('028e4e0101904e0101', 'hex');
+const THROUGH_GATEWAY_TAGS = Buffer.from('028d4e0101904e0101', 'hex');
+const DRAIN_TAGS = Buffer.from('028f4e0101904e0101', 'hex');
 const NO_TAGS = Buffer.of(0);
 const ALL_TASKS = [{ subtopologyId: '0', partitions: PARTITIONS }];
 /** A property, a metric or a group of metrics, such as `headgate-loss-total`. */
@@ -95,23 +106,75 @@ function observeMember(build: Build, isLending: boolean) {
           members: directKeys(await server.get('/api/members?group=g')),
           membersCommand: directKeys(await build.json(members)),
         };
-        const placeholder = kafka.coordinator.groups.get('g');
+        // The response must name this membership, or the broker would reject the member's commits.
+        // It is read now, because the end of the loan replaces it.
+        const upstream = kafka.coordinator.groups.get('g');
+        const placeholder = upstream?.members.map(({ memberId, request }) => ({
+          generationId: upstream.generationId,
+          memberId,
+          instanceId: request.groupInstanceId,
+        }));
+        const holding = await exchange(client, { memberEpoch }, HOLDING_TAGS);
+        const throughGateway = await exchange(client, { memberEpoch }, THROUGH_GATEWAY_TAGS);
         const plain = await exchange(client, { memberEpoch }, NO_TAGS);
         return {
           joinRequest: join.bytes.request,
           direct: direct.bytes,
+          holding: holding.bytes,
+          throughGateway: throughGateway.bytes,
           plain: plain.bytes,
-          // The response must name this membership, or the broker would reject the member's commits.
-          placeholder: placeholder?.members.map(({ memberId, request }) => ({
-            generationId: placeholder.generationId,
-            memberId,
-            instanceId: request.groupInstanceId,
-          })),
+          echo: await readEcho(client),
+          placeholder,
           ...views,
+          ...(!isLending && { drain: await observeDrain(client, memberEpoch) }),
         };
       },
     ),
   );
+}
+
+/** Returns the tagged fields that answer the only member's request for a drain, as it proceeds. */
+async function observeDrain(client: WireClient, memberEpoch: number) {
+  const member = (first: Heartbeat, tags: Buffer) => {
+    let request = first;
+    let activeTasks = first.activeTasks ?? null;
+    return async () => {
+      const { response, fields } = await exchange(client, request, tags);
+      activeTasks = response.activeTasks ?? activeTasks;
+      const tasks = { activeTasks, standbyTasks: [], warmupTasks: [] };
+      request = { memberId: first.memberId ?? 'm', memberEpoch: response.memberEpoch, ...tasks };
+      return fields;
+    };
+  };
+  const tasks = { activeTasks: ALL_TASKS, standbyTasks: [], warmupTasks: [] };
+  const leaving = member({ memberEpoch, ...tasks }, DRAIN_TAGS);
+  const staying = member({ ...streamsJoin({ processId: 'q' }), memberId: 'n' }, LIBRARY_TAGS);
+  const changeFrom = (previous: string, ...others: (() => Promise<string>)[]) => {
+    const poll = async () => {
+      for (const heartbeat of others) await heartbeat();
+      const fields = await leaving();
+      return fields === previous ? undefined : fields;
+    };
+    return waitFor('the next state of the drain', poll, SERVER_WAIT);
+  };
+  const refusal = await leaving();
+  await staying();
+  const draining = await changeFrom(refusal);
+  return {
+    // The size and the message that follows the state may change.
+    refused: refusal.replace(/^(.{6})(?:[89a-f].)?..(..).+/, '$1 SIZE $2 MESSAGE'),
+    draining,
+    safe: await changeFrom(draining, staying),
+  };
+}
+
+/** Returns the tagged fields of the response to the library's ApiVersions request. */
+async function readEcho(client: WireClient): Promise<string> {
+  const software = { clientSoftwareName: 'apache-kafka-java', clientSoftwareVersion: '4.4.0' };
+  const untagged = encodeRequestFrame('ApiVersions', 3, HEADER, software);
+  const { frame } = await sendTagged(client, untagged, LIBRARY_TAGS);
+  const response = decodeResponseFrame('ApiVersions', 3, frame);
+  return taggedFields(frame, encodeResponseFrame('ApiVersions', 3, 1, response));
 }
 
 function directKeys(body: unknown): Set<string> {
@@ -119,15 +182,28 @@ function directKeys(body: unknown): Set<string> {
 }
 
 /** Sends a heartbeat that ends with `tags`. Returns its response, and both frames in hexadecimal. */
-async function exchange(client: WireClient, fields: RequestInput<typeof HEARTBEAT>, tags: Buffer) {
-  const header = { correlationId: 1, clientId: 'app' };
+async function exchange(client: WireClient, fields: Heartbeat, tags: Buffer) {
   const body = { groupId: 'g', memberId: 'm', ...fields };
-  const untagged = encodeRequestFrame(HEARTBEAT, 1, header, body).subarray(0, -NO_TAGS.length);
-  const request = Buffer.concat([untagged, tags]);
+  const untagged = encodeRequestFrame(HEARTBEAT, 1, HEADER, body);
+  const { request, frame } = await sendTagged(client, untagged, tags);
+  const response = decodeResponseFrame(HEARTBEAT, 1, frame);
+  expect(response.errorCode, response.errorMessage ?? 'heartbeat').to.equal(0);
+  return {
+    response,
+    fields: taggedFields(frame, encodeResponseFrame(HEARTBEAT, 1, 1, response)),
+    bytes: { request: request.toString('hex'), response: frame.toString('hex') },
+  };
+}
+
+async function sendTagged(client: WireClient, untagged: Buffer, tags: Buffer) {
+  const request = Buffer.concat([untagged.subarray(0, -NO_TAGS.length), tags]);
   request.writeInt32BE(request.length - Int32Array.BYTES_PER_ELEMENT);
   client.write(request);
   const [frame = expect.fail('The connection closed without a response')] = await client.take(1);
-  const response = decodeResponseFrame(HEARTBEAT, 1, frame);
-  expect(response.errorCode, response.errorMessage ?? 'heartbeat').to.equal(0);
-  return { response, bytes: { request: request.toString('hex'), response: frame.toString('hex') } };
+  return { request, frame };
+}
+
+/** `untagged` is the same response without the fields, and with a length prefix. */
+function taggedFields(frame: Buffer, untagged: Buffer): string {
+  return frame.toString('hex', untagged.length - Int32Array.BYTES_PER_ELEMENT - NO_TAGS.length);
 }

@@ -10,7 +10,12 @@ import type { LevelJournal } from '../../src/store/level/level-journal.ts';
 import { twoMembers } from '../history/recorded-group.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
-import { DIRECT_RELEASE, releasedBuild, skipWithoutRelease } from '../support/released-build.ts';
+import {
+  DIRECT_RELEASE,
+  releasedBuild,
+  skipWithoutRelease,
+  UPDATES_RELEASE,
+} from '../support/released-build.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const CURRENT = fileURLToPath(new URL('../..', import.meta.url));
@@ -104,6 +109,30 @@ describe('the journal across an upgrade, a rollback and a second upgrade', funct
       );
       expect(timesOf(next)).to.deep.equal(timesIn(2));
     }));
+
+  it(`is shared with ${UPDATES_RELEASE}, which reads, continues and prunes the blocks`, async function () {
+    skipWithoutRelease(this, UPDATES_RELEASE);
+    const withBlocks = join(await releasedBuild(UPDATES_RELEASE), 'dist');
+    await inTemporaryFolder(async (folder) => {
+      const written: UnwordedEntry[] = [];
+      for (const [phase, build] of [withBlocks, CURRENT, withBlocks, CURRENT].entries()) {
+        const entries = await withJournal(build, folder, (journal) => {
+          for (const entry of entriesOf(phase)) journal.write(entry);
+          return readAll(journal);
+        });
+        written.push(...entriesOf(phase));
+        const expected = written.map((entry, sequence) => ({ sequence, ...wordEntry(entry) }));
+        expect(entries).to.deep.equal(JSON.parse(JSON.stringify(expected)));
+      }
+      const prune = (journal: LevelJournal) => {
+        journal.write({ ...(history[0] as UnwordedEntry), groupId: 'other', atMs: 3_500 });
+        return readAll(journal);
+      };
+      const bounds = { nowMs: 3_500, retentionMs: 1_000 };
+      await withJournal(withBlocks, folder, prune, bounds);
+      expect(timesOf(await withJournal(CURRENT, folder, readAll))).to.deep.equal(timesIn(3));
+    });
+  });
 
   it('is pruned by age and by size in both formats, oldest first', async () => {
     for (const limit of ['age', 'size']) {

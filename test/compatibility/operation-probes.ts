@@ -1,4 +1,4 @@
-/** Probes of the interfaces that the third release added, and the fourth extended. */
+/** Probes of the interfaces that the third release added, and later ones extended. */
 
 import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
@@ -15,6 +15,8 @@ const ADMIN_TOKEN = 'an-admin-token-for-this-test';
 const ENUM_TYPES = [
   ...['DecisionCause', 'DrainState', 'FindingKind', 'InterimReason', 'Progress', 'Severity'],
   ...['WarmupStatus', 'Cause', 'WaitingKind', 'HTTP_ERROR_CODES'],
+  ...['GroupVerdict', 'PauseGap', 'TokenKind'],
+  ...['TaskHoldReason', 'MemberHoldReason', 'StagedHoldReason'],
 ];
 const DECLARATIONS = [
   'src/client/client-api.d.ts',
@@ -109,9 +111,10 @@ export const OPERATION_PROBES: Record<string, Probe> = {
         ]),
       ),
       enums: await collect(ENUM_TYPES, async (name) => {
-        const union = new RegExp(`^export (?:type|const) ${name} =([\\s|[]*'[^;]*);`, 'm').exec(
-          code,
-        )?.[1];
+        const union = new RegExp(
+          `^(?:export )?(?:type|const) ${name} =([\\s|[]*'[^;]*);`,
+          'm',
+        ).exec(code)?.[1];
         return new Set(union?.match(/(?<=\s')[^']+(?=')/g));
       }),
       types: await collect(

@@ -1,11 +1,21 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import type { Release } from '../support/released-build.ts';
 import type { Build } from './build.ts';
 import { readSource } from './operation-probes.ts';
 import { withDeployment } from './scenario.ts';
 import { probeGroupCommands, probeServer, probeStore } from './server-probes.ts';
-import { collect, fixture, keysOf, type Probe, readSnapshot, shapeOf } from './snapshot.ts';
+import {
+  collect,
+  FIFTH_RELEASE,
+  fixture,
+  keysOf,
+  type Probe,
+  readSnapshot,
+  SECOND_RELEASE,
+  shapeOf,
+} from './snapshot.ts';
 
 const COMMANDS = [
   ...['', 'serve', 'config', 'visualize', 'assign', 'demo', 'codec'],
@@ -32,11 +42,18 @@ const RARE_ENUMS = [
   ...['ownerGone', 'INCORRECTLY_PARTITIONED_TOPICS', 'MISSING_INTERNAL_TOPICS'],
 ];
 
-/** The probes for which the later releases have recorded what they added. */
-export const EXTENDED_PROBES = [
-  ...['standalone-server', 'gateway-server', 'group-commands'],
-  ...['settings', 'manifest', 'flags', 'charts'],
-];
+/** The probes for which later releases have recorded what they added, with the first that has. */
+export const EXTENDED_SINCE: Readonly<Record<string, Release>> = {
+  'standalone-server': SECOND_RELEASE,
+  'gateway-server': SECOND_RELEASE,
+  'group-commands': SECOND_RELEASE,
+  settings: SECOND_RELEASE,
+  manifest: SECOND_RELEASE,
+  flags: SECOND_RELEASE,
+  charts: SECOND_RELEASE,
+  'codec-keys': FIFTH_RELEASE,
+  'bench-assign': FIFTH_RELEASE,
+};
 
 export const PROBES: Record<string, Probe> = {
   'standalone-data': (build) => probeStore(build, 'standalone'),
@@ -97,7 +114,7 @@ export const PROBES: Record<string, Probe> = {
 
   charts: (build) =>
     collect(
-      ['group', 'member', 'shard', 'description', 'placeholder', 'migration'],
+      ['group', 'member', 'shard', 'description', 'placeholder', 'migration', 'handover'],
       async (name) => {
         const chart = await build.json<{ states: { name: string }[] }>([
           'visualize',

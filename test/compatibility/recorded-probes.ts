@@ -1,9 +1,11 @@
 import { ALL_RELEASES, type Release } from '../support/released-build.ts';
 import { COMMAND_PROBES } from './command-probes.ts';
 import { DIRECT_PROBES } from './direct-probes.ts';
+import { HELM_PROBES } from './helm-probes.ts';
+import { OBSERVER_PROBES } from './observer-probes.ts';
 import { OPERATION_PROBES } from './operation-probes.ts';
-import { EXTENDED_PROBES, PROBES } from './probes.ts';
-import { FOURTH_RELEASE, type Probe, THIRD_RELEASE } from './snapshot.ts';
+import { EXTENDED_SINCE, PROBES } from './probes.ts';
+import { FIFTH_RELEASE, FOURTH_RELEASE, type Probe, THIRD_RELEASE } from './snapshot.ts';
 
 /** The first snapshot is complete, and each later one holds what its release added. */
 type RecordedProbe = { name: string; probe: Probe; snapshots: readonly string[] };
@@ -11,18 +13,22 @@ type RecordedProbe = { name: string; probe: Probe; snapshots: readonly string[] 
 /** Every probe, except those of the later releases' stored data. */
 export const RECORDED_PROBES: readonly RecordedProbe[] = [
   ...Object.entries(PROBES).map(([name, probe]) => {
-    const later = EXTENDED_PROBES.includes(name) ? ALL_RELEASES : [];
-    return { name, probe, snapshots: [name, ...later.map((release) => `${release}/${name}`)] };
+    const first = EXTENDED_SINCE[name];
+    return { name, probe, snapshots: [name, ...(first ? snapshotsSince(first, name) : [])] };
   }),
   ...since(THIRD_RELEASE, OPERATION_PROBES),
   ...since(FOURTH_RELEASE, { ...COMMAND_PROBES, ...DIRECT_PROBES }),
+  ...since(FIFTH_RELEASE, { ...OBSERVER_PROBES, ...HELM_PROBES }),
 ];
 
 function since(first: Release, probes: Record<string, Probe>): RecordedProbe[] {
-  const releases = ALL_RELEASES.slice(ALL_RELEASES.indexOf(first));
   return Object.entries(probes).map(([name, probe]) => ({
     name,
     probe,
-    snapshots: releases.map((release) => `${release}/${name}`),
+    snapshots: snapshotsSince(first, name),
   }));
+}
+
+function snapshotsSince(first: Release, name: string): string[] {
+  return ALL_RELEASES.slice(ALL_RELEASES.indexOf(first)).map((release) => `${release}/${name}`);
 }

@@ -1,5 +1,6 @@
 import { libraryJar } from '../support/direct/java-library.ts';
-import { requireKafka } from '../support/prerequisites.ts';
+import { extendedSuite } from '../support/extended.ts';
+import { requireKafka, requireTools } from '../support/prerequisites.ts';
 import { ALL_RELEASES } from '../support/released-build.ts';
 import { RECORDED_PROBES } from './recorded-probes.ts';
 import { testProbe } from './snapshot.ts';
@@ -7,18 +8,25 @@ import { probeBackup, storedDataProbes } from './stored-data.ts';
 
 describe('compatibility with the releases', () => {
   for (const { name, probe, snapshots } of RECORDED_PROBES) {
-    if (name !== 'java-library') {
-      testProbe(probe, snapshots);
-      continue;
-    }
-    describe('the Java library', () => {
-      before(function () {
-        this.timeout(300_000);
-        requireKafka(this);
-        libraryJar();
+    if (name === 'java-library') {
+      describe('the Java library', () => {
+        before(function () {
+          this.timeout(300_000);
+          requireKafka(this);
+          libraryJar();
+        });
+        testProbe(probe, snapshots);
       });
+    } else if (name === 'helm-manifests') {
+      extendedSuite('the rendered Helm chart', () => {
+        before(function () {
+          requireTools(this, 'helm');
+        });
+        testProbe(probe, snapshots);
+      });
+    } else {
       testProbe(probe, snapshots);
-    });
+    }
   }
 
   for (const release of ALL_RELEASES) {

@@ -9,6 +9,7 @@ export const FIRST_RELEASE = '0501eca';
 export const SECOND_RELEASE = 'ee3d0091';
 export const THIRD_RELEASE = 'ac4f76cc';
 export const FOURTH_RELEASE = '489bb8ff';
+export const FIFTH_RELEASE = '3a794f68';
 
 /** Observes one part of a build's interface. A `Set` in the result may gain elements later. */
 export type Probe = (build: Build) => Promise<unknown>;
@@ -18,14 +19,15 @@ const ENUM_PATH =
   /\.(state|groupState|groupType|protocolType|type|cause|role|until|warming|leaving|landing|fault|status|assignor|why|source|mode)$/;
 
 /**
- * Never recorded: overdue members, a late diagram, the series that wait for a diagnosis, and the
- * reasons of the moves in a journal. `assignments.json` pins the codes of those reasons.
+ * Never recorded: overdue members, the holds in a command's output, a late diagram, the series that
+ * wait for a diagnosis, and the reasons of the moves in a journal. `observation.json` pins the holds,
+ * and `assignments.json` the codes of those reasons.
  */
 const TIMING_DEPENDENT =
-  /\.silent\b|\.svgError:|\.deadlineAtMs:|^\$\.report\.moves.* = |^headgate_group_(findings|severity|members|lag_\w+|stalled_tasks)\{/;
+  /\.silent\b|^\$(\.live\..*|\[\]\.waitingFor\[\])\.holds?\b|\.svgError:|\.deadlineAtMs:|^\$\.report\.moves.* = |^headgate_group_(findings|severity|members|lag_\w+|stalled_tasks)\{/;
 
 /** Never recorded either: a transition's cause is a sentence, unlike a journal entry's. */
-const PROSE = /\.definition\[\]\.cause = /;
+const PROSE = /\.(definition|transitions)\[\]\.cause = /;
 
 export function fixture(...path: string[]): string {
   return join(PROJECT_ROOT, 'test/compatibility/fixtures', ...path);

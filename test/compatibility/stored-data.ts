@@ -28,7 +28,7 @@ import {
 
 /** LevelDB's diagnostic log is excluded because it can contain local paths. */
 const EXCLUDED_FILES = ['LOG', 'LOG.old', 'LOCK'];
-const KAFKA_STORE = { store: 'kafka', 'offsets.topic.num.partitions': 2 };
+export const KAFKA_STORE = { store: 'kafka', 'offsets.topic.num.partitions': 2 };
 const MIGRATING = 'migrating';
 const USERS_FILE = fixture(SECOND_RELEASE, 'users.txt');
 const USERS = ['orders', 'other'];

@@ -13,14 +13,19 @@ const COMMITS = {
   ee3d0091: 'ee3d0091f9bf8da92a3f4c5fa3ac6d7c0ab00dfe',
   ac4f76cc: 'ac4f76ccc45e0539af0f701700d3c51b5751065b',
   '489bb8ff': '489bb8ff19eec2d71969dedf404887d5a5e87092',
+  '3a794f68': '3a794f689d4bbfc2e112ca29650582ac0e822b1c',
 };
 export type Release = keyof typeof COMMITS;
 /** The releases that lend no identity, oldest first. */
 export const RELEASES: readonly Release[] = ['ee3d0091', 'ac4f76cc'];
 /** Version 0.3.0, the first release with direct mode and the Java library. */
 export const DIRECT_RELEASE: Release = '489bb8ff';
+/** Version 0.4.0, the first release with topology updates, journal blocks and the Helm chart. */
+export const UPDATES_RELEASE: Release = '3a794f68';
+/** The releases with direct mode and the Java library, oldest first. */
+export const DIRECT_RELEASES: readonly Release[] = [DIRECT_RELEASE, UPDATES_RELEASE];
 /** The releases whose instances must be able to run beside those of this checkout, oldest first. */
-export const ALL_RELEASES: readonly Release[] = [...RELEASES, DIRECT_RELEASE];
+export const ALL_RELEASES: readonly Release[] = [...RELEASES, ...DIRECT_RELEASES];
 /** The default, because this release lacks the most features. */
 const OLDEST: Release = 'ee3d0091';
 const PROJECT_ROOT = fileURLToPath(new URL('../../../', import.meta.url));

@@ -1,6 +1,6 @@
 import { extendedSuite } from '../../support/extended.ts';
-import { ALL_RELEASES, DIRECT_RELEASE, skipWithoutRelease } from '../../support/released-build.ts';
-import { BESIDE_RELEASES, RELEASED_LIBRARY, RELEASED_SERVER, ROLLBACKS } from './releases.ts';
+import { ALL_RELEASES, DIRECT_RELEASES, skipWithoutRelease } from '../../support/released-build.ts';
+import { BESIDE_RELEASES, RELEASED_LIBRARIES, RELEASED_SERVERS, ROLLBACKS } from './releases.ts';
 import { defineScenarios } from './scenarios.ts';
 import { useCluster } from './use-cluster.ts';
 
@@ -8,11 +8,12 @@ extendedSuite('direct mode with earlier releases of Headgate', () => {
   before(function () {
     for (const release of ALL_RELEASES) skipWithoutRelease(this, release);
   });
-  const cluster = useCluster('4.4.0', '4.4.0', { version: '4.3.1', library: DIRECT_RELEASE });
+  const libraries = DIRECT_RELEASES.map((library) => ({ version: '4.3.1', library }));
+  const cluster = useCluster('4.4.0', '4.4.0', ...libraries);
 
   describe('one instance', () =>
-    defineScenarios([...ROLLBACKS, RELEASED_SERVER, RELEASED_LIBRARY], (scenario) =>
-      cluster(scenario === RELEASED_LIBRARY ? 1 : 0),
+    defineScenarios([...ROLLBACKS, ...RELEASED_SERVERS, ...RELEASED_LIBRARIES], (scenario) =>
+      cluster(RELEASED_LIBRARIES.indexOf(scenario) + 1),
     ));
 
   // The first instance creates a Kafka store, which is too slow while other scenarios start.

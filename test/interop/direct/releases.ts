@@ -7,7 +7,7 @@ import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
 import {
   ALL_RELEASES,
-  DIRECT_RELEASE,
+  DIRECT_RELEASES,
   RELEASES,
   type Release,
   releasedMainFile,
@@ -83,17 +83,18 @@ export const ROLLBACKS = ALL_RELEASES.map((release) =>
   cutOffAcross(`restart-${release}`, `a rollback to ${release}`, release),
 );
 
-/** This scenario must run in a JVM with the released library. */
-export const RELEASED_LIBRARY = cutOffAcross(
-  'released-library',
-  `a restart, with the library of ${DIRECT_RELEASE}`,
+/** Each of these scenarios must run in a JVM with the library of its release. */
+export const RELEASED_LIBRARIES = DIRECT_RELEASES.map((release) =>
+  cutOffAcross(`library-${release}`, `a restart, with the library of ${release}`),
 );
 
-export const RELEASED_SERVER: Scenario = {
-  ...cutOffAcross('released-server', `a restart, with the server of ${DIRECT_RELEASE}`),
-  open: async ({ folder, brokers }) =>
-    MeteredGateway.open(folder, ['--upstream', brokers], await releasedMainFile(DIRECT_RELEASE)),
-};
+export const RELEASED_SERVERS = DIRECT_RELEASES.map(
+  (release): Scenario => ({
+    ...cutOffAcross(`server-${release}`, `a restart, with the server of ${release}`),
+    open: async ({ folder, brokers }) =>
+      MeteredGateway.open(folder, ['--upstream', brokers], await releasedMainFile(release)),
+  }),
+);
 
 export const BESIDE_RELEASES: readonly Scenario[] = [
   ...RELEASES.map((release) =>
@@ -104,26 +105,28 @@ export const BESIDE_RELEASES: readonly Scenario[] = [
       await app.borrows('a', 'b');
     }),
   ),
-  beside(DIRECT_RELEASE, 'lends and keeps exactly-once output exact', async (app, instances) => {
-    await instances.settled();
-    await scaleOut(app);
-    await app.borrows('a', 'b');
-    const expectTasksKept = app.watchTasks('a');
-    // Each release owns the group in turn, and takes it over from the other.
-    await instances.stop(CURRENT, 'SIGTERM');
-    await instances.settled();
-    await app.progresses();
-    await app.borrows('a', 'b');
-    await instances.start(CURRENT);
-    await instances.settled();
-    await instances.stop(EARLIER, 'SIGKILL');
-    await instances.settled();
-    const identity = await app.identity();
-    await app.close('b');
-    await app.settled(1);
-    await app.progresses();
-    expect(await app.identity(), 'the identity after the move').not.to.equal(identity);
-    await app.borrows('a');
-    expectTasksKept();
-  }),
+  ...DIRECT_RELEASES.map((release) =>
+    beside(release, 'lends and keeps exactly-once output exact', async (app, instances) => {
+      await instances.settled();
+      await scaleOut(app);
+      await app.borrows('a', 'b');
+      const expectTasksKept = app.watchTasks('a');
+      // Each release owns the group in turn, and takes it over from the other.
+      await instances.stop(CURRENT, 'SIGTERM');
+      await instances.settled();
+      await app.progresses();
+      await app.borrows('a', 'b');
+      await instances.start(CURRENT);
+      await instances.settled();
+      await instances.stop(EARLIER, 'SIGKILL');
+      await instances.settled();
+      const identity = await app.identity();
+      await app.close('b');
+      await app.settled(1);
+      await app.progresses();
+      expect(await app.identity(), 'the identity after the move').not.to.equal(identity);
+      await app.borrows('a');
+      expectTasksKept();
+    }),
+  ),
 ];

@@ -1,0 +1,85 @@
+/** Probes of the Helm chart, whose values files users keep across releases. */
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { parse, stringify } from 'yaml';
+import { runClient } from '../support/kubernetes/helm.ts';
+import { parseManifest } from '../support/kubernetes/manifest.ts';
+import type { Build } from './build.ts';
+import { collect, FIFTH_RELEASE, fixture, type Probe } from './snapshot.ts';
+
+const CHART = 'docs/examples/deployment/chart';
+/** No value controls these fields, so a release may tune them. */
+const TUNING = [
+  ...['minReadySeconds', 'strategy', 'topologySpreadConstraints', 'lifecycle', 'securityContext'],
+  ...['startupProbe', 'readinessProbe', 'livenessProbe'],
+];
+
+type Schema = {
+  readonly $ref?: string;
+  readonly type?: string | readonly string[];
+  readonly enum?: readonly string[];
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly definitions?: Readonly<Record<string, Schema>>;
+  readonly additionalProperties?: Schema | boolean;
+  readonly items?: Schema;
+  readonly else?: Schema;
+};
+
+export const HELM_PROBES: Record<string, Probe> = {
+  /** Reads the chart's files, so it needs no Helm. */
+  async 'helm-values'(build) {
+    const schema: Schema = JSON.parse(await readChartFile(build, 'values.schema.json'));
+    return {
+      accepted: new Set(acceptedValues(schema, 'values', schema)),
+      defaults: parse(await readChartFile(build, 'values.yaml')),
+    };
+  },
+
+  /** Renders each of the values files in `helm-values.yaml`. */
+  async 'helm-manifests'(build) {
+    const files = parse(await readFile(fixture(FIFTH_RELEASE, 'helm-values.yaml'), 'utf8'));
+    const { appVersion } = parse(await readChartFile(build, 'Chart.yaml'));
+    return collect(Object.keys(files), async (release) => {
+      const args = ['template', release, join(build.root, CHART), '--values', '-'];
+      const { code, out, errors } = await runClient('helm', args, stringify(files[release]));
+      if (code !== 0) throw new Error(`The values "${release}" do not render: ${errors}`);
+      const objects = parseManifest(out.replace(`:${appVersion}"`, ':APP_VERSION"'));
+      return Object.fromEntries(
+        objects.map((object) => [`${object.kind} ${object.metadata.name}`, comparable(object)]),
+      );
+    });
+  },
+};
+
+function readChartFile({ root }: Build, name: string): Promise<string> {
+  return readFile(join(root, CHART, name), 'utf8');
+}
+
+/** Lists each key path that the schema accepts, with its types or its enum values. */
+function acceptedValues(schema: Schema, path: string, root: Schema): string[] {
+  const definition = root.definitions?.[schema.$ref?.replace('#/definitions/', '') ?? ''];
+  const { type = [], properties = {}, ...rest } = definition ?? schema;
+  const nested = (child: Schema | boolean | undefined, suffix: string) =>
+    typeof child === 'object' ? acceptedValues(child, path + suffix, root) : [];
+  return [
+    path,
+    ...[type].flat().map((name) => `${path}: ${name}`),
+    ...(rest.enum ?? []).map((value) => `${path} = ${value}`),
+    ...Object.entries(properties).flatMap(([key, child]) => nested(child, `.${key}`)),
+    ...nested(rest.additionalProperties, '.*'),
+    ...nested(rest.items, '[]'),
+    ...nested(rest.else, ''),
+  ];
+}
+
+/** Turns lists of named items, such as variables and ports, into objects, so that they may grow. */
+function comparable(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (!Array.isArray(value)) {
+    const entries = Object.entries(value).filter(([key]) => !TUNING.includes(key));
+    return Object.fromEntries(entries.map(([key, field]) => [key, comparable(field)]));
+  }
+  if (!value.every((item) => item?.name)) return value.map(comparable);
+  return Object.fromEntries(value.map(({ name, ...item }) => [name, comparable(item)]));
+}
