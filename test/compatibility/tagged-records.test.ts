@@ -1,0 +1,95 @@
+import { expect } from 'chai';
+import { decodeRecord, encodeRecord } from '../../src/wire/records/group-record.ts';
+
+const bytes = (...parts: string[]) => Buffer.from(parts.join('').replaceAll(' ', ''), 'hex');
+
+const SUBTOPOLOGY = {
+  subtopologyId: '0',
+  sourceTopics: ['a'],
+  sourceTopicRegex: [],
+  stateChangelogTopics: [],
+  repartitionSinkTopics: [],
+  repartitionSourceTopics: [],
+  copartitionGroups: [],
+};
+const TOPIC = { partitions: 4, replicationFactor: 3, topicConfigs: [] };
+const WITH_EVERY_FIELD = {
+  ...SUBTOPOLOGY,
+  sourceTopicRegex: ['p'],
+  stateChangelogTopics: [{ ...TOPIC, name: 'c', topicConfigs: [{ key: 'k', value: 'v' }] }],
+  repartitionSinkTopics: ['s'],
+  repartitionSourceTopics: [{ ...TOPIC, name: 'r' }],
+  copartitionGroups: [{ sourceTopics: [0], sourceTopicRegex: [0], repartitionSourceTopics: [0] }],
+};
+const TOPOLOGY = {
+  type: 'topology',
+  groupId: 'g',
+  value: { epoch: 1, subtopologies: [SUBTOPOLOGY] },
+} as const;
+const TOPOLOGY_KEY = bytes('0017 000167');
+/** An array that holds `SUBTOPOLOGY`. */
+const SUBTOPOLOGIES = '02 0230 020261 01 01 01 01 01 00';
+
+/** No recorded store has these tagged fields. Never change the bytes, because stores hold them. */
+const CASES = {
+  "a topology without others, which is Kafka's record": {
+    record: TOPOLOGY,
+    key: TOPOLOGY_KEY,
+    value: bytes('0000 00000001', SUBTOPOLOGIES, '00'),
+  },
+  'a topology with an earlier and a withdrawn one': {
+    record: {
+      ...TOPOLOGY,
+      others: [
+        { epoch: 0, subtopologies: [SUBTOPOLOGY] },
+        { epoch: 2, subtopologies: [WITH_EVERY_FIELD] },
+      ],
+    },
+    key: TOPOLOGY_KEY,
+    value: bytes(
+      `0000 00000001 ${SUBTOPOLOGIES}`,
+      // One tagged field, with the tag 10000, 74 bytes and two topologies.
+      '01 904e 4a 03',
+      `00000000 ${SUBTOPOLOGIES} 00`,
+      '00000002 02 0230 020261 020270',
+      '02 0263 00000004 0003 02 026b 0276 00 00',
+      '020273',
+      '02 0272 00000004 0003 01 00',
+      '02 020000 020000 020000 00',
+      '00 00',
+    ),
+  },
+  'a member that has borrowed an identity, as release 3a794f68 wrote it': {
+    record: {
+      type: 'memberMetadata',
+      groupId: 'g',
+      memberId: 'm',
+      value: {
+        instanceId: null,
+        rackId: null,
+        clientId: 'app',
+        clientHost: '/h',
+        rebalanceTimeoutMs: 1_000,
+        topologyEpoch: 1,
+        processId: 'p',
+        userEndpoint: null,
+        clientTags: [],
+        hasBorrowed: true,
+      },
+    },
+    key: bytes('001300016700016d'),
+    value: bytes('0000000004617070032f68000003e8000000010270ff0101904e0101'),
+  },
+} as const;
+
+for (const [title, { record, key, value }] of Object.entries(CASES)) {
+  describe(`the record of ${title}`, () => {
+    it('is read from the pinned bytes', () => {
+      expect(decodeRecord(key, value)).to.deep.equal(record);
+    });
+
+    it('is written as the pinned bytes', () => {
+      expect(encodeRecord(record)).to.deep.equal({ key, value });
+    });
+  });
+}
