@@ -48,11 +48,12 @@ export function nextRequest(
     const { active, standby, warmup } = client.running;
     return { ...heartbeat, activeTasks: active, standbyTasks: standby, warmupTasks: warmup };
   }
+  const topology = topologyOf(setup, client.version);
   return {
     ...idleHeartbeat(GROUP_ID, memberId, 0),
     instanceId,
     rebalanceTimeoutMs: 60_000,
-    topology: topologyOf(setup, client.topologyEpoch),
+    topology,
     activeTasks: [],
     standbyTasks: [],
     warmupTasks: [],
@@ -136,8 +137,8 @@ export function leaveRequest(
 }
 
 /** Returns the client after it has dropped all its tasks in order to rejoin. */
-export function resetForJoin({ topologyEpoch, disk }: Client): Client {
-  return { ...OFFLINE_CLIENT, topologyEpoch, disk, epoch: 0 };
+export function resetForJoin({ version, disk }: Client): Client {
+  return { ...OFFLINE_CLIENT, version, disk, epoch: 0 };
 }
 
 /** Applies a response. Revoked tasks keep running until {@link reconcile}. */

@@ -6,6 +6,7 @@ import {
 import { emptyGroupEntry, newTransientState } from '../../machines/model/empty.ts';
 import { ApiError } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
+import type { PatternSearch } from '../../machines/model/patterns.ts';
 import { resolveBehaviour } from '../../machines/model/profile.ts';
 import type { TopicsView } from '../../machines/model/topics.ts';
 import { apply } from '../../machines/state/apply.ts';
@@ -23,12 +24,15 @@ import type {
   RunOutcome,
 } from '../../machines/state/decision.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
+import { decideSearchFinished } from '../../machines/topology/patterns.ts';
+import { patternsOf } from '../../machines/topology/resolve-topology.ts';
 import { runAssignor } from '../support/assignors/run-assignor.ts';
 import {
   COORDINATOR_SETTINGS,
   GROUP_ID,
   GROUP_SETTINGS,
 } from '../support/machines/in-memory-coordinator.ts';
+import { searchNames } from '../support/machines/search-names.ts';
 import { topicsOf } from '../support/machines/topology-samples.ts';
 import { recordKey } from '../support/store/group-records.ts';
 import { hasJavaClients, MEMBERS, partitionCounts, type Setup } from './setup.ts';
@@ -95,7 +99,10 @@ export class CoordinatorStep {
     if (hasJavaClients(this.#setup)) this.#endPromotion(memberId);
     try {
       const { heartbeat } = this.#setup.decisions;
-      const decision = heartbeat(this.#existingEntry, request, client, this.#context());
+      const patterns = request.topology === null ? [] : patternsOf(request.topology);
+      const searched =
+        patterns.length === 0 ? request : { ...request, patternSearch: this.#search(patterns) };
+      const decision = heartbeat(this.#existingEntry, searched, client, this.#context());
       this.#execute(decision);
       const { reply } = decision;
       if (reply.kind === 'response') this.#send(memberId, reply.value, 'current');
@@ -175,6 +182,15 @@ export class CoordinatorStep {
     return this.outcome();
   }
 
+  /** Completes the oldest pattern search. */
+  searchFinished(): Outcome {
+    const [query, ...searches] = this.#state.searches;
+    if (query === undefined) return this.outcome();
+    this.#change({ searches });
+    const outcome = { ...query, search: this.#search(query.patterns) };
+    return this.#executeTimer(decideSearchFinished(this.#existingEntry, outcome, this.#context()));
+  }
+
   deferralExpired(): Outcome {
     const { deferred } = this.#state;
     if (deferred !== undefined) this.#expireDeferral(deferred);
@@ -242,6 +258,11 @@ export class CoordinatorStep {
 
   #context(): DecisionContext {
     return contextOf(this.#setup, this.#state);
+  }
+
+  /** No pattern matches the topic that can be deleted, so the result never changes. */
+  #search(patterns: readonly string[]): PatternSearch {
+    return searchNames(patterns, Object.keys(partitionCounts(this.#setup)), 0);
   }
 
   /** A member gets no new replica for a second after a promotion. The model skips that wait. */
@@ -331,6 +352,9 @@ export class CoordinatorStep {
         this.#change({ runs: [...runs, pending].slice(-PENDING_RUNS_MAX) });
         return;
       }
+      case 'searchTopics':
+        this.#change({ searches: [...this.#state.searches, effect.query] });
+        return;
       case 'measureChangelogs':
         this.#change({ isMeasuring: true });
         return;

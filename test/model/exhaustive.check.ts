@@ -7,6 +7,7 @@ import { type Bounds, explore } from './explore.ts';
 import { MOVE_KINDS, type MoveKind } from './moves.ts';
 import { PLANS, UPDATE_PLANS } from './plans.ts';
 import { renderTrace } from './render-trace.ts';
+import { rolloutSetup } from './rollouts.ts';
 import { searchSeed } from './search-seed.ts';
 import type { Setup } from './setup.ts';
 
@@ -16,6 +17,7 @@ const STATES_MIN = 200_000;
 const STATES_MAX = 100_000;
 const UNBOUNDED = Number.POSITIVE_INFINITY;
 const WALK_SEEDS = 50;
+const ROLLOUT_SEED = 2;
 /** Each budget is the count that the test printed when it was set, plus a quarter. */
 const WALK_EXCUSE_BUDGET = {
   lateLeave: 9,
@@ -64,6 +66,10 @@ describe('full model check', () => {
         check(setup, { depthMax: fullDepth, statesMax: STATES_MAX });
       });
     }
+
+    it('a generated rollout with patterns: up to 6 moves', () => {
+      check(rolloutSetup(ROLLOUT_SEED), { depthMax: 6, statesMax: STATES_MAX });
+    });
 
     for (const setup of LONG_BUDGETS) {
       it(`${setup.name}: at least ${STATES_MAX} states, or all`, () => {

@@ -1,11 +1,12 @@
 import { drainProgress } from '../../machines/drain/progress.ts';
-import { sameTasksByRole, subtractTasks, unionTasks } from '../../machines/model/task-list.ts';
-import type { TaskList } from '../../machines/model/tasks.ts';
+import { sameTasksByRole } from '../../machines/model/task-list.ts';
+import { misfitsOf } from '../support/rollouts/harms.ts';
 import { contextOf } from './coordinator.ts';
 import { fingerprint, taskBits } from './fingerprint.ts';
 import { applyMove, enabledMoves, isFair, type Move } from './moves.ts';
 import { MEMBERS, partitionCounts, type Setup, topologyOf } from './setup.ts';
 import { type ModelState, OFFLINE } from './state.ts';
+import { tasksOf } from './update-invariants.ts';
 
 /** A violated property and the moves that lead to it. */
 export type Violation = { readonly failure: string; readonly path: readonly Move[] };
@@ -82,7 +83,10 @@ export function checkQuiescent(setup: Setup, state: ModelState): string | undefi
   return undefined;
 }
 
-/** Checks that the group is Empty, or Stable with every client running its target assignment. */
+/**
+ * Checks that the group is Empty, or Stable at the newest topology that a client has, with every
+ * client running its target assignment.
+ */
 function checkConverged(setup: Setup, { clients, coordinator }: ModelState): string | undefined {
   const { group } = coordinator.entry;
   const present = clients.flatMap((client, index) =>
@@ -93,26 +97,21 @@ function checkConverged(setup: Setup, { clients, coordinator }: ModelState): str
       ? undefined
       : `the group is ${group.state}`;
   }
-  if (group?.state !== 'Stable') return `the group is ${group?.state ?? 'missing'}`;
-  // Members with a stale topology get no new tasks, so if all are stale, tasks may be unassigned.
-  const { epoch = 0 } = group.topology ?? {};
-  const areAllStale = present.every(({ client }) => client.topologyEpoch < epoch);
-  const planned = [...group.targets.values()].map(({ active }) => active);
+  const newest = present
+    .map(({ client }) => topologyOf(setup, client.version))
+    .reduce((a, b) => (b.epoch > a.epoch ? b : a));
+  // A member that was alone may have brought a topology that does not fit the topics.
+  if (setup.rollout !== undefined && misfitsOf(newest, partitionCounts(setup)).length > 0)
+    return undefined;
+  if (group?.topology?.epoch !== newest.epoch)
+    return `the group has not returned to topology epoch ${newest.epoch}`;
+  if (group.state !== 'Stable') return `the group is ${group.state}`;
   let owned = 0;
   for (const { client, index } of present) {
     const name = MEMBERS[index] ?? '';
     const target = group.targets.get(name);
     if (client.epoch !== group.assignmentEpoch) return `${name} is at epoch ${client.epoch}`;
-    // A stale member promotes its standby of a task that has no target owner.
-    const promoted = areAllStale
-      ? planned.reduce<TaskList>(subtractTasks, client.running.active)
-      : [];
-    const expected = target && {
-      active: unionTasks(target.active, promoted),
-      standby: subtractTasks(target.standby, promoted),
-      warmup: target.warmup,
-    };
-    if (expected === undefined || !sameTasksByRole(client.running, expected)) {
+    if (target === undefined || !sameTasksByRole(client.running, target)) {
       return `${name} is not running its target assignment`;
     }
     owned |= taskBits(client.running.active);
@@ -120,16 +119,6 @@ function checkConverged(setup: Setup, { clients, coordinator }: ModelState): str
   const { transient } = coordinator.entry;
   const { processes } = drainProgress({ group, transient }, {}, contextOf(setup, coordinator));
   if (processes.some(({ state }) => state === 'draining')) return 'a drain has not finished';
-  if (!areAllStale && owned !== allTaskBits(setup, epoch)) return 'a task has no owner';
+  if (owned !== taskBits(tasksOf(setup, newest))) return 'a task has no owner';
   return undefined;
-}
-
-function allTaskBits(setup: Setup, topologyEpoch: number): number {
-  const counts = partitionCounts(setup);
-  return taskBits(
-    topologyOf(setup, topologyEpoch).subtopologies.map(({ subtopologyId, sourceTopics }) => {
-      const length = Math.max(...sourceTopics.map((name) => counts[name] ?? 0));
-      return { subtopologyId, partitions: Array.from({ length }, (_, partition) => partition) };
-    }),
-  );
 }

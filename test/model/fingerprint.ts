@@ -12,7 +12,7 @@ import type { HeartbeatRequest } from '../../machines/state/commands.ts';
 import { GROUP_SETTINGS } from '../support/machines/in-memory-coordinator.ts';
 import { INTERVAL_MS } from './coordinator.ts';
 import type { MoveKind } from './moves.ts';
-import { hasJavaClients, MEMBERS, type Setup } from './setup.ts';
+import { hasJavaClients, MEMBERS, type Setup, versionOf } from './setup.ts';
 import { type Coordinator, type ModelState, OFFLINE, type PendingRun } from './state.ts';
 
 /**
@@ -32,6 +32,7 @@ import { type Coordinator, type ModelState, OFFLINE, type PendingRun } from './s
  * - Per-task assignment epochs affect only offset commits, which are not modelled.
  * - Clients report in every heartbeat, so the state that only sets their task offset interval is
  *   left out. The clock stands still during warm-ups, so no wait expires. `placement/` models both.
+ * - The warning about a doubtful update affects no decision.
  * - A connection id is the client's current one, that of its late request, or another.
  * - Absolute epochs are included if the group can be deleted, because its epochs then restart while
  *   clients remember the old ones.
@@ -69,7 +70,7 @@ export function fingerprint(setup: Setup, state: ModelState): string {
         client.sendsOffsets && !client.sendsTasks,
       ),
     );
-    out.push(client.topologyEpoch, taskBits(client.disk), client.end?.charCodeAt(0) ?? 0);
+    out.push(client.version, taskBits(client.disk), client.end?.charCodeAt(0) ?? 0);
     if (client.applying !== undefined) putTasks(out, client.applying);
     putTasks(out, client.assigned);
     putTasks(out, client.running);
@@ -113,7 +114,7 @@ function putLiveness(
       isPunctual && isCurrent,
       isPunctual && hasBudget,
       isRecent && isCurrent,
-      isRecent && heard?.isNewcomer === true && memberEpoch <= heard.epoch,
+      isRecent && heard?.isNewcomer === true && memberEpoch >= 0 && memberEpoch <= heard.epoch,
     ),
   );
 }
@@ -177,12 +178,11 @@ function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
   if (group !== undefined) {
     const { groupEpoch, assignmentEpoch } = group;
     if (setup.faults.deletion) out.push(groupEpoch, assignmentEpoch);
-    out.push(group.otherTopologies.reduce((bits, { epoch }) => bits | (1 << epoch), 0));
+    putTopologies(out, setup, group, coordinator);
     out.push(
       groupEpoch > assignmentEpoch ? 1 : 0,
       hashCode(group.metadataHash),
       1 + group.validatedTopologyEpoch,
-      1 + (group.topology?.epoch ?? -1),
       flags(
         transient.configured === undefined,
         transient.configured?.problem === undefined,
@@ -216,6 +216,29 @@ function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
     );
     putOwned(out, request);
   }
+}
+
+/** Encodes the stored topologies, and the searches for their patterns. */
+function putTopologies(out: number[], setup: Setup, group: Group, coordinator: Coordinator): void {
+  const { topology, otherTopologies = [] } = group;
+  const { patterns, updates, incarnation } = coordinator.entry.transient;
+  const stored = topology === undefined ? [] : [topology, ...otherTopologies];
+  out.push(stored.length, ...stored.map((one) => versionOf(setup, one)));
+  if (setup.rollout === undefined) return;
+  out.push(
+    1 + (patterns.resolved?.topologyEpoch ?? -1),
+    1 + (updates.search?.topologyEpoch ?? -1),
+    flags(
+      patterns.due,
+      patterns.searching,
+      patterns.searchedAtMs === undefined,
+      updates.search?.result === undefined,
+    ),
+    coordinator.searches.length,
+    ...coordinator.searches.map((query) =>
+      query.incarnation === incarnation ? 1 + query.topologyEpoch : 0,
+    ),
+  );
 }
 
 const STATE_CODES: Readonly<Record<MemberState, number>> = {

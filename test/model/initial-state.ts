@@ -23,7 +23,8 @@ function buildInitialState(setup: Setup): Start {
     path.push(move);
     state = applyMove(setup, state, move).state;
   };
-  const members = setup.budget?.stableMembers ?? setup.processes.length;
+  // A rollout leaves room for a canary.
+  const members = setup.budget?.stableMembers ?? setup.processes.length - (setup.rollout ? 1 : 0);
   for (let index = 0; index < members; index++) step({ kind: 'join', index });
   for (;;) {
     const next = fairMove(setup, state);

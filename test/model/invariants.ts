@@ -8,7 +8,7 @@ import {
   sameTasksByRole,
   taskKey,
 } from '../../machines/model/task-list.ts';
-import { ROLES, type TasksByRole } from '../../machines/model/tasks.ts';
+import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { HeartbeatResponse } from '../../machines/state/commands.ts';
 import type { Excuses } from '../support/exceptions.ts';
 import { plainGroup, referenceHolders, referenceState } from '../support/machines/plain-group.ts';
@@ -16,8 +16,9 @@ import { replayLog } from './coordinator.ts';
 import { taskBits } from './fingerprint.ts';
 import type { Move } from './moves.ts';
 import { checkPromises, type Step } from './promises.ts';
-import { MEMBERS, type Setup, topologyOf } from './setup.ts';
+import { MEMBERS, type Setup } from './setup.ts';
 import type { ModelState } from './state.ts';
+import { checkTopologies, checkUpdate } from './update-invariants.ts';
 
 /** Describes the first invariant that a state violates, or returns undefined if all hold. */
 export function checkState(setup: Setup, state: ModelState): string | undefined {
@@ -57,35 +58,6 @@ const checkRunningOwners: StateInvariant = (setup, { clients }) => {
     const bits = taskBits(assigned.active) | taskBits(running.active);
     if ((taken & bits) !== 0) return `${MEMBERS[index]} runs another member's active task`;
     taken |= bits;
-  }
-  return undefined;
-};
-
-/**
- * By each client's own topology, all its tasks exist, and no partition has two readers or two
- * changelog writers.
- */
-const checkOwnTopologies: StateInvariant = (setup, { clients }) => {
-  if (!setup.faults.upgrades) return undefined;
-  const users = new Map<string, number>();
-  for (const [index, { topologyEpoch, isRemoved, assigned, running }] of clients.entries()) {
-    const { subtopologies } = topologyOf(setup, topologyEpoch);
-    const find = (id: string) => subtopologies.find(({ subtopologyId }) => subtopologyId === id);
-    const unknown = ROLES.flatMap((role) => assigned[role]).find(
-      ({ subtopologyId }) => find(subtopologyId) === undefined,
-    );
-    if (unknown !== undefined)
-      return `${MEMBERS[index]} lacks subtopology ${unknown.subtopologyId}, but was sent its task`;
-    for (const { subtopologyId, partitions } of isRemoved ? [] : running.active) {
-      const { sourceTopics = [], stateChangelogTopics = [] } = find(subtopologyId) ?? {};
-      const topics = [...sourceTopics, ...stateChangelogTopics.map(({ name }) => name)];
-      for (const key of topics.flatMap((name) => partitions.map((number) => `${name}-${number}`))) {
-        const other = users.get(key) ?? index;
-        if (other !== index)
-          return `${MEMBERS[other]} and ${MEMBERS[index]} both use partition ${key}`;
-        users.set(key, index);
-      }
-    }
   }
   return undefined;
 };
@@ -186,7 +158,7 @@ function isSame(a: unknown, b: unknown): boolean {
 const STATE_INVARIANTS: readonly StateInvariant[] = [
   checkGrantedOwners,
   checkRunningOwners,
-  checkOwnTopologies,
+  checkTopologies,
   checkReplicasPerProcess,
   checkTimers,
   checkTransientState,
@@ -314,6 +286,7 @@ export function checkTransition(setup: Setup, step: Step, excuses: Excuses): str
   }
   return (
     checkMonotonicEpochs(before.coordinator.entry.group, state.coordinator.entry.group, move) ??
+    checkUpdate(setup, step) ??
     checkPromises(setup, step, excuses)
   );
 }

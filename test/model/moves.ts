@@ -33,6 +33,7 @@ export const MOVE_KINDS = [
   /** A client's standby and warm-up tasks catch up. */
   'catchUp',
   'runFinished',
+  'searchFinished',
   'deferralExpired',
   'initialDelayExpired',
   'changelogsMeasured',
@@ -50,6 +51,8 @@ export const MOVE_KINDS = [
   'joinUpgraded',
   /** A client joins with the topology that an earlier update has given the group. */
   'joinCurrent',
+  /** A client joins with one of the later versions of a rollout. */
+  'joinVersion',
   'responseLost',
   'requestLost',
   'requestDelayed',
@@ -81,7 +84,7 @@ export const MOVE_KINDS = [
 ] as const;
 export type MoveKind = (typeof MOVE_KINDS)[number];
 /** `index` selects the member or pending run, and is 0 for moves that need neither. */
-export type Move = { readonly kind: MoveKind; readonly index: number };
+export type Move = { readonly kind: MoveKind; readonly index: number; readonly version?: number };
 
 /** Whether a move belongs to the fair schedule, which has no faults or membership changes. */
 export function isFair({ kind }: Move): boolean {
@@ -117,6 +120,7 @@ export function enabledMoves(setup: Setup, state: ModelState): readonly Move[] {
   addForClients((client) => canReconcile(setup, client), 'reconcile');
   if (setup.warmups > 0) addForClients((client) => isBehind(setup, client), 'catchUp');
   for (const index of coordinator.runs.keys()) add('runFinished', index);
+  if (coordinator.searches.length > 0) add('searchFinished');
   if (coordinator.deferred !== undefined) add('deferralExpired');
   if (coordinator.initialDelayArmed) add('initialDelayExpired');
   if (coordinator.isMeasuring) add('changelogsMeasured');
@@ -128,6 +132,9 @@ export function enabledMoves(setup: Setup, state: ModelState): readonly Move[] {
     'offlineSessionExpires',
   );
   addForClients(canSend, 'heartbeat');
+  // A join with an earlier topology waits until the session of a crashed later one has expired.
+  const mayWait = (client: Client) => faults.upgrades && client.epoch === 0 && !client.isWaiting;
+  addForClients((client, index) => mayWait(client) && hasSession(index), 'offlineSessionExpires');
   const isRevoking = (_: Client, index: number) => coordinator.rebalances.has(MEMBERS[index] ?? '');
   if (!hasJavaClients(setup)) addForClients(isRevoking, 'rebalanceExpires');
   // Kafka sends an assignment only once, so a member that missed it must rejoin to get it.
@@ -138,7 +145,12 @@ export function enabledMoves(setup: Setup, state: ModelState): readonly Move[] {
       epoch === OFFLINE && end === undefined && previousRun(setup, state, index).epoch === OFFLINE,
     'join',
   );
-  if (faults.upgrades) addForClients(({ epoch }) => epoch === OFFLINE, 'joinUpgraded');
+  if (setup.rollout !== undefined) {
+    for (const [index, { epoch }] of clients.entries()) {
+      for (let version = 1; epoch === OFFLINE && version < setup.rollout.versions.length; version++)
+        moves.push({ kind: 'joinVersion', index, version });
+    }
+  } else if (faults.upgrades) addForClients(({ epoch }) => epoch === OFFLINE, 'joinUpgraded');
   if (setup.updates !== undefined && (coordinator.entry.group?.topology?.epoch ?? 0) > 0)
     addForClients(({ epoch }) => epoch === OFFLINE, 'joinCurrent');
   if (faults.losses) {
@@ -241,7 +253,7 @@ export function applyMove(setup: Setup, state: ModelState, move: Move): Transiti
   return play(setup, { ...state, used }, move);
 }
 
-function play(setup: Setup, state: ModelState, { kind, index }: Move): Transition {
+function play(setup: Setup, state: ModelState, { kind, index, version = 0 }: Move): Transition {
   const client = state.clients[index] ?? OFFLINE_CLIENT;
   const memberId = MEMBERS[index] ?? '';
   const connectionId = state.connections[index] ?? 0;
@@ -258,9 +270,13 @@ function play(setup: Setup, state: ModelState, { kind, index }: Move): Transitio
     case 'joinCurrent': {
       const current = state.coordinator.entry.group?.topology?.epoch ?? 0;
       const next = Math.min(current + 1, setup.updates?.length ?? 1);
-      const topologyEpoch = kind === 'joinCurrent' ? current : next;
-      return send(setup, state, index, resetForJoin({ ...OFFLINE_CLIENT, topologyEpoch }), 'read');
+      const chosen = kind === 'joinCurrent' ? current : next;
+      return play(setup, state, { kind: 'joinVersion', index, version: chosen });
     }
+    case 'joinVersion':
+      return send(setup, state, index, resetForJoin({ ...OFFLINE_CLIENT, version }), 'read');
+    case 'searchFinished':
+      return applyOutcome(setup, state, coordinator().searchFinished());
     case 'heartbeat':
       return send(setup, state, index, client, 'read');
     case 'responseLost':

@@ -199,18 +199,16 @@ export const MUTANTS: readonly Mutant[] = [
     decisions: {
       ...DECISIONS,
       heartbeat: (entry, ...rest) => {
-        const current = entry?.group?.topology;
-        if (entry === undefined || current === undefined)
-          return DECISIONS.heartbeat(entry, ...rest);
-        const updates = { ...entry.transient.updates, stale: [{ ...current, epoch: 0 }] };
+        if (!entry?.group?.topology?.epoch) return DECISIONS.heartbeat(entry, ...rest);
+        const otherTopologies = [{ ...entry.group.topology, epoch: 0 }];
         return DECISIONS.heartbeat(
-          { ...entry, transient: { ...entry.transient, updates } },
+          { ...entry, group: { ...entry.group, otherTopologies } },
           ...rest,
         );
       },
     },
     setup: { ...ADDED_UP, faults: { ...ADDED_UP.faults, restarts: false } },
-    expectedFailure: /both use partition in2-/,
+    expectedFailure: /Invariant A: in2 has two readers/,
   },
   {
     fault: 'a failed run is never retried',

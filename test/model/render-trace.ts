@@ -3,6 +3,7 @@ import { ROLES, type TasksByRole } from '../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
 import type { AssignmentRun } from '../../machines/state/decision.ts';
 import { writeTasks } from '../support/machines/task-notation.ts';
+import { describeVersion } from '../support/rollouts/application.ts';
 import { playTrace } from '../support/traces/trace.ts';
 import { leaveRequest, nextRequest, resetForJoin } from './client.ts';
 import { INTERVAL_MS } from './coordinator.ts';
@@ -16,7 +17,7 @@ import { emptyState, type ModelState, OFFLINE_CLIENT, type PendingRun } from './
  * counterexample readable and lets it be saved in `test/traces`.
  */
 export function renderTrace(setup: Setup, path: readonly Move[], title: string): string {
-  if (setup.budget !== undefined || setup.updates !== undefined)
+  if (setup.budget !== undefined || setup.updates !== undefined || setup.rollout !== undefined)
     return listMoves(setup, path, title);
   const blocks = [[`# ${title}`, ...setupLines(setup)].join('\n')];
   let state = emptyState(setup);
@@ -42,7 +43,11 @@ export function renderTrace(setup: Setup, path: readonly Move[], title: string):
 
 /** A trace has no drains or closed connections, so this shows the state after each move instead. */
 function listMoves(setup: Setup, path: readonly Move[], title: string): string {
-  const lines = [`${setup.name}: ${title}`];
+  const versions = setup.rollout?.versions ?? [];
+  const lines = [
+    `${setup.name}: ${title}`,
+    ...versions.map((version, number) => `version ${number} with ${describeVersion(version)}`),
+  ];
   let { state } = initialState(setup);
   const write = (tasks?: TasksByRole) =>
     tasks === undefined ? '-' : ROLES.map((role) => writeTasks(tasks[role])).join('|');
@@ -50,8 +55,9 @@ function listMoves(setup: Setup, path: readonly Move[], title: string): string {
     const { state: next, sent } = tryMove(setup, state, move);
     const { group } = next.coordinator.entry;
     const errors = sent.map(({ response }) => ` -> ${response.error}`).join('');
+    const version = move.version === undefined ? '' : ` ${move.version}`;
     lines.push(
-      `${move.kind} ${MEMBERS[move.index]}${errors} (epochs ${group?.groupEpoch}/${group?.assignmentEpoch})`,
+      `${move.kind} ${MEMBERS[move.index]}${version}${errors} (epochs ${group?.groupEpoch}/${group?.assignmentEpoch}, topology epoch ${group?.topology?.epoch})`,
     );
     for (const [index, client] of next.clients.entries()) {
       const id = MEMBERS[index] ?? '';
@@ -129,9 +135,7 @@ function moveLines(
     case 'join':
       return [line(nextRequest(setup, resetForJoin(OFFLINE_CLIENT), index))];
     case 'joinUpgraded':
-      return [
-        line(nextRequest(setup, resetForJoin({ ...OFFLINE_CLIENT, topologyEpoch: 1 }), index)),
-      ];
+      return [line(nextRequest(setup, resetForJoin({ ...OFFLINE_CLIENT, version: 1 }), index))];
     case 'heartbeat':
       return [line(nextRequest(setup, client, index, state.clients))];
     case 'responseLost':

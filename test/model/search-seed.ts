@@ -3,7 +3,15 @@ import { SeededRandom } from '../support/seeded-random.ts';
 import { WALK_BUDGETS } from './budgets.ts';
 import { PLANS, UPDATE_PLANS } from './plans.ts';
 import { renderTrace } from './render-trace.ts';
+import { walkRollout } from './rollouts.ts';
 import { walk } from './walks.ts';
+
+/** Adds the walks of a generated rollout, whose fixed seeds have a test of their own. */
+export function searchSeedWithRollout(seed: number): Excuses {
+  const total = searchSeed(seed);
+  addExcuses(total, walkRollout(seed).excuses);
+  return total;
+}
 
 /** Takes one random walk in every setup with a large budget, and in one of each list of plans. */
 export function searchSeed(seed: number): Excuses {

@@ -12,6 +12,8 @@ import type { Topology } from '../../machines/model/topology.ts';
 import { topicsChanged } from '../../machines/topology/topics-changed.ts';
 import type { TestAssignor } from '../support/machines/in-memory-coordinator.ts';
 import { subtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
+import type { Version } from '../support/rollouts/application.ts';
+import type { PartitionCounts } from '../support/rollouts/harms.ts';
 import type { MoveKind } from './moves.ts';
 
 /** The production decision functions, bundled so that a mutant can replace one. */
@@ -67,6 +69,14 @@ export type Budget = {
   readonly threads: readonly string[];
 };
 
+/** The versions of an application, each of which a member may bring at any time. */
+export type Rollout = {
+  /** The first has epoch 0. Several may share a later epoch. */
+  readonly versions: readonly Version[];
+  /** The topics of all versions, which exist from the start. */
+  readonly topics: PartitionCounts;
+};
+
 /** The parameters of one model to check. */
 export type Setup = {
   readonly name: string;
@@ -100,6 +110,8 @@ export type Setup = {
   readonly budget?: Budget;
   /** The subtopologies of topology epochs 1, 2 and so on. By default there is one update. */
   readonly updates?: readonly Topology['subtopologies'][];
+  /** Replaces `tasks` and `updates`. */
+  readonly rollout?: Rollout;
   readonly decisions: Decisions;
 };
 
@@ -121,11 +133,21 @@ export const RENUMBERED = topology(
   subtopology('0', { sourceTopics: ['in2'], stateChangelogTopics: [topicInfo('log')] }),
 );
 
-export function topologyOf({ tasks, updates }: Setup, epoch: number): Topology {
-  if (epoch > 0) return { epoch, subtopologies: updates?.[epoch - 1] ?? RENUMBERED.subtopologies };
+/** Without a rollout, the number of a version is its topology epoch. */
+export function topologyOf({ tasks, updates, rollout }: Setup, version: number): Topology {
+  const generated = rollout?.versions[version];
+  if (generated !== undefined) return generated.topology;
+  if (version > 0)
+    return { epoch: version, subtopologies: updates?.[version - 1] ?? RENUMBERED.subtopologies };
   return tasks[1] === 0 ? STATELESS : TOPOLOGY;
 }
 
-export function partitionCounts({ tasks: [stateless, stateful] }: Setup): Record<string, number> {
-  return { in: stateless, in2: stateful, log: stateful };
+/** Returns the number of the version whose topology the coordinator has stored. */
+export function versionOf({ rollout }: Setup, stored: Topology): number {
+  return rollout?.versions.findIndex(({ topology }) => topology === stored) ?? stored.epoch;
+}
+
+export function partitionCounts({ tasks, rollout }: Setup): Record<string, number> {
+  const [stateless, stateful] = tasks;
+  return rollout ? { ...rollout.topics } : { in: stateless, in2: stateful, log: stateful };
 }

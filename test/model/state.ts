@@ -2,6 +2,7 @@ import type { GroupResult } from '../../machines/model/assignment.ts';
 import { type ChangelogSizes, NOT_MEASURED } from '../../machines/model/changelog-sizes.ts';
 import { emptyGroupEntry } from '../../machines/model/empty.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
+import type { PatternQuery } from '../../machines/model/patterns.ts';
 import type { TaskList, TasksByRole } from '../../machines/model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
@@ -39,7 +40,8 @@ export type Client = {
    * `missedTarget`, it has been silent only since before the epoch.
    */
   readonly end: 'left' | 'unnoticed' | 'missedTarget' | 'dead' | undefined;
-  readonly topologyEpoch: number;
+  /** Selects the client's topology. See `topologyOf`. */
+  readonly version: number;
   /** Whether the next heartbeat includes the task lists. */
   readonly sendsTasks: boolean;
   /** Whether the client is waiting for a deferred response. */
@@ -58,6 +60,8 @@ export type Coordinator = {
   readonly log: ReadonlyMap<string, GroupRecord>;
   /** Oldest first. */
   readonly runs: readonly PendingRun[];
+  /** The unfinished searches for source topic patterns, oldest first. */
+  readonly searches: readonly PatternQuery[];
   /** The deferred heartbeat. Its client receives the response only if it is still waiting. */
   readonly deferred: DeferredHeartbeat | undefined;
   /** The members whose session timer is armed. */
@@ -108,7 +112,7 @@ export const OFFLINE_CLIENT: Client = {
   sendsOffsets: false,
   end: undefined,
   isCaughtUp: false,
-  topologyEpoch: 0,
+  version: 0,
   sendsTasks: true,
   isWaiting: false,
   isRemoved: false,
@@ -121,6 +125,7 @@ export function emptyState(setup: Setup): ModelState {
       entry: emptyGroupEntry(GROUP_ID),
       log: new Map(),
       runs: [],
+      searches: [],
       deferred: undefined,
       sessions: [],
       rebalances: new Map(),

@@ -1,6 +1,6 @@
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { searchSeed as placement } from '../model/placement/search-seed.ts';
-import { searchSeed as exploration } from '../model/search-seed.ts';
+import { searchSeedWithRollout as exploration } from '../model/search-seed.ts';
 import { searchSeed as failure } from '../support/ha-simulation/search-seed.ts';
 import type { Excused, SearchLimits, Tally } from './tally.ts';
 

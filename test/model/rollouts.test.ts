@@ -1,0 +1,69 @@
+import { expect } from 'chai';
+import { extended, IS_EXTENDED } from '../support/extended.ts';
+import { type checkUpdates, QUICK_SERIES } from '../support/rollouts/play-updates.ts';
+import { isReplay, seeds } from '../support/seeds.ts';
+import { type Reached, walkRollout } from './rollouts.ts';
+import { importMutated, RETURN_MUTANTS, RULE_MUTANTS } from './update-mutants.ts';
+
+const WALK_SEEDS = 15;
+const MUTANT_SEEDS = Array.from({ length: 100 }, (_, index) => index + 1);
+const EVENTS = [
+  'an update',
+  'an update that reuses a withdrawn epoch',
+  'an update that skips a withdrawn epoch',
+  'a return after a leave',
+  'a return after a timeout',
+  'a return after the replacement of a static member',
+  'a return after a load',
+  'a return to patterns',
+  'a return to an epoch above 0',
+  'a return during an assignor run',
+];
+
+function tryEachSeed(chosen: readonly number[], check: (seed: number) => unknown): () => void {
+  return () => {
+    for (const seed of chosen) check(seed);
+  };
+}
+
+describe('generated rollouts', () => {
+  it('keep the invariants on walks that reach every kind of update and return', () => {
+    const reached: Reached = {};
+    const fixed = seeds(IS_EXTENDED ? 500 : WALK_SEEDS);
+    const comparisons = fixed.map((seed) => walkRollout(seed, reached).compared);
+    if (isReplay) return;
+    expect(Math.max(...comparisons)).to.be.above(0);
+    // A change of the code gives a seed another history, so go on until the rare events are reached.
+    const isComplete = () => EVENTS.every((event) => event in reached);
+    for (let seed = fixed.length + 1; seed <= 200 && !isComplete(); seed++)
+      walkRollout(seed, reached);
+    expect(reached).to.include.keys(EVENTS);
+  });
+
+  extended(() => {
+    describe('the walks fail without', () => {
+      for (const mutant of RETURN_MUTANTS) {
+        it(mutant.rule, async () => {
+          const mutated = await importMutated<{ walkRollout: typeof walkRollout }>(
+            './rollouts.js',
+            mutant,
+          );
+          expect(tryEachSeed(MUTANT_SEEDS, mutated.walkRollout)).to.throw(mutant.expectedFailure);
+        });
+      }
+    });
+
+    describe('the quick series of updates fail without', () => {
+      for (const mutant of RULE_MUTANTS) {
+        it(mutant.rule, async () => {
+          const mutated = await importMutated<{ checkUpdates: typeof checkUpdates }>(
+            '../support/rollouts/play-updates.js',
+            mutant,
+          );
+          const check = (seed: number) => mutated.checkUpdates(seed, QUICK_SERIES.updates);
+          expect(tryEachSeed(QUICK_SERIES.seeds, check)).to.throw(mutant.expectedFailure);
+        });
+      }
+    });
+  });
+});
