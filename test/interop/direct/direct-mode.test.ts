@@ -9,6 +9,7 @@ import { DRAINED_RESTART } from './drains.ts';
 import { LATE_COMMIT } from './late-commit.ts';
 import { REFUSED } from './partial-outages.ts';
 import { CRASH_LOOP } from './restarts.ts';
+import { ABORTED_CANARY } from './rollback-scenarios.ts';
 import {
   CUT_OFF,
   defineScenarios,
@@ -41,6 +42,7 @@ describe('direct mode on Kafka 3.9, with Kafka Streams 4.4 and 4.2', () => {
       CRASH_LOOP,
       REFUSED,
       GUARDED_UPDATE,
+      ABORTED_CANARY,
       DRAINED_RESTART,
       killed('crash', 'gateway'),
     ],

@@ -16,7 +16,7 @@ import { EOS, type Scenario } from './scenarios.ts';
 export const STANDBYS = ['--set', 'group.streams.num.standby.replicas=1'];
 const SIZE = { threads: THREADS, tasks: TASKS };
 export const EXACT: Options = { ...EOS, ...SIZE };
-const AT_LEAST_ONCE: Options = { ...SIZE, config: { 'commit.interval.ms': 1_000 } };
+export const AT_LEAST_ONCE: Options = { ...SIZE, config: { 'commit.interval.ms': 1_000 } };
 const KEYS = Array.from({ length: 50 }, (_, index) => `k${index}`);
 
 /** Returns a check that the group has not rebalanced since this call, and still processes. */
@@ -43,7 +43,7 @@ export const GUARDED_UPDATE: Scenario = {
     await rollout.begin();
     const expectUndisturbed = await watchGroup(app, rollout);
     expect(await rollout.failureOf({ epoch: 1, change: 'prepended' })).to.match(
-      /update-in\W+ passes from subtopology \W+0\W+ to \W+1.*add new parts last/,
+      /update-in\W+ passes from subtopology \W+0\W+ to \W+1.*declare new parts last/,
     );
     await rollout.start({ epoch: 1, change: 'appended' });
     await rollout.diagnoses('topologyUpdateWaiting', /source topics are missing: update-in2/);
@@ -113,7 +113,7 @@ export const ROLLOUTS: readonly Scenario[] = [
 
 const RENAMED: Scenario = {
   id: 'renamed',
-  title: 'stops only the instance that renames a repartition topic, or lacks the next epoch',
+  title: 'stops only the instance that renames a repartition topic, with or without the next epoch',
   options: { ...AT_LEAST_ONCE, shape: 'count' },
   flags: STANDBYS,
   async run(app, gateway) {
@@ -122,9 +122,11 @@ const RENAMED: Scenario = {
     const expectUndisturbed = await watchGroup(app, rollout);
     const options = { shape: 'count', regroup: 'other' };
     expect(await rollout.failureOf({ epoch: 1, options })).to.match(
-      /renamed-other-repartition\W+ replaces another one.*Name the operators/,
+      /Cannot update the topology to epoch 1 .*drops a repartition topic.*Keep that topic/,
     );
-    expect(await rollout.failureOf({ epoch: 0, options })).to.include('Set topology.epoch=1');
+    expect(await rollout.failureOf({ epoch: 0, options })).to.match(
+      /No topology epoch makes that change safe: .*drops a repartition topic/,
+    );
     await expectUndisturbed();
     await app.expectExactOutput();
   },
@@ -154,7 +156,8 @@ const MISSING_SOURCE: Scenario = {
     await expectQueries(app, rollout);
 
     await rollout.close('i3');
-    await rollout.diagnoses('noEligibleMember', /none has topology epoch 1/);
+    await rollout.hasEpoch(0);
+    await expectQueries(app, rollout);
     await rollout.start({ epoch: 2 });
     await rollout.settled();
     await app.expectExactOutput();
@@ -173,7 +176,9 @@ const BACK_TO_ZERO: Scenario = {
     for (const config of [{}, withoutLibrary(gateway.bootstrap)]) {
       await rollout.start({ epoch: 1, change: 'appended' });
       await rollout.settled();
-      expect(await rollout.failureOf(FIRST)).to.include('Set topology.epoch=2');
+      expect(await rollout.failureOf(FIRST)).to.include(
+        'deploy the old code with topology.epoch=2',
+      );
       await Promise.all([...rollout.names].map((name) => rollout.close(name)));
       await app.group('an empty group', ({ state }) => state === 'Empty');
       await rollout.start({ epoch: 0, options: { config } });

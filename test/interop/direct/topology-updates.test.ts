@@ -9,6 +9,7 @@ import type { Acl } from '../../support/kafka/acls.ts';
 import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import { startSecureCluster } from '../../support/kafka/secure-cluster.ts';
 import { requireKafka } from '../../support/prerequisites.ts';
+import { ROLLBACKS_ON_3_9, ROLLBACKS_ON_4_4 } from './rollback-scenarios.ts';
 import { Rollout } from './rollout.ts';
 import { defineScenarios } from './scenarios.ts';
 import { EXACT, OTHER_UPDATES, ROLLOUTS, STANDBYS, watchGroup } from './topology-scenarios.ts';
@@ -23,6 +24,16 @@ extendedSuite('changed topologies and partition counts on Kafka 3.9', () => {
   const cluster = useCluster('3.9.2', '4.4.0');
   defineScenarios(OTHER_UPDATES, () => cluster());
 });
+
+for (const [version, scenarios] of [
+  ['4.4.0', ROLLBACKS_ON_4_4],
+  ['3.9.2', ROLLBACKS_ON_3_9],
+] as const) {
+  extendedSuite(`aborted canaries on Kafka ${version}`, () => {
+    const cluster = useCluster(version, '4.4.0');
+    defineScenarios(scenarios, () => cluster());
+  });
+}
 
 extendedSuite('a topology update with ACLs', () => {
   const id = 'denied';
