@@ -1,0 +1,231 @@
+/** Scenarios in which a running application of `DslCatalogue.java` gets an everyday change. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'chai';
+import type { Diagnosis } from '../../../src/admin/api/types.ts';
+import type {
+  Coordinator,
+  DirectApplication,
+  Options,
+} from '../../support/direct/direct-application.ts';
+import { waitForResponse } from '../../support/kafka/lag-api.ts';
+import { waitFor } from '../../support/wait-for.ts';
+import { Rollout, TASKS, THREADS, type Version, WAIT } from './rollout.ts';
+import type { Scenario } from './scenarios.ts';
+import { EXACT, STANDBYS, watchGroup } from './topology-scenarios.ts';
+
+const AT_LEAST_ONCE: Options = {
+  threads: THREADS,
+  tasks: TASKS,
+  config: { 'commit.interval.ms': 1_000 },
+};
+const DROPS_TOPIC =
+  /drops a repartition topic.*Keep that topic.*stop the input, wait until the group has no lag/;
+
+type ByKey = Record<string, number>;
+type Digest = Awaited<ReturnType<DirectApplication['digest']>>;
+type Running = {
+  readonly app: DirectApplication;
+  readonly gateway: Coordinator;
+  readonly rollout: Rollout;
+  /** The options of the first version. */
+  readonly options: Options;
+};
+
+/** Starts two instances of the first version, with a steady input, before the scenario's steps. */
+function scenario(
+  id: string,
+  title: string,
+  first: Options,
+  steps: (running: Running) => Promise<void>,
+): Scenario {
+  const options: Options = { shape: 'dsl', right: `${id}-right`, ...first };
+  return {
+    id,
+    title,
+    options,
+    flags: STANDBYS,
+    async run(app, gateway) {
+      const rollout = new Rollout(app, gateway);
+      await rollout.createSecondTopics();
+      if (options['base'] === 'windows') await createRightSide(app);
+      await rollout.begin();
+      await steps({ app, gateway, rollout, options });
+    },
+  };
+}
+
+/** Writes one record for each key to the partition of its input, so that each input has one match. */
+async function createRightSide({ id, cluster: { client } }: DirectApplication): Promise<void> {
+  const topic = `${id}-right`;
+  await client.call('createTopics', { topics: { [topic]: TASKS } });
+  await client.call('feed', { topic, perTick: 50, tickMs: 3_600_000, partitions: TASKS });
+}
+
+async function findingsOf({ app, gateway }: Running): Promise<Diagnosis['findings']> {
+  const url = `http://${gateway.admin}/api/group?group=${app.id}`;
+  const response = await waitForResponse<{ diagnosis: Diagnosis }>('a diagnosis', url, () => true);
+  return response.diagnosis.findings;
+}
+
+/** Replaces both instances, and expects a warning about the update only if its text is given. */
+async function rollOut(running: Running, version: Version, warning?: RegExp): Promise<void> {
+  for (const _ of [0, 1]) await running.rollout.replaceOldest(version);
+  const doubts = (await findingsOf(running)).filter(({ kind }) => kind === 'doubtfulUpdate');
+  expect(doubts.map(({ severity }) => severity)).to.deep.equal(warning ? ['warning'] : []);
+  if (warning) expect(doubts[0]?.text).to.match(warning);
+}
+
+/** Expects that only the new instance stops, and that nothing advises a change to a topic. */
+async function expectRefusal(running: Running, version: Version, error: RegExp): Promise<void> {
+  const { app, rollout } = running;
+  const expectUndisturbed = await watchGroup(app, rollout);
+  // An instance that is expected to stop does not inherit the options of the application.
+  const options = { ...running.options, ...version.options };
+  const failure = await rollout.failureOf({ ...version, options });
+  expect(failure).to.match(error);
+  const advice = (await findingsOf(running)).map(({ advice }) => advice);
+  expect([failure, ...advice].join('\n')).not.to.match(/\b(correct|delete|increase)\b/i);
+  await expectUndisturbed();
+}
+
+function byKey({ keys }: Digest, read: (key: Digest['keys'][string]) => number): ByKey {
+  return Object.fromEntries(Object.entries(keys).map(([key, value]) => [key, read(value)]));
+}
+
+/**
+ * Ends the input, and compares each key's number of input records with its number of output records
+ * or its last count. Under at-least-once, the output may exceed the input.
+ */
+async function expectOutput(
+  app: DirectApplication,
+  measure: 'records' | 'last count',
+  { inputs = [app.input], mayRepeat = false } = {},
+): Promise<Digest> {
+  await app.feed(0);
+  await sleep(1_000);
+  const expected: ByKey = {};
+  for (const topic of inputs) {
+    const ends = (await app.cluster.client.call('endOffsets', { topic })) as number[];
+    const fields = { topic, atLeast: ends.reduce((sum, end) => sum + end), timeoutMs: 100_000 };
+    const { keys } = (await app.cluster.client.call('digest', fields)) as Digest;
+    for (const [key, { n }] of Object.entries(keys)) expected[key] = (expected[key] ?? 0) + n;
+  }
+  expect(Object.keys(expected)).to.have.length(50);
+  let found: ByKey = {};
+  const isComplete = async () => {
+    const output = await app.digest();
+    found = byKey(output, ({ n, last }) => (measure === 'records' ? n : Number(last)));
+    const lacksNone = Object.entries(expected).every(([key, n]) => (found[key] ?? 0) >= n);
+    return lacksNone ? output : undefined;
+  };
+  const details = () => JSON.stringify({ expected, found });
+  const output = await waitFor(`the output of ${app.id}`, isComplete, { ...WAIT, details });
+  if (!mayRepeat) expect(found).to.deep.equal(expected);
+  return output;
+}
+
+const GLOBAL_TABLE = scenario(
+  'global',
+  'stops only the instance that replaces a table join with a global table',
+  { ...EXACT, base: 'copy', edits: ['table-join'] },
+  async (running) => {
+    await expectRefusal(running, { epoch: 1, options: { edits: ['global-join'] } }, DROPS_TOPIC);
+    await expectOutput(running.app, 'records');
+  },
+);
+
+const UNDONE_JOIN = scenario(
+  'undo',
+  'stops only the instance that undoes an added join with the next epoch, and rolls the join out',
+  { ...EXACT, base: 'copy' },
+  async (running) => {
+    const joining = { epoch: 1, options: { edits: ['table-join'] } };
+    await running.rollout.replaceOldest(joining);
+    await expectRefusal(running, { epoch: 2 }, DROPS_TOPIC);
+    await running.rollout.replaceOldest(joining);
+    await expectOutput(running.app, 'records');
+  },
+);
+
+const WIDER_REPARTITION = scenario(
+  'width',
+  'stops only the instance that changes the partition count of a repartition topic',
+  { ...EXACT, base: 'count', edits: ['repartition'], partitions: TASKS },
+  async (running) => {
+    await expectRefusal(
+      running,
+      { epoch: 1, options: { partitions: 2 * TASKS } },
+      /has 4 partitions, expected 8.*Do not change a topic that is in use/,
+    );
+    await running.app.expectExactOutput();
+  },
+);
+
+const MERGED_INPUT = scenario(
+  'merge',
+  'rolls out a merged input, and loses no record of either under at-least-once',
+  { ...AT_LEAST_ONCE, base: 'copy', named: false },
+  async (running) => {
+    const { app, rollout } = running;
+    await rollOut(running, { epoch: 1, options: { edits: ['merge'] } });
+    const inputs = [app.input, rollout.secondInput];
+    await expectOutput(app, 'records', { inputs, mayRepeat: true });
+  },
+);
+
+const LAST_PIPELINE = scenario(
+  'pipeline',
+  'rolls out a last unnamed count with the warning, and keeps the counts under at-least-once',
+  { ...AT_LEAST_ONCE, base: 'count', named: false },
+  async (running) => {
+    await rollOut(running, { epoch: 1, options: { edits: ['appended'] } }, /adds .* and keeps /);
+    await running.rollout.expectSecondOutput();
+    await expectOutput(running.app, 'last count', { mayRepeat: true });
+  },
+);
+
+const FOREIGN_KEY_JOIN = scenario(
+  'foreign-key',
+  'rolls out a foreign-key join behind a count, whose last results are exact',
+  { ...EXACT, base: 'count' },
+  async (running) => {
+    await rollOut(running, { epoch: 1, options: { edits: ['foreign-key-join'] } });
+    // The join drops a result whose left side has changed in the meantime.
+    await expectOutput(running.app, 'last count');
+  },
+);
+
+const OPTIMIZATION = scenario(
+  'optimize',
+  'rolls out the reuse of a source topic as a changelog with the warning, and with exact output',
+  { ...EXACT, base: 'count', edits: ['lookup'] },
+  async (running) => {
+    const options = { config: { 'topology.optimization': 'all' } };
+    await rollOut(running, { epoch: 1, options }, /optimize-customers-changelog/);
+    await running.app.expectExactOutput();
+  },
+);
+
+const SAME_EPOCH = scenario(
+  'same-epoch',
+  'rolls out a filter before a named join and windowed count without a new epoch',
+  { ...EXACT, base: 'windows' },
+  async (running) => {
+    await rollOut(running, { epoch: 0, options: { edits: ['filter'] } });
+    await expectOutput(running.app, 'records');
+  },
+);
+
+export const ON_KAFKA_4: readonly Scenario[] = [
+  UNDONE_JOIN,
+  MERGED_INPUT,
+  LAST_PIPELINE,
+  OPTIMIZATION,
+];
+export const ON_KAFKA_3: readonly Scenario[] = [
+  GLOBAL_TABLE,
+  WIDER_REPARTITION,
+  FOREIGN_KEY_JOIN,
+  SAME_EPOCH,
+];
