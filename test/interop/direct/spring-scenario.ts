@@ -58,6 +58,10 @@ function argumentsOf(
   };
   return [
     ...[...SHORT_LIVED_JVM, '-cp', classPath, `example.${MAIN}`],
+    ...['server', 'management.server'].flatMap((server) => [
+      `--${server}.address=127.0.0.1`,
+      `--${server}.port=0`,
+    ]),
     `--spring.kafka.bootstrap-servers=${brokers}`,
     `--spring.kafka.streams.application-id=${app.id}`,
     ...Object.entries(properties).map(
@@ -92,7 +96,7 @@ export const SPRING_BOOT: Scenario = {
 
 export const SPRING_DRAIN: Scenario = {
   id: 'drain-spring',
-  title: 'drains a Spring Boot application in a listener for ContextClosedEvent',
+  title: 'drains a Spring Boot application with a management port once, in its listener',
   options: {},
   flags: NO_ADMIN_PORT,
   async run(app, { bootstrap }) {
@@ -114,9 +118,11 @@ export const SPRING_DRAIN: Scenario = {
       await app.progresses();
       a.kill('SIGTERM');
       await once(a, 'close');
-      const message = /\[drain-spring\] The drain .*/.exec(log)?.[0];
-      console.log(`      ${message}`);
-      expect(message).to.contain('It is safe to stop');
+      expect(log.match(/Tomcat started on port/g), 'the web servers').to.have.length(2);
+      const messages = log.match(/\[drain-spring\] The drain .*/g) ?? [];
+      console.log(`      ${messages.join('\n      ')}`);
+      expect(messages).to.have.length(1);
+      expect(messages[0]).to.contain('It is safe to stop');
       await app.progresses();
       await app.expectExactOutput();
     } finally {

@@ -8,10 +8,12 @@ import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.kstream.Consumed;
 import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.Produced;
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBooleanProperty;
+import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.event.ContextClosedEvent;
 import org.springframework.context.event.EventListener;
@@ -35,9 +37,11 @@ public class SpringApplicationUnderTest {
     return factory -> factory.setClientSupplier(new DirectClientSupplier());
   }
 
-  @EventListener(ContextClosedEvent.class)
-  void drain() {
-    Headgate.drain(applicationId, Duration.ofSeconds(100));
+  @Autowired ApplicationContext context;
+
+  @EventListener
+  void drain(ContextClosedEvent event) {
+    if (event.getApplicationContext() == context) Headgate.drain(applicationId, Duration.ofSeconds(100));
   }
 
   @Bean
