@@ -125,7 +125,7 @@ const RENAMED: Scenario = {
       /Cannot update the topology to epoch 1 .*drops a repartition topic.*Keep that topic/,
     );
     expect(await rollout.failureOf({ epoch: 0, options })).to.match(
-      /No topology epoch makes that change safe: .*drops a repartition topic/,
+      /No topology epoch makes that change safe.*drops a repartition topic/,
     );
     await expectUndisturbed();
     await app.expectExactOutput();
