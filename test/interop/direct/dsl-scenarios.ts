@@ -8,6 +8,7 @@ import type {
   DirectApplication,
   Options,
 } from '../../support/direct/direct-application.ts';
+import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { waitForResponse } from '../../support/kafka/lag-api.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { Rollout, TASKS, THREADS, type Version, WAIT } from './rollout.ts';
@@ -89,6 +90,18 @@ async function expectRefusal(running: Running, version: Version, error: RegExp):
   await expectUndisturbed();
 }
 
+/** Runs `headgate groups topology`, whose request can time out beside the other scenarios. */
+function showTopology({ app, gateway }: Running): Promise<string> {
+  let errors = '';
+  const show = async () => {
+    const command = new HeadgateProcess(['groups', 'topology', app.id, '--admin', gateway.admin]);
+    const status = await command.exited;
+    errors = command.err.join('\n');
+    return status === 0 ? command.out.join('\n') : undefined;
+  };
+  return waitFor('the topology', show, { ...WAIT, details: () => errors });
+}
+
 function byKey({ keys }: Digest, read: (key: Digest['keys'][string]) => number): ByKey {
   return Object.fromEntries(Object.entries(keys).map(([key, value]) => [key, read(value)]));
 }
@@ -162,6 +175,38 @@ const WIDER_REPARTITION = scenario(
   },
 );
 
+const SHIFTED_STORE = scenario(
+  'shifted',
+  'refuses a filter before an unnamed count, and rolls it out after the remedy in the error',
+  { ...EXACT, base: 'count', named: false },
+  async (running) => {
+    const options = { edits: ['filter'] };
+    await expectRefusal(
+      running,
+      { epoch: 1, options },
+      /Give the store its former generated name.*Materialized\.as.*headgate groups topology/,
+    );
+    const shown = await showTopology(running);
+    const [storeName] = /KSTREAM-AGGREGATE-STATE-STORE-\d+/.exec(shown) ?? expect.fail(shown);
+    await rollOut(running, { epoch: 1, options: { ...options, storeName } });
+    await running.app.expectExactOutput();
+  },
+);
+
+const FIRST_NAME = scenario(
+  'first-name',
+  "warns that a store's first name resets it, and loses no record under at-least-once",
+  { ...AT_LEAST_ONCE, base: 'count', named: false },
+  async (running) => {
+    const { app } = running;
+    const version = { epoch: 1, options: { storeName: 'counts' } };
+    await rollOut(running, version, /STATE-STORE-\d+-changelog.*first-name-counts-changelog/);
+    const { keys } = await expectOutput(app, 'records', { mayRepeat: true });
+    const restarted = Object.values(keys).filter(({ n, last }) => Number(last) < n);
+    expect(restarted).not.to.have.length(0);
+  },
+);
+
 const MERGED_INPUT = scenario(
   'merge',
   'rolls out a merged input, and loses no record of either under at-least-once',
@@ -226,6 +271,8 @@ export const ON_KAFKA_4: readonly Scenario[] = [
 export const ON_KAFKA_3: readonly Scenario[] = [
   GLOBAL_TABLE,
   WIDER_REPARTITION,
+  SHIFTED_STORE,
+  FIRST_NAME,
   FOREIGN_KEY_JOIN,
   SAME_EPOCH,
 ];
