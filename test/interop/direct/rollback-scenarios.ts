@@ -274,6 +274,103 @@ function replaced(setup: Omit<Setup, 'title'>, restartsHeadgate: boolean): Scena
   });
 }
 
+const THREE_EPOCHS = rollback(
+  {
+    id: 'three-epochs',
+    title: 'returns through three epochs, across restarts of Headgate',
+    options: EXACT,
+    flags: STANDBYS,
+  },
+  async (rig) => {
+    const { app, rollout } = rig;
+    await rollout.begin(killable(FIRST));
+    await rollout.createSecondTopics();
+    const first = await startCanary(rig);
+    const second = await rollout.join(killable(edited(2, 'store', 'appended')));
+    await rollout.expectSecondOutput();
+    await expectFenced(rig, CANARY, 2);
+    await restartHeadgate(rig);
+    await rollout.settled();
+    await rollout.kill(second);
+    await rollout.hasEpoch(1);
+    await describesStores(rig, 'counts', 'audit');
+    await expectFenced(rig, FIRST, 1);
+    await restartHeadgate(rig);
+    await rollout.settled();
+    await rollout.close(first);
+    await runRoutines(rig, 'thread');
+    await app.expectExactOutput();
+  },
+);
+
+const TEN_RESTARTS = rollback(
+  {
+    id: 'ten-restarts',
+    title: 'keeps the output exact while a canary restarts ten times',
+    options: EXACT,
+  },
+  async (rig) => {
+    const { app, rollout } = rig;
+    await rollout.begin();
+    const canary = await startCanary(rig);
+    for (let restart = 0; restart < 10; restart++) {
+      await rollout.close(canary);
+      // The other restarts race with the return.
+      if (restart % 2 === 0) await rollout.hasEpoch(0);
+      await rollout.join(CANARY, canary);
+      if (restart % 3 === 0) await processes(rig, canary);
+    }
+    await app.expectExactOutput();
+  },
+);
+
+const WITHDRAWN_REPARTITION = rollback(
+  {
+    id: 'withdrawn',
+    title: 'keeps the records of a withdrawn repartition topic until that version runs again',
+    options: EXACT,
+    flags: STANDBYS,
+    tasks: TASKS,
+  },
+  async (rig) => {
+    const { app, rollout } = rig;
+    const joining = edited(1, 'table-join');
+    await rollout.begin();
+    await rollout.createSecondTopics();
+    // This canary commits only when it gives up tasks, so it cannot read what it wrote last.
+    const config = { 'commit.interval.ms': 600_000, 'producer.transaction.timeout.ms': 900_000 };
+    const canary = await rollout.join({ epoch: 1, options: { ...joining.options, config } });
+    await rollout.drain(['i1', 'i2']);
+    await processes(rig, canary);
+    await rollout.close(canary);
+    await rollout.drain(['i1', 'i2'], 'undrain');
+    await ROUTINES.restart(rig);
+    await rollout.hasEpoch(0);
+    await rollout.settled();
+
+    const input = await endInput(rig);
+    const { client } = app.cluster;
+    const hasNoLag = async () => {
+      const offsets = (await client.call('offsets', { group: app.id, kind: 'consumer' })) as object;
+      const consumed = Object.entries(offsets).filter(([key]) => key.startsWith(`${app.input}-`));
+      return consumed.reduce((sum, [, offset]) => sum + offset, 0) === input.records;
+    };
+    await waitFor(`the end of ${app.input}`, hasNoLag, WAIT);
+    const waiting = (await app.gaps(0)).reduce(
+      (rest, { records }) => rest - records,
+      input.records,
+    );
+    console.log(`      ${waiting} of ${input.records} records wait in the repartition topic`);
+    expect(waiting).to.be.within(1, input.records - 1);
+
+    await rollout.join(joining, canary);
+    // The waiting counts arrive after later ones, so only their number can be compared.
+    const countsOf = ({ keys }: typeof input) =>
+      Object.entries(keys).map(([key, { n }]) => [key, n]);
+    expect(countsOf(await app.digest(input.records))).to.deep.equal(countsOf(input));
+  },
+);
+
 const DELETED_TOPIC = rollback(
   {
     id: 'deleted',
@@ -305,10 +402,13 @@ const DELETED_TOPIC = rollback(
 export const ROLLBACKS_ON_4_4: readonly Scenario[] = [
   LEAVES,
   replaced({ id: 'replaced-alos', options: AT_LEAST_ONCE, flags: STANDBYS }, true),
+  TEN_RESTARTS,
+  WITHDRAWN_REPARTITION,
 ];
 
 export const ROLLBACKS_ON_3_9: readonly Scenario[] = [
   CRASHES,
   replaced({ id: 'replaced-eos', options: EXACT, isInMemory: true }, false),
+  THREE_EPOCHS,
   DELETED_TOPIC,
 ];
