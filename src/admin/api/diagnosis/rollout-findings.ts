@@ -142,7 +142,7 @@ export function doubtfulUpdate({ transient, nowMs }: Context): Draft | undefined
     severity: 'warning',
     text: `the update to topology epoch ${doubt.topologyEpoch}, ${duration(nowMs - doubt.atMs)} ago, may lose state: ${doubt.text}`,
     advice:
-      'If that is not intended, restore the former operators and their names, and deploy that with the next topology epoch. A store then lacks the records in between. This warning ends after an hour.',
+      'If that is not intended, restore the former operators and their names, and deploy that with the next topology epoch. A store then lacks the records in between, and that update can get this warning too. It ends after an hour.',
   };
 }
 
