@@ -169,8 +169,12 @@ final class ConsumerRouter extends Router {
     }
   }
 
+  /**
+   * Outside the group every write fails, and Kafka Streams may still commit the offsets of its other
+   * tasks. An empty group would accept that commit as an offset reset.
+   */
   private void commitOffsets(ClientRequest request, long nowMs) {
-    if (member.state() == Member.State.FENCED) {
+    if (!member.state().isInGroup()) {
       respond(Requests.error(request, Errors.UNKNOWN_MEMBER_ID, nowMs));
       return;
     }

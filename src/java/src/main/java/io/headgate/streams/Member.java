@@ -17,9 +17,9 @@ import org.apache.kafka.common.protocol.Errors;
  */
 final class Member {
   enum State {
-    /** The member has not joined yet, has left, or was removed by Headgate. Writes fail. */
+    /** The member has not joined yet, has left, or was removed. Writes and commits fail. */
     OUTSIDE,
-    /** Headgate has not accepted the join yet. Writes fail. */
+    /** Headgate has not accepted the join yet. Writes and commits fail. */
     JOINING,
     /** The member commits on the broker. Its identity shows that it has not been removed. */
     BORROWING,
@@ -204,7 +204,8 @@ final class Member {
 
   private synchronized void received(StreamsGroupHeartbeatResponseData response, int sentIn) {
     Errors error = Errors.forCode(response.errorCode());
-    if (sentIn != membership || state() == State.FENCED) {
+    // A write may have failed in these states, so only a join may end them.
+    if (sentIn != membership || state() == State.FENCED || state == State.OUTSIDE) {
       return;
     }
     if (error.exception() instanceof RetriableException) {

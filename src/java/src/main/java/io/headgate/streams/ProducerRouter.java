@@ -82,13 +82,7 @@ final class ProducerRouter extends Router {
         }
         break;
       case END_TXN:
-        if (((EndTxnRequestData) Requests.inspect(request).data()).committed()) {
-          held = new HeldCommit(Requests.observed(request, this::reportAbortAsFencing), hasOffsets);
-        } else {
-          member.setTransactionWaiting(false);
-          client.send(request, nowMs);
-        }
-        hasOffsets = false;
+        endTransaction(request, nowMs);
         break;
       default:
         client.send(request, nowMs);
@@ -109,6 +103,18 @@ final class ProducerRouter extends Router {
       advance(held, nowMs);
     }
     return Long.MAX_VALUE;
+  }
+
+  private void endTransaction(ClientRequest request, long nowMs) {
+    if (!((EndTxnRequestData) Requests.inspect(request).data()).committed()) {
+      member.setTransactionWaiting(false);
+      client.send(request, nowMs);
+    } else if (!member.state().isInGroup()) {
+      respond(Requests.error(request, Errors.PRODUCER_FENCED, nowMs));
+    } else {
+      held = new HeldCommit(Requests.observed(request, this::reportAbortAsFencing), hasOffsets);
+    }
+    hasOffsets = false;
   }
 
   private void commitOffsets(ClientRequest request, long nowMs) {

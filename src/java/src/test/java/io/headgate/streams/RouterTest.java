@@ -13,6 +13,7 @@ import java.util.Random;
 import java.util.Set;
 import org.apache.kafka.common.Node;
 import org.apache.kafka.common.message.FindCoordinatorRequestData;
+import org.apache.kafka.common.message.FindCoordinatorResponseData.Coordinator;
 import org.apache.kafka.common.message.OffsetCommitRequestData;
 import org.apache.kafka.common.message.OffsetFetchResponseData;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData;
@@ -30,7 +31,8 @@ final class RouterTest extends RoutedClients {
   void namesACoordinatorThatIsReadyWithoutAnyServer() {
     network.frozen.addAll(Set.of("broker", "hg1", "hg2"));
     send(consumer, new FindCoordinatorRequest.Builder(new FindCoordinatorRequestData()));
-    Node node = ((FindCoordinatorResponse) responses.get(0).responseBody()).node();
+    Coordinator found = ((FindCoordinatorResponse) responses.get(0).responseBody()).coordinators().get(0);
+    Node node = new Node(found.nodeId(), found.host(), found.port());
     assertTrue(consumer.ready(node, network.nowMs));
   }
 
@@ -252,6 +254,26 @@ final class RouterTest extends RoutedClients {
     assertError(Errors.PRODUCER_FENCED);
     accept(0, 2, "second");
     assertEquals("broker", send(producer, produce()).host);
+  }
+
+  @Test
+  void failsEveryCommitFromTheEndOfAMembershipUntilTheNextJoinIsAccepted() {
+    List<Runnable> endings =
+        List.of(
+            () -> send(consumer, heartbeat(0)),
+            () -> send(consumer, heartbeat(-1)),
+            () -> send(consumer, heartbeat(1)).answer(Errors.UNKNOWN_MEMBER_ID),
+            () -> {
+              send(consumer, heartbeat(1)).answer(Errors.FENCED_MEMBER_EPOCH);
+              accept(1, 1, "first");
+            });
+    for (Runnable ending : endings) {
+      accept(0, 1, "first");
+      assertEquals("broker", send(consumer, commit(1)).host);
+      ending.run();
+      assertNull(send(consumer, commit(-1)));
+      assertError(Errors.UNKNOWN_MEMBER_ID);
+    }
   }
 
   @Test
