@@ -40,7 +40,7 @@ final class AddressCheck {
   private static final long INTERVAL_MS = 60_000;
   private static final long RETRY_MS = 1_000;
 
-  private final String threadName;
+  private final Member member;
   private Server headgate;
   private Server broker;
   private String clusterId;
@@ -49,8 +49,8 @@ final class AddressCheck {
   /** Only the consumer's network thread writes this, but metrics reporters read it. */
   private volatile Result result = Result.UNKNOWN;
 
-  AddressCheck(String threadName) {
-    this.threadName = threadName;
+  AddressCheck(Member member) {
+    this.member = member;
   }
 
   Result result() {
@@ -92,7 +92,10 @@ final class AddressCheck {
   private void evaluate() {
     Result next = compare();
     if (next != result && next.warning != null) {
-      LOG.warn("[{}] {}", threadName, next.warning);
+      LOG.warn("[{}] {}", member.threadName(), next.warning);
+    }
+    if (next == Result.CORRECT) {
+      member.gatewayVerified(clusterId);
     }
     result = next;
   }

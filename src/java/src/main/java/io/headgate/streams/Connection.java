@@ -1,6 +1,6 @@
 package io.headgate.streams;
 
-import java.util.function.BiConsumer;
+import java.util.function.BiPredicate;
 import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.clients.KafkaClient;
 import org.apache.kafka.common.Node;
@@ -33,17 +33,17 @@ final class Connection {
 
   private final KafkaClient client;
   private final Node node;
-  private final BiConsumer<Node, Server> onProbed;
+  private final BiPredicate<Node, Server> onProbed;
   private State state = State.CLOSED;
   private long setupTimeoutMs = SETUP_TIMEOUT_FIRST_MS;
   private long startedAtMs;
   private long retryAtMs;
 
   /**
-   * @param onProbed null for a broker. Otherwise the connection opens only if the server is
-   *     Headgate.
+   * @param onProbed null for a broker. Otherwise the connection opens only if this accepts the
+   *     server.
    */
-  Connection(KafkaClient client, Node node, BiConsumer<Node, Server> onProbed) {
+  Connection(KafkaClient client, Node node, BiPredicate<Node, Server> onProbed) {
     this.client = client;
     this.node = node;
     this.onProbed = onProbed;
@@ -127,12 +127,11 @@ final class Connection {
     if (server == null || state != State.PROBING) {
       return;
     }
-    if (server.isHeadgate()) {
+    if (onProbed.test(node, server)) {
       state = State.OPEN;
     } else {
       retryAtMs = response.receivedTimeMs() + WRONG_SERVER_BACKOFF_MS;
       close();
     }
-    onProbed.accept(node, server);
   }
 }

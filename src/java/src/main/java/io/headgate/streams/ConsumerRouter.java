@@ -170,8 +170,8 @@ final class ConsumerRouter extends Router {
   }
 
   /**
-   * Outside the group every write fails, and Kafka Streams may still commit the offsets of its other
-   * tasks. An empty group would accept that commit as an offset reset.
+   * Outside the group every write fails, and Kafka Streams may still commit the offsets of its
+   * other tasks. An empty group would accept that commit as an offset reset.
    */
   private void commitOffsets(ClientRequest request, long nowMs) {
     if (!member.state().isInGroup()) {

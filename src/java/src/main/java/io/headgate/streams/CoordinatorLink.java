@@ -7,7 +7,8 @@ import java.util.Deque;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.function.BiConsumer;
+import java.util.SplittableRandom;
+import java.util.function.BiPredicate;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
@@ -44,6 +45,22 @@ final class CoordinatorLink {
   /** A healthy Headgate can hold a heartbeat for five seconds. */
   private static final long HEARTBEAT_TIMEOUT_FIRST_MS = 6_000;
 
+  /**
+   * A failover, a shard load and a held grant cause retriable errors too, so this time is longer
+   * than they last. With its jitter and the preference below, it fits twice into a default session.
+   */
+  private static final long ERRORS_MIN_MS = 15_000;
+
+  private static final long ERRORS_JITTER_MS = 3_500;
+
+  /**
+   * An instance that cannot serve still answers lookups, so others get this time to answer first.
+   */
+  private static final long PREFERENCE_MS = 1_500;
+
+  private static final long SEARCH_MS = 3 * PREFERENCE_MS;
+  private static final long NEVER = Long.MAX_VALUE;
+
   private static final Set<Errors> COORDINATOR_ERRORS =
       Set.of(Errors.NOT_COORDINATOR, Errors.COORDINATOR_NOT_AVAILABLE, Errors.REQUEST_TIMED_OUT);
 
@@ -55,7 +72,7 @@ final class CoordinatorLink {
   private final List<Connection> bootstrap = new ArrayList<>();
 
   private final Consumer<ClientResponse> respond;
-  private final BiConsumer<Node, Server> onProbed;
+  private final BiPredicate<Node, Server> onProbed;
   private final Deque<ClientRequest> waiting = new ArrayDeque<>();
 
   /** The ids of the nodes that have a lookup in flight. */
@@ -72,14 +89,17 @@ final class CoordinatorLink {
   private long heartbeatTimeoutMs = HEARTBEAT_TIMEOUT_FIRST_MS;
 
   /** When the heartbeat in flight suggests that the connection leads to a failed instance. */
-  private long suspectAtMs = Long.MAX_VALUE;
+  private long suspectAtMs = NEVER;
+
+  /** When the connection has given only retriable errors for so long that another one is sought. */
+  private long searchAtMs = NEVER;
 
   private CoordinatorLink(
       KafkaClient client,
       Member member,
       int nodeId,
       Consumer<ClientResponse> respond,
-      BiConsumer<Node, Server> onProbed) {
+      BiPredicate<Node, Server> onProbed) {
     this.client = client;
     this.member = member;
     this.nodeId = nodeId;
@@ -96,13 +116,13 @@ final class CoordinatorLink {
   }
 
   /**
-   * @param onProbed learns what has answered on each new connection
+   * @param onProbed decides whether the server on a new connection may be used
    */
   static CoordinatorLink toHeadgate(
       KafkaClient client,
       Member member,
       Consumer<ClientResponse> respond,
-      BiConsumer<Node, Server> onProbed,
+      BiPredicate<Node, Server> onProbed,
       List<InetSocketAddress> servers) {
     CoordinatorLink link = new CoordinatorLink(client, member, HEADGATE_NODE_ID, respond, onProbed);
     for (InetSocketAddress server : servers) {
@@ -145,6 +165,7 @@ final class CoordinatorLink {
 
   /** Keeps the connection, but tests it before the next request. */
   void setIdle() {
+    searchAtMs = NEVER;
     if (coordinator != null) {
       coordinator.setIdle();
     }
@@ -162,22 +183,37 @@ final class CoordinatorLink {
     withdraw(
         request -> Requests.hasExpired(request, nowMs),
         request -> Requests.disconnect(request, nowMs));
-    // The distance also covers a wall clock that was set back.
-    if (nowMs < pausedUntilMs && pausedUntilMs - nowMs <= HEARTBEAT_BACKOFF_MAX_MS) {
-      return;
+    if (nowMs - SEARCH_MS >= searchAtMs) {
+      searchAtMs = nextSearchMs(searchAtMs);
+      bootstrap.forEach(Connection::close);
     }
-    sendWaiting(nowMs);
-    boolean looksUp = needsLookup && !waiting.isEmpty() || nowMs >= suspectAtMs;
-    if (looksUp && nowMs >= lookupAtMs) {
+    // The distance also covers a wall clock that was set back.
+    boolean isPaused = nowMs < pausedUntilMs && pausedUntilMs - nowMs <= HEARTBEAT_BACKOFF_MAX_MS;
+    if (!isPaused) {
+      sendWaiting(nowMs);
+    }
+    boolean isBlocked = !isPaused && needsLookup && !waiting.isEmpty();
+    if ((isBlocked || seeksReplacement(nowMs)) && nowMs >= lookupAtMs) {
       for (Node node : readyNodes(nowMs)) {
         lookUp(node, nowMs);
       }
     }
   }
 
+  private boolean seeksReplacement(long nowMs) {
+    return nowMs >= Math.min(suspectAtMs, searchAtMs);
+  }
+
+  /** The jitter keeps the threads that one failure affects from reconnecting at once. */
+  private long nextSearchMs(long fromMs) {
+    SplittableRandom random = new SplittableRandom(fromMs ^ member.threadName().hashCode());
+    return fromMs + ERRORS_MIN_MS + random.nextLong(ERRORS_JITTER_MS);
+  }
+
   /** Closes the connection to the coordinator. The next request starts with a lookup. */
   private void reset() {
     needsLookup = true;
+    searchAtMs = NEVER;
     if (coordinator != null) {
       coordinator.close();
     }
@@ -202,31 +238,51 @@ final class CoordinatorLink {
     if (isHeartbeat) {
       suspectAtMs = nowMs + heartbeatTimeoutMs;
     }
+    Connection used = coordinator;
     client.send(
         Requests.copy(
             request,
-            coordinator.node().idString(),
+            used.node().idString(),
             request.requestBuilder(),
             response -> {
-              needsLookup |=
-                  response.wasDisconnected() || Requests.hasError(response, COORDINATOR_ERRORS);
+              // Another lookup could lead back to the instance that the link has just left.
+              if (used == coordinator) {
+                requestEnded(response);
+              }
               if (isHeartbeat) {
-                heartbeatEnded(response);
+                heartbeatEnded(response, nowMs);
               }
               request.callback().onComplete(response);
             }),
         nowMs);
   }
 
-  private void heartbeatEnded(ClientResponse response) {
-    suspectAtMs = Long.MAX_VALUE;
+  private void requestEnded(ClientResponse response) {
+    needsLookup |= response.wasDisconnected() || Requests.hasError(response, COORDINATOR_ERRORS);
+    if (!response.hasResponse() || !Requests.isRetriable(response)) {
+      searchAtMs = NEVER;
+    } else if (searchAtMs == NEVER && !bootstrap.isEmpty()) {
+      searchAtMs = nextSearchMs(response.receivedTimeMs());
+    }
+  }
+
+  /**
+   * Headgate asks for the first heartbeat on a new connection to be repeated. Only a prompt
+   * acceptance resets the timeout, or a slow Headgate would never get to answer the repetition.
+   */
+  private void heartbeatEnded(ClientResponse response, long sentAtMs) {
+    suspectAtMs = NEVER;
     if (!response.hasResponse()) {
       return;
     }
-    heartbeatTimeoutMs = HEARTBEAT_TIMEOUT_FIRST_MS;
-    bootstrap.forEach(Connection::close);
+    if (!seeksReplacement(response.receivedTimeMs())) {
+      bootstrap.forEach(Connection::close);
+    }
     if (Requests.isSuccess(response)) {
       heartbeatBackoffMs = HEARTBEAT_BACKOFF_FIRST_MS;
+      if (response.receivedTimeMs() - sentAtMs < HEARTBEAT_TIMEOUT_FIRST_MS) {
+        heartbeatTimeoutMs = HEARTBEAT_TIMEOUT_FIRST_MS;
+      }
     } else {
       pausedUntilMs = response.receivedTimeMs() + heartbeatBackoffMs;
       heartbeatBackoffMs = Math.min(2 * heartbeatBackoffMs, HEARTBEAT_BACKOFF_MAX_MS);
@@ -262,7 +318,7 @@ final class CoordinatorLink {
             LOOKUP_TIMEOUT_MS,
             response -> {
               asked.remove(node.idString());
-              if (needsLookup || response.receivedTimeMs() >= suspectAtMs) {
+              if (needsLookup || seeksReplacement(response.receivedTimeMs())) {
                 handleLookup(response);
               }
             }),
@@ -278,7 +334,7 @@ final class CoordinatorLink {
     Coordinator found = ((FindCoordinatorResponse) response.responseBody()).coordinators().get(0);
     Errors error = Errors.forCode(found.errorCode());
     if (error == Errors.NONE) {
-      connect(new Node(nodeId, found.host(), found.port()), nowMs >= suspectAtMs);
+      connect(new Node(nodeId, found.host(), found.port()), nowMs);
     } else if (!(error.exception() instanceof RetriableException)) {
       withdraw(request -> true, request -> Requests.error(request, error, nowMs));
     }
@@ -288,14 +344,20 @@ final class CoordinatorLink {
    * A suspect connection is closed only now that a new one has worked. While Headgate refuses new
    * connections, it could not be replaced.
    */
-  private void connect(Node node, boolean isSuspect) {
-    if (isSuspect) {
+  private void connect(Node node, long nowMs) {
+    boolean isSame = coordinator != null && coordinator.node().equals(node);
+    if (isSame && nowMs >= searchAtMs && nowMs - searchAtMs < PREFERENCE_MS) {
+      return;
+    }
+    boolean replaces = !isSame || seeksReplacement(nowMs);
+    if (nowMs >= suspectAtMs) {
       heartbeatTimeoutMs *= 2;
-      suspectAtMs = Long.MAX_VALUE;
+      suspectAtMs = NEVER;
+    }
+    if (replaces) {
       reset();
     }
-    if (coordinator == null || !coordinator.node().equals(node)) {
-      reset();
+    if (!isSame) {
       coordinator = new Connection(client, node, onProbed);
     }
     needsLookup = false;

@@ -42,7 +42,7 @@ final class OutageMonitor {
         servers.stream()
             .map(server -> server.getHostString() + ":" + server.getPort())
             .collect(Collectors.joining(","));
-    addresses = new AddressCheck(member.threadName());
+    addresses = new AddressCheck(member);
     losses = addCounter(metrics, "headgate-loss-total", "How often Headgate was lost.");
     returns = addCounter(metrics, "headgate-return-total", "How often Headgate has returned.");
     addGauge(
@@ -105,7 +105,9 @@ final class OutageMonitor {
   }
 
   private boolean isIndependent() {
-    return member.commitsDirectly() && addresses.result() == AddressCheck.Result.CORRECT;
+    return member.commitsDirectly()
+        && member.hasVerifiedGateway()
+        && addresses.result() != AddressCheck.Result.THROUGH_GATEWAY;
   }
 
   private String consequence() {

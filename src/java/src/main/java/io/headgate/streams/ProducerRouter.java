@@ -24,6 +24,8 @@ import org.slf4j.LoggerFactory;
 final class ProducerRouter extends Router {
   private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
   private static final long CHECK_BACKOFF_MS = 100;
+  private static final Set<Errors> ABORT_ERRORS =
+      Set.of(Errors.INVALID_TXN_STATE, Errors.UNKNOWN_SERVER_ERROR);
 
   /** A transaction's EndTxn request that waits for permission to commit. */
   private static final class HeldCommit {
@@ -135,18 +137,19 @@ final class ProducerRouter extends Router {
   }
 
   /**
-   * The broker gives this error if it has aborted the transaction, which would end the stream
-   * thread. Fencing is safe whatever the outcome, because Kafka Streams then discards its tasks and
-   * its producer.
+   * The broker gives these errors during and after its abort of the transaction, and they would end
+   * the stream thread. Fencing is safe whatever the outcome, because Kafka Streams then discards
+   * its tasks and its producer.
    */
   private void reportAbortAsFencing(ClientResponse response) {
-    if (Requests.hasError(response, Set.of(Errors.INVALID_TXN_STATE))) {
+    if (Requests.hasError(response, ABORT_ERRORS)) {
+      EndTxnResponseData data = (EndTxnResponseData) response.responseBody().data();
       LOG.warn(
-          "[{}] The broker rejected a commit with INVALID_TXN_STATE, as after a transaction timeout."
+          "[{}] The broker answered a commit with {}, as it can after a transaction timeout."
               + " This thread drops its tasks and rejoins.",
-          member.threadName());
-      ((EndTxnResponseData) response.responseBody().data())
-          .setErrorCode(Errors.PRODUCER_FENCED.code());
+          member.threadName(),
+          Errors.forCode(data.errorCode()));
+      data.setErrorCode(Errors.PRODUCER_FENCED.code());
     }
   }
 

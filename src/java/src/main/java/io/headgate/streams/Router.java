@@ -48,7 +48,7 @@ abstract class Router implements InvocationHandler {
   Router(KafkaClient client, Member member, List<InetSocketAddress> servers) {
     this.client = client;
     this.member = member;
-    headgate = CoordinatorLink.toHeadgate(client, member, responses::add, this::probed, servers);
+    headgate = CoordinatorLink.toHeadgate(client, member, responses::add, this::accepts, servers);
     broker = CoordinatorLink.toBroker(client, member, responses::add);
   }
 
@@ -153,6 +153,11 @@ abstract class Router implements InvocationHandler {
       AbstractRequest.Builder<?> builder, long nowMs, RequestCompletionHandler callback) {
     return client.newClientRequest(
         GROUP_COORDINATOR.idString(), builder, nowMs, true, OWN_REQUEST_TIMEOUT_MS, callback);
+  }
+
+  private boolean accepts(Node node, Server server) {
+    probed(node, server);
+    return member.mayUse(server);
   }
 
   private void send(ClientRequest request, long nowMs) {

@@ -31,7 +31,8 @@ final class RouterTest extends RoutedClients {
   void namesACoordinatorThatIsReadyWithoutAnyServer() {
     network.frozen.addAll(Set.of("broker", "hg1", "hg2"));
     send(consumer, new FindCoordinatorRequest.Builder(new FindCoordinatorRequestData()));
-    Coordinator found = ((FindCoordinatorResponse) responses.get(0).responseBody()).coordinators().get(0);
+    Coordinator found =
+        ((FindCoordinatorResponse) responses.get(0).responseBody()).coordinators().get(0);
     Node node = new Node(found.nodeId(), found.host(), found.port());
     assertTrue(consumer.ready(node, network.nowMs));
   }
@@ -335,6 +336,10 @@ final class RouterTest extends RoutedClients {
     send(producer, endTxn(true)).answer(Errors.INVALID_TXN_STATE);
     assertError(Errors.PRODUCER_FENCED);
     send(producer, endTxn(true)).answer(Errors.UNKNOWN_SERVER_ERROR);
+    assertError(Errors.PRODUCER_FENCED);
+    send(producer, endTxn(false)).answer(Errors.UNKNOWN_SERVER_ERROR);
+    assertError(Errors.UNKNOWN_SERVER_ERROR);
+    send(producer, txnCommit(1)).answer(Errors.UNKNOWN_SERVER_ERROR);
     assertError(Errors.UNKNOWN_SERVER_ERROR);
     send(producer, endTxn(false)).answer(Errors.INVALID_TXN_STATE);
     assertError(Errors.INVALID_TXN_STATE);
