@@ -7,9 +7,12 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import org.apache.kafka.clients.ClientRequest;
 import org.apache.kafka.clients.KafkaClient;
@@ -41,30 +44,60 @@ final class FakeNetwork implements Time {
   private static final Set<ApiKeys> ANSWERED =
       Set.of(ApiKeys.FIND_COORDINATOR, ApiKeys.API_VERSIONS, ApiKeys.METADATA, ApiKeys.HEARTBEAT);
 
-  /** A request that has reached a host. Each host names itself as the coordinator. */
+  /** An open or former connection. Each host names the connection's address as the coordinator. */
+  final class Socket {
+    final String address;
+    final String host;
+    final long openedAtMs = nowMs;
+    boolean isOpen = true;
+
+    /** The requests without a response, which a server sends in this order. */
+    private final List<Sent> unanswered = new ArrayList<>();
+
+    Socket(String address) {
+      this.address = address;
+      host = hostAt(address);
+    }
+  }
+
+  /** A request that has reached a host. */
   final class Sent {
+    final Socket socket;
     final String host;
     final ClientRequest request;
     final AbstractRequest body;
+    final long sentAtMs = nowMs;
 
-    /** Whether the library has closed the request's connection. */
+    /** Whether the request's connection has been closed. */
     boolean isLost;
 
-    private boolean isAnswered;
+    private AbstractResponse response;
+    private long respondAtMs = Long.MAX_VALUE;
 
-    Sent(ClientRequest request, String host) {
+    Sent(ClientRequest request, Socket socket) {
       this.request = request;
-      this.host = host;
+      this.socket = socket;
+      host = socket.host;
       body = request.requestBuilder().build();
     }
 
     void answer(AbstractResponse response) {
-      isAnswered = true;
+      socket.unanswered.remove(this);
       Requests.response(request, response, nowMs).onComplete();
     }
 
     void answer(Errors error) {
-      answer(body.getErrorResponse(0, error.exception()));
+      answer(errorResponse(error));
+    }
+
+    /** The client receives the response in its first poll after the delay. */
+    void answerAfter(long delayMs, AbstractResponse response) {
+      this.response = response;
+      respondAtMs = nowMs + delayMs;
+    }
+
+    AbstractResponse errorResponse(Errors error) {
+      return body.getErrorResponse(0, error.exception());
     }
   }
 
@@ -76,6 +109,9 @@ final class FakeNetwork implements Time {
   /** These hosts serve only the connections that are open. */
   final Set<String> refusing = new HashSet<>();
 
+  /** The host that gets the new connections to an address. Any other address is its own host. */
+  final Map<String, String> balancers = new HashMap<>();
+
   /** The hosts that are Headgate. Any other is a Kafka broker. */
   final Map<String, ApiVersionsResponseData> servers =
       new HashMap<>(Map.of("hg1", gateway(CLUSTER_ID), "hg2", gateway(CLUSTER_ID)));
@@ -83,6 +119,13 @@ final class FakeNetwork implements Time {
   /** The times of the checks of an identity, and the broker's answer to them. */
   final List<Long> checks = new ArrayList<>();
 
+  /** Learns of each connection that the library closes. */
+  Consumer<Socket> onClose = socket -> {};
+
+  /** Every connection so far. */
+  final List<Socket> sockets = new ArrayList<>();
+
+  Function<Sent, Errors> checkIdentity = check -> this.checkError;
   Errors checkError = Errors.NONE;
   Errors lookupError = Errors.NONE;
   long nowMs = 1_000_000;
@@ -113,6 +156,10 @@ final class FakeNetwork implements Time {
         Proxy.newProxyInstance(loader, new Class<?>[] {KafkaClient.class}, handler);
   }
 
+  String hostAt(String address) {
+    return balancers.getOrDefault(address, address);
+  }
+
   ClientRequest request(AbstractRequest.Builder<?> builder, RequestCompletionHandler callback) {
     return new ClientRequest("1", builder, ++correlationId, "app", nowMs, true, 30_000, callback);
   }
@@ -137,10 +184,14 @@ final class FakeNetwork implements Time {
     throw new UnsupportedOperationException();
   }
 
-  /** One network client, with its connections. */
+  /**
+   * One network client. As in Kafka's, a connection counts as failed from its end until the next
+   * attempt, and a request that times out closes it.
+   */
   final class Client implements InvocationHandler {
-    private final Map<String, String> hosts = new HashMap<>();
-    private final List<Sent> unanswered = new ArrayList<>();
+    private final Map<String, Socket> connections = new LinkedHashMap<>();
+    private final Set<String> failed = new HashSet<>();
+    private final List<Sent> lost = new ArrayList<>();
 
     @Override
     public Object invoke(Object proxy, Method method, Object[] args) {
@@ -149,19 +200,16 @@ final class FakeNetwork implements Time {
         case "isReady":
           return connect((Node) args[0]);
         case "send":
-          ClientRequest outgoing = (ClientRequest) args[0];
-          Sent request =
-              new Sent(outgoing, hosts.getOrDefault(outgoing.destination(), BROKER.host()));
-          unanswered.add(request);
-          if (!ANSWERED.contains(request.body.apiKey())) {
-            sent.add(request);
-          }
+          send((ClientRequest) args[0]);
           return null;
         case "poll":
-          List.copyOf(unanswered).forEach(this::answerIfDue);
+          poll();
           return List.of();
         case "disconnect":
-          disconnect((String) args[0]);
+          disconnect((String) args[0], onClose);
+          return null;
+        case "close":
+          failed.remove(args[0]);
           return null;
         default:
           return query(method, args);
@@ -172,35 +220,92 @@ final class FakeNetwork implements Time {
       switch (method.getName()) {
         case "leastLoadedNode":
           return new LeastLoadedNode(BROKER, true);
+        case "connectionFailed":
+          return failed.contains(((Node) args[0]).idString());
+        case "connectionDelay":
+          return 0L;
         case "newClientRequest":
           AbstractRequest.Builder<?> builder = (AbstractRequest.Builder<?>) args[1];
           RequestCompletionHandler callback = (RequestCompletionHandler) args[5];
-          return Requests.copy(request(builder, callback), (String) args[0], builder, callback);
+          return new ClientRequest(
+              (String) args[0],
+              builder,
+              ++correlationId,
+              "app",
+              nowMs,
+              true,
+              (int) args[4],
+              callback);
         default:
           return method.getReturnType() == boolean.class ? false : null;
       }
     }
 
     private boolean connect(Node node) {
-      if (!frozen.contains(node.host()) && !refusing.contains(node.host())) {
-        hosts.putIfAbsent(node.idString(), node.host());
+      String id = node.idString();
+      if (connections.containsKey(id)) {
+        return true;
       }
-      return hosts.containsKey(node.idString());
+      // A router names a broker by its id alone.
+      String address = node.host().isEmpty() ? BROKER.host() : node.host();
+      failed.remove(id);
+      if (refusing.contains(hostAt(address))) {
+        failed.add(id);
+      } else if (!frozen.contains(hostAt(address))) {
+        connections.put(id, new Socket(address));
+        sockets.add(connections.get(id));
+      }
+      return connections.containsKey(id);
     }
 
-    private void disconnect(String nodeId) {
-      hosts.remove(nodeId);
-      unanswered.forEach(sent -> sent.isLost |= sent.request.destination().equals(nodeId));
+    private void send(ClientRequest outgoing) {
+      Socket socket =
+          connections.computeIfAbsent(outgoing.destination(), id -> new Socket(BROKER.host()));
+      Sent request = new Sent(outgoing, socket);
+      socket.unanswered.add(request);
+      if (!ANSWERED.contains(request.body.apiKey())) {
+        sent.add(request);
+      }
+    }
+
+    private void disconnect(String nodeId, Consumer<Socket> observer) {
+      Socket socket = connections.remove(nodeId);
+      failed.add(nodeId);
+      if (socket != null) {
+        observer.accept(socket);
+        socket.isOpen = false;
+        socket.unanswered.forEach(request -> request.isLost = true);
+        lost.addAll(socket.unanswered);
+      }
+    }
+
+    private void poll() {
+      for (String nodeId : List.copyOf(connections.keySet())) {
+        Socket socket = connections.get(nodeId);
+        if (socket != null && (!socket.isOpen || hasTimedOut(socket))) {
+          disconnect(nodeId, closed -> {});
+        } else if (socket != null && !frozen.contains(socket.host)) {
+          List.copyOf(socket.unanswered).forEach(this::answerIfDue);
+        }
+      }
+      while (!lost.isEmpty()) {
+        Requests.disconnect(lost.remove(0).request, nowMs).onComplete();
+      }
+    }
+
+    private boolean hasTimedOut(Socket socket) {
+      Sent oldest = socket.unanswered.isEmpty() ? null : socket.unanswered.get(0);
+      return oldest != null && nowMs - oldest.sentAtMs > oldest.request.requestTimeoutMs();
     }
 
     private void answerIfDue(Sent sent) {
-      if (sent.isAnswered) {
-        unanswered.remove(sent);
-      } else if (sent.isLost) {
-        unanswered.remove(sent);
-        Requests.disconnect(sent.request, nowMs).onComplete();
-      } else if (ANSWERED.contains(sent.body.apiKey()) && !frozen.contains(sent.host)) {
+      if (sent.isLost) {
+        return;
+      }
+      if (ANSWERED.contains(sent.body.apiKey())) {
         sent.answer(responseTo(sent));
+      } else if (nowMs >= sent.respondAtMs && sent.socket.unanswered.get(0) == sent) {
+        sent.answer(sent.response);
       }
     }
   }
@@ -208,7 +313,7 @@ final class FakeNetwork implements Time {
   private AbstractResponse responseTo(Sent sent) {
     switch (sent.body.apiKey()) {
       case FIND_COORDINATOR:
-        Node coordinator = new Node(1, sent.host, 9093);
+        Node coordinator = new Node(1, sent.socket.address, 9093);
         return FindCoordinatorResponse.prepareResponse(lookupError, "app", coordinator);
       case API_VERSIONS:
         ApiVersionsResponseData data = servers.getOrDefault(sent.host, versions(18));
@@ -220,7 +325,8 @@ final class FakeNetwork implements Time {
             new MetadataResponseData().setClusterId(CLUSTER_ID), (short) 12);
       default:
         checks.add(nowMs);
-        return new HeartbeatResponse(new HeartbeatResponseData().setErrorCode(checkError.code()));
+        short code = checkIdentity.apply(sent).code();
+        return new HeartbeatResponse(new HeartbeatResponseData().setErrorCode(code));
     }
   }
 }
