@@ -13,7 +13,7 @@ const REMOVAL_NOTICE_MS_MAX = 45_000;
 
 /**
  * Returns the documented reason for which a thread of a survival case may die, if there is one.
- * docs/deployment.md describes these faults of Kafka. Only the first is excused in direct mode.
+ * docs/deployment.md describes these faults of Kafka. None is excused in direct mode.
  *
  * @param events The case's observations, in order.
  */
@@ -27,14 +27,14 @@ export function excuseOfDeath(
     findDisruption(events, at - withinMs, at) !== undefined;
   const timeoutMs = timeouts['producer.transaction.timeout.ms'] ?? TRANSACTION_TIMEOUT_MS;
   const mayHaveExpired = exactlyOnce && followsFault(timeoutMs + ABORT_INTERVAL_MS);
-  if (mayHaveExpired && /EndTxnResponse: The server experienced an unexpected error/.test(message))
-    return 'commitMeetsAbort';
 
   const earlier = events.filter((event) => event.at <= at);
   const start = earlier
     .filter((event) => event.type === 'start')
     .findLast((event) => event.name === name);
   if (start?.isDirect !== false) return undefined;
+  if (mayHaveExpired && /EndTxnResponse: The server experienced an unexpected error/.test(message))
+    return 'commitMeetsAbort';
   if (mayHaveExpired && message.includes('InvalidTxnStateException')) return 'expiredTransaction';
 
   const outage = findDisruption(events, at, at);

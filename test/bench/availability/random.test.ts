@@ -613,8 +613,8 @@ describe('the judge of applications', () => {
       expect(excusedDeaths()).to.deep.equal([ABORT, EXPIRED, OFFSETS, UNSUBSCRIBED, MISSING]);
     });
 
-    it("counts only a commit that meets the broker's abort in direct mode", () => {
-      expect(excusedDeaths({ isDirect: true })).to.deep.equal([ABORT]);
+    it('counts none of them in direct mode', () => {
+      expect(excusedDeaths({ isDirect: true })).to.deep.equal([]);
     });
 
     it('counts missing metadata only through the gateway, after an outage of max.block.ms', () => {
