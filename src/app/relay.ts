@@ -38,7 +38,10 @@ import type { Listeners } from './listeners.ts';
 export type RelayDependencies = {
   readonly config: Config;
   readonly ha: HighAvailability;
-  readonly gateway: Pick<Gateway, 'forwarder' | 'logins' | 'listeners' | 'upstream'>;
+  readonly gateway: Pick<
+    Gateway,
+    'forwarder' | 'isReachable' | 'logins' | 'listeners' | 'upstream'
+  >;
   readonly shards: ShardRegistry;
   readonly listeners: Listeners;
   readonly security: ListenerSecurity;
@@ -72,6 +75,7 @@ export class Relay {
   readonly #peers: Peers;
   readonly #owners: ShardOwners;
   #handoverWaitMs = 0;
+  #isLeaving = false;
 
   constructor(deps: RelayDependencies) {
     const { config, gateway, shards, listeners, security, metrics, log } = deps;
@@ -120,6 +124,7 @@ export class Relay {
     this.lockout = new Lockout({
       isLoginFailing: () => gateway.logins().isFailing,
       holdsLease: () => directory.lease.isHeld(),
+      isUnready: () => !this.#isLeaving && !(directory.isRunning && gateway.isReachable()),
       sessionTimeoutMs: config.values['ha.session.timeout.ms'],
       forwarder: gateway.forwarder,
       peerAddresses: () =>
@@ -199,6 +204,7 @@ export class Relay {
   async leave(): Promise<void> {
     const { config, ha } = this.#deps;
     const startMs = clock.monotonicMs();
+    this.#isLeaving = true;
     await ha.ownership.prepareHandover(HANDOVER_SHARE_OF_STOP_TIMEOUT * config.stopTimeoutMs);
     this.#handoverWaitMs = clock.monotonicMs() - startMs;
     this.#owners.stopWaiting();

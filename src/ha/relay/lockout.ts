@@ -3,6 +3,7 @@ import { CLASSIC_PROTOCOL_NAME } from '../../../machines/model/classic-metadata.
 import { INSTANCE_ID_PREFIX, PROTOCOL_TYPE } from '../../gateway/placeholder/protocols.ts';
 import type { Forwarder } from '../../gateway/proxy/forward.ts';
 import { readGroupId } from '../../gateway/proxy/request-prefix.ts';
+import { sleep } from '../../lib/clock.ts';
 import type { HostPort } from '../../lib/host-port.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import { groupTraitsByApiKey } from '../../server/api-traits.ts';
@@ -16,6 +17,8 @@ export type LockoutDependencies = {
   /** Whether a broker responds, but Headgate cannot log in to it. */
   readonly isLoginFailing: () => boolean;
   readonly holdsLease: () => boolean;
+  /** Whether the instance is unready for another reason than its own shutdown. */
+  readonly isUnready: () => boolean;
   /** `ha.session.timeout.ms` */
   readonly sessionTimeoutMs: number;
   readonly forwarder: Forwarder;
@@ -49,6 +52,7 @@ const READY_CALL = {
  * nor learn of new owners, but its clients still reach the cluster with their own logins.
  *
  * Plain consumers take the same path around a shard that stays unavailable for any other reason.
+ * An instance that is unready for any other reason also sends its clients to one that can serve them.
  */
 export class Lockout {
   readonly #deps: LockoutDependencies;
@@ -56,6 +60,7 @@ export class Lockout {
   /** When requests first and last found each shard without an owner. */
   readonly #outages = new Map<number, { readonly firstMs: number; readonly lastMs: number }>();
   #nextSurveyMs = 0;
+  #latestSurvey = Promise.resolve();
   #othersServeShards = false;
 
   constructor(deps: LockoutDependencies) {
@@ -76,7 +81,7 @@ export class Lockout {
    * one's clients better. Starts the next survey if it is due.
    */
   othersServeShards(): boolean {
-    if (this.#deps.clock.monotonicMs() >= this.#nextSurveyMs) void this.#survey();
+    if (this.#deps.clock.monotonicMs() >= this.#nextSurveyMs) this.#latestSurvey = this.#survey();
     return this.#othersServeShards;
   }
 
@@ -86,6 +91,21 @@ export class Lockout {
    */
   handle(request: IncomingRequest): Promise<HandlerResult> {
     return this.#deps.forwarder.closeOnFailure(request, this.#route(request));
+  }
+
+  /**
+   * Resolves to true, after a delay, if a client should be disconnected instead of being told to
+   * retry. A load balancer keeps the connections of an unready instance, so a member would retry on
+   * it until it is removed. Unless another instance serves shards, a new connection could fail.
+   */
+  async shouldDisconnect(): Promise<boolean> {
+    const isUseless = () => this.#deps.isUnready() && this.othersServeShards();
+    if (!isUseless()) return false;
+    await sleep(this.#deps.clock, DISCONNECT_DELAY_MS);
+    if (!isUseless()) return false;
+    // The previous survey may date from an earlier outage.
+    await this.#latestSurvey;
+    return isUseless();
   }
 
   /** Records that a request has found no owner for these shards. */

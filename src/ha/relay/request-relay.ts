@@ -143,9 +143,10 @@ export class RequestRelay {
     return parts[0]?.value ?? this.#withoutOwner(groupRequest);
   }
 
-  #withoutOwner({ api, request, shards }: GroupRequest): HandlerResult | Promise<HandlerResult> {
+  #withoutOwner({ api, request, shards }: GroupRequest): Promise<HandlerResult> {
     const { forwarder, lockout } = this.#deps;
-    const retry = () => retryLater(api, request, NO_OWNER);
+    const retry = async (): Promise<HandlerResult> =>
+      (await lockout?.shouldDisconnect()) ? 'close' : retryLater(api, request, NO_OWNER);
     if (lockout?.isActive) return lockout.handle(request);
     this.#reportUnavailable(shards);
     if (lockout?.mayBypass(request, shards)) return lockout.bypass(request, retry);

@@ -4,11 +4,14 @@ import type { ClientLink } from '../../../src/gateway/proxy/client-link.ts';
 import { Forwarder, type ForwarderDependencies } from '../../../src/gateway/proxy/forward.ts';
 import { responseBody, withBody } from '../../../src/gateway/proxy/local-response.ts';
 import { routes } from '../../../src/gateway/routing.ts';
+import type { PeerChannel } from '../../../src/ha/peer/peer-channel.ts';
 import { callTimeoutMs } from '../../../src/ha/relay/call-timeout.ts';
+import { Lockout } from '../../../src/ha/relay/lockout.ts';
 import { RelayedClients } from '../../../src/ha/relay/relayed-clients.ts';
 import { RemoteClients } from '../../../src/ha/relay/remote-clients.ts';
 import { RequestRelay } from '../../../src/ha/relay/request-relay.ts';
 import { OWNER_WAIT_MS, ShardOwners } from '../../../src/ha/relay/shard-owners.ts';
+import { sleep } from '../../../src/lib/clock.ts';
 import { decodeBody, reply } from '../../../src/server/api-handler.ts';
 import {
   createDispatch,
@@ -73,7 +76,22 @@ function open(handler = succeed) {
     isServing: (shard) => shard === 0,
     clock,
   });
-  const relay = new RequestRelay({ owners, clients, forwarder, counts, clock, log });
+  const health = { isUnready: false, peerShards: 1, surveyMs: 0 };
+  const survey = async () => {
+    await sleep(clock, health.surveyMs);
+    return { response: { body: JSON.stringify({ shards: { active: health.peerShards } }) } };
+  };
+  const lockout = new Lockout({
+    isLoginFailing: () => false,
+    holdsLease: () => true,
+    isUnready: () => health.isUnready,
+    sessionTimeoutMs: 10_000,
+    forwarder,
+    peerAddresses: () => [instance.peer],
+    connect: async () => ({ call: survey, close() {} }) as unknown as PeerChannel,
+    clock,
+  });
+  const relay = new RequestRelay({ owners, clients, forwarder, lockout, counts, clock, log });
   const table = composePipeline({ relay: relay.stage, local: () => handlers });
 
   async function send<N extends ApiName>(
@@ -107,6 +125,7 @@ function open(handler = succeed) {
     clock,
     connection,
     state,
+    health,
     counts,
     handled,
     forwarder,
@@ -167,6 +186,79 @@ describe('RequestRelay', () => {
     const result = outcome('Heartbeat', { groupId: OWNERLESS });
     await clock.advance(OWNER_WAIT_MS);
     expect(await result).to.equal('NONE');
+  });
+
+  describe('on an instance that finds no owner', () => {
+    const ROUND_MS = 3 * OWNER_WAIT_MS;
+    const commit = { groupId: OWNERLESS, topics: [{ name: 'in', partitions: [{}] }] };
+
+    /** Returns the outcomes of successive heartbeats. */
+    async function heartbeats({ clock, outcome }: ReturnType<typeof open>, count: number) {
+      const outcomes: string[] = [];
+      for (let round = 0; round < count; round++) {
+        const result = outcome('StreamsGroupHeartbeat', { groupId: OWNERLESS });
+        await clock.advance(ROUND_MS);
+        outcomes.push(await result);
+      }
+      return outcomes;
+    }
+
+    /** Returns an unready instance that has learned that its peer serves shards. */
+    async function openUnready() {
+      const rig = open();
+      rig.health.isUnready = true;
+      expect(await heartbeats(rig, 2)).to.deep.equal([LOADING, 'close']);
+      return rig;
+    }
+
+    it('disconnects clients after a delay if it is unready and another instance serves shards', async () => {
+      const { clock, outcome } = await openUnready();
+      const outcomes: string[] = [];
+      for (const result of [
+        outcome('StreamsGroupHeartbeat', { groupId: OWNERLESS }),
+        outcome('TxnOffsetCommit', commit),
+        outcome('Heartbeat', { groupId: OWNERLESS }),
+      ])
+        void result.then((name) => outcomes.push(name));
+      await clock.advance(OWNER_WAIT_MS + 900);
+      expect(outcomes).to.deep.equal([]);
+      await clock.advance(200);
+      expect(outcomes).to.deep.equal(['close', 'close', 'close']);
+    });
+
+    it("keeps the connections that it can still serve, such as a plain consumer's", async () => {
+      const { clock, state, outcome } = await openUnready();
+      state.upstreamError = ERROR_CODES.NONE;
+      const results = Promise.all([
+        outcome('StreamsGroupHeartbeat', { groupId }),
+        outcome('Heartbeat', { groupId: OWNERLESS }),
+      ]);
+      await clock.advance(ROUND_MS);
+      expect(await results).to.deep.equal(['NONE', 'NONE']);
+    });
+
+    it('closes no connection while it is ready, as in a failover or a shard load', async () => {
+      const rig = await openUnready();
+      rig.health.isUnready = false;
+      expect(await heartbeats(rig, 10)).to.deep.equal(Array(10).fill(LOADING));
+    });
+
+    it('closes no connection if it becomes ready during the delay', async () => {
+      const { clock, health, outcome } = await openUnready();
+      const result = outcome('StreamsGroupHeartbeat', { groupId: OWNERLESS });
+      await clock.advance(OWNER_WAIT_MS + 500);
+      health.isUnready = false;
+      await clock.advance(ROUND_MS);
+      expect(await result).to.equal(LOADING);
+    });
+
+    for (const surveyMs of [0, 2_500]) {
+      it(`closes no connection once all instances are cut off, if a peer answers in ${surveyMs} ms`, async () => {
+        const rig = await openUnready();
+        Object.assign(rig.health, { peerShards: 0, surveyMs });
+        expect(await heartbeats(rig, 10)).to.deep.equal(Array(10).fill(LOADING));
+      });
+    }
   });
 
   it('waits for an owner that is loading, but does not let a heartbeat fall behind a later request', async () => {
