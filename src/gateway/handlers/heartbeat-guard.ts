@@ -56,9 +56,9 @@ const AWAITING_TAKEOVER: Rejection = [
   'COORDINATOR_LOAD_IN_PROGRESS',
   'The group has classic members and has not been taken over yet',
 ];
-const GROUP_IS_CLASSIC: Rejection = [
+const MUST_REJOIN: Rejection = [
   'UNKNOWN_MEMBER_ID',
-  'The group has returned to the classic protocol',
+  'The group has returned to the classic protocol, or is not in this store',
 ];
 /** How long a heartbeat waits for the cluster before it gets a retriable error. */
 const UPSTREAM_TIMEOUT_MS = 5_000;
@@ -128,8 +128,9 @@ export class HeartbeatGuard {
   }
 
   /**
-   * While a member was away, its group may have returned to the classic protocol. GROUP_ID_NOT_FOUND
-   * would stop the member, whereas UNKNOWN_MEMBER_ID makes it rejoin and take the group over.
+   * While a member was away, its group may have returned to the classic protocol, or Headgate may
+   * have started with an empty store. GROUP_ID_NOT_FOUND would stop the member, whereas
+   * UNKNOWN_MEMBER_ID makes it rejoin.
    */
   private async answerFormerMember(
     request: IncomingRequest,
@@ -141,7 +142,9 @@ export class HeartbeatGuard {
     if (code !== errorCode('GROUP_ID_NOT_FOUND')) return response;
     const mayRejoin = await this.deps.migrations.mayRejoin(groupId).catch(returnUpstreamError);
     if (mayRejoin === false) return response;
-    return reject(request, mayRejoin === true ? GROUP_IS_CLASSIC : WAITING);
+    if (typeof mayRejoin === 'string')
+      return reject(request, ['COORDINATOR_LOAD_IN_PROGRESS', mayRejoin]);
+    return reject(request, mayRejoin === true ? MUST_REJOIN : WAITING);
   }
 
   private defer(

@@ -10,7 +10,7 @@ import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import { requestSlicer } from '../../lib/time-slicer.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { toFailure } from '../placeholder/failure.ts';
-import type { UpstreamMembership } from '../placeholder/upstream-group.ts';
+import { isPlaceholder, type UpstreamMembership } from '../placeholder/upstream-group.ts';
 import {
   blockersText,
   handBackBlockers,
@@ -60,6 +60,8 @@ const JOIN_DELAY_MS = 1_000;
 const BACK_OFF_MS = { blocked: 2_000, aborted: 15_000 };
 /** If no attempt follows within this time, the streams member is no longer waiting. */
 const SETBACK_RETENTION_MS = 10_000;
+const OTHER_SHARD_COUNT =
+  'The group is not in this store, and its placeholder belongs to a Headgate with another number of shards. Start Headgate with its previous store and offsets.topic.num.partitions.';
 
 /**
  * Decides when to take a classic group over from the cluster and when to hand it back, and runs at
@@ -141,14 +143,30 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
   }
 
   /**
-   * Whether a member of a deleted streams group may join again, because the group has become a
-   * classic application, or is about to, and the policy allows a takeover.
+   * Whether a member of a streams group that is not stored may join again. It may if only a
+   * placeholder holds the id, as after a start with an empty store. It also may if the group has
+   * become a classic application, or is about to, and the policy allows a takeover. Any other group
+   * could be another cluster's, or a classic one that is briefly empty.
+   *
+   * Resolves to a message if the member has to retry.
    *
    * @throws UpstreamError
    */
-  async mayRejoin(groupId: string): Promise<boolean> {
-    if (!policyAllows(this.#deps.migrationPolicy, 'upgrade')) return false;
+  async mayRejoin(groupId: string): Promise<boolean | string> {
+    const { migrationPolicy, warnings, clock } = this.#deps;
+    const wasMigrating = this.isMigrating(groupId);
     const group = await describeGroup(this.#deps, groupId);
+    if (group.members.every(isPlaceholder)) {
+      if (group.placeholder !== undefined) {
+        if (!wasMigrating && !this.isMigrating(groupId)) return true;
+      } else if (group.members.length > 0) {
+        // That placeholder must stay, because members in direct mode still commit with its identity.
+        warnings.warn({ groupId }, OTHER_SHARD_COUNT);
+        await sleep(clock, JOIN_DELAY_MS);
+        return OTHER_SHARD_COUNT;
+      }
+    }
+    if (!policyAllows(migrationPolicy, 'upgrade')) return false;
     // An empty group keeps the protocol type of its last member, such as the placeholder.
     if (group.members.length === 0) return group.protocolType !== '';
     return (

@@ -40,7 +40,12 @@ export function hasNoApplication({
   members,
 }: ResponseOf<'DescribeGroups'>['groups'][number]): boolean {
   if (errorCode !== ERROR_CODES.NONE) return errorCode === ERROR_CODES.GROUP_ID_NOT_FOUND;
-  return members.every(({ groupInstanceId }) => groupInstanceId?.startsWith(INSTANCE_ID_PREFIX));
+  return members.every(isPlaceholder);
+}
+
+/** Whether the member is a placeholder, of any store and any shard. */
+export function isPlaceholder({ groupInstanceId }: UpstreamMember): boolean {
+  return groupInstanceId?.startsWith(INSTANCE_ID_PREFIX) ?? false;
 }
 
 /**
