@@ -38,6 +38,7 @@ export class DrainRouter implements DrainCoordinator {
       settings: settings.group(groupId),
       nowMs: clock.nowMs(),
       ownDelayMs: view.ownDelayMs,
+      grantObstacle: view.grantObstacle,
     });
     for (let steps = 1; ; steps++) {
       const { done, value } = work.next();

@@ -45,6 +45,7 @@ export type ShardOptions = {
   readonly msSinceLockout?: (() => number) | undefined;
   /** Returns the time since the cluster or one of its brokers was last unreachable, in a gateway. */
   readonly msSinceOutage?: (() => number) | undefined;
+  readonly grantObstacle?: DecisionContext['grantObstacle'];
   /** The pauses of this process. If absent, they count as silence of the members. */
   readonly pauses?: Pick<Stalls, 'remainingGraceMs' | 'recentMs'> | undefined;
   readonly settings: SettingsPort;
@@ -104,5 +105,6 @@ export function createDecisionContext(groupId: string, env: ShardEnvironment): D
     mayShortenInterval: env.shortIntervalMembers.count < env.shortIntervalMembersMax,
     creationFailures: env.creationFailures,
     ownDelayMs: env.ownDelayMs,
+    grantObstacle: env.grantObstacle,
   };
 }

@@ -43,7 +43,7 @@ export type ShardStatus = {
 };
 
 /** A group's durable and transient state as of the last commit, for the admin API. */
-export type GroupView = Pick<DecisionContext, 'ownDelayMs'> & {
+export type GroupView = Pick<DecisionContext, 'ownDelayMs' | 'grantObstacle'> & {
   readonly group: Group;
   readonly transient: GroupTransientState;
 };

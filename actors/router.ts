@@ -389,8 +389,9 @@ export class Router implements GroupCoordinator {
 
   view(groupId: string): GroupView | undefined {
     const entry = this.#shardFor(groupId).committed.get(groupId);
-    const { ownDelayMs } = this.#shards.environment;
-    return entry?.group && { group: entry.group, transient: entry.transient, ownDelayMs };
+    if (entry?.group === undefined) return undefined;
+    const { ownDelayMs, grantObstacle } = this.#shards.environment;
+    return { group: entry.group, transient: entry.transient, ownDelayMs, grantObstacle };
   }
 
   problem(groupId: string): GroupProblem | undefined {

@@ -1,6 +1,6 @@
 import { setup } from 'xstate';
 import { invariant } from '../model/errors.ts';
-import type { HandoverState } from '../model/handover.ts';
+import type { GrantObstacle, HandoverState } from '../model/handover.ts';
 import { stepWithActions } from './step.ts';
 import type { Transition } from './transitions.ts';
 
@@ -14,6 +14,7 @@ export type HandoverEvent =
     }
   | {
       readonly type: 'HOLDER_HEARTBEAT';
+      readonly grantObstacle?: GrantObstacle | undefined;
       readonly isTargetDue: boolean;
       readonly isReceiverSilent: boolean;
       readonly isDemotionDeferred: boolean;
@@ -49,6 +50,10 @@ export const handoverMachine = setup({
     isStaged: ({ event }) => event.type === 'PLANNED' && event.plan === 'staged',
     isGranted: ({ event }) => event.type === 'PLANNED' && event.plan === 'granted',
     transactionOpen: ({ event }) => event.type === 'PLANNED' && event.isTransactionOpen === true,
+    brokersUnreachable: ({ event }) =>
+      event.type === 'HOLDER_HEARTBEAT' && event.grantObstacle === 'brokersUnreachable',
+    placeholderFailed: ({ event }) =>
+      event.type === 'HOLDER_HEARTBEAT' && event.grantObstacle === 'placeholderFailed',
     targetDue: ({ event }) => event.type === 'HOLDER_HEARTBEAT' && event.isTargetDue,
     receiverSilent: ({ event }) => event.type === 'HOLDER_HEARTBEAT' && event.isReceiverSilent,
     demotionDeferred: ({ event }) => event.type === 'HOLDER_HEARTBEAT' && event.isDemotionDeferred,
@@ -88,6 +93,8 @@ export const handoverMachine = setup({
     granted: {
       on: {
         HOLDER_HEARTBEAT: [
+          { guard: 'brokersUnreachable', target: 'granted', description: 'brokers unreachable' },
+          { guard: 'placeholderFailed', target: 'granted', description: 'placeholder cannot join' },
           { guard: 'targetDue', target: 'granted', description: 'a new target is due' },
           { guard: 'receiverSilent', target: 'granted', description: 'receiver is silent' },
           { guard: 'demotionDeferred', target: 'granted', description: 'demotion is deferred' },

@@ -13,6 +13,10 @@ export function describeHold(
       return `${describeTransaction(transaction as OpenTransaction)} would block the restoration`;
     case 'epochPending':
       return `the next plan waits for ${member} to reconcile`;
+    case 'brokersUnreachable':
+      return 'Headgate cannot reach the brokers, so no other member could take over';
+    case 'placeholderFailed':
+      return 'the placeholder cannot join the group on the brokers, so no other member could take over';
     case 'targetDue':
       return 'a new target assignment is due';
     case 'receiverSilent':

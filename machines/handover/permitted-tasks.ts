@@ -1,13 +1,19 @@
 /** Applies a member's holds to its slice. `refine.ts` defines the terms. */
 
 import type { Group } from '../model/group.ts';
-import type { Hold } from '../model/handover.ts';
+import type { Hold, HoldReason } from '../model/handover.ts';
 import type { Member } from '../model/member.ts';
 import { selectTasks, subtractTasks, taskKey, unionTasks } from '../model/task-list.ts';
 import type { TasksByRole } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { advanceEpoch, frozenAssignment } from '../warmup/intermediate.ts';
 import { canRunUnownedTask } from './task-holds.ts';
+
+const KEPT_TEXTS: Partial<Record<HoldReason, string>> = {
+  brokersUnreachable: 'keeps tasks until Headgate reaches the brokers',
+  placeholderFailed: 'keeps tasks until the placeholder has joined',
+  receiverSilent: 'keeps tasks until their next owners have sent a heartbeat',
+};
 
 /**
  * Returns the tasks that a member may reconcile to now, or undefined if it must stay in its epoch. The
@@ -70,9 +76,9 @@ export function repeatPlan(
   const frozen = frozenAssignment(builder);
   // If a new target is due, its epoch serves the same purpose.
   if (frozen === undefined || builder.group.assignmentEpoch < builder.group.groupEpoch) return;
-  const text = holds.some(({ reason }) => reason === 'receiverSilent')
-    ? 'keeps tasks until their next owners have sent a heartbeat'
-    : 'gets the rest of its assignment once it has opened its tasks';
+  const text =
+    holds.map(({ reason }) => KEPT_TEXTS[reason]).find((kept) => kept !== undefined) ??
+    'gets the rest of its assignment once it has opened its tasks';
   advanceEpoch(builder, `${memberId} ${text}`);
   const { assignmentEpoch } = builder.group;
   builder.updateTransient({ intermediate: { ...frozen, assignmentEpoch } });

@@ -22,6 +22,8 @@ import type { HandoverView, HeartbeatFacts } from './view.ts';
 /**
  * Returns a hold for each guard that passes and each member that it waits for.
  *
+ * - `brokersUnreachable`, `placeholderFailed`: the gateway would hold back the grant, so the task would
+ *   stand still until the placeholder has rejoined. A task without a receiver needs no grant.
  * - `targetDue`: the next target may lack the receiver, or leave the task where it is. If that target
  *   is itself waiting for handovers, those to remaining members go ahead.
  * - `receiverSilent`: the task would stand still until the receiver's session ends.
@@ -43,12 +45,14 @@ export function taskHolds(view: HandoverView, member: Member, facts: HeartbeatFa
   const targetWaits =
     hasNewTarget && isDrainingReceiverBusy(group, transient, context.settings, context.nowMs);
   const defersDemotions = isChecked && isJavaClient && canRunUnownedTask(group, member, slice);
+  const grantObstacle = isChecked ? context.grantObstacle?.(group.groupId) : undefined;
   const acknowledged = transient.members.get(member.memberId)?.acknowledged ?? true;
   const holds = new Map<string, Hold & { readonly tasks: MutableTaskList }>();
   forEachTask(leaving, (id, partition) => {
     const receiver = isChecked ? receiverOf(view, taskKey(id, partition)) : undefined;
     const { guard, actions } = handoverTransition('granted', {
       type: 'HOLDER_HEARTBEAT',
+      grantObstacle: receiver && grantObstacle,
       isTargetDue: hasNewTarget && (receiver === undefined || !targetWaits),
       isReceiverSilent: receiver !== undefined && isSilent(view, receiver, id),
       isDemotionDeferred: defersDemotions && hasTask(slice.standby, id, partition),
@@ -58,7 +62,8 @@ export function taskHolds(view: HandoverView, member: Member, facts: HeartbeatFa
     if (actions.includes('revokeTask')) return;
     const reason = guard as TaskHoldReason;
     const awaited = reason === 'receiverSilent' ? receiver : member;
-    const memberId = reason === 'targetDue' ? undefined : awaited?.memberId;
+    const memberId =
+      reason === 'targetDue' || reason === grantObstacle ? undefined : awaited?.memberId;
     const key = `${reason} ${memberId}`;
     const hold = holds.get(key) ?? { reason, tasks: [], memberId, untilMs: undefined };
     appendTask(hold.tasks, id, partition);

@@ -7,7 +7,10 @@ import type { DecisionContext } from '../state/decision.ts';
 export type HandoverView = {
   readonly group: Group;
   readonly transient: GroupTransientState;
-  readonly context: Pick<DecisionContext, 'nowMs' | 'settings' | 'behaviour' | 'ownDelayMs'>;
+  readonly context: Pick<
+    DecisionContext,
+    'nowMs' | 'settings' | 'behaviour' | 'ownDelayMs' | 'grantObstacle'
+  >;
 };
 
 /** What a member's heartbeat adds to the view. */

@@ -20,10 +20,15 @@ export type HandoverState =
 
 /** The holds of a single task, which are guards of the handover machine. */
 export type TaskHoldReason =
+  | 'brokersUnreachable'
+  | 'placeholderFailed'
   | 'targetDue'
   | 'receiverSilent'
   | 'demotionDeferred'
   | 'taskUnacknowledged';
+
+/** Why the gateway could not replace a lent identity, which it must do before it grants a task. */
+export type GrantObstacle = Extract<TaskHoldReason, 'brokersUnreachable' | 'placeholderFailed'>;
 
 /** The holds of a member, whose assignment reaches it as a whole. */
 export type MemberHoldReason =

@@ -8,6 +8,7 @@ import type { PendingExplanation } from '../model/assignment-analysis.ts';
 import type { ChangelogQuery, ChangelogSizes } from '../model/changelog-sizes.ts';
 import type { GroupEntry } from '../model/group.ts';
 import type { LimitsView } from '../model/group-limits.ts';
+import type { GrantObstacle } from '../model/handover.ts';
 import type { LineFacts } from '../model/line-facts.ts';
 import type { Line } from '../model/member-steps.ts';
 import type { PatternQuery } from '../model/patterns.ts';
@@ -85,6 +86,8 @@ export type DecisionContext = {
   readonly mayShortenInterval: boolean;
   /** Returns the most that the coordinator has delayed a member's heartbeats in the given past period. */
   readonly ownDelayMs?: ((periodMs: number) => number) | undefined;
+  /** Returns why a group's released task could not be granted now. Absent in standalone mode. */
+  readonly grantObstacle?: ((groupId: string) => GrantObstacle | undefined) | undefined;
   /** Describes recent failures to create the topics, for the MISSING_INTERNAL_TOPICS status. */
   readonly creationFailures: (topics: readonly CreatableTopic[]) => string | undefined;
 };

@@ -82,7 +82,7 @@ export function shardFor(groupId: string, shards: readonly InspectedShard[]): In
 
 /** Adds the time and the settings that the holds of a group depend on. */
 export function handoverView(
-  { group, transient, ownDelayMs }: GroupView,
+  { group, transient, ownDelayMs, grantObstacle }: GroupView,
   { behaviour, settings, clock }: Pick<AdminDependencies, 'behaviour' | 'settings' | 'clock'>,
 ): HandoverView {
   const context = {
@@ -90,6 +90,7 @@ export function handoverView(
     settings: settings.group(group.groupId),
     nowMs: clock.nowMs(),
     ownDelayMs,
+    grantObstacle,
   };
   return { group, transient, context };
 }

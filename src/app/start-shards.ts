@@ -91,6 +91,7 @@ export async function startShards(
     topicCreator: mode.topicCreator,
     msSinceLockout: mode.msSinceLockout,
     msSinceOutage: mode.msSinceOutage,
+    grantObstacle: mode.gateway?.grantObstacle,
     pauses,
     changelogs: mode.changelogs,
     transactions: mode.gateway?.transactionAborts,

@@ -33,7 +33,7 @@ import type { UpstreamPool } from '../upstream/pool.ts';
 import { GatewayApiVersions } from './api-versions.ts';
 import { type AddressBook, BrokerListeners, type OpenListener } from './broker-listeners.ts';
 import { type BrokerProblem, BrokerProblems } from './broker-problems.ts';
-import { createDirectMode, type InstanceDirectory } from './direct/direct-mode.ts';
+import { createDirectMode, type DirectMode, type InstanceDirectory } from './direct/direct-mode.ts';
 import type { IdentityLoans } from './direct/identity-loans.ts';
 import { gatewayStage } from './gateway-stage.ts';
 import { GroupDescriber } from './group-describer.ts';
@@ -93,6 +93,7 @@ export interface Gateway {
   readonly groupWatcher: GroupWatcher;
   readonly migrations: Migrations;
   readonly loans: IdentityLoans;
+  readonly grantObstacle: DirectMode['grantObstacle'];
   readonly transactionAborts: TransactionAborts;
   readonly stages: Pick<Stages, 'authorization' | 'migration' | 'gateway'>;
   /** Returns the versions that a listener advertises. Cheap enough to call for every request. */
@@ -212,6 +213,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     settings: deps.settings,
     directory: deps.directory,
     lendsIdentity: upstreamConfig.lendsIdentity,
+    isReachable: () => monitor.isReachable,
   });
   const { loans } = directMode;
   const transactionAborts = new TransactionAborts({ ...connected, loans });
@@ -250,6 +252,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     groupDescriber: new GroupDescriber(connected),
     migrations,
     loans,
+    grantObstacle: directMode.grantObstacle,
     transactionAborts,
     groupWatcher: {
       groupChanged(groupId, state) {

@@ -1,4 +1,6 @@
+import type { GrantObstacle } from '../../../machines/model/handover.ts';
 import type { Handler } from '../../server/dispatch.ts';
+import type { Placeholders } from '../placeholder/placeholders.ts';
 import { CutOffGroups, type CutOffGroupsDependencies } from './cut-off-groups.ts';
 import { type DirectHeartbeatsDependencies, directHeartbeats } from './direct-heartbeats.ts';
 import { DrainRequests, type DrainRequestsDependencies } from './drain-requests.ts';
@@ -14,6 +16,9 @@ export type DirectModeDependencies = Omit<IdentityLoansDependencies, 'mayLend'> 
   Omit<CutOffGroupsDependencies, 'loans'> &
   DrainRequestsDependencies &
   Omit<DirectHeartbeatsDependencies, 'loans' | 'cutOffGroups' | 'drainRequests'> & {
+    readonly placeholders: Pick<Placeholders, 'hasJoinFailed'>;
+    /** Whether any broker responded to the latest poll. */
+    readonly isReachable: () => boolean;
     readonly lendsIdentity: boolean;
     /** Absent if this process is the only instance. */
     readonly directory?: InstanceDirectory | undefined;
@@ -23,6 +28,12 @@ export type DirectModeDependencies = Omit<IdentityLoansDependencies, 'mayLend'> 
 export type DirectMode = {
   readonly loans: IdentityLoans;
   readonly cutOffGroups: CutOffGroups;
+  /**
+   * Returns why the group's lent identity could not be replaced now. A placeholder that is merely not
+   * joined is no obstacle: an inherited one joins only when it is needed, and each release makes it
+   * rejoin. Decisions call this, so it changes nothing.
+   */
+  readonly grantObstacle: (groupId: string) => GrantObstacle | undefined;
   /** Wraps the StreamsGroupHeartbeat handler. */
   heartbeats(next: Handler): Handler;
 };
@@ -41,6 +52,11 @@ export function createDirectMode(deps: DirectModeDependencies): DirectMode {
   return {
     loans,
     cutOffGroups,
+    grantObstacle(groupId) {
+      if (!loans.hasLoan(groupId)) return undefined;
+      if (!deps.isReachable()) return 'brokersUnreachable';
+      return deps.placeholders.hasJoinFailed(groupId) ? 'placeholderFailed' : undefined;
+    },
     heartbeats: (next) => directHeartbeats({ ...deps, loans, cutOffGroups, drainRequests }, next),
   };
 }

@@ -65,6 +65,11 @@ export class IdentityLoans implements GroupWatcher {
     return this.#review(groupId)?.borrowers ?? NO_BORROWERS;
   }
 
+  /** Whether members may hold an identity, even one that is being recalled. It reviews nothing. */
+  hasLoan(groupId: string): boolean {
+    return this.#loans.has(groupId);
+  }
+
   /** Whether the broker may still accept a commit for a task that its sender no longer owns. */
   isRecalling(groupId: string): boolean {
     return this.#review(groupId)?.borrowers.size === 0;

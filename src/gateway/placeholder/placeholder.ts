@@ -73,6 +73,7 @@ export class Placeholder {
    */
   #membership: Joined | undefined;
   #joinDurationMs = 0;
+  #hasJoinFailed = false;
   #request: Promise<void> | undefined;
   #stopHeartbeats: (() => void) | undefined;
   #failure: Failure | undefined;
@@ -106,6 +107,10 @@ export class Placeholder {
 
   get joinDurationMs(): number {
     return this.#joinDurationMs;
+  }
+
+  get hasJoinFailed(): boolean {
+    return this.#hasJoinFailed;
   }
 
   /** Undefined if the placeholder is not joined and nothing has failed. */
@@ -220,6 +225,7 @@ export class Placeholder {
     this.#membership = undefined;
     const startMs = clock.monotonicMs();
     const outcome = await this.#joinAsOwner(from).catch((error) => toFailure(groupId, error));
+    this.#hasJoinFailed = outcome.kind !== 'joined';
     if (outcome.kind === 'fenced') {
       this.#send({ type: 'FENCED' });
       return;

@@ -73,6 +73,11 @@ export class Placeholders implements GroupWatcher {
     return this.byGroup.get(groupId)?.placeholder.joinDurationMs ?? 0;
   }
 
+  /** Whether the latest join that has ended failed. Sweeps repeat it while the group has members. */
+  hasJoinFailed(groupId: string): boolean {
+    return this.byGroup.get(groupId)?.placeholder.hasJoinFailed ?? false;
+  }
+
   /** Whether requests for the group must be rejected because another gateway has taken over. */
   isFenced(groupId: string): boolean {
     return this.byGroup.get(groupId)?.placeholder.checkFence() ?? false;

@@ -61,6 +61,12 @@ describe('a gateway with members in direct mode', () => {
     expect(recalls()).to.deep.equal([]);
   });
 
+  it('holds no move in a group without such members while the brokers are unreachable', async () => {
+    await start(false);
+    instance.isReachable = false;
+    expect(instance.directMode.grantObstacle('a')).to.equal(undefined);
+  });
+
   it('replaces the identity once for each leave, counts it and journals it', async () => {
     await start();
     const { loans } = instance.directMode;

@@ -3,6 +3,7 @@ import {
   DrainRequests,
   type DrainRequestsDependencies,
 } from '../../../src/gateway/direct/drain-requests.ts';
+import { LOST, type Message } from '../../support/ha-simulation/kafka-link.ts';
 import type { StreamsMember } from '../../support/ha-simulation/streams-member.ts';
 import { World } from '../../support/ha-simulation/world.ts';
 
@@ -109,6 +110,56 @@ describe('a drain that is requested in heartbeats', () => {
     owner().kill();
     await world.time.advance(4 * SETTLE_MS);
     expect([leaving.client.drainResult, staying.tasks.size]).to.deep.equal([{ state: 'safe' }, 2]);
+  });
+
+  it('leaves the task running while the brokers are unreachable', async () => {
+    const [leaving, staying] = await start();
+    owner().isReachable = false;
+    ask(leaving);
+    await world.time.advance(4 * SETTLE_MS);
+    expect([leaving.client.drainResult?.state, leaving.tasks.size]).to.deep.equal(['draining', 1]);
+    owner().isReachable = true;
+    await world.time.advance(SETTLE_MS);
+    expect([leaving.client.drainResult?.state, staying.tasks.size]).to.deep.equal(['safe', 2]);
+  });
+
+  it('leaves the task running after a failed join, which is repeated without a request', async () => {
+    const [leaving, staying] = await start();
+    const { link, directMode, placeholders } = owner();
+    // No heartbeat may cause a join.
+    placeholders.ensureJoined = async () => (placeholders.identity('a') ? 'joined' : 'unavailable');
+    world.clientTimeoutMs = SETTLE_MS;
+    const loseJoins = ({ api, groupId }: Message) =>
+      api === 'JoinGroup' && groupId === 'a' ? LOST : 0;
+    link.interceptors.add(loseJoins);
+    directMode.loans.recall('a', 'of a test');
+    await world.time.advance(100);
+    expect(directMode.grantObstacle('a'), 'during the first join').to.equal(undefined);
+    for (let s = 0; s < 400 && !placeholders.hasJoinFailed('a'); s++)
+      await world.time.advance(1_000);
+    ask(leaving);
+    await world.time.advance(4 * SETTLE_MS);
+    expect([directMode.grantObstacle('a'), markCount(), leaving.tasks.size]).to.deep.equal([
+      'placeholderFailed',
+      1,
+      1,
+    ]);
+    link.interceptors.delete(loseJoins);
+    for (let s = 0; s < 400 && placeholders.hasJoinFailed('a'); s++)
+      await world.time.advance(1_000);
+    await world.time.advance(SETTLE_MS);
+    expect([leaving.client.drainResult?.state, staying.tasks.size]).to.deep.equal(['safe', 2]);
+  });
+
+  it('finishes with an inherited identity', async () => {
+    const [leaving, staying] = await start();
+    owner().kill();
+    const { directMode } = world.addInstance();
+    await world.time.advance(SETTLE_MS);
+    expect(directMode.loans.isInherited('a')).to.equal(true);
+    ask(leaving);
+    await world.time.advance(SETTLE_MS);
+    expect([leaving.client.drainResult?.state, staying.tasks.size]).to.deep.equal(['safe', 2]);
   });
 
   it('holds no response for a slow or unavailable shard', async () => {

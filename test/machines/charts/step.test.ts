@@ -58,6 +58,7 @@ const placeholderRetry = fc.record({
 const handoverEvent = fc.record({
   type: fc.constantFrom('PLANNED', 'HOLDER_HEARTBEAT', 'RECEIVER_HEARTBEAT'),
   plan: fc.constantFrom('stays', 'staged', 'granted'),
+  grantObstacle: fc.constantFrom(undefined, undefined, 'brokersUnreachable', 'placeholderFailed'),
   ...Object.fromEntries(
     [
       'isTransactionOpen',

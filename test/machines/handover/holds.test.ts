@@ -273,4 +273,45 @@ describe('the handover machine', () => {
     for (const name of ['A', 'B', 'B']) group.heartbeat(name, 'told');
     expect(group.holdsOf('A')).to.deep.equal(['demotionDeferred 0:[1] A']);
   });
+
+  for (const obstacle of ['brokersUnreachable', 'placeholderFailed'] as const) {
+    describe(`with the obstacle ${obstacle}`, () => {
+      it('keeps a task and its standby in place, and moves it when the obstacle has gone', () => {
+        const group = new JavaGroup();
+        group.coordinator.grantObstacle = obstacle;
+        group.retarget({ A: '0:[0]|0:[1-2]', B: '0:[1-2]|[]' });
+        for (let second = 0; second < 90; second++) group.run('A', 'B').coordinator.advance(1_000);
+        expect(['A', 'B'].map((name) => group.tasksOf(name))).to.deep.equal([
+          '0:[0-1]|0:[2]',
+          '0:[2]|0:[1]',
+        ]);
+        expect(group.holdsOf('A')).to.deep.equal([`${obstacle} 0:[1] -`]);
+        expect(group.stateOf('0_1')).to.equal(`granted (${obstacle})`);
+        group.coordinator.grantObstacle = undefined;
+        expect(group.stepsOf('B').at(-1)).to.equal('0:[1-2]|[]');
+      });
+
+      it('lets a running revocation finish', () => {
+        const group = withoutWarmups({ A: '0:[0]|0:[2]', B: '0:[1-2]|[]' });
+        for (const name of ['A', 'B', 'A']) group.heartbeat(name, 'told');
+        expect(group.stateOf('0_1')).to.equal('revoking');
+        group.coordinator.grantObstacle = obstacle;
+        expect(group.stepsOf('B').at(-1)).to.equal('0:[1-2]|[]');
+      });
+
+      it('gives the tasks of a member that has left to one whose own task is held', () => {
+        const group = new JavaGroup();
+        group.coordinator.settings = { ...group.coordinator.settings, numWarmupReplicas: 0 };
+        group.coordinator.grantObstacle = obstacle;
+        group.join('C');
+        group.retarget({ A: '0:[0,2]|[]', C: '0:[1]|[]' });
+        group.leave('B');
+        for (let second = 0; second < 5; second++) group.run('A', 'C').coordinator.advance(1_000);
+        expect([group.activeOf('A'), group.activeOf('C')]).to.deep.equal(['0:[0-2]', '[]']);
+        expect(group.holdsOf('A')).to.deep.equal([`${obstacle} 0:[1] -`]);
+        group.coordinator.grantObstacle = undefined;
+        expect(group.run('A', 'C').activeOf('C')).to.equal('0:[1]');
+      });
+    });
+  }
 });

@@ -67,6 +67,8 @@ export class SimulatedInstance {
   readonly relay: SimulatedRelay;
   /** When a takeover or a hand-back, which suspends the members' timers, last wrote records. */
   frozenAtMs = 0;
+  /** The result of the poll of the brokers, which is not simulated. */
+  isReachable = true;
   readonly #world: World;
   readonly #loadedAtMs = new Map<number, number>();
   /** The start times of the writes in flight. */
@@ -135,6 +137,7 @@ export class SimulatedInstance {
         ...shared,
         lease: this.ownership.lease,
         pauses: this.pauses,
+        grantObstacle: (groupId) => this.directMode.grantObstacle(groupId),
         journal: {
           write: ({ groupId, because }) => world.trace.add(groupId, `${id}: ${because.join('; ')}`),
         },
@@ -240,6 +243,7 @@ export class SimulatedInstance {
       settings: { group: () => settings },
       config: routerOptions,
       lendsIdentity: true,
+      isReachable: () => this.isReachable,
       clock: this.process,
       log: this.log,
     });

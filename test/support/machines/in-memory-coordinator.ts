@@ -12,6 +12,7 @@ import type { ChangelogQuery, ChangelogSizes } from '../../../machines/model/cha
 import { emptyGroupEntry, newTransientState } from '../../../machines/model/empty.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
 import type { GroupEntry } from '../../../machines/model/group.ts';
+import type { GrantObstacle } from '../../../machines/model/handover.ts';
 import { textOf } from '../../../machines/model/member-steps.ts';
 import type { PatternSearch } from '../../../machines/model/patterns.ts';
 import { type Behaviour, resolveBehaviour } from '../../../machines/model/profile.ts';
@@ -99,6 +100,7 @@ export class InMemoryCoordinator {
   holdRuns = false;
   creationFailures: string | undefined;
   mayShortenInterval = true;
+  grantObstacle: GrantObstacle | undefined;
   changelogSizes: ChangelogSizes | undefined;
   /** The latest request to measure changelogs. */
   changelogQuery: ChangelogQuery | undefined;
@@ -276,6 +278,7 @@ export class InMemoryCoordinator {
       changelogSizes: this.changelogSizes,
       freshIncarnation: this.#incarnation + 1,
       mayShortenInterval: this.mayShortenInterval,
+      grantObstacle: () => this.grantObstacle,
       creationFailures: () => this.creationFailures,
     };
   }
