@@ -1,6 +1,7 @@
 /** The decisions that start a drain and undo it. */
 
 import { reassign } from '../assignment/assignment-run.ts';
+import { hasConnectedReceiver } from '../handover/receivers.ts';
 import { truncateList } from '../lib/truncate-list.ts';
 import { hasClassicMembers, isFrozen } from '../membership/migration-phase.ts';
 import {
@@ -16,7 +17,7 @@ import { byCodeUnits } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
-import { hasReceiver, markedProcesses } from '../state/draining.ts';
+import { markedProcesses } from '../state/draining.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import { unmarkProcesses } from './marks.ts';
 import { isStateful } from './progress.ts';
@@ -145,9 +146,9 @@ function refuseIfLast(
   builder: DecisionBuilder,
   marked: ReadonlySet<string>,
 ): DrainRefusal | undefined {
-  if (hasReceiver(builder.group, marked, builder.context.behaviour)) return undefined;
+  if (hasConnectedReceiver(builder, marked)) return undefined;
   const text =
-    'no other process can take the tasks. Start one, or stop without a drain. A process that is draining, has shut down or has a stale topology does not count';
+    'no other process can take the tasks. Start one, or stop without a drain. A process that is draining, has shut down or disconnected, or has a stale topology does not count';
   return refuse(builder, 'lastProcess', text);
 }
 

@@ -1,7 +1,7 @@
 /** Decides whether draining processes are safe to stop, and lists what they wait for. */
 
 import { holdLookup } from '../handover/handovers.ts';
-import { isLive, latestTasksOf } from '../handover/receivers.ts';
+import { hasConnectedReceiver, isLive, latestTasksOf } from '../handover/receivers.ts';
 import { stagedHolds } from '../handover/staged-holds.ts';
 import type { HandoverView } from '../handover/view.ts';
 import { runToCompletion } from '../lib/run-to-completion.ts';
@@ -60,7 +60,9 @@ export function* computeDrainProgress(
   const draining = drainingProcesses(group, behaviour);
   const ids = processIds ?? [...markedProcesses(group)].sort(byCodeUnits);
   if (ids.length === 0) return { kind: 'progress', isSafe: true, processes: [], warnings: [] };
-  const waits = new TaskWaits({ group, transient, context });
+  const view = { group, transient, context };
+  const waits = new TaskWaits(view);
+  const canFinish = draining.size > 0 && hasConnectedReceiver(view, draining);
   if (ids.some((processId) => draining.has(processId))) yield* waits.index();
   const progressOf = (processId: string): ProcessProgress => {
     const members = membersOfProcess(group, processId);
@@ -77,6 +79,7 @@ export function* computeDrainProgress(
     if (tasks.length === 0 && !awaitsAssignment && behaviour.placement.protectsHandovers)
       tasks = waits.ofDoubtfulOwners();
     const state = awaitsAssignment || tasks.length > 0 ? 'draining' : 'safe';
+    if (state === 'draining' && !canFinish) return { ...idle, state: 'suspended' };
     return { ...idle, state, awaitsAssignment, tasks };
   };
   const processes: ProcessProgress[] = [];

@@ -7,12 +7,13 @@
 import { isReconciledTo } from '../assignment/reconcile.ts';
 import type { Group } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
-import { isJavaClient, presenceOf } from '../model/presence.ts';
+import { isClosedByClient, isJavaClient, presenceOf } from '../model/presence.ts';
 import { forEachTask, subtractTasks, taskKey } from '../model/task-list.ts';
 import { NO_TASKS, NO_TASKS_BY_ROLE, type TaskList, type TasksByRole } from '../model/tasks.ts';
 import { INTERVALS } from '../model/timing.ts';
 import type { GroupTransientState, IntermediateAssignment } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { hasReceiver } from '../state/draining.ts';
 import { frozenAssignment } from '../warmup/intermediate.ts';
 import type { HandoverView } from './view.ts';
 
@@ -74,6 +75,27 @@ function isOverdue(
   const allowedMs = intervalMs + INTERVALS.grace * settings.heartbeatIntervalMs;
   const lateMs = nowMs - sinceMs - allowedMs;
   return lateMs > 0 && lateMs > (ownDelayMs?.(allowedMs) ?? 0);
+}
+
+/**
+ * Whether a drain of these processes has a receiver to wait for. A member that closes without leaving
+ * stays in the group for its session, and stops counting once a live client would have reconnected.
+ * Any other member counts, even if it is unheard or its connection is unknown or lost.
+ *
+ * The marks stay in effect, so the drain continues if such a member returns.
+ */
+export function hasConnectedReceiver(
+  { group, transient, context }: HandoverView,
+  excluded: ReadonlySet<string>,
+): boolean {
+  const { nowMs, settings, behaviour, ownDelayMs } = context;
+  const allowedMs = INTERVALS.reconnection * settings.heartbeatIntervalMs;
+  return hasReceiver(group, excluded, behaviour, (memberId) => {
+    const state = transient.members.get(memberId);
+    if (!isClosedByClient(state)) return false;
+    const closedForMs = nowMs - (state?.connection?.endedAtMs ?? nowMs);
+    return closedForMs >= allowedMs + (ownDelayMs?.(allowedMs) ?? 0);
+  });
 }
 
 /** Returns the member that gets a task in the current epoch, if it is still in the group. */

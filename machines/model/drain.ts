@@ -81,7 +81,7 @@ export type DrainState =
   | 'safe'
   /** The process has no member in the group, apart from static members that have shut down. */
   | 'left'
-  /** The process is marked, but keeps its tasks because no other process can take them. */
+  /** The process is marked, but keeps its tasks because no other connected process can take them. */
   | 'suspended'
   /** The process has no mark. A drain ends with an undo, its expiry or a restart of the process. */
   | 'notDraining';

@@ -48,14 +48,20 @@ export function markedProcesses({ drainMarks, members }: Group): Set<string> {
   return processIds;
 }
 
-/** Whether a member outside the given processes is running and may be given new tasks. */
+/**
+ * Whether a member outside the given processes is running and may be given new tasks.
+ *
+ * @param isGone Excludes further members.
+ */
 export function hasReceiver(
   { members, topology }: Group,
   excluded: ReadonlySet<string>,
   { assignToStaleMembers }: DrainBehaviour,
+  isGone?: (memberId: string) => boolean,
 ): boolean {
-  for (const { processId, memberEpoch, topologyEpoch } of members.values()) {
+  for (const { memberId, processId, memberEpoch, topologyEpoch } of members.values()) {
     if (excluded.has(processId) || memberEpoch === STATIC_LEAVE_EPOCH) continue;
+    if (isGone?.(memberId)) continue;
     if (assignToStaleMembers || topologyEpoch === topology?.epoch) return true;
   }
   return false;

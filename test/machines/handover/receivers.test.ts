@@ -27,9 +27,9 @@ class ConnectedGroup extends DrainFixture {
       heartbeat(request, { connectionId: request.memberId.charCodeAt(0), ...client });
   }
 
-  kill(memberId: string): void {
+  kill(memberId: string, isClosedByClient = true): void {
     const { coordinator } = this;
-    const closed = { memberId, connectionId: memberId.charCodeAt(0), isClosedByClient: true };
+    const closed = { memberId, connectionId: memberId.charCodeAt(0), isClosedByClient };
     const reachability = { silenceMs: () => 0, msSinceOutage: Number.POSITIVE_INFINITY };
     const decision = decideConnectionClosed(
       coordinator.entry,
@@ -80,6 +80,93 @@ const STATEFUL = {
   settings: { numWarmupReplicas: 2, numStandbyReplicas: 1 },
 } as const;
 
+describe('a drain whose receiver has closed its connection without leaving', () => {
+  function draining(...names: readonly string[]): ConnectedGroup {
+    const group = new ConnectedGroup({}).start('A', 'B', ...names);
+    group.drain('pA');
+    return group;
+  }
+
+  /** The state that a waiting command sees, and the result of a repeated request. */
+  function statesOf(group: DrainFixture): readonly string[] {
+    const { outcome } = group.drain('pA');
+    return [group.progress('pA').state, outcome.kind === 'refused' ? outcome.reason : 'accepted'];
+  }
+
+  for (const when of ['before', 'after']) {
+    it(`is suspended after two heartbeat intervals, if that was ${when} the revocation`, () => {
+      const group = draining();
+      if (when === 'after') for (const name of ['B', 'A', 'A']) group.heartbeat(name, 'told');
+      group.kill('B');
+      group.advance(9_999, 'told', 'A');
+      expect(group.activeOf('A')).to.equal(when === 'after' ? '[]' : '0:[0]');
+      expect(statesOf(group)).to.deep.equal(['draining', 'accepted']);
+      group.advance(1, 'told', 'A');
+      expect(statesOf(group)).to.deep.equal(['suspended', 'lastProcess']);
+    });
+  }
+
+  it('continues from the first heartbeat on a new connection, which must be repeated', () => {
+    const group = draining();
+    group.kill('B');
+    group.advance(20_000, 'told', 'A');
+    const client = { clientId: 'client-B', clientHost: '/127.0.0.1', apiVersion: 1 };
+    const request = group.member('B').request('all');
+    group.coordinator.heartbeat(request, { ...client, connectionId: 1 });
+    expect(statesOf(group)).to.deep.equal(['draining', 'accepted']);
+    group.coordinator.heartbeat(request, { ...client, connectionId: 1 });
+    expect(group.run('A', 'B').progress('pA').state).to.equal('safe');
+  });
+
+  it('does not count the time for which the coordinator has stalled', () => {
+    const group = draining();
+    const { coordinator } = group;
+    const context = coordinator.context.bind(coordinator);
+    coordinator.context = () => ({ ...context(), ownDelayMs: () => 4_000 });
+    group.kill('B');
+    group.advance(13_999, 'told', 'A');
+    expect(statesOf(group)).to.deep.equal(['draining', 'accepted']);
+  });
+
+  for (const [condition, prepare] of [
+    [
+      'another receiver is connected',
+      () => {
+        const group = draining('C');
+        group.kill('B');
+        group.kill('C');
+        group.join('D');
+        return group;
+      },
+    ],
+    [
+      'the close may not have come from the client',
+      () => {
+        const group = draining();
+        group.kill('B', false);
+        return group;
+      },
+    ],
+    [
+      'the member has not been heard since a load',
+      () => {
+        const group = draining();
+        group.kill('B');
+        group.coordinator.failOver();
+        return group;
+      },
+    ],
+    ['its connections are not recorded', () => new DrainFixture().start('A', 'B')],
+  ] as const) {
+    it(`keeps waiting if ${condition}`, () => {
+      const group = prepare();
+      group.drain('pA');
+      group.advance(30_000, 'told', 'A');
+      expect(statesOf(group)).to.deep.equal(['draining', 'accepted']);
+    });
+  }
+});
+
 describe('the receiver of a running task', () => {
   it('does not get it revoked after its own removal, while the next target is delayed', () => {
     const group = new GroupFixture();
@@ -115,9 +202,13 @@ describe('the receiver of a running task', () => {
         const group = new ConnectedGroup(options).start('A', 'B');
         if (failure === 'was killed') group.kill('B');
         group.drain('pA');
-        group.advance(40_000, 'told', 'A');
-        expect(group.activeOf('A')).to.equal('0:[0]');
+        group.advance(9_000, 'told', 'A');
         expect(group.waitsOf('pA')[0]).to.deep.equal(['0_0', 'unheard', 'B']);
+        group.advance(31_000, 'told', 'A');
+        expect([group.activeOf('A'), group.progress('pA').state]).to.deep.equal([
+          '0:[0]',
+          failure === 'was killed' ? 'suspended' : 'draining',
+        ]);
         group.advance(10_000, 'told', 'A');
         expect([group.activeOf('A'), group.progress('pA').state]).to.deep.equal([
           '0:[0-1]',
