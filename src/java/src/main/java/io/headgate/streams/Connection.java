@@ -131,7 +131,8 @@ final class Connection {
       state = State.OPEN;
     } else {
       retryAtMs = response.receivedTimeMs() + WRONG_SERVER_BACKOFF_MS;
-      close();
+      // The state stays, so that the next poll reports a failure and the link looks elsewhere.
+      client.disconnect(node.idString());
     }
   }
 }

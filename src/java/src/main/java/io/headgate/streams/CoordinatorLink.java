@@ -91,7 +91,7 @@ final class CoordinatorLink {
   /** When the heartbeat in flight suggests that the connection leads to a failed instance. */
   private long suspectAtMs = NEVER;
 
-  /** When the connection has given only retriable errors for so long that another one is sought. */
+  /** When the instance has given only retriable errors for so long that another one is sought. */
   private long searchAtMs = NEVER;
 
   private CoordinatorLink(
@@ -245,7 +245,7 @@ final class CoordinatorLink {
             used.node().idString(),
             request.requestBuilder(),
             response -> {
-              // Another lookup could lead back to the instance that the link has just left.
+              // The end of a connection that the link has replaced says nothing about the next one.
               if (used == coordinator) {
                 requestEnded(response);
               }
@@ -259,7 +259,8 @@ final class CoordinatorLink {
 
   private void requestEnded(ClientResponse response) {
     needsLookup |= response.wasDisconnected() || Requests.hasError(response, COORDINATOR_ERRORS);
-    if (!response.hasResponse() || !Requests.isRetriable(response)) {
+    // An instance that closes its connections can answer every lookup first, so a close counts too.
+    if (!Requests.isRetriable(response)) {
       searchAtMs = NEVER;
     } else if (searchAtMs == NEVER && !bootstrap.isEmpty()) {
       searchAtMs = nextSearchMs(response.receivedTimeMs());
@@ -356,8 +357,6 @@ final class CoordinatorLink {
     }
     if (replaces) {
       reset();
-    }
-    if (!isSame) {
       coordinator = new Connection(client, node, onProbed);
     }
     needsLookup = false;

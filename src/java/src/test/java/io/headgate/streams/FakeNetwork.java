@@ -44,7 +44,7 @@ final class FakeNetwork implements Time {
   private static final Set<ApiKeys> ANSWERED =
       Set.of(ApiKeys.FIND_COORDINATOR, ApiKeys.API_VERSIONS, ApiKeys.METADATA, ApiKeys.HEARTBEAT);
 
-  /** An open or former connection. Each host names the connection's address as the coordinator. */
+  /** An open or former connection. */
   final class Socket {
     final String address;
     final String host;
@@ -111,6 +111,9 @@ final class FakeNetwork implements Time {
 
   /** The host that gets the new connections to an address. Any other address is its own host. */
   final Map<String, String> balancers = new HashMap<>();
+
+  /** The address that a host names as the coordinator, instead of the connection's own. */
+  final Map<String, String> advertised = new HashMap<>();
 
   /** The hosts that are Headgate. Any other is a Kafka broker. */
   final Map<String, ApiVersionsResponseData> servers =
@@ -313,7 +316,8 @@ final class FakeNetwork implements Time {
   private AbstractResponse responseTo(Sent sent) {
     switch (sent.body.apiKey()) {
       case FIND_COORDINATOR:
-        Node coordinator = new Node(1, sent.socket.address, 9093);
+        Node coordinator =
+            new Node(1, advertised.getOrDefault(sent.host, sent.socket.address), 9093);
         return FindCoordinatorResponse.prepareResponse(lookupError, "app", coordinator);
       case API_VERSIONS:
         ApiVersionsResponseData data = servers.getOrDefault(sent.host, versions(18));

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.util.List;
+import java.util.Map;
 import org.apache.kafka.common.message.ApiVersionsResponseData;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatResponseData;
 import org.apache.kafka.common.metrics.stats.CumulativeSum;
@@ -66,6 +67,19 @@ final class OutageMonitorTest extends RoutedClients {
     assertEquals(List.of(), responses);
     network.servers.put("hg2", FakeNetwork.gateway(FakeNetwork.CLUSTER_ID));
     assertEquals("hg2", advance(2_000).host);
+  }
+
+  @Test
+  void looksUpAgainIfTheCoordinatorThatALookupNamesHasTheWrongSettings() {
+    directCommitsWith(FakeNetwork.gateway(FakeNetwork.CLUSTER_ID));
+    send(consumer, heartbeat(1)).answer(Errors.NOT_COORDINATOR);
+    network.servers.put("hg3", FakeNetwork.versions(-1));
+    network.advertised.putAll(Map.of("hg1", "hg3", "hg2", "hg3"));
+    assertNull(send(consumer, heartbeat(1)));
+    assertNull(advance(5_000));
+    assertEquals(1.0, metric("direct-commits-available"));
+    network.advertised.clear();
+    assertEquals("hg1", advance(2_000).host);
   }
 
   @Test

@@ -103,11 +103,11 @@ final class RandomHistory extends RoutedClients {
     pass(lengthMs - eventAtMs);
   }
 
-  /** The member's instance loses its route to Kafka, and nothing closes its connections. */
+  /** The member's instance loses its route to Kafka, and only it can close its connections. */
   private void excludedInstance() {
     String other = heartbeatSocket.host.equals("a") ? "b" : "a";
     note(heartbeatSocket.host + " is excluded");
-    cluster.setMode(heartbeatSocket.host, Mode.RETRYING);
+    cluster.setMode(heartbeatSocket.host, random.nextBoolean() ? Mode.RETRYING : Mode.CLOSING);
     cluster.setMode(other, Mode.SERVING);
     if (isBalanced) {
       network.balancers.replaceAll((address, former) -> other);

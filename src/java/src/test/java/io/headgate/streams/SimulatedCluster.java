@@ -34,6 +34,8 @@ final class SimulatedCluster {
     REFUSING,
     /** It answers lookups, and asks for every other request to be repeated. */
     RETRYING,
+    /** It answers lookups, and closes the connection of any other request after a delay. */
+    CLOSING,
     FROZEN,
     /** It refuses new connections, and has closed the others. */
     DOWN,
@@ -49,6 +51,7 @@ final class SimulatedCluster {
   static final List<String> HOSTS = List.of("a", "b");
   static final int SESSION_MS = 45_000;
   static final int SLOW_MS = 10_000;
+  private static final int CLOSE_MS = 3_000;
 
   /** Learns of each request that reaches a server, other than the library's lookups and checks. */
   Consumer<Sent> onRequest = request -> {};
@@ -105,6 +108,10 @@ final class SimulatedCluster {
     network.sent.clear();
     unread.removeIf(
         request -> {
+          if (mode(request.host) == Mode.CLOSING) {
+            request.socket.isOpen &= network.nowMs - request.sentAtMs < CLOSE_MS;
+            return !request.socket.isOpen;
+          }
           boolean isRead = mode(request.host) != Mode.FROZEN;
           if (isRead && request.socket.isOpen) {
             request.answerAfter(mode(request.host) == Mode.SLOW ? SLOW_MS : 0, respond(request));
