@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { ScriptedMember } from '../../src/client/member.ts';
 import { errorName } from '../../src/wire/errors.ts';
 import { FakeDeployment, joinMember } from '../support/gateway/fake-deployment.ts';
 
@@ -64,11 +65,13 @@ describe('a gateway that starts with an empty store', () => {
     it(`makes them wait if the number of shards differs, with the migration policy ${policy}`, async () => {
       const member = await runPreviousGateway();
       const previousIds = upstreamMemberIds();
-      const { instance, heartbeat } = await start('empty', {
+      const { instance, connection, heartbeat } = await start('empty', {
         'group.streams.migration.policy': policy,
         'offsets.topic.num.partitions': '2',
       });
       expect(await heartbeat(member)).to.match(/^COORDINATOR_LOAD_IN_PROGRESS.*number of shards/);
+      const join = await new ScriptedMember(connection, { groupId, topics: ['in'] }).join();
+      expect(join.errorMessage).to.contain('number of shards');
       expect(deployment.log.texts('warn').join()).to.contain('another number of shards');
       expect(upstreamMemberIds()).to.deep.equal(previousIds);
       await instance.stop();

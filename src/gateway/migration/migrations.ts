@@ -119,7 +119,11 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
   async admit(join: HeartbeatRequest): Promise<string | undefined> {
     const { groupId } = join;
     const { clock } = this.#deps;
-    if (this.#mayTakeOver(groupId)) await this.#attemptTakeover(join);
+    if (this.#isUnclaimed(groupId)) {
+      const group = await describeGroup(this.#deps, groupId);
+      if (hasOtherShardCount(group)) return this.#awaitOtherPlaceholder(groupId);
+      if (this.#mayTakeOver(groupId)) await this.#attemptTakeover(join, group);
+    }
     const running = this.#running.get(groupId);
     if (running !== undefined) await withTimeout(clock, JOIN_DELAY_MS, running.done);
     if (this.isMigrating(groupId))
@@ -153,20 +157,12 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
    * @throws UpstreamError
    */
   async mayRejoin(groupId: string): Promise<boolean | string> {
-    const { migrationPolicy, warnings, clock } = this.#deps;
     const wasMigrating = this.isMigrating(groupId);
     const group = await describeGroup(this.#deps, groupId);
-    if (group.members.every(isPlaceholder)) {
-      if (group.placeholder !== undefined) {
-        if (!wasMigrating && !this.isMigrating(groupId)) return true;
-      } else if (group.members.length > 0) {
-        // That placeholder must stay, because members in direct mode still commit with its identity.
-        warnings.warn({ groupId }, OTHER_SHARD_COUNT);
-        await sleep(clock, JOIN_DELAY_MS);
-        return OTHER_SHARD_COUNT;
-      }
-    }
-    if (!policyAllows(migrationPolicy, 'upgrade')) return false;
+    if (hasOtherShardCount(group)) return this.#awaitOtherPlaceholder(groupId);
+    const hasOnlyPlaceholder = group.placeholder !== undefined && group.members.length === 0;
+    if (hasOnlyPlaceholder && !wasMigrating && !this.isMigrating(groupId)) return true;
+    if (!policyAllows(this.#deps.migrationPolicy, 'upgrade')) return false;
     // An empty group keeps the protocol type of its last member, such as the placeholder.
     if (group.members.length === 0) return group.protocolType !== '';
     return (
@@ -323,9 +319,19 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
   }
 
   #mayTakeOver(groupId: string): boolean {
-    const { migrationPolicy, placeholders } = this.#deps;
+    return policyAllows(this.#deps.migrationPolicy, 'upgrade') && this.#isUnclaimed(groupId);
+  }
+
+  /** That placeholder must stay alone, because members in direct mode still commit with its identity. */
+  async #awaitOtherPlaceholder(groupId: string): Promise<string> {
+    this.#deps.warnings.warn({ groupId }, OTHER_SHARD_COUNT);
+    await sleep(this.#deps.clock, JOIN_DELAY_MS);
+    return OTHER_SHARD_COUNT;
+  }
+
+  #isUnclaimed(groupId: string): boolean {
+    const { placeholders } = this.#deps;
     return (
-      policyAllows(migrationPolicy, 'upgrade') &&
       !this.isMigrating(groupId) &&
       !this.isUnloaded(groupId) &&
       !this.#hasMembers(groupId) &&
@@ -354,9 +360,8 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     return found.flat();
   }
 
-  async #attemptTakeover(join: HeartbeatRequest): Promise<void> {
+  async #attemptTakeover(join: HeartbeatRequest, group: UpstreamMembership): Promise<void> {
     const { groupId } = join;
-    const group = await describeGroup(this.#deps, groupId);
     if (!isClassicApplication(group, this.observer.members(groupId))) {
       this.#setbacks.delete(groupId);
       const isStray = group.placeholder?.isForeign === false && group.members.length > 0;
@@ -483,4 +488,9 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
 function hasStreamsMember({ members }: Group): boolean {
   for (const { classic } of members.values()) if (classic === undefined) return true;
   return false;
+}
+
+/** Whether the group's only members are placeholders with another instance id than this gateway's. */
+function hasOtherShardCount({ placeholder, members }: UpstreamMembership): boolean {
+  return placeholder === undefined && members.length > 0 && members.every(isPlaceholder);
 }
