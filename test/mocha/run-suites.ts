@@ -39,6 +39,7 @@ const LONG_FILES = [
   'interop/direct/direct-mode',
   'interop/direct/half-working',
   'interop/direct/releases',
+  'interop/direct/unusable-headgate',
   'interop/migration',
   'interop/routine-operations',
   'interop/security/secured-cluster',

@@ -15,6 +15,7 @@ export class MeteredGateway {
   readonly bootstrap: string;
   readonly admin: string;
   readonly #args: readonly string[];
+  readonly #argsWith: (flags: readonly string[]) => readonly string[];
   readonly #main: string;
   #process: HeadgateProcess | undefined;
 
@@ -23,11 +24,12 @@ export class MeteredGateway {
     const [meterPort, adminPort] = [port + PORT_COUNT, port + 2 * PORT_COUNT];
     this.bootstrap = `127.0.0.1:${meterPort}`;
     this.admin = `127.0.0.1:${adminPort}`;
-    this.#args = [
+    this.#argsWith = (flags) => [
       ...['serve', '--data-dir', mkdtempSync(join(folder, 'headgate-')), '--port', `${port}`],
       ...(flags.includes('--admin-port') ? [] : ['--admin-port', `${adminPort}`]),
       ...['--set', `advertised.port=${meterPort}`, ...flags],
     ];
+    this.#args = this.#argsWith(flags);
   }
 
   /** @param flags Those of `headgate serve`, including `--upstream`. */
@@ -68,6 +70,12 @@ export class MeteredGateway {
 
   async start(flags: readonly string[] = [], main = this.#main): Promise<void> {
     this.#process = new HeadgateProcess([...this.#args, ...flags], [], main);
+    await this.#process.ready();
+  }
+
+  /** Starts on the same ports, with a new store and only these flags. {@link start} undoes that. */
+  async startEmpty(flags: readonly string[]): Promise<void> {
+    this.#process = new HeadgateProcess(this.#argsWith(flags), [], this.#main);
     await this.#process.ready();
   }
 

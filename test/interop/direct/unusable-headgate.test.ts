@@ -1,0 +1,37 @@
+import { extendedSuite } from '../../support/extended.ts';
+import { skipWithoutRelease, UPDATES_RELEASE } from '../../support/released-build.ts';
+import { ALL_CUT_OFF, FAILOVER, ownerCutOff } from './balanced-instances.ts';
+import { defineScenarios } from './scenarios.ts';
+import {
+  closeDuringOutage,
+  EMPTY_STORE,
+  OTHER_SHARD_COUNT,
+  STANDALONE,
+  slowResponses,
+} from './unusable-headgate.ts';
+import { useCluster } from './use-cluster.ts';
+
+extendedSuite('an unusable Headgate, on Kafka 4.4 with Kafka Streams 4.4 and 4.3', () => {
+  before(function () {
+    skipWithoutRelease(this, UPDATES_RELEASE);
+  });
+  const cluster = useCluster('4.4.0', '4.4.0', { version: '4.3.1', library: UPDATES_RELEASE });
+  const released = [ownerCutOff('cut-owner-released', 'the library of 0.4.0'), ALL_CUT_OFF];
+  defineScenarios(
+    [closeDuringOutage('closing'), OTHER_SHARD_COUNT, FAILOVER, ...released],
+    (scenario) => cluster(released.includes(scenario) ? 1 : 0),
+  );
+});
+
+extendedSuite('an unusable Headgate, on Kafka 3.9 with Kafka Streams 4.2', () => {
+  const cluster = useCluster('3.9.2', '4.2.2');
+  defineScenarios(
+    [
+      ownerCutOff('cut-owner', 'the current library'),
+      STANDALONE,
+      EMPTY_STORE,
+      slowResponses('slow'),
+    ],
+    () => cluster(),
+  );
+});

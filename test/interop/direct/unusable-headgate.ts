@@ -1,0 +1,165 @@
+/** Scenarios in which the only instance is unreachable, slow or started with the wrong settings. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'chai';
+import type { Cluster, DirectApplication } from '../../support/direct/direct-application.ts';
+import { becomeBorrowers } from '../../support/direct/faults.ts';
+import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
+import { waitFor } from '../../support/wait-for.ts';
+import { Balancer } from './balancer.ts';
+import { EOS, OUTAGE_MS, type Scenario } from './scenarios.ts';
+
+const MARKED = { keyPrefix: 'marked', count: 100, keys: 100, perSecond: 10 };
+const RETURN_AFTER_CLOSE_MS = 3_000;
+const RESPONSE_DELAY_MS = 10_000;
+const WRONG_START_MS = 20_000;
+
+const set = (...settings: readonly string[]) => settings.flatMap((entry) => ['--set', entry]);
+const NO_MIGRATIONS = set('group.streams.migration.policy=disabled');
+
+/** Duplicates could hide a loss in the counts, so the marked records have a key each. */
+async function markedWithoutOutput(app: DirectApplication): Promise<readonly string[]> {
+  const { keys } = await app.digest();
+  const marked = Array.from({ length: MARKED.count }, (_, index) => `marked${index}`);
+  return marked.filter((key) => keys[key] === undefined);
+}
+
+export function closeDuringOutage(id: string): Scenario {
+  return {
+    id,
+    title: 'loses no record of an at-least-once instance that closes while its writes are held',
+    // A regular commit would notice the failed writes before the close does.
+    options: { config: { 'commit.interval.ms': 600_000 } },
+    flags: set(
+      'group.streams.min.session.timeout.ms=10000',
+      'group.streams.session.timeout.ms=10000',
+    ),
+    async run(app, gateway) {
+      await app.run('a');
+      await becomeBorrowers(app, gateway, 'a');
+      gateway.meter.cutOff(`${app.id}-a`);
+      await app.group('the group to expire', ({ state }) => state === 'Empty');
+      await app.cluster.client.call('produce', { topic: app.input, now: true, ...MARKED });
+      expect(await markedWithoutOutput(app), 'the held records').not.to.deep.equal([]);
+      const closed = app.close('a');
+      await sleep(RETURN_AFTER_CLOSE_MS);
+      gateway.meter.restore();
+      await closed;
+      await app.start('b');
+      await app.settled(1);
+      await app.progresses();
+      await app.feed(0);
+      let missing: readonly string[] = [];
+      const hasAll = async () => {
+        missing = await markedWithoutOutput(app);
+        return missing.length === 0;
+      };
+      await waitFor('output for every record', hasAll, {
+        timeoutMs: 60_000,
+        pause: () => sleep(1_000),
+        details: () => `${missing.length} are lost: ${missing.join()}`,
+      });
+    },
+  };
+}
+
+export function slowResponses(id: string): Scenario {
+  let balancer: Balancer;
+  return {
+    id,
+    title: 'fences no member whose heartbeats are all answered after 10 s',
+    options: EOS,
+    async open({ folder, brokers }) {
+      balancer = await Balancer.open();
+      balancer.target = await MeteredGateway.open(folder, [
+        ...['--upstream', brokers],
+        ...balancer.flags,
+      ]);
+      return balancer.target;
+    },
+    async run(app, gateway) {
+      try {
+        await app.run('a', 'b');
+        await becomeBorrowers(app, gateway, 'a', 'b');
+        const expectTasksKept = app.watchTasks('a');
+        balancer.heartbeatDelayMs = (clientId) =>
+          clientId.startsWith(`${app.id}-a-`) ? RESPONSE_DELAY_MS : 0;
+        await app.close('b');
+        await sleep(OUTAGE_MS);
+        await app.settled(1);
+        await app.progresses();
+        await app.expectExactOutput();
+        expectTasksKept();
+        balancer.heartbeatDelayMs = () => 0;
+        await app.stop();
+      } finally {
+        balancer.close();
+      }
+    },
+  };
+}
+
+/** Restarts Headgate with an empty store and these flags instead of its own, and undoes that. */
+function undoneStart(
+  id: string,
+  what: string,
+  flags: (cluster: Cluster) => readonly string[],
+  warning: string,
+): Scenario {
+  return {
+    id,
+    title: `keeps an application running while Headgate is restarted ${what}, and back`,
+    options: EOS,
+    async run(app, gateway) {
+      const { cluster } = app;
+      await app.run('a', 'b');
+      await becomeBorrowers(app, gateway, 'a', 'b');
+      const { groupEpoch } = await app.settled(2);
+      const expectTasksKept = app.watchTasks('a', 'b');
+      await gateway.kill();
+      await gateway.startEmpty(flags(cluster));
+      const warnings = () =>
+        cluster.client.log.filter((line) => line.includes(`[${id}-a-`) && line.includes(warning));
+      await waitFor('the warning', () => warnings().length > 0, {
+        timeoutMs: 60_000,
+        pause: () => sleep(500),
+      });
+      await sleep(WRONG_START_MS);
+      await app.progresses();
+      expect(warnings()).to.have.length(1);
+      await gateway.kill();
+      await gateway.start();
+      for (const name of ['a', 'b']) await app.metricBecomes(name, 'headgate-available', 1);
+      expect((await app.settled(2)).groupEpoch, 'the group epoch').to.equal(groupEpoch);
+      await app.progresses();
+      await app.expectExactOutput();
+      expectTasksKept();
+    },
+  };
+}
+
+export const STANDALONE = undoneStart('standalone', 'standalone', () => [], 'is standalone');
+
+export const OTHER_SHARD_COUNT = undoneStart(
+  'other-shards',
+  'with another number of shards',
+  ({ brokers }) => ['--upstream', brokers, ...set('offsets.topic.num.partitions=7')],
+  'another number of shards',
+);
+
+export const EMPTY_STORE: Scenario = {
+  id: 'empty-store',
+  title: 'lets an application rejoin after a restart with an empty store and without migrations',
+  options: EOS,
+  async run(app, gateway) {
+    await app.run('a', 'b');
+    await becomeBorrowers(app, gateway, 'a', 'b');
+    const identity = await app.identity();
+    await gateway.kill();
+    await gateway.startEmpty(['--upstream', app.cluster.brokers, ...NO_MIGRATIONS]);
+    await app.settled(2);
+    expect(await app.identity(), 'the identity after the restart').not.to.equal(identity);
+    await app.progresses();
+    await app.expectExactOutput();
+  },
+};
