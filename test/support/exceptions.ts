@@ -87,6 +87,15 @@ export const EXCEPTIONS = {
     'a commit that has timed out can still arrive after a later one',
   ),
 
+  loadingCoordinator: {
+    ...ofPromise(11, 'while its coordinator is loading'),
+    section: 'guarantees.md#direct-mode',
+  },
+  outdatedReport: {
+    ...ofPromise(11, 'a member that has lost its tasks still reports them'),
+    section: 'guarantees.md#direct-mode',
+  },
+
   // The goals of placement that go beyond the promises
   memberDown: placementGap('a member is down'),
   redirectedHandover: placementGap('a new target redirects a handover'),
