@@ -1,6 +1,6 @@
 import { extendedSuite } from '../../support/extended.ts';
 import { DIRECT_RELEASE, skipWithoutRelease } from '../../support/released-build.ts';
-import { DRAINS_WITH_RELEASE, LONG_DRAINS } from './drains.ts';
+import { ALL_REMAIN, DRAINS_WITH_RELEASE, LONG_DRAINS } from './drains.ts';
 import { defineScenarios } from './scenarios.ts';
 import { SPRING_DRAIN } from './spring-scenario.ts';
 import { useCluster } from './use-cluster.ts';
@@ -10,6 +10,8 @@ extendedSuite('Headgate.drain in a shutdown hook', () => {
 
   describe('with this release', () =>
     defineScenarios([...LONG_DRAINS, SPRING_DRAIN], () => cluster()));
+
+  describe('with this release, alone', () => defineScenarios([ALL_REMAIN], () => cluster()));
 
   describe('with release 0.3.0', () => {
     before(function () {

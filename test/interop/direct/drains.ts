@@ -1,14 +1,18 @@
 /** Scenarios in which a process calls `Headgate.drain` in its shutdown hook. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { DirectApplication } from '../../support/direct/direct-application.ts';
+import { becomeBorrowers, hasStandbys } from '../../support/direct/faults.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
+import { HeadgateProcess } from '../../support/headgate-process.ts';
 import {
   DIRECT_RELEASE,
   releasedLibraryJar,
   releasedMainFile,
 } from '../../support/released-build.ts';
+import { waitFor } from '../../support/wait-for.ts';
 import {
   awaitTasks,
   DrainingProcess,
@@ -33,6 +37,10 @@ const ONE_STANDBY = ['--set', 'group.streams.num.standby.replicas=1'];
 const PROMPT_MS = 15_000;
 /** The size of the field 9998, which the released library does not send. */
 const HOLDS_IDENTITY_BYTES = 4;
+/** This outlasts a session, and several of the library's periods for reconnecting. */
+const CUT_MS = 60_000;
+/** Longer than a commit interval on a busy machine, and much shorter than the cut. */
+const PAUSE_MAX_MS = 10_000;
 /** Each of the two tasks gets more keys than the acceptable recovery lag. */
 const LARGE_STATE_KEYS = 30_000;
 
@@ -173,6 +181,74 @@ const ALL_AT_ONCE = scenario(
   },
 );
 
+/** The bound includes both calls of `close()`, which other scenarios on the machine would prolong. */
+export const ALL_REMAIN = scenario(
+  {
+    id: 'drain-remain',
+    title: 'ends every drain promptly when all dynamic members stop at once without leaving',
+    options: EOS,
+  },
+  async ({ app, gateway, start }) => {
+    await app.feed(4);
+    const options = { remains: true, drainMs: 20_000 };
+    const all = await Promise.all(['a', 'b'].map((name) => start(name, options)));
+    await shared(app, gateway.bootstrap);
+    await app.progresses();
+    const startMs = Date.now();
+    const results = await Promise.all(all.map((child) => child.terminate()));
+    await Promise.all(all.map((child) => child.event('closed')));
+    const stopMs = Date.now() - startMs;
+    console.log(`      Both processes have stopped after ${stopMs} ms.`);
+    for (const { message } of results)
+      expect(message).to.contain('no other process can take the tasks');
+    expect(stopMs).to.be.below(PROMPT_MS);
+    await app.start('c');
+    await app.progresses();
+    await app.expectExactOutput();
+  },
+);
+
+const WITHOUT_BROKERS = scenario(
+  {
+    id: 'drain-no-brokers',
+    title: 'keeps the task running while Headgate cannot reach the brokers, and then finishes',
+    options: EOS,
+    open: ({ folder, brokers }) => MeteredGateway.behindProxy(folder, brokers, ONE_STANDBY),
+  },
+  async (context) => {
+    const { app, gateway } = context;
+    const a = await startPair(context, { drainMs: 4 * CUT_MS });
+    await hasStandbys(app);
+    await becomeBorrowers(app, gateway, 'b');
+    const expectTasksKept = app.watchTasks('b');
+    const logLength = gateway.log.length;
+    const cutAtMs = Date.now();
+    gateway.upstream.cutOff('');
+    await waitFor(
+      'a failed poll',
+      () =>
+        gateway.log.slice(logLength).some((line) => line.includes('Upstream cannot be reached')),
+      { timeoutMs: CUT_MS },
+    );
+    const drained = expectDrained(a);
+    await sleep(cutAtMs + CUT_MS - Date.now());
+    const why = new HeadgateProcess(['groups', 'why', app.id, '--admin', gateway.admin]);
+    await why.exited;
+    expect(why.out.join('\n')).to.contain('because Headgate cannot reach the brokers');
+    await app.progresses();
+    const pauseMs = Math.max(...(await app.gaps(cutAtMs)).map(({ ms }) => ms));
+    console.log(`      The longest pause during the cut was ${pauseMs} ms.`);
+    expect(pauseMs).to.be.below(PAUSE_MAX_MS);
+    expect(a.activeTasks).to.have.length(1);
+    gateway.upstream.restore();
+    await drained;
+    await a.event('closed');
+    await app.progresses();
+    await app.expectExactOutput();
+    expectTasksKept();
+  },
+);
+
 /** The process keeps its task and its identity after a drain that Headgate does not carry out. */
 function declined(fields: Omit<Scenario, 'run' | 'options'>, reason: string): Scenario {
   return scenario({ ...fields, options: EOS }, async (context) => {
@@ -297,5 +373,5 @@ const RELAYED = scenario(
   },
 );
 
-export const LONG_DRAINS = [LARGE_STATE, ALL_AT_ONCE, DISABLED, DOWN];
+export const LONG_DRAINS = [LARGE_STATE, ALL_AT_ONCE, WITHOUT_BROKERS, DISABLED, DOWN];
 export const DRAINS_WITH_RELEASE = [RELEASED_SERVER, RELEASED_LIBRARY, RELAYED];
