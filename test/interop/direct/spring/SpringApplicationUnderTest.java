@@ -34,7 +34,10 @@ public class SpringApplicationUnderTest {
   @Bean
   @ConditionalOnBooleanProperty("supplier")
   StreamsBuilderFactoryBeanConfigurer directMode() {
-    return factory -> factory.setClientSupplier(new DirectClientSupplier());
+    return factory -> {
+      factory.setClientSupplier(new DirectClientSupplier());
+      factory.setLeaveGroupOnClose(true);
+    };
   }
 
   @Autowired ApplicationContext context;
