@@ -42,8 +42,18 @@ export type Operation = {
 
 /** These faults strike one Headgate instance, and the others take over. */
 export const FAILOVERS = ['freeze', 'kill'] as const;
-/** These faults strike all Headgate instances. */
-export const OUTAGES = ['crashLoop', 'noService', 'refusedConnections', 'noBrokers'] as const;
+/** These faults may cost members their tasks. All but `cutOffInstance` strike every instance. */
+export const OUTAGES = [
+  'crashLoop',
+  'noService',
+  'refusedConnections',
+  'noBrokers',
+  'cutOffInstance',
+  'slowResponses',
+  'closeInOutage',
+  'emptyStore',
+  'standalone',
+] as const;
 export const FAULT_KINDS = ['none', ...FAILOVERS, ...OUTAGES] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 

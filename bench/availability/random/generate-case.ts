@@ -81,7 +81,7 @@ export function batchOf(seed: number): Batch {
     return chance.between(minMs, maxMs);
   });
   return {
-    broker: BROKER_VERSIONS[(batch + cycle) % 2 === 0 ? 0 : 1],
+    broker: BROKER_VERSIONS[((batch % BATCHES_PER_CYCLE) + cycle) % 2 === 0 ? 0 : 1],
     headgateFault: { kind, lengthsMs },
   };
 }
@@ -105,8 +105,9 @@ export function generateCase(seed: number): ApplicationCase {
     Array.from({ length: chance.between(min, max) }, () => store(chance.pick(STORE_KINDS)));
   const subtopologies = [[store(chance.pick(LARGE_KINDS), 'large'), ...stores(0, 3)]];
   if (chance.percent(40)) subtopologies.push(stores(0, 2));
+  // Through the gateway, a standalone coordinator would be another cluster, and not an outage.
   const mode =
-    isSurvival && chance.percent(75)
+    isSurvival && (chance.percent(75) || headgateFault.kind === 'standalone')
       ? 'direct'
       : chance.pick(['gateway', 'gateway', 'direct', 'mixed'] as const);
   const settings = {
@@ -128,7 +129,10 @@ export function generateCase(seed: number): ApplicationCase {
     hasPunctuator: isSurvival && chance.percent(50),
     skipsFailedWrites: isSurvival && mode === 'direct' && chance.percent(50),
     headgateFault,
-    rounds: generateRounds(chance, settings),
+    rounds:
+      headgateFault.kind === 'closeInOutage'
+        ? closingRounds(headgateFault, settings.instances)
+        : generateRounds(chance, settings),
     killsInTransaction: settings.exactlyOnce && chance.percent(70),
     updatesTopology: !isSurvival && mode === 'direct' && chance.percent(70),
   };
@@ -156,6 +160,17 @@ function generateTimeouts(
       'producer.delivery.timeout.ms': requestMs + chance.pick([5000, 20_000, 90_000]),
     }),
   };
+}
+
+/** A fault begins 3 s into its round, so the first instance closes 3 s before the fault ends. */
+function closingRounds({ lengthsMs }: HeadgateFault, instances: readonly string[]): Operation[][] {
+  return lengthsMs.map((lengthMs) =>
+    instances.map((instance, index) => ({
+      kind: 'restart',
+      instance,
+      afterS: index === 0 ? Math.max(3, lengthMs / 1000) : 0,
+    })),
+  );
 }
 
 function generateRounds(

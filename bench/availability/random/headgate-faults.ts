@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Balancer } from '../../../test/interop/direct/balancer.ts';
 import type { TrafficMeter } from '../../../test/support/gateway/traffic-meter.ts';
 import { INSTANCE_HOSTS, type InstanceSet } from '../../../test/support/ha/instance-set.ts';
 import type { FaultKind } from './application-case.ts';
@@ -9,6 +10,8 @@ const FAILING_HOST = INSTANCE_HOSTS[2];
 export const FAILOVER_MS = 14_000;
 /** In a crash loop, the runs take turns with these times. Some members are heard in the longer one. */
 const UPTIMES_MS = [300, 3000];
+/** The library takes a heartbeat for lost after 6 s. */
+const RESPONSE_DELAY_MS = 10_000;
 
 export type Deployment = {
   readonly instances: InstanceSet;
@@ -66,6 +69,49 @@ const FAULTS: Readonly<Record<Exclude<FaultKind, 'none'>, Fault>> = {
     upstream.cutOff('');
     await sleep(lengthMs);
     upstream.restore();
+  },
+
+  async cutOffInstance({ instances, upstream }, lengthMs) {
+    upstream.cutOffProcess(instances.process(FAILING_HOST).pid);
+    await sleep(lengthMs);
+    upstream.restore();
+  },
+
+  /** A proxy that delays the responses to heartbeats takes the place of HAProxy. */
+  async slowResponses({ instances }, lengthMs) {
+    await instances.stopBalancers();
+    const { port } = instances.bootstrapAddresses[0] ?? { port: 0 };
+    const balancer = await Balancer.open(port, instances.lastBrokerPort - port + 1);
+    try {
+      balancer.target = { bootstrap: `${FAILING_HOST}:${port}` };
+      balancer.heartbeatDelayMs = () => RESPONSE_DELAY_MS;
+      await sleep(lengthMs);
+    } finally {
+      balancer.close();
+    }
+    instances.startBalancer();
+  },
+
+  /** The cases of this fault close their instances shortly before its end. */
+  async closeInOutage({ instances }, lengthMs) {
+    await instances.stopBalancers();
+    await sleep(lengthMs);
+    instances.startBalancer();
+  },
+
+  async emptyStore({ instances, start }, lengthMs) {
+    await stopAll(instances, 'SIGKILL');
+    instances.abandonStore();
+    await sleep(lengthMs);
+    await start(...INSTANCE_HOSTS);
+  },
+
+  async standalone({ instances, start }, lengthMs) {
+    await stopAll(instances, 'SIGKILL');
+    await instances.startStandalone(FAILING_HOST);
+    await sleep(lengthMs);
+    await stopAll(instances, 'SIGKILL');
+    await start(...INSTANCE_HOSTS);
   },
 };
 

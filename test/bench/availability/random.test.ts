@@ -8,7 +8,11 @@ import {
   OUTAGES,
   STORE_HISTORIES,
 } from '../../../bench/availability/random/application-case.ts';
-import { batchOf, generateCase } from '../../../bench/availability/random/generate-case.ts';
+import {
+  batchOf,
+  CYCLE_SIZE,
+  generateCase,
+} from '../../../bench/availability/random/generate-case.ts';
 import { GroupView } from '../../../bench/availability/random/group-view.ts';
 import { judge } from '../../../bench/availability/random/judge.ts';
 import type { Close, Observation } from '../../../bench/availability/random/observation.ts';
@@ -40,8 +44,8 @@ describe('generated applications', () => {
     expect(operations.map(({ kind }) => kind)).to.include.members(['kill', 'killAndRestart']);
   });
 
-  it('have every fault on both brokers, and every client, within 80 seeds', () => {
-    const pairs = seeds(80)
+  it('have every fault on both brokers, and every client, within two cycles', () => {
+    const pairs = seeds(2 * CYCLE_SIZE)
       .map(batchOf)
       .map(({ broker, headgateFault }) => `${broker} ${headgateFault.kind}`);
     expect(new Set(pairs)).to.have.keys(
@@ -89,8 +93,8 @@ describe('generated applications', () => {
   });
 
   it('can be limited to some faults', () => {
-    const selected = [...batchesOf(7, 42, OUTAGES)].flat().map(generateCase);
-    expect(selected).to.have.length(42);
+    const selected = [...batchesOf(7, 62, OUTAGES)].flat().map(generateCase);
+    expect(selected).to.have.length(62);
     expect(new Set(selected.map(({ headgateFault }) => headgateFault.kind))).to.have.keys(
       ...OUTAGES,
     );

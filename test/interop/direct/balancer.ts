@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { apis } from '../../../src/wire/apis.ts';
 import { decodeRequestHeader } from '../../../src/wire/headers.ts';
 import { FrameSplitter } from '../../../src/wire/socket/frame-splitter.ts';
-import type { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { freePorts } from '../../support/oracle.ts';
 
 const HOST = '127.0.0.1';
@@ -18,7 +17,7 @@ export class Balancer {
   /** The flags that make an instance advertise this balancer. */
   readonly flags: readonly string[];
   /** The instance that gets all new connections. */
-  target: MeteredGateway | undefined;
+  target: { readonly bootstrap: string } | undefined;
   /** How long the response to a client's streams heartbeat is delayed, with those behind it. */
   heartbeatDelayMs = (_clientId: string) => 0;
   readonly #servers: Server[] = [];
@@ -29,10 +28,10 @@ export class Balancer {
     this.flags = ['--set', `advertised.port=${port}`];
   }
 
-  static async open(): Promise<Balancer> {
-    const port = await freePorts(PORT_COUNT);
+  static async open(firstPort?: number, portCount = PORT_COUNT): Promise<Balancer> {
+    const port = firstPort ?? (await freePorts(portCount));
     const balancer = new Balancer(port);
-    for (let offset = 0; offset < PORT_COUNT; offset++) {
+    for (let offset = 0; offset < portCount; offset++) {
       const server = createServer({ noDelay: true }, (client) => balancer.#relay(client, offset));
       balancer.#servers.push(server);
       await once(server.listen(port + offset, HOST), 'listening');
@@ -47,8 +46,8 @@ export class Balancer {
 
   #relay(client: Socket, offset: number): void {
     if (this.target === undefined) return void client.destroy();
-    const port = Number(this.target.bootstrap.split(':')[1]) + offset;
-    const server = connect({ host: HOST, port, noDelay: true });
+    const [host = HOST, port] = this.target.bootstrap.split(':');
+    const server = connect({ host, port: Number(port) + offset, noDelay: true });
     this.#sockets.add(client);
     client.on('error', () => {}).on('close', () => server.destroy());
     server.on('error', () => {}).on('close', () => client.end());

@@ -71,11 +71,12 @@ export function slowResponses(id: string): Scenario {
     options: EOS,
     async open({ folder, brokers }) {
       balancer = await Balancer.open();
-      balancer.target = await MeteredGateway.open(folder, [
+      const gateway = await MeteredGateway.open(folder, [
         ...['--upstream', brokers],
         ...balancer.flags,
       ]);
-      return balancer.target;
+      balancer.target = gateway;
+      return gateway;
     },
     async run(app, gateway) {
       try {

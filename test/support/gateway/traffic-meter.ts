@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { apiByKey } from '../../../src/wire/apis.ts';
 import { decodeRequestHeader } from '../../../src/wire/headers.ts';
 import { FrameSplitter } from '../../../src/wire/socket/frame-splitter.ts';
+import { localPortsOf } from '../local-ports.ts';
 import { waitFor } from '../wait-for.ts';
 
 const HOST = '127.0.0.1';
@@ -32,6 +33,7 @@ export class TrafficMeter {
   readonly #servers: Server[] = [];
   readonly #connections: Connection[] = [];
   #cutOffPrefix: string | undefined;
+  #cutOffPid: number | undefined;
   #refusesConnections = false;
   #hidesBroker = false;
   #heldApi: string | undefined;
@@ -69,6 +71,14 @@ export class TrafficMeter {
     for (const connection of this.#connections) this.#resetIfCutOff(connection);
   }
 
+  /** Resets every connection of a process, until {@link restore}. This needs Linux. */
+  cutOffProcess(pid: number): void {
+    this.#cutOffPid = pid;
+    const ports = localPortsOf(pid);
+    for (const { socket } of this.#connections)
+      if (ports.has(socket.remotePort ?? 0)) socket.destroy();
+  }
+
   /** Resets every new connection and keeps the established ones, until {@link restore}. */
   refuseConnections(): void {
     this.#refusesConnections = true;
@@ -86,6 +96,7 @@ export class TrafficMeter {
 
   restore(): void {
     this.#cutOffPrefix = undefined;
+    this.#cutOffPid = undefined;
     this.#refusesConnections = false;
   }
 
@@ -111,7 +122,9 @@ export class TrafficMeter {
   }
 
   #relay(socket: Socket, port: number): void {
-    if (this.#refusesConnections) return void socket.destroy();
+    const isCutOff =
+      this.#cutOffPid !== undefined && localPortsOf(this.#cutOffPid).has(socket.remotePort ?? 0);
+    if (this.#refusesConnections || isCutOff) return void socket.destroy();
     const connection: Connection = {
       socket,
       apis: new Set(),

@@ -34,6 +34,7 @@ export class InstanceSet {
   readonly #started: { readonly host: string; readonly child: HeadgateProcess }[] = [];
   readonly #responsive = new Set<string>();
   readonly #balancers: Haproxy[] = [];
+  #storeName: string | undefined;
 
   private constructor(options: InstanceSetOptions, port: number) {
     this.#options = options;
@@ -111,6 +112,16 @@ export class InstanceSet {
   async startReleased(release: Release, ...hosts: readonly string[]): Promise<void> {
     const main = await releasedMainFile(release);
     await Promise.all(hosts.map((host) => this.#start(host, main)));
+  }
+
+  /** Makes the instances that start from now on share a new, empty store. */
+  abandonStore(): void {
+    this.#storeName = `store${this.#started.length}`;
+  }
+
+  /** Starts a coordinator that has the instance's addresses, but neither its cluster nor its store. */
+  startStandalone(host: string): Promise<void> {
+    return this.#start(host, mainFile, [], true);
   }
 
   /** Stops an instance gracefully, and starts it with additional flags. */
@@ -195,9 +206,15 @@ export class InstanceSet {
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
-  async #start(host: string, main: string, extraFlags: readonly string[] = []): Promise<void> {
+  async #start(
+    host: string,
+    main: string,
+    extraFlags: readonly string[] = [],
+    isStandalone = false,
+  ): Promise<void> {
     const settings = {
-      store: 'kafka',
+      store: isStandalone ? 'level' : 'kafka',
+      ...(this.#storeName !== undefined && { 'ha.name': this.#storeName }),
       'data.dir': mkdtempSync(join(this.#directory, 'data-')),
       host,
       port: this.#port,
@@ -210,7 +227,7 @@ export class InstanceSet {
     };
     const flags = Object.entries(settings).flatMap((entry) => ['--set', entry.join('=')]);
     const child = new HeadgateProcess(
-      ['serve', ...flags, ...this.#options.flags, ...extraFlags],
+      ['serve', ...flags, ...(isStandalone ? [] : this.#options.flags), ...extraFlags],
       [],
       main,
     );
