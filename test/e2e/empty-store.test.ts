@@ -56,6 +56,8 @@ describe('a gateway that starts with an empty store', () => {
       const settings = { 'group.streams.migration.policy': policy };
       const { connection, heartbeat } = await start('empty', settings);
       expect(await heartbeat(member)).to.match(/^UNKNOWN_MEMBER_ID/);
+      const leave = { memberId: member.memberId, memberEpoch: -1 };
+      expect(await heartbeat(leave)).to.match(/^UNKNOWN_MEMBER_ID/);
       await joinMember(connection, groupId);
       expect(upstreamMemberIds()).to.have.length(1).and.not.deep.equal(previousIds);
     });

@@ -109,7 +109,13 @@ export class HeartbeatGuard {
       if (placeholders.isFenced(groupId)) {
         return reject(request, PLACEHOLDER_ERRORS.fenced);
       }
-      if (memberEpoch < JOIN_EPOCH) return local(request);
+      if (memberEpoch < JOIN_EPOCH) {
+        // A thread that has lost its tasks joins again before it reads the response to its leave.
+        const isStored = coordinator().view(groupId) !== undefined;
+        return isStored
+          ? local(request)
+          : this.answerFormerMember(request, groupId, local(request));
+      }
       if (memberEpoch > JOIN_EPOCH) {
         const group = coordinator().view(groupId)?.group;
         const mayBeGone = (group?.state ?? 'Empty') === 'Empty' || migrations.isMigrating(groupId);
