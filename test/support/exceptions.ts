@@ -115,6 +115,11 @@ export const EXCEPTIONS = {
   offsetsOfRemovedMember: threadDeath('Failed to initialize offsets'),
   pollWithoutSubscription: threadDeath('Consumer is not subscribed to any topics'),
   missingTask: threadDeath('Task was unexpectedly missing'),
+
+  joinedStandalone: {
+    section: 'direct-mode.md#during-an-outage',
+    quote: 'a thread that starts meanwhile joins it',
+  },
 } as const satisfies Record<string, Exception>;
 
 export type ExceptionId = keyof typeof EXCEPTIONS;

@@ -13,12 +13,12 @@ const REMOVAL_NOTICE_MS_MAX = 45_000;
 
 /**
  * Returns the documented reason for which a thread of a survival case may die, if there is one.
- * docs/deployment.md describes these faults of Kafka. None is excused in direct mode.
+ * docs/deployment.md describes these faults of Kafka. None of them is excused in direct mode.
  *
  * @param events The case's observations, in order.
  */
 export function excuseOfDeath(
-  { checks, exactlyOnce, timeouts, clientVersion }: ApplicationCase,
+  { checks, exactlyOnce, timeouts, clientVersion, headgateFault }: ApplicationCase,
   { name, thread, message, at }: ThreadFailure,
   events: readonly Observation[],
 ): ExceptionId | undefined {
@@ -32,6 +32,14 @@ export function excuseOfDeath(
   const start = earlier
     .filter((event) => event.type === 'start')
     .findLast((event) => event.name === name);
+  if (headgateFault.kind === 'standalone' && message.includes('MissingSourceTopicException')) {
+    const first = earlier.find(
+      (event) =>
+        event.type === 'membership' && event.thread === thread && event.at >= (start?.at ?? 0),
+    );
+    const startsInFault = first && findDisruption(events, first.at, first.at) !== undefined;
+    return startsInFault ? 'joinedStandalone' : undefined;
+  }
   if (start?.isDirect !== false) return undefined;
   if (mayHaveExpired && /EndTxnResponse: The server experienced an unexpected error/.test(message))
     return 'commitMeetsAbort';

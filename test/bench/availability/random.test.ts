@@ -621,6 +621,24 @@ describe('the judge of applications', () => {
       expect(excusedDeaths({ isDirect: true })).to.deep.equal([]);
     });
 
+    it('counts missing topics only for a thread that started beside a standalone coordinator', () => {
+      const message = 'MissingSourceTopicException: Missing source topics';
+      const changes = { headgateFault: { kind: 'standalone', lengthsMs: [] } } as const;
+      const died = (joinedAtS: number, spec: ApplicationCase) =>
+        judge(spec, [
+          { type: 'start', isDirect: true, ...on('a', 0) },
+          ...[
+            { type: 'headgateFails', at: on('a', 5).at } as const,
+            member('a', joinedAtS, 'JOINING'),
+          ].sort((a, b) => a.at - b.at),
+          { type: 'exception', message, ...on('a', 20) },
+        ]).violations.length;
+      const standalone = { ...survival, ...changes };
+      expect([died(9, standalone), died(1, standalone), died(9, survival)]).to.deep.equal([
+        0, 1, 1,
+      ]);
+    });
+
     it('counts missing metadata only through the gateway, after an outage of max.block.ms', () => {
       const message = 'TimeoutException: Topic output not present in metadata after 60000 ms.';
       const violationsOf = (isDirect: boolean, seconds: number) =>
