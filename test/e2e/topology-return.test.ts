@@ -102,7 +102,8 @@ describe('an aborted canary, with default settings', () => {
     expect(await described()).to.deep.equal([1, undefined, undefined]);
     await push(fix, 1, 'v-fix');
     expect(await described()).to.deep.equal([1, 'v-fix', 'v-fix']);
-    expect(await warnings()).to.deep.equal([]);
+    const reason = 'it no longer reads r, in which a withdrawn version may have left records';
+    expect((await warnings()).map(({ text }) => text.endsWith(reason))).to.deep.equal([true]);
     expect(logged('Topology update withdrawn')).to.deep.equal([
       {
         groupId,
@@ -116,6 +117,7 @@ describe('an aborted canary, with default settings', () => {
         reason:
           'it drops a-changelog and adds b-changelog. If a store was renamed, it starts empty',
       },
+      { groupId, topologyEpoch: 1, reason },
     ]);
   });
 
