@@ -29,6 +29,11 @@ const TIMING_DEPENDENT =
 /** Never recorded either: a transition's cause is a sentence, unlike a journal entry's. */
 const PROSE = /\.(definition|transitions)\[\]\.cause = /;
 
+/** A lower default for a minimum only admits more values. */
+const WIDENED_RANGES = [
+  '.kip.values.group.streams.min.heartbeat.interval.ms.value: expected "5000", found "1000"',
+];
+
 export function fixture(...path: string[]): string {
   return join(PROJECT_ROOT, 'test/compatibility/fixtures', ...path);
 }
@@ -107,7 +112,9 @@ export function additions(earlier: readonly unknown[], observed: unknown): unkno
 export function testProbe(probe: Probe, snapshots: readonly string[]): void {
   it(`preserves everything recorded in ${snapshots.join(' and ')}`, async () => {
     const observed = await probe(new Build(PROJECT_ROOT));
-    const changes = snapshots.flatMap((name) => breakingChanges(readSnapshot(name), observed));
+    const changes = snapshots
+      .flatMap((name) => breakingChanges(readSnapshot(name), observed))
+      .filter((change) => !WIDENED_RANGES.includes(change));
     if (changes.length > 0) throw new Error(`Breaking changes:\n${changes.join('\n')}`);
   }).timeout(300_000);
 }

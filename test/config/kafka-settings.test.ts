@@ -46,7 +46,8 @@ const expected: Readonly<Record<string, Row>> = {
   'group.streams.min.session.timeout.ms': int(45_000, '1'),
   'group.streams.max.session.timeout.ms': int(60_000, '1'),
   'group.streams.heartbeat.interval.ms': int(5_000, '1'),
-  'group.streams.min.heartbeat.interval.ms': int(5_000, '1'),
+  // Profile `kafka` has Kafka's default of 5,000.
+  'group.streams.min.heartbeat.interval.ms': int(1_000, '1'),
   'group.streams.max.heartbeat.interval.ms': int(15_000, '1'),
   'group.streams.max.size': int(2_147_483_647, '1'),
   'group.streams.num.standby.replicas': int(0, '0'),

@@ -17,7 +17,7 @@ export const streamsSettings = {
     'The interval at which members send heartbeats.',
   ),
   'group.streams.min.heartbeat.interval.ms': int(
-    5_000,
+    { kip: 1_000, kafka: 5_000 },
     ms,
     'The minimum allowed heartbeat interval.',
   ),

@@ -208,6 +208,21 @@ describe('headgate groups against a coordinator', () => {
     expect(io.errors).to.contain('"ordrs" does not exist yet');
   });
 
+  it('config accepts a heartbeat interval of 1 s, and refuses a shorter one with the allowed range', async () => {
+    const set = (ms: number) =>
+      io.run(
+        'groups',
+        'config',
+        'fast',
+        `--set=streams.heartbeat.interval.ms=${ms}`,
+        ...bootstrap(),
+      );
+    expect(await set(1_000)).to.equal(0);
+    expect(io.output).to.match(/^streams\.heartbeat\.interval\.ms +1000 +group$/m);
+    expect(await set(999)).to.equal(1);
+    expect(io.errors).to.contain('a whole number from 1000 to 15000');
+  });
+
   it('accepts --bootstrap-server and an admin URL', async () => {
     const flags = [`--bootstrap-server=${bootstrap()[1]}`, `--admin=http://${admin()[1]}/`];
     expect(await io.run('groups', 'list', ...flags)).to.equal(0);
