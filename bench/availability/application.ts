@@ -9,12 +9,15 @@ import type { Release } from '../../test/support/released-build.ts';
 import type { Case } from './case.ts';
 import { Gateway } from './gateway.ts';
 import type { Host } from './host.ts';
-import { type Figures, Measurement, TASKS } from './measurement.ts';
+import { type Figures, Measurement, seconds, TASKS } from './measurement.ts';
 import type { Steps } from './scenarios.ts';
 import { INITIAL_DELAY_MS, type Testbed, type TestbedOptions } from './testbed.ts';
 
 const SETUP_TIMEOUT_MS = 180_000;
 const SETTLED_MS = 15_000;
+/** This outlasts the session of a classic member that has not left. */
+const CLASSIC_QUIET_MS = 60_000;
+const DEFAULT_PROBING_INTERVAL_MS = 600_000;
 const HOLD_TIMEOUT_MS = 10_000;
 const CAP_S = { withDrain: 700, other: 300 };
 
@@ -54,6 +57,8 @@ export type CaseResult = Figures & {
   readonly group: string;
   readonly error: string | undefined;
   readonly capS: number;
+  /** The time from the first step until the last one had ended. Null if the cap came first. */
+  readonly operationS: number | null;
   /** Headgate's own figure for `pauseTaskS`. Null if the coordinator has none. */
   readonly reportedPauseTaskS: number | null;
   readonly setup: Pick<Figures, 'placement' | 'moves'>;
@@ -158,7 +163,7 @@ export class Application implements Steps {
   async measure(): Promise<CaseResult> {
     const { scenario, arm, plan, drain, standbys, exactlyOnce } = this.case;
     const measurement = this.#measurement;
-    const capS = this.#run.options.capS ?? (drain ? CAP_S.withDrain : CAP_S.other);
+    const capS = this.#run.options.capS ?? plan.capS ?? (drain ? CAP_S.withDrain : CAP_S.other);
     const { placement, moves } = this.#setupFigures;
     let actedAt = Infinity;
     const act = async () => {
@@ -178,7 +183,8 @@ export class Application implements Steps {
           const quietMs = Date.now() - Math.max(actedAt, measurement.changedAt);
           if (this.#error !== undefined || this.#hasFailed) return true;
           if (scenario === 'steady') return actedAt < Infinity;
-          return this.#isSettled && quietMs > SETTLED_MS;
+          if (this.#isSettled) return quietMs > SETTLED_MS;
+          return quietMs > CLASSIC_QUIET_MS && this.#awaitsProbingAfter(capS);
         },
         scenario === 'steady' ? Infinity : capS * 1000,
       );
@@ -196,7 +202,20 @@ export class Application implements Steps {
     const reportedPauseTaskS =
       before === null || after === null ? null : Math.round(after - before);
     const identity = { scenario, arm, group: this.id };
-    return { ...identity, error: this.#error, capS, setup, reportedPauseTaskS, ...figures };
+    const operationS = isComplete ? seconds(actedAt - figures.startedAt) : null;
+    const outcome = { error: this.#error, capS, operationS, setup, reportedPauseTaskS };
+    return { ...identity, ...outcome, ...figures };
+  }
+
+  /** Whether all tasks run, and only a probing rebalance after the cap could still move one. */
+  #awaitsProbingAfter(capS: number): boolean {
+    const { coordinator, properties } = this.case;
+    const intervalMs = properties['probing.rebalance.interval.ms'] ?? DEFAULT_PROBING_INTERVAL_MS;
+    return (
+      coordinator === 'kafka-classic' &&
+      Number(intervalMs) > capS * 1000 &&
+      this.#measurement.processing === TASKS
+    );
   }
 
   /** A gateway that cannot be scraped costs the case only this figure. */
@@ -263,6 +282,10 @@ export class Application implements Steps {
 
   running(instance: string): Promise<boolean> {
     return this.#testbed.until(() => this.#measurement.states.get(instance) === 'RUNNING');
+  }
+
+  balanced(): Promise<boolean> {
+    return this.#testbed.until(() => this.#isSettled || this.#isFinished);
   }
 
   async othersFinished(): Promise<void> {

@@ -1,4 +1,4 @@
-// Cases with the same workload form a batch and run at the same time, so that they can be compared.
+// Cases with the same workload and label form a batch and run at the same time, so that they can be compared.
 // A batch starts as soon as the machine has room for it.
 
 import { cpus } from 'node:os';
@@ -86,9 +86,10 @@ function formBatches(cases: readonly Case[], run: Run): Batch[] {
   for (const [index, spec] of cases.entries()) {
     const id = `batch${batches.size}`;
     const inputs = Array.from({ length: spec.subtopologies }, (_, input) => `${id}-input-${input}`);
-    const batch = batches.get(workloadOf(spec)) ?? { id, inputs, applications: [] };
+    const key = workloadOf(spec) + spec.label;
+    const batch = batches.get(key) ?? { id, inputs, applications: [] };
     batch.applications.push(new Application(spec, index, batch, run));
-    batches.set(workloadOf(spec), batch);
+    batches.set(key, batch);
   }
   const rank = ({ applications }: Batch) => (applications.some(isSteady) ? 0 : 1);
   return [...batches.values()].sort((a, b) => rank(a) - rank(b));

@@ -3,6 +3,7 @@ import { UsageError } from '../lib/command-line.ts';
 import { SCENARIOS, type Scenario } from './scenarios.ts';
 
 export const COORDINATORS = ['kafka-streams', 'kafka-classic', 'headgate'] as const;
+export type Coordinator = (typeof COORDINATORS)[number];
 
 /** The valid values of the modifiers that the benchmark interprets. */
 const MODIFIERS: Readonly<Record<string, RegExp>> = {
@@ -17,8 +18,32 @@ const MODIFIERS: Readonly<Record<string, RegExp>> = {
   repartition: /^true$/,
   static: /^true$/,
   leave: /^true$/,
+  tuned: /^true$/,
   rate: /^(2|4|5|10|20)$/,
   release: new RegExp(`^(${ALL_RELEASES.join('|')})$`),
+};
+
+/** The client settings that docs/deployment.md recommends for short handovers. */
+export const SHORT_HANDOVERS = ['poll.ms=20', 'fetch.max.wait.ms=100', 'linger.ms=10'];
+
+/** The group configs that docs/deployment.md recommends for a group with standbys. */
+export const SHORT_HEARTBEATS = {
+  'streams.heartbeat.interval.ms': 1000,
+  'streams.disconnect.timeout.ms': 3000,
+} as const;
+
+/** What `tuned=true` stands for. Each coordinator gets the best that a group can set on a default server. */
+const TUNING: Readonly<Record<Coordinator, readonly string[]>> = {
+  'kafka-streams': ['standbys=1', ...SHORT_HANDOVERS],
+  'kafka-classic': [
+    ...['standbys=1', 'leave=true', 'heartbeat.interval.ms=1000', 'session.timeout.ms=6000'],
+    ...['probing.rebalance.interval.ms=60000', ...SHORT_HANDOVERS],
+  ],
+  headgate: [
+    'standbys=1',
+    ...Object.entries(SHORT_HEARTBEATS).map((entry) => entry.join('=')),
+    ...SHORT_HANDOVERS,
+  ],
 };
 
 /** Input records per second and task. */
@@ -32,7 +57,10 @@ export type Case = {
   readonly scenario: string;
   readonly arm: string;
   readonly plan: Scenario;
-  readonly coordinator: (typeof COORDINATORS)[number];
+  readonly coordinator: Coordinator;
+  /** Cases with different labels run in different batches. */
+  readonly label: string;
+  readonly isTuned: boolean;
   /** The released commit that runs as the gateway, in place of the build under test. */
   readonly release: Release | undefined;
   readonly isDirect: boolean;
@@ -53,11 +81,11 @@ export type Case = {
   readonly properties: Settings;
 };
 
-/** Cases with equal workloads can be compared. Static membership counts as a property of the arm. */
+/** Cases with equal workloads can be compared. Standbys and other settings are properties of the arm. */
 export function workloadOf(spec: Case): string {
-  const { scenario, standbys, threads, subtopologies, inMemory, exactlyOnce, rate } = spec;
+  const { scenario, threads, subtopologies, inMemory, exactlyOnce, rate } = spec;
   const topology = [subtopologies, inMemory, spec.repartitions];
-  return JSON.stringify([scenario, standbys, threads, ...topology, exactlyOnce, rate]);
+  return JSON.stringify([scenario, threads, ...topology, exactlyOnce, rate]);
 }
 
 /** Parses `SCENARIO:COORDINATOR+KEY=VALUE+…#LABEL`. */
@@ -66,7 +94,8 @@ export function parseCase(title: string): Case {
   const [scenario = '', arm = ''] = title.split(/:(.*)/);
   const plan = Object.hasOwn(SCENARIOS, scenario) ? SCENARIOS[scenario] : undefined;
   if (plan === undefined) throw invalid(`the scenarios are ${Object.keys(SCENARIOS).join(', ')}`);
-  const [base, ...modifiers] = arm.replace(/#.*/, '').split('+');
+  const [definition = '', label = '1'] = arm.split(/#(.*)/);
+  const [base, ...modifiers] = definition.split('+');
   const coordinator = COORDINATORS.find((name) => name === base);
   if (coordinator === undefined) throw invalid(`an arm starts with ${COORDINATORS.join(', ')}`);
 
@@ -74,7 +103,8 @@ export function parseCase(title: string): Case {
   const groupConfig: Record<string, string> = {};
   const headgateSettings: Record<string, string> = {};
   const properties: Record<string, string> = {};
-  for (const modifier of modifiers) {
+  const isTuned = modifiers.includes('tuned=true');
+  for (const modifier of [...(isTuned ? TUNING[coordinator] : []), ...modifiers]) {
     const [key = '', value] = modifier.split(/=(.*)/);
     if (value === undefined) throw invalid(`expected KEY=VALUE instead of "${modifier}"`);
     if (key.startsWith('streams.')) groupConfig[key] = value;
@@ -110,6 +140,8 @@ export function parseCase(title: string): Case {
     arm,
     plan,
     coordinator,
+    label,
+    isTuned,
     release,
     isDirect,
     rate: Number(own['rate'] ?? DEFAULT_RATE),

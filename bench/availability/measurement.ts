@@ -137,6 +137,7 @@ export class Measurement {
     const wasOpened = task.openedAt >= task.at && task.openedAt <= at;
     const pause = { ...this.#pause(task, at - waitedMs, at), seconds: waitedMs / 1000 };
     if (task.owner !== instance || wasOpened) {
+      if (task.owner !== undefined) period.movedPauses.push(pause);
       if (this.#wasHandedOver(task, at)) period.handovers.push({ ...pause, resumedAt: at });
       task.resumedAt = at;
     } else if (waitedMs >= UNMOVED_PAUSE_MIN_MS) period.unmovedPauses.push(pause);
@@ -263,6 +264,7 @@ export class Measurement {
       placement: this.placement,
       pauses,
       unmovedPauses,
+      movedPauses: [...period.movedPauses, ...open],
       handovers,
       timeline: period.timeline
         .toSorted((a, b) => a.at - b.at)
@@ -278,6 +280,7 @@ function newPeriod(now: number) {
     sampledAt: now,
     pauses: [] as Pause[],
     unmovedPauses: [] as Pause[],
+    movedPauses: [] as Pause[],
     handovers: [] as (Pause & { readonly resumedAt: number })[],
     timeline: [] as { at: number; text: string }[],
     outputs: [] as { at: number; instance: string }[],

@@ -4,8 +4,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { drawChart } from './chart.ts';
+import { comparisonsOf, formatComparisons } from './comparison.ts';
 import { compareWithReleases } from './release-comparison.ts';
-import { formatHandovers, formatTables, type Outcome, rowsOf } from './table.ts';
+import { type Outcome, rowsOf } from './table.ts';
 
 const USAGE = 'Usage: npm run bench:availability:report -- RESULTS.json... [--chart FILE.svg]';
 
@@ -28,17 +29,14 @@ try {
   });
   if (values.help || positionals.length === 0) throw new Error(USAGE);
   const runs = positionals.map(read);
-  const rows = rowsOf(runs.map(({ results }) => results));
+  const outcomes = runs.map(({ results }) => results);
+  const rows = rowsOf(outcomes);
   if (rows.length === 0) throw new Error('The results have no Headgate case to compare');
-  const comparison = compareWithReleases(rows);
-  const kafkaRows = rows.filter(
-    (row) =>
-      row.releases.size + row.direct.groups === 0 || row.streams.groups + row.classic.groups > 0,
-  );
-  const tables = [formatTables(kafkaRows), formatHandovers(rows), comparison.text];
-  process.stdout.write(tables.filter(Boolean).join('\n'));
-  if (!comparison.isWithinLimits) process.exitCode = 1;
-  for (const outcome of runs.flatMap(({ results }) => results)) {
+  const comparisons = comparisonsOf(outcomes);
+  const limits = compareWithReleases(rows);
+  process.stdout.write([formatComparisons(comparisons), limits.text].filter(Boolean).join('\n'));
+  if (!limits.isWithinLimits) process.exitCode = 1;
+  for (const outcome of outcomes.flat()) {
     const { scenario, arm, error, pauseTaskS, unmovedPauseTaskS } = outcome;
     if (error !== undefined) console.error(`${scenario}:${arm} failed: ${error}`);
     else if (scenario === 'steady' && pauseTaskS > 0)
@@ -51,9 +49,9 @@ try {
       );
   }
   if (values.chart !== undefined) {
-    // The chart shows the first table.
-    const shown = rows.filter(({ variant }) => variant === rows[0]?.variant);
-    const caption = `Kafka ${runs[0]?.kafka}, ${rows[0]?.variant || 'default settings'}. Kafka has no drain.`;
+    // The chart shows one application.
+    const shown = comparisons.filter(({ variant }) => variant === comparisons[0]?.variant);
+    const caption = `Kafka ${runs[0]?.kafka}, which has no drain. Restoration is slowed on purpose, to stand in for large state.`;
     writeFileSync(values.chart, drawChart(shown, caption));
   }
 } catch (error) {

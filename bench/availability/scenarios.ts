@@ -8,6 +8,8 @@ export type Steps = {
   killVictim(): void;
   wait(seconds: number): Promise<unknown>;
   running(instance: string): Promise<unknown>;
+  /** Waits until the tasks are evenly spread, and each has a caught-up standby if the arm has standbys. */
+  balanced(): Promise<unknown>;
   othersFinished(): Promise<unknown>;
 };
 
@@ -20,6 +22,8 @@ export type Scenario = {
   readonly victim?: string;
   /** These of the 12 tasks get ten times the input once the measurement starts. */
   readonly hotTasks?: readonly number[];
+  /** The longest measurement, if the scenario needs more than the usual time. */
+  readonly capS?: number;
   act(steps: Steps): unknown;
 };
 
@@ -46,6 +50,17 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     instances: THREE,
     async act(steps) {
       for (const name of THREE) await replace(steps, name);
+    },
+  },
+  'patient-surge': {
+    instances: THREE,
+    capS: 1800,
+    async act(steps) {
+      for (const name of THREE) {
+        await steps.start(`${name}2`);
+        await steps.balanced();
+        await steps.stop(name);
+      }
     },
   },
   'rolling-restart': {

@@ -1,5 +1,7 @@
 // The cases of the published tables. Rows with the same workload share Kafka's groups.
 
+import { SHORT_HANDOVERS } from './case.ts';
+
 const HEADGATE_GROUPS = 3;
 
 type Row = {
@@ -28,7 +30,8 @@ function casesOf(rows: readonly Row[], variant: string, groups: number): string[
     return [
       ...Array.from({ length: groups }, (_, index) => `${headgate}#${index + 1}`),
       arm('kafka-streams'),
-      arm('kafka-classic'),
+      // A static member that leaves loses its tasks.
+      `${arm('kafka-classic')}${variant.includes('static') ? '' : '+leave=true'}`,
       ...(staticKafka && variant === '' ? [`${arm('kafka-streams')}+static=true`] : []),
     ];
   });
@@ -44,7 +47,40 @@ function variantCases(variant: string): string[] {
   ];
 }
 
-const LAST_RELEASE = '489bb8ff';
+const CLASSIC = {
+  defaults: 'kafka-classic+standbys=0',
+  standby: 'kafka-classic+standbys=1+leave=true',
+  tuned: 'kafka-classic+tuned=true',
+};
+const HEADGATE = { standby: 'headgate+standbys=1', tuned: 'headgate+tuned=true' };
+/** An instance that returns with its disk needs no replacement for its standbys. */
+const RESTART_DRAIN = '+drain=active-only';
+
+/** The longest operations come first, so that the others fill the room that they leave. */
+const TUNED_ARMS: Readonly<Record<string, readonly string[]>> = {
+  // With the default probing interval, the classic protocol would take hours.
+  'patient-surge': [CLASSIC.tuned, HEADGATE.tuned, `${HEADGATE.tuned}+drain=true`],
+  surge: [CLASSIC.tuned, 'kafka-streams+tuned=true', HEADGATE.tuned, 'headgate+drain=true'],
+  kill: [...Object.values(CLASSIC), ...Object.values(HEADGATE)],
+  'rolling-restart': [
+    ...Object.values(CLASSIC),
+    ...Object.values(HEADGATE).flatMap((arm) => [arm, arm + RESTART_DRAIN]),
+  ],
+};
+
+/** Frequent input shows the pause of each moved task. */
+const timed = (scenario: string, arm: string) => `${scenario}:${arm}+rate=10`;
+
+const tunedCases = Object.entries(TUNED_ARMS).flatMap(([scenario, arms]) =>
+  [1, 2, 3].flatMap((round) => arms.map((arm) => `${timed(scenario, arm)}#${round}`)),
+);
+
+const quickCases = [
+  ...['kafka-streams', CLASSIC.defaults, CLASSIC.tuned],
+  ...[HEADGATE.tuned, HEADGATE.tuned + RESTART_DRAIN],
+].map((arm) => timed('rolling-restart', arm));
+
+const LAST_RELEASE = '3a794f68';
 
 /**
  * Cases that run on this build and on the last release, with the number of groups on each. The longest
@@ -75,11 +111,8 @@ const releaseCases = RELEASE_ROWS.flatMap(([title, groups]) =>
 
 const directCases = RELEASE_ROWS.flatMap(([title]) => [`${title}#1`, `${title}+direct=true#1`]);
 
-/** The client settings that docs/deployment.md recommends for short handovers. */
-const SHORT_HANDOVERS = '+poll.ms=20+fetch.max.wait.ms=100+linger.ms=10';
-
 const handoverCases = ['', '+eos=true'].flatMap((guarantee) =>
-  ['', SHORT_HANDOVERS].map(
+  ['', `+${SHORT_HANDOVERS.join('+')}`].map(
     (settings) => `rolling-restart:headgate+drain=true+rate=20${guarantee}${settings}`,
   ),
 );
@@ -92,7 +125,8 @@ const crashCases = [
 ].map((arm) => `kill-in-transaction:${arm}+repartition=true`);
 
 export const SUITES: Readonly<Record<string, readonly string[]>> = {
-  quick: ['replace:kafka-streams', 'replace:headgate+drain=true'],
+  quick: quickCases,
+  tuned: tunedCases,
   headline: [
     ...casesOf(ROWS, '', HEADGATE_GROUPS),
     ...casesOf(ROWS, '+direct=true', 1).filter((title) => title.includes(':headgate')),

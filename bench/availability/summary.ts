@@ -3,69 +3,86 @@
 import { formatTable } from '../../src/cli/output/table.ts';
 import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';
 import { formatNumber } from '../lib/output.ts';
-import type { Application, CaseResult, RunOptions } from './application.ts';
-import { type Case, parseCase } from './case.ts';
+import type { Application, RunOptions } from './application.ts';
+import { parseCase } from './case.ts';
+import { type Comparison, comparisonsOf, formatSeconds, nameOf } from './comparison.ts';
 import { TASKS } from './measurement.ts';
+import type { Outcome } from './table.ts';
 
-const POLL_INTERVAL_MS = 1000;
+const POLL_INTERVAL_MS = 5000;
 /** A line is repeated after this time, so that a long step does not look like a hang. */
-const REPEAT_MS = 15_000;
+const REPEAT_MS = 30_000;
 
-const NAMES: Readonly<Record<Case['coordinator'], string>> = {
-  headgate: 'Headgate',
-  'kafka-streams': `Kafka ${KAFKA_VERSION}`,
-  'kafka-classic': `Kafka ${KAFKA_VERSION}, classic`,
-};
-
-export type Summarized = Pick<
-  CaseResult,
-  'scenario' | 'arm' | 'error' | 'pauseTaskS' | 'longestPauseS' | 'balancedS' | 'lost'
->;
+const EXPLANATION = `A task pauses while it has input but no output. The task-seconds add up the pauses over 1 s.
+A tuned application has a standby and short client waits. With the classic protocol it also leaves on close, and has a 6 s session.
+Both it and Headgate's send a heartbeat every second. A drain moves an instance's tasks before it stops, and Kafka has none.
+docs/performance.md has all settings, and other operations.
+`;
 
 export function formatIntroduction({ records, restoreRate }: RunOptions): string {
-  return `The same Kafka Streams application runs on Kafka's coordinator and on Headgate. It has ${TASKS} stateful tasks,
-and restoring one takes ${formatNumber(records / restoreRate)} s. Its instances are named a, b and c; a replacement, such as c2, has an empty disk.
-The first run downloads Kafka ${KAFKA_VERSION} with Maven. Ctrl-C stops everything.
+  return `The same Kafka Streams application runs on the coordinators of Kafka ${KAFKA_VERSION} and on Headgate. It has ${TASKS} stateful tasks
+and the instances a, b and c. Restoration is slowed on purpose, to stand in for large state: one task takes ${formatNumber(records / restoreRate)} s.
+The first run downloads Kafka with Maven. Ctrl-C stops everything.
 `;
 }
 
-/** Prints the state of the applications whenever it changes. */
+/** Prints the state of each application when it has changed. */
 export function narrate(applications: readonly Application[]): void {
   const shown = applications.filter((application) => application.case.scenario !== 'steady');
-  let last = { line: '', atMs: 0 };
+  const width = Math.max(...shown.map((application) => nameOf(application.case).length));
+  const printed = new Map<Application, string>();
+  let printedAtMs = 0;
   setInterval(() => {
-    const line = shown.map((each) => `${NAMES[each.case.coordinator]}: ${each.status}`).join(' | ');
-    if (line === last.line && Date.now() - last.atMs < REPEAT_MS) return;
-    last = { line, atMs: Date.now() };
-    console.error(`${process.uptime().toFixed(0).padStart(4)} s  ${line}`);
+    const isDue = Date.now() - printedAtMs >= REPEAT_MS;
+    for (const application of shown) {
+      const { status } = application;
+      if (status === printed.get(application) && (!isDue || status === 'finished')) continue;
+      printed.set(application, status);
+      printedAtMs = Date.now();
+      const name = nameOf(application.case).padEnd(width);
+      console.error(`${process.uptime().toFixed(0).padStart(4)} s  ${name}  ${status}`);
+    }
   }, POLL_INTERVAL_MS).unref();
 }
 
-export function formatSummary(results: readonly Summarized[]): string {
-  const cases = results
-    .map((result) => ({ ...result, spec: parseCase(`${result.scenario}:${result.arm}`) }))
-    .sort((a, b) => b.spec.coordinator.localeCompare(a.spec.coordinator, 'en'));
-  const nameOf = ({ coordinator, drain }: Case) =>
-    NAMES[coordinator] + (drain ? ', with a drain' : '');
-  const rows = cases
-    .filter(({ scenario, error }) => scenario !== 'steady' && error === undefined)
-    .map(({ spec, longestPauseS, pauseTaskS, balancedS, lost }) => [
-      nameOf(spec),
-      longestPauseS === 0 ? 'at most 1 s' : `${formatNumber(longestPauseS, 1)} s`,
-      `${formatNumber(pauseTaskS)} task-second${pauseTaskS === 1 ? '' : 's'}`,
-      balancedS === null ? 'unfinished' : `${formatNumber(balancedS)} s`,
-      `${lost}`,
-    ]);
-  const notes = cases.flatMap(({ spec, scenario, error, pauseTaskS }) => {
-    const name = scenario === 'steady' ? 'An undisturbed application' : nameOf(spec);
+/** Ends with one sentence that states the result, or with the reasons why there is none. */
+export function formatSummary(results: readonly Outcome[]): string {
+  const comparisons = comparisonsOf([results]);
+  const problems = results.flatMap(({ scenario, arm, error, pauseTaskS }) => {
+    const isSteady = scenario === 'steady';
+    const name = isSteady ? 'An undisturbed application' : nameOf(parseCase(`${scenario}:${arm}`));
     if (error !== undefined) return `${name} failed: ${error} Use --keep DIR for the logs.\n`;
-    if (scenario !== 'steady' || pauseTaskS === 0) return [];
+    if (!isSteady || pauseTaskS === 0) return [];
     return `${name} paused for ${pauseTaskS} task-seconds, so the machine was too busy for a fair result.\n`;
   });
-  const headings = ['Coordinator', 'Longest pause', 'All pauses', 'Operation took', 'Lost records'];
-  return `
-${formatTable(headings, rows)}
-A task pauses while it has input but no output for more than 1 s. A drain moves an instance's tasks
-before it stops, and Kafka has none. docs/placement.md explains the difference.
-${notes.join('')}`;
+  const ending = problems.length > 0 ? problems : comparisons.map(formatResult);
+  return ['', ...comparisons.map(formatArms), EXPLANATION, ending.join('')].join('\n');
+}
+
+function formatArms({ operation, arms }: Comparison): string {
+  const rows = arms.flatMap(({ name, pauseTaskS, moves, operationS }) =>
+    pauseTaskS === undefined
+      ? []
+      : [
+          [
+            name,
+            formatNumber(pauseTaskS),
+            ...[moves?.medianS, moves?.longestS].map((value) => formatSeconds(value, 1)),
+            formatSeconds(operationS),
+          ],
+        ],
+  );
+  const pauses = ['Task-seconds', 'Median pause of a move', 'Longest'];
+  return formatTable([operation, ...pauses, 'Duration'], rows);
+}
+
+function formatResult({ arms, baseline }: Comparison): string {
+  const own = arms.filter(({ spec }) => spec.coordinator === 'headgate');
+  if (baseline === undefined || own.length === 0) return '';
+  const figures = own.map(({ spec, pauseTaskS }) => {
+    const figure = pauseTaskS === undefined ? 'an unfinished time' : formatNumber(pauseTaskS);
+    return `${figure} ${spec.drain ? 'with' : 'without'} a drain`;
+  });
+  const kafka = `${formatNumber(baseline.pauseTaskS)} task-seconds at best with ${baseline.name.replace(/, (.*)/, ' ($1)')}`;
+  return `Tasks paused for ${kafka}, and with Headgate for ${figures.join(' and ')}.\n`;
 }

@@ -17,7 +17,7 @@ describe('npm run compare', () => {
   beforeEach(async function () {
     requireKafka(this);
     folder = mkdtempSync(join(tmpdir(), 'compare-'));
-    port = await freePorts(40);
+    port = await freePorts(70);
   });
 
   afterEach(() => rmSync(folder, { recursive: true, force: true }));
@@ -97,13 +97,20 @@ describe('npm run compare', () => {
   });
 
   extended(() => {
-    it('prints a shorter pause for Headgate than for Kafka', async () => {
+    it("shows Kafka's defaults beside its tuned arm, and a shorter pause with a drain", async () => {
       const run = compare();
       expect((await run.closed)[0], run.stderr + run.stdout).to.equal(0);
-      const pauses = [...run.stdout.matchAll(/^(Kafka|Headgate).* (\d+) task-seconds? /gm)];
-      expect(pauses.map(([, name]) => name)).to.deep.equal(['Kafka', 'Headgate']);
-      expect(Number(pauses[1]?.[2]), run.stdout).to.be.below(Number(pauses[0]?.[2]) / 2);
-      expect(run.stderr).to.include('Headgate: draining c, 12 of 12 tasks working');
+      const rows = [...run.stdout.matchAll(/^((?:Kafka|Headgate), .*?) {2,}([\d,]+) /gm)];
+      expect(rows.map(([, name]) => name)).to.deep.equal([
+        'Kafka, streams protocol, defaults',
+        'Kafka, classic protocol, defaults',
+        'Kafka, classic protocol, tuned',
+        'Headgate, tuned',
+        'Headgate, tuned, with a drain of active tasks',
+      ]);
+      expect(Number(rows[4]?.[2]), run.stdout).to.be.below(Number(rows[2]?.[2]) / 2);
+      expect(run.stdout).to.match(/\nTasks paused for .*\(classic protocol, tuned\).*\.\n$/);
+      expect(run.stderr).to.include('Restoration is slowed on purpose');
       await expectNothingLeft();
     });
   });

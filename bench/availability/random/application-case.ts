@@ -113,6 +113,8 @@ export type ApplicationCase = {
   readonly killsInTransaction?: boolean;
   /** After the rounds, each instance is drained and restarted with a topology that has another input. */
   readonly updatesTopology?: boolean;
+  /** The group has the heartbeat interval and the disconnect timeout that the manual recommends. */
+  readonly hasShortHeartbeats?: boolean;
   /** The group must settle after each round. */
   readonly rounds: readonly (readonly Operation[])[];
 };

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { GroupStateResponse } from '../../../src/admin/views.ts';
 import { directProperties } from '../../../test/support/direct/java-library.ts';
 import { KAFKA_VERSION } from '../../../test/support/kafka/java-program.ts';
+import { SHORT_HEARTBEATS } from '../case.ts';
 import type { Host } from '../host.ts';
 import type { Testbed } from '../testbed.ts';
 import {
@@ -97,7 +98,10 @@ export class CaseRun {
     for (const instance of new Set(this.#kills)) this.#isolate(instance);
     const topics = this.spec.subtopologies.map((_, index) => `${id}-input${index}`);
     const stores = namedStores(this.spec).flat();
-    const config = { 'streams.num.standby.replicas': standbys };
+    const config = {
+      'streams.num.standby.replicas': standbys,
+      ...(this.spec.hasShortHeartbeats && SHORT_HEARTBEATS),
+    };
     await Promise.all([
       ...topics.map((name) => host.call('topic', { name, partitions })),
       ...stores.map((store) => this.#createHistory(store)),

@@ -135,6 +135,7 @@ export function generateCase(seed: number): ApplicationCase {
         : generateRounds(chance, settings),
     killsInTransaction: settings.exactlyOnce && chance.percent(70),
     updatesTopology: !isSurvival && mode === 'direct' && chance.percent(70),
+    hasShortHeartbeats: chance.percent(30),
   };
 }
 

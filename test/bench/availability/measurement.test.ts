@@ -124,6 +124,22 @@ describe('the availability measurement', () => {
     expect(app.result().handovers.map(({ fromS }) => fromS)).to.deep.equal([4.5, 6.5]);
   });
 
+  it('times the pause of every moved task, also after a stop, and of one that has yet to resume', () => {
+    const app = application({ a: 6, b: 6 });
+    app.assign('0_6', 'a');
+    app.run(1);
+    app.measurement.interrupt('a');
+    for (const task of ['0_0', '0_1']) app.assign(task, undefined);
+    app.run(2);
+    app.assign('0_0', 'b');
+    app.run(3);
+    expect(app.result().movedPauses.map(({ task, seconds }) => [task, seconds])).to.deep.equal([
+      ['0_6', 0],
+      ['0_0', 2],
+      ['0_1', 5],
+    ]);
+  });
+
   it('counts a pause that has not ended, and does not call that group balanced', () => {
     const app = application({ a: 6, b: 6 }, { subtopologies: 3 });
     app.assign('2_3', undefined);

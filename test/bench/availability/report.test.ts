@@ -1,14 +1,14 @@
 import { expect } from 'chai';
 import { parseCase } from '../../../bench/availability/case.ts';
 import { drawChart } from '../../../bench/availability/chart.ts';
+import {
+  comparisonsOf,
+  formatComparisons,
+  ratioOf,
+} from '../../../bench/availability/comparison.ts';
 import { compareWithReleases } from '../../../bench/availability/release-comparison.ts';
 import { SUITES } from '../../../bench/availability/suites.ts';
-import {
-  formatHandovers,
-  formatTables,
-  type Outcome,
-  rowsOf,
-} from '../../../bench/availability/table.ts';
+import { type Outcome, rowsOf } from '../../../bench/availability/table.ts';
 
 function outcome(title: string, pauseTaskS: number, other: Partial<Outcome> = {}): Outcome {
   const { scenario, arm } = parseCase(title);
@@ -16,27 +16,36 @@ function outcome(title: string, pauseTaskS: number, other: Partial<Outcome> = {}
 }
 
 const timed = (...pauses: number[]) => ({ handovers: pauses.map((seconds) => ({ seconds })) });
-const bodyOf = (...runs: Outcome[][]) => formatTables(rowsOf(runs)).trim().split('\n').slice(2);
+const moved = (...pauses: number[]) => ({ movedPauses: pauses.map((seconds) => ({ seconds })) });
+const linesOf = (...runs: Outcome[][]) => formatComparisons(comparisonsOf(runs)).split('\n');
+const bodyOf = (...runs: Outcome[][]) =>
+  linesOf(...runs).filter((line) => /^\| (Kafka|Headgate)/.test(line));
+const comparisonsIn = (suite: string) =>
+  comparisonsOf([SUITES[suite]?.map((title) => outcome(title, 10)) ?? []]);
 
 describe('the availability report', () => {
   const restarts = [
-    outcome('rolling-restart:headgate#1', 300),
-    outcome('rolling-restart:headgate#2', 90),
-    outcome('rolling-restart:headgate#3', 100),
+    outcome('rolling-restart:headgate#1', 300, { operationS: 70 }),
+    outcome('rolling-restart:headgate#2', 90, { operationS: 60 }),
+    outcome('rolling-restart:headgate#3', 100, { operationS: 62 }),
     outcome('rolling-restart:headgate+drain=true', 0),
+    outcome('rolling-restart:kafka-classic+tuned=true', 50),
     outcome('rolling-restart:kafka-streams', 500),
     outcome('rolling-restart:kafka-classic', 400, { balancedS: null }),
     outcome('rolling-restart:kafka-streams+static=true', 150),
-    outcome('rolling-restart:kafka-streams+standbys=1', 1),
     outcome('steady:headgate', 0),
   ];
 
-  it("divides Headgate's median by the better Kafka coordinator with the same workload", () => {
-    expect(formatTables(rowsOf([restarts])).split('\n')).to.deep.equal([
-      '| Operation | Headgate | Kafka, streams | Kafka, classic | Ratio | Kafka, static members |',
-      '|---|--:|--:|--:|--:|--:|',
-      '| Rolling restart, with a drain | 0 | 500 | 400† | 0.00 | 150 |',
-      '| Rolling restart | 100 (90 to 300) | 500 | 400† | 0.25 | 150 |',
+  it("names each arm's settings, and divides Headgate's median by the best arm of Kafka", () => {
+    expect(linesOf(restarts)).to.deep.equal([
+      '| Rolling restart | Task-seconds | Ratio | Median pause | Longest pause | Duration | Balanced after |',
+      '|---|--:|--:|--:|--:|--:|--:|',
+      '| Kafka, streams protocol, defaults | 500 | - | - | - | - | 60 s |',
+      '| Kafka, streams protocol, static members | 150 | - | - | - | - | 60 s |',
+      '| Kafka, classic protocol, defaults | 400† | - | - | - | - | - |',
+      '| Kafka, classic protocol, tuned | 50 | baseline | - | - | - | 60 s |',
+      '| Headgate, defaults | 100 (90 to 300) | 2.00 | - | - | 62 s | 60 s |',
+      '| Headgate, defaults, with a drain | 0 | 0.00 | - | - | - | 60 s |',
       '',
       '† Not balanced when the measurement ended.',
       '',
@@ -54,68 +63,73 @@ describe('the availability report', () => {
         outcome('scale-out:headgate', 0, { balancedS: null }),
       ]),
     ).to.deep.equal([
-      '| Scale-out | no result | - | - | - |',
-      '| Crash, one standby | 50 (1 of 3 groups) | 100 | no result | - |',
+      '| Headgate, defaults | no result | - | - | - | - | - |',
+      '| Kafka, streams protocol, a standby | 100 | baseline | - | - | - | 60 s |',
+      '| Kafka, classic protocol, a standby | no result | - | - | - | - | - |',
+      '| Headgate, a standby | 50 (1 of 3 groups) | 0.50 | - | - | - | 60 s |',
     ]);
   });
 
-  it('has a column for direct mode if a group ran in it', () => {
-    const outcomes = [
-      outcome('kill:headgate', 40),
-      outcome('kill:headgate+direct=true', 45),
-      outcome('scale-out:headgate', 2),
-    ];
-    expect(bodyOf(outcomes)).to.deep.equal([
-      '| Scale-out | 2 | - | - | - | - |',
-      '| Crash, one standby | 40 | 45 | - | - | - |',
+  it('keeps arms apart that differ in any setting', () => {
+    const arms = ['', '+direct=true', '+release=489bb8ff', '+headgate.a.b=1', '+tuned=true'];
+    const titles = [...arms, '+tuned=true+poll.ms=5', '+tuned=true+standbys=2'];
+    const [comparison] = comparisonsOf([titles.map((arm) => outcome(`kill:headgate${arm}`, 1))]);
+    expect(comparison?.arms.map(({ name }) => name)).to.have.members([
+      ...['Headgate, a standby', 'Headgate, direct mode, a standby'],
+      ...['Headgate 489bb8ff, a standby', 'Headgate, a standby, a.b=1', 'Headgate, tuned'],
+      ...['Headgate, tuned, poll.ms=5', 'Headgate, tuned, 2 standbys'],
     ]);
   });
 
-  it('never compares figures of different runs', () => {
-    const kafka = [outcome('kill:kafka-streams', 100), outcome('kill:kafka-classic', 100)];
-    expect(bodyOf([outcome('kill:headgate', 50)], kafka)).to.deep.equal([
-      '| Crash, one standby | 50 | - | - | - |',
-    ]);
+  it('never compares figures of different runs or applications', () => {
+    const other = outcome('kill:kafka-classic+eos=true', 100);
+    const runs = [[outcome('kill:headgate', 50), other], [outcome('kill:kafka-streams', 100)]];
+    expect(bodyOf(...runs)).to.include('| Headgate, a standby | 50 | - | - | - | - | 60 s |');
   });
 
-  it('has a ratio for every row of the suites, except for the drains of the small ones', () => {
-    const suites = ['headline', 'parallel', 'exactly-once', 'static', 'memory'];
-    const titles = new Set(suites.flatMap((name) => SUITES[name] ?? []));
-    const rows = formatTables(rowsOf([[...titles].map((title) => outcome(title, 10))])).split('\n');
-    expect(rows.filter((row) => row.includes('| 1.00 |'))).to.have.length(2 * 8 + 3 * 6);
-    expect(rows.filter((row) => row.startsWith('| With')).map((row) => row.split(' | ')[0])).to.eql(
-      [
-        '| With 2 threads, 3 subtopologies',
-        '| With exactly-once',
-        '| With in-memory stores',
-        '| With static members',
-      ],
-    );
+  it('has a ratio for every arm of the suites, except for the drains of the small ones', () => {
+    const without = (suite: string) =>
+      comparisonsIn(suite).flatMap((comparison) =>
+        comparison.arms
+          .filter((arm) => arm.spec.coordinator === 'headgate' && !ratioOf(arm, comparison))
+          .map(() => comparison.operation),
+      );
+    for (const suite of ['quick', 'tuned', 'headline', 'parallel'])
+      expect(without(suite), suite).to.deep.equal([]);
+    for (const suite of ['exactly-once', 'static', 'memory'])
+      expect(without(suite), suite).to.deep.equal(['Scale-in', 'Surge deployment']);
   });
 
-  it('pools the handovers of all groups of a row, if their input is fast enough', () => {
-    const rows = rowsOf([
-      [
-        outcome('scale-in:headgate+drain=true+rate=20#1', 0, timed(0.2, 0.3, 0.4)),
-        outcome('scale-in:headgate+drain=true+rate=20#2', 2, timed(0.5, 1.5)),
-        outcome('scale-in:headgate+drain=true+rate=20+release=489bb8ff', 0, timed(0.6, 0.7)),
-        outcome('scale-in:headgate+drain=true', 0, timed(0.1)),
-      ],
-    ]);
-    expect(formatHandovers(rows).split('\n')).to.deep.equal([
-      '| Operation | On | Handovers | Median pause | Longest pause |',
-      '|---|--:|--:|--:|--:|',
-      '| Scale-in, with a drain (20 records per second) | Headgate | 5 | 0.40 s | 1.50 s |',
-      '| Scale-in, with a drain (20 records per second) | 489bb8ff | 2 | 0.65 s | 0.70 s |',
-      '',
+  it('gives every comparison with the classic protocol an arm that does not wait for its session at a stop', () => {
+    for (const suite of Object.keys(SUITES)) {
+      for (const { operation, arms } of comparisonsIn(suite)) {
+        const classic = arms.filter(({ spec }) => spec.coordinator === 'kafka-classic');
+        const isFair = classic.some(({ spec }) => spec.leaves || spec.isStatic);
+        expect(isFair, `${suite}: ${operation}`).to.equal(classic.length > 0);
+      }
+    }
+  });
+
+  it('pools the moves of all groups of an arm, if their input is fast enough', () => {
+    expect(
+      bodyOf([
+        outcome('scale-in:headgate+drain=true+rate=20#1', 0, moved(0.2, 0.3, 0.4)),
+        outcome('scale-in:headgate+drain=true+rate=20#2', 2, moved(0.5, 1.5)),
+        outcome('scale-in:kafka-classic+rate=20', 0, moved(0.6, 0.7)),
+        outcome('scale-in:headgate+drain=true', 0, moved(0.1)),
+      ]),
+    ).to.deep.equal([
+      '| Headgate, defaults, with a drain | 0 | - | - | - | - | 60 s |',
+      '| Kafka, classic protocol, defaults | 0 | baseline | 0.65 s | 0.70 s | - | 60 s |',
+      '| Headgate, defaults, with a drain | 1 (0 to 2) | - | 0.40 s | 1.50 s | - | 60 s |',
     ]);
   });
 
   it('draws all bars to one linear scale, and escapes text', () => {
-    const svg = drawChart(rowsOf([restarts]), '<caption>');
-    const widths = [...svg.matchAll(/x="216" y="\d+" width="(\d+)"/g)].map(([, width]) => width);
-    expect(widths.join(' ')).to.equal('1 570 456 171 114 570 456 171');
-    expect(svg).to.include('&#60;caption&#62; † Not balanced');
+    const svg = drawChart(comparisonsOf([restarts]), '<caption>');
+    const widths = [...svg.matchAll(/x="370" y="\d+" width="(\d+)"/g)].map(([, width]) => width);
+    expect(widths.join(' ')).to.equal('420 126 336 42 84 1');
+    expect(svg).to.include('&#60;caption&#62; † Not balanced').and.include("50, Kafka's best");
   });
 });
 
@@ -196,6 +210,24 @@ describe('an availability case', () => {
       headgateSettings: { 'a.b': '1' },
       groupConfig: { 'streams.c': '2' },
       properties: { 'poll.ms': '3' },
+    });
+  });
+
+  it('gives both tuned arms the same standbys, client settings and heartbeat interval', () => {
+    const client = { 'poll.ms': '20', 'fetch.max.wait.ms': '100', 'linger.ms': '10' };
+    expect(parseCase('surge:headgate+tuned=true')).to.deep.include({
+      ...{ standbys: 1, properties: client, headgateSettings: {} },
+      groupConfig: {
+        'streams.heartbeat.interval.ms': '1000',
+        'streams.disconnect.timeout.ms': '3000',
+      },
+    });
+    expect(parseCase('surge:kafka-classic+tuned=true')).to.deep.include({
+      ...{ standbys: 1, leaves: true },
+      properties: {
+        ...{ ...client, 'heartbeat.interval.ms': '1000', 'session.timeout.ms': '6000' },
+        'probing.rebalance.interval.ms': '60000',
+      },
     });
   });
 

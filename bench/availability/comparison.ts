@@ -1,0 +1,138 @@
+// Sets the arms of each operation side by side, and compares Headgate with the best of Kafka's.
+
+import { formatNumber } from '../lib/output.ts';
+import { type Case, COORDINATORS, type Coordinator, parseCase, workloadOf } from './case.ts';
+import {
+  applicationOf,
+  type Cell,
+  cellOf,
+  type Entry,
+  entriesOf,
+  formatCell,
+  formatTitle,
+  markdownTable,
+  OPERATIONS,
+  type Outcome,
+  rankOf,
+  settingsOf,
+  UNBALANCED_NOTE,
+} from './table.ts';
+
+export type Arm = Cell & { readonly name: string; readonly spec: Case };
+
+/** The arms that performed one operation on one application, in one run. */
+export type Comparison = {
+  readonly operation: string;
+  /** How the application differs from the default one. Empty if it does not. */
+  readonly variant: string;
+  readonly arms: readonly Arm[];
+  /** The arm of Kafka that paused least, whatever its settings and standbys. */
+  readonly baseline: Arm | undefined;
+};
+
+const COORDINATOR_NAMES: Readonly<Record<Coordinator, string>> = {
+  'kafka-streams': 'Kafka, streams protocol',
+  'kafka-classic': 'Kafka, classic protocol',
+  headgate: 'Headgate',
+};
+
+/** Names the coordinator and every setting in which an arm differs from the defaults. */
+export function nameOf(spec: Case): string {
+  const { scenario, coordinator, isTuned, standbys, drain } = spec;
+  const tuned = isTuned ? parseCase(`${scenario}:${coordinator}+tuned=true`) : undefined;
+  const implied = tuned === undefined ? [] : settingsOf(tuned);
+  const settings = [
+    isTuned && 'tuned',
+    standbys !== (tuned?.standbys ?? 0) && (standbys === 1 ? 'a standby' : `${standbys} standbys`),
+    spec.leaves && !tuned?.leaves && 'a leave on close',
+    spec.isStatic && 'static members',
+    ...settingsOf(spec).filter((setting) => !implied.includes(setting)),
+  ].filter(Boolean);
+  return [
+    COORDINATOR_NAMES[coordinator] + (spec.release ? ` ${spec.release}` : ''),
+    spec.isDirect && 'direct mode',
+    settings.join(', ') || 'defaults',
+    drain && (drain === 'active-only' ? 'with a drain of active tasks' : 'with a drain'),
+  ]
+    .filter(Boolean)
+    .join(', ');
+}
+
+/** Returns the comparisons of several runs. One comparison never mixes figures of different runs. */
+export function comparisonsOf(runs: readonly (readonly Outcome[])[]): Comparison[] {
+  return runs
+    .flatMap((outcomes) => groupBy(entriesOf(outcomes), workloadOf))
+    .sort(
+      ([a], [b]) =>
+        applicationOf(a.spec).localeCompare(applicationOf(b.spec), 'en') ||
+        rankOf(a.spec) - rankOf(b.spec),
+    )
+    .map((entries) => {
+      const [{ spec }] = entries;
+      const arms = groupBy(entries, nameOf)
+        .map((own) => ({ ...cellOf(own), name: nameOf(own[0].spec), spec: own[0].spec }))
+        .sort(compareArms);
+      const [baseline] = arms
+        .filter((arm) => arm.spec.coordinator !== 'headgate' && arm.pauseTaskS !== undefined)
+        .sort((a, b) => (a.pauseTaskS ?? 0) - (b.pauseTaskS ?? 0));
+      const operation = OPERATIONS[spec.scenario] ?? spec.scenario;
+      return { operation, variant: applicationOf(spec), arms, baseline };
+    });
+}
+
+function groupBy(entries: readonly Entry[], keyOf: (spec: Case) => string): [Entry, ...Entry[]][] {
+  const groups = new Map<string, [Entry, ...Entry[]]>();
+  for (const entry of entries) {
+    const key = keyOf(entry.spec);
+    groups.set(key, [...(groups.get(key) ?? []), entry]);
+  }
+  return [...groups.values()];
+}
+
+/** Kafka comes first, then Headgate without a drain, and each goes from the defaults to the tuned arm. */
+function compareArms(a: Arm, b: Arm): number {
+  const order = ({ spec }: Arm) => [
+    COORDINATORS.indexOf(spec.coordinator),
+    Number(spec.drain !== undefined),
+    Number(spec.isTuned),
+    spec.standbys,
+  ];
+  const other = order(b);
+  const differences = order(a).map((value, index) => value - (other[index] ?? 0));
+  return differences.find((difference) => difference !== 0) ?? a.name.localeCompare(b.name, 'en');
+}
+
+/** Returns the paused task-seconds of a Headgate arm relative to the baseline, if that paused at all. */
+export function ratioOf({ spec, pauseTaskS }: Arm, { baseline }: Comparison): number | undefined {
+  if (spec.coordinator !== 'headgate' || pauseTaskS === undefined) return undefined;
+  return baseline?.pauseTaskS ? pauseTaskS / baseline.pauseTaskS : undefined;
+}
+
+export function formatSeconds(value: number | undefined, decimals = 0): string {
+  return value === undefined ? '-' : `${formatNumber(value, decimals)} s`;
+}
+
+function formatRange({ range }: Cell): string {
+  if (range === undefined || range[0] === range[1]) return '';
+  return ` (${range.map((value) => formatNumber(value)).join(' to ')})`;
+}
+
+/** Formats one Markdown table for each comparison. */
+export function formatComparisons(comparisons: readonly Comparison[]): string {
+  const tables = comparisons.map((comparison) => {
+    const header = [
+      ...[formatTitle(comparison), 'Task-seconds', 'Ratio'],
+      ...['Median pause', 'Longest pause', 'Duration', 'Balanced after'],
+    ];
+    const lines = comparison.arms.map((arm) => [
+      arm.name,
+      formatCell(arm) + formatRange(arm),
+      arm === comparison.baseline ? 'baseline' : formatNumber(ratioOf(arm, comparison), 2),
+      ...[arm.moves?.medianS, arm.moves?.longestS].map((value) => formatSeconds(value, 2)),
+      ...[arm.operationS, arm.balancedS].map((value) => formatSeconds(value)),
+    ]);
+    return markdownTable(header, lines);
+  });
+  const text = tables.join('\n');
+  return text.includes('†') ? `${text}\n${UNBALANCED_NOTE}\n` : text;
+}
