@@ -32,7 +32,7 @@ export const SHORT_HEARTBEATS = {
   'streams.disconnect.timeout.ms': 3000,
 } as const;
 
-/** What `tuned=true` stands for. Each coordinator gets the best that a group can set on a default server. */
+/** What `tuned=true` stands for. A group can set all of this on a server with default settings. */
 const TUNING: Readonly<Record<Coordinator, readonly string[]>> = {
   'kafka-streams': ['standbys=1', ...SHORT_HANDOVERS],
   'kafka-classic': [

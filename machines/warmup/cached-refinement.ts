@@ -12,7 +12,7 @@ import { type Refinement, type RefinerLimits, UNREFINED } from '../model/refinem
 import type { GroupSettings } from '../model/settings.ts';
 import { transactionalIdOf } from '../model/stream-thread.ts';
 import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
-import { INTERVALS } from '../model/timing.ts';
+import { INTERVALS, patientIntervalMs } from '../model/timing.ts';
 import type {
   CachedRefinement,
   GroupTransientState,
@@ -125,7 +125,7 @@ function limitsOf(builder: DecisionBuilder): RefinerLimits {
     waitMaxMs: waitMaxMsOf(builder.transient, context),
     // Members send offsets in the first heartbeat after the task offset interval has elapsed.
     reportIntervalMs: settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs,
-    heartbeatIntervalMs: settings.heartbeatIntervalMs,
+    heartbeatIntervalMs: patientIntervalMs(settings),
     rules: context.behaviour.placement,
     pinnedTasks: pinnedTasks(builder),
   };
@@ -222,9 +222,9 @@ function toRefinerMember(
   // A static member that has left for now cannot run a task, whatever state it has.
   const isAway = memberEpoch === STATIC_LEAVE_EPOCH;
   const isStale = member.topologyEpoch < (group.topology?.epoch ?? 0);
-  const { heartbeatIntervalMs, taskOffsetIntervalMs } = context.settings;
+  const { taskOffsetIntervalMs } = context.settings;
   const reportDelayMs =
-    INTERVALS.report * heartbeatIntervalMs +
+    INTERVALS.report * patientIntervalMs(context.settings) +
     (context.behaviour.placement.tracksLag ? 0 : taskOffsetIntervalMs);
   return {
     memberId,

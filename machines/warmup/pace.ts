@@ -7,7 +7,7 @@ import { isLagAcceptable, lagBetween, offsetsByTask } from '../model/lag.ts';
 import type { Member } from '../model/member.ts';
 import { hasTask, intersectTasks, subtractTasks, unionTasks } from '../model/task-list.ts';
 import { NO_TASKS, NO_TASKS_BY_ROLE } from '../model/tasks.ts';
-import { INTERVALS, isWithin, RESTORING_REPORT_INTERVAL_MS } from '../model/timing.ts';
+import { INTERVALS, isWithin, patientIntervalMs, RESTORING_REPORT_INTERVAL_MS } from '../model/timing.ts';
 import type { MemberTransientState } from '../model/transient-state.ts';
 import { hasPart } from '../model/transient-state.ts';
 import type { DecisionContext } from '../state/decision.ts';
@@ -48,7 +48,7 @@ export function handoverIntervalOf(builder: DecisionBuilder, { memberId, state }
     (frozen.partCounts.readyReceiver ?? 0) <= FAST_RECEIVERS_MAX &&
     usesProgress(context) &&
     isWithin(
-      INTERVALS.response * context.settings.heartbeatIntervalMs,
+      INTERVALS.response * patientIntervalMs(context.settings),
       frozen.frozenAtMs,
       context.nowMs,
     );

@@ -106,6 +106,16 @@ describe('a drain whose receiver has closed its connection without leaving', () 
     });
   }
 
+  it('gives a proxy as long to restart if the heartbeat interval is short', () => {
+    const group = draining();
+    group.coordinator.settings = { ...group.coordinator.settings, heartbeatIntervalMs: 1_000 };
+    group.kill('B');
+    group.advance(9_999, 'told', 'A');
+    expect(statesOf(group)).to.deep.equal(['draining', 'accepted']);
+    group.advance(1, 'told', 'A');
+    expect(statesOf(group)).to.deep.equal(['suspended', 'lastProcess']);
+  });
+
   it('continues from the first heartbeat on a new connection, which must be repeated', () => {
     const group = draining();
     group.kill('B');

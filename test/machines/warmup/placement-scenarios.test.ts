@@ -31,6 +31,12 @@ function moveStandby(fixture = new PlacementFixture(), reports = '0_0:90000/9000
 const KEPT = { A: '0:[0-1]|[]|[]', B: '[]|0:[0]|[]', C: '[]|0:[0]|[]' };
 const RELEASED = { ...KEPT, B: '[]|[]|[]' };
 
+function withHeartbeats(heartbeatIntervalMs: number, rules = {}): PlacementFixture {
+  const fixture = new PlacementFixture(rules);
+  fixture.coordinator.settings = { ...fixture.coordinator.settings, heartbeatIntervalMs };
+  return fixture;
+}
+
 /** Requires regular intervals, and that idle heartbeats write and measure nothing. */
 function expectSettled(fixture: PlacementFixture): void {
   const { coordinator } = fixture;
@@ -102,9 +108,13 @@ describe('handover of a running task', () => {
     expect(fixture.tasks()).to.deep.equal(MOVED);
   });
 
-  for (const jumpMs of [0, -3_600_000]) {
-    it(`waits for at most two heartbeat intervals if the clock jumps by ${jumpMs} ms`, () => {
-      const fixture = scaleOut();
+  for (const [intervalMs, jumpMs] of [
+    [5_000, 0],
+    [5_000, -3_600_000],
+    [1_000, 0],
+  ] as const) {
+    it(`waits for at most 10 s with heartbeats every ${intervalMs} ms if the clock jumps by ${jumpMs} ms`, () => {
+      const fixture = scaleOut(withHeartbeats(intervalMs));
       fixture.report('B', '0_1:85000/90000');
       fixture.coordinator.nowMs += jumpMs;
       fixture.settle('A', 'B');
@@ -396,12 +406,13 @@ describe('a standby that the target moves', () => {
     expect(fixture.tasks()).to.deep.equal(RELEASED);
   });
 
-  for (const [tracksLag, dueMs] of [
-    [true, 15_000],
-    [false, 75_000],
+  for (const [tracksLag, intervalMs, dueMs] of [
+    [true, 5_000, 15_000],
+    [true, 1_000, 15_000],
+    [false, 5_000, 75_000],
   ] as const) {
-    it(`is kept on the former owner for ${dueMs} ms without a report if tracksLag is ${tracksLag}`, () => {
-      const fixture = new PlacementFixture({ tracksLag }).start({ A: '0:[0-1]', B: '[]|0:[1]' });
+    it(`is kept on the former owner for ${dueMs} ms without a report, with heartbeats every ${intervalMs} ms, if tracksLag is ${tracksLag}`, () => {
+      const fixture = withHeartbeats(intervalMs, { tracksLag }).start({ A: '0:[0-1]', B: '[]|0:[1]' });
       fixture.report('A', '');
       fixture.report('B', '0_1:90000/90000');
       fixture.targets = { A: '0:[0]', B: '0:[1]', C: '[]|0:[1]' };
