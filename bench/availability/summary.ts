@@ -16,7 +16,7 @@ const REPEAT_MS = 30_000;
 const EXPLANATION = `A task pauses while it has input but no output. The task-seconds add up the pauses over 1 s.
 A tuned application has a standby and short client waits. With the classic protocol it also leaves on close, and has a 6 s session.
 Both it and Headgate's send a heartbeat every second. A drain moves an instance's tasks before it stops, and Kafka has none.
-docs/performance.md has all settings, and other operations.
+Each row is one group, and the tuned ones vary severalfold between runs. docs/performance.md has medians, all settings and other operations.
 `;
 
 export function formatIntroduction({ records, restoreRate }: RunOptions): string {
