@@ -137,8 +137,8 @@ export class Testbed {
     const compiler = name === 'shared' ? this.#longLivedJvm : SHORT_LIVED_JVM;
     const flags = [
       ...compiler,
-      // The default young generation of this heap takes seconds to collect.
-      ...(name.startsWith('instance-') ? ['-Xmn128m'] : []),
+      // The default young generation of this heap takes seconds to collect, which pauses every task.
+      '-Xmn128m',
       ...HOST_JVM,
       this.#gcLog(log),
       `-Djava.io.tmpdir=${this.dataDir}`,
