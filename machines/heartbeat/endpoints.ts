@@ -19,7 +19,7 @@ import type { EndpointToPartitions, TopicPartitions } from '../state/commands.ts
  * once for each subtopology that reads it.
  *
  * @param input.group The group after the current heartbeat's changes.
- * @returns The same array until the members, topology or topics change. An entry's partition lists
+ * @returns The same array until the members, topology or its input topics change. An entry's partition lists
  *   are also reused when only other members change.
  */
 export function endpointMap(input: {
@@ -30,17 +30,12 @@ export function endpointMap(input: {
 }): readonly EndpointToPartitions[] {
   const { group, transient, topics, behaviour } = input;
   if (group.endpointCount === 0) return NO_ENDPOINTS;
+  const { configured } = transient;
+  const inputs = configured === undefined ? NO_INPUTS : inputsOf(configured, topics);
   const cached = mapCache.get(group.members);
-  if (
-    cached !== undefined &&
-    cached.configured === transient.configured &&
-    cached.topics === topics &&
-    cached.behaviour === behaviour
-  ) {
-    return cached.map;
-  }
-  const map = computeMap(group, transient.configured, topics, behaviour);
-  mapCache.set(group.members, { configured: transient.configured, topics, behaviour, map });
+  if (cached?.inputs === inputs && cached.behaviour === behaviour) return cached.map;
+  const map = computeMap(group, inputs, behaviour);
+  mapCache.set(group.members, { inputs, behaviour, map });
   return map;
 }
 
@@ -59,8 +54,7 @@ const NO_ENDPOINTS: readonly EndpointToPartitions[] = [];
 const mapCache = new WeakMap<
   Group['members'],
   {
-    readonly configured: ConfiguredTopology | undefined;
-    readonly topics: TopicsView;
+    readonly inputs: InputTopics;
     readonly behaviour: Behaviour;
     readonly map: readonly EndpointToPartitions[];
   }
@@ -71,13 +65,11 @@ type Entry = { readonly userEndpoint: Endpoint; readonly members: Member[] };
 
 function computeMap(
   group: Group,
-  configured: ConfiguredTopology | undefined,
-  topics: TopicsView,
+  inputs: InputTopics,
   behaviour: Behaviour,
 ): readonly EndpointToPartitions[] {
   const members = [...group.members.values()];
   const entries = behaviour.mergeEndpoints ? byEndpoint(members) : byMember(members);
-  const inputs = configured === undefined ? NO_INPUTS : inputsOf(configured, topics);
   return entries.map(({ userEndpoint, members: sharing }) => ({
     userEndpoint,
     ...entryPartitions(sharing, inputs, behaviour),
@@ -166,9 +158,10 @@ type InputTopic = { readonly topic: string; readonly partitionCount: number };
 type InputTopics = ReadonlyMap<string, readonly InputTopic[]>;
 
 const NO_INPUTS: InputTopics = new Map();
+/** A view has the topics of all groups, so a group must not keep an outdated one alive. */
 const inputCache = new WeakMap<
   ConfiguredTopology,
-  { readonly topics: TopicsView; readonly inputs: InputTopics }
+  { readonly views: WeakSet<TopicsView>; readonly inputs: InputTopics }
 >();
 
 /**
@@ -177,11 +170,11 @@ const inputCache = new WeakMap<
  */
 function inputsOf(configured: ConfiguredTopology, topics: TopicsView): InputTopics {
   const cached = inputCache.get(configured);
-  if (cached?.topics === topics) return cached.inputs;
+  if (cached?.views.has(topics)) return cached.inputs;
   const computed = findInputs(configured, topics);
   const inputs =
     cached !== undefined && sameInputs(cached.inputs, computed) ? cached.inputs : computed;
-  inputCache.set(configured, { topics, inputs });
+  inputCache.set(configured, { views: new WeakSet([topics]), inputs });
   return inputs;
 }
 

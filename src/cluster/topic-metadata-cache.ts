@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type { TopicMetadata, TopicsView } from '../../machines/model/topics.ts';
 
 /** One topic in a metadata response. */
@@ -27,7 +28,7 @@ type Report = {
 export class TopicMetadataCache {
   readonly #confirmationDelayMs: number;
   /** Null marks a topic that is known not to exist. */
-  readonly #topics = new Map<string, TopicMetadata | null>();
+  #topics = PersistentMap.empty<TopicMetadata | null>();
   readonly #unconfirmed = new Map<string, Report>();
   readonly #forbidden = new Set<string>();
   #view: TopicsView | undefined;
@@ -39,7 +40,7 @@ export class TopicMetadataCache {
   /** Returns an immutable view, which is the same object until the metadata changes. */
   view(): TopicsView {
     if (this.#view === undefined) {
-      const topics = new Map(this.#topics);
+      const topics = this.#topics;
       this.#view = { topic: (name) => topics.get(name) ?? undefined };
     }
     return this.#view;
@@ -92,16 +93,19 @@ export class TopicMetadataCache {
       if (!mayConfirm || nowMs - first.atMs < this.#confirmationDelayMs) return false;
     }
     this.#unconfirmed.delete(name);
-    this.#topics.set(name, after);
-    if (isDeepStrictEqual(before, after)) return false;
-    this.#view = undefined;
-    return true;
+    const hasChanged = !isDeepStrictEqual(before, after);
+    // An equal value stays in place, so that views share it.
+    if (hasChanged || !this.#topics.has(name)) this.#topics = this.#topics.set(name, after);
+    if (hasChanged) this.#view = undefined;
+    return hasChanged;
   }
 
   delete(name: string): void {
     this.#unconfirmed.delete(name);
     this.#forbidden.delete(name);
-    if (this.#topics.delete(name)) this.#view = undefined;
+    if (!this.#topics.has(name)) return;
+    this.#topics = this.#topics.delete(name);
+    this.#view = undefined;
   }
 }
 

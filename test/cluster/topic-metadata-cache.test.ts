@@ -20,3 +20,17 @@ describe('TopicMetadataCache after broker a reports a deletion', () => {
     });
   }
 });
+
+describe('the views of a TopicMetadataCache', () => {
+  it('share a topic that a poll has reported again, and keep what they showed', () => {
+    const cache = new TopicMetadataCache(2_000);
+    cache.apply({ name, metadata, source: 'a' }, 0);
+    const earlier = cache.view();
+    cache.apply({ name, metadata: { ...metadata }, source: 'a' }, 0);
+    cache.apply({ name: 'new', metadata: { ...metadata, name: 'new' }, source: 'a' }, 0);
+    expect(cache.view().topic(name)).to.equal(metadata);
+    cache.delete(name);
+    const names = (view: typeof earlier) => [name, 'new'].filter((each) => view.topic(each));
+    expect([earlier, cache.view()].map(names)).to.deep.equal([[name], ['new']]);
+  });
+});

@@ -7,6 +7,7 @@ import { errorName } from '../../src/wire/errors.ts';
 import { extended } from '../support/extended.ts';
 import { FakeDeployment } from '../support/gateway/fake-deployment.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
+import { startMeasuredServer } from '../support/measured-server.ts';
 import { parseSamples } from '../support/server/metric-samples.ts';
 import { createTopics } from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
@@ -112,6 +113,36 @@ describe('the memory budget', function () {
       expect(JSON.parse(warning).level).to.equal('warn');
     }));
 
+  it('lets a group with an endpoint retain at most 50 KiB while 20,000 partitions change', async () => {
+    const GROUPS = 200;
+    const deployment = await FakeDeployment.open();
+    try {
+      const flags = Object.entries(deployment.settings).map((one) => `--set=${one.join('=')}`);
+      const { connection, liveHeapBytes } = await startMeasuredServer(flags);
+      const topics = times(200, (index) => `wide${index}`);
+      const reader = new ScriptedMember(connection, { groupId: 'wide', topics });
+      const addPartitions = async (count: number) => {
+        for (const topic of topics) deployment.cluster.setTopic(topic, 100 + count);
+        expect(errorName((await reader.join()).errorCode)).to.equal('NONE');
+      };
+      await addPartitions(0);
+      const beforeBytes = await liveHeapBytes();
+      for (let index = 0; index < GROUPS; index++) {
+        if (index % 10 === 0) await addPartitions(1 + index / 10);
+        deployment.cluster.setTopic(`own${index}`, 1);
+        const { partitionsByUserEndpoint } = await join(connection, `g${index}`, {
+          topology: { subtopologies: [{ subtopologyId: '0', sourceTopics: [`own${index}`] }] },
+          userEndpoint: { host: 'app', port: 8080 },
+          endpointInformationEpoch: -1,
+        });
+        expect(partitionsByUserEndpoint).to.have.length(1);
+      }
+      expect(((await liveHeapBytes()) - beforeBytes) / GROUPS).to.be.below(50 << 10);
+    } finally {
+      await deployment.close();
+    }
+  });
+
   describe('covers the heap that is really used by', () => {
     const LIMIT_BYTES = 16 << 20;
     const reading = (topic: string, subtopologyId = '0') => ({
@@ -188,43 +219,13 @@ describe('the memory budget', function () {
     };
     const members: ScriptedMember[] = [];
 
-    /**
-     * Fills a server's budget, and returns the growth of its live heap as a share of the budget.
-     * Compiled code is left out: V8 adds several MiB of it, whatever the number of groups.
-     */
+    /** Fills a server's budget, and returns the growth of its live heap as a share of the budget. */
     async function measure(flags: readonly string[], send: Send): Promise<number> {
-      const reportHeap = `import v8 from 'node:v8';
-        process.on('SIGUSR2', () => {
-          gc();
-          const code = v8.getHeapCodeStatistics();
-          const codeBytes = code.code_and_metadata_size + code.bytecode_and_metadata_size;
-          console.error('heap', process.memoryUsage().heapUsed - codeBytes);
-        });`;
-      const settings = [
-        `group.state.max.bytes=${LIMIT_BYTES}`,
-        'group.streams.num.standby.replicas=2',
-        'group.streams.initial.rebalance.delay.ms=0',
-        'group.streams.assignment.interval.ms=0',
-        // The members send no heartbeats, and the budget would never fill if they expired.
-        'group.streams.session.timeout.ms=600000',
-        'group.streams.max.session.timeout.ms=600000',
-      ];
-      const server = new HeadgateProcess(
-        [
-          'serve',
-          '--port=0',
-          '--admin-port=off',
-          ...flags,
-          ...settings.map((one) => `--set=${one}`),
-        ],
-        ['--expose-gc', `--import=data:text/javascript,${reportHeap}`],
-      );
-      const connection = await ClientConnection.open(await server.ready(), { clientId: 'app' });
-      const liveHeapBytes = async () => {
-        const line = server.waitForLine(server.err, /^heap /, server.err.length);
-        process.kill(server.pid, 'SIGUSR2');
-        return Number((await line).split(' ')[1]);
-      };
+      const { connection, liveHeapBytes } = await startMeasuredServer([
+        ...flags,
+        `--set=group.state.max.bytes=${LIMIT_BYTES}`,
+        '--set=group.streams.num.standby.replicas=2',
+      ]);
       await createTopics(connection, { narrow: 2, wide: 500 });
       const beforeBytes = await liveHeapBytes();
       const { refused } = await fill((index) => send(connection, index));
