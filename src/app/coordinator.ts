@@ -12,6 +12,7 @@ import type { Config } from '../config/config.ts';
 import { JoinRefusals } from '../history/join-refusals.ts';
 import { LagSampler, type LagSamplerDependencies } from '../lag/lag-sampler.ts';
 import { systemClock } from '../lib/clock.ts';
+import { findOversizedBuffers } from '../lib/container-memory.ts';
 import { findOversizedBudget } from '../lib/heap-limit.ts';
 import type { HostPort } from '../lib/host-port.ts';
 import { unlessAborted } from '../lib/unless-aborted.ts';
@@ -118,8 +119,11 @@ async function start(
   const memory = new MemoryBudget(config.limits.groupStateBytesMax, systemClock, log);
   storage.overrides.followGroups((groupId, overrides) => memory.configsChanged(groupId, overrides));
   metrics.watchMemory(memory);
-  const oversized = findOversizedBudget(memory.limitBytes);
-  if (oversized !== undefined) log.warn({}, oversized);
+  for (const oversized of [
+    findOversizedBudget(memory.limitBytes),
+    findOversizedBuffers(config.limits.bufferBytesMax),
+  ])
+    if (oversized !== undefined) log.warn({}, oversized);
 
   // The gateway needs the router, which needs the gateway's topics. Late binding breaks the cycle.
   const lateBound: { router?: Router; dispatch?: Dispatch } = {};

@@ -4,6 +4,7 @@ import type { BrokerGroupSettings } from '../../machines/config/group-config.ts'
 import type { GroupLimits } from '../../machines/model/group-limits.ts';
 import { type Behaviour, resolveBehaviour } from '../../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../../machines/model/settings.ts';
+import { roomForBuffersBytes } from '../lib/container-memory.ts';
 import { defaultGroupStateBytesMax } from '../lib/heap-limit.ts';
 import type { HostPort } from '../lib/host-port.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
@@ -205,7 +206,7 @@ export function buildConfig(
       requestsInFlightMax: values['requests.in.flight.max'],
       requestBytesMax: values['socket.request.max.bytes'],
     },
-    limits: buildLimitsConfig(values),
+    limits: buildLimitsConfig(values, sourceOf('connections.buffer.max.bytes')),
     shards: {
       count: values['offsets.topic.num.partitions'],
       mailboxMax: values['mailbox.max'],
@@ -303,10 +304,11 @@ function buildDescriptionsConfig(values: SettingValues, directory: string): Desc
   };
 }
 
-function buildLimitsConfig(values: SettingValues): LimitsConfig {
+function buildLimitsConfig(values: SettingValues, bufferSource: ConfigSource): LimitsConfig {
+  const roomBytes = bufferSource === 'default' ? roomForBuffersBytes() : Number.POSITIVE_INFINITY;
   return {
     bufferBytesMax: Math.max(
-      values['connections.buffer.max.bytes'],
+      Math.min(values['connections.buffer.max.bytes'], roomBytes),
       2 * values['socket.request.max.bytes'],
     ),
     request: {

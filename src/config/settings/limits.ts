@@ -12,7 +12,7 @@ export const limitSettings = {
   'connections.buffer.max.bytes': long(
     512 * 1_024 * 1_024,
     { unit: 'bytes', min: 1 },
-    'The maximum size of the requests and responses that all client connections buffer together (see docs/limits.md). The effective value is at least twice socket.request.max.bytes.',
+    'The maximum size of the requests and responses that all client connections buffer together (see docs/limits.md). In a container, the default is lowered to what the heap leaves of the memory limit. The effective value is at least twice socket.request.max.bytes.',
   ),
   'requests.in.flight.max': int(
     100,
