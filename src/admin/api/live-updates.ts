@@ -5,12 +5,16 @@ import { RecentCache } from './recent-cache.ts';
 import type { LiveEvent } from './types.ts';
 
 const POLL_INTERVAL_MS = 1_000;
-const POLLS_PER_PING = 5;
+/** A poll is followed by a wait this many times as long, because it shares the thread with requests. */
+const WAIT_FACTOR = 10;
+/** A console reconnects after 15 s without an event. */
+const POLL_INTERVAL_MS_MAX = 10_000;
+const PING_INTERVAL_MS = 5_000;
 /**
- * After this many polls without a change, consoles are told to refresh anyway, because a
+ * After this time without a change, consoles are told to refresh anyway, because a
  * fingerprint does not cover everything that they show, such as topic metadata.
  */
-const POLLS_PER_REFRESH = 15;
+const REFRESH_INTERVAL_MS = 15_000;
 export const STREAMS_MAX = 32;
 /** Limits the unsent data for a client that has stopped reading to about twenty events. */
 const BACKLOG_BYTES_MAX = 1_024;
@@ -26,13 +30,16 @@ type Watch<Response> = {
   readonly streams: Set<Readable>;
   readonly responses: RecentCache<Response>;
   fingerprint?: Fingerprint;
-  idlePolls: number;
+  /** The waits between the last `changed` and the next poll. */
+  unchangedMs: number;
+  /** The same for the last event of any kind. */
+  silentMs: number;
   cancelPoll?: () => void;
 };
 
 type Dependencies = {
   readonly fingerprint: (subject: Subject) => Promise<Fingerprint>;
-  readonly clock: Pick<Clock, 'nowMs' | 'after'>;
+  readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs' | 'after'>;
   readonly log: Pick<Log, 'error'>;
 };
 
@@ -59,7 +66,8 @@ export class LiveUpdates<Response = Buffer> {
     const watch: Watch<Response> = this.#watches.get(subject) ?? {
       streams: new Set(),
       responses: new RecentCache(SHARED_RESPONSES_MAX),
-      idlePolls: 0,
+      unchangedMs: 0,
+      silentMs: 0,
     };
     const stream = new Readable({
       highWaterMark: BACKLOG_BYTES_MAX,
@@ -96,26 +104,33 @@ export class LiveUpdates<Response = Buffer> {
 
   async #poll(subject: Subject, watch: Watch<Response>): Promise<void> {
     const { fingerprint, clock, log } = this.#dependencies;
+    const startMs = clock.monotonicMs();
     try {
-      this.#publish(watch, await fingerprint(subject));
+      const current = await fingerprint(subject);
+      const restMs = WAIT_FACTOR * (clock.monotonicMs() - startMs);
+      const waitMs = Math.min(Math.max(POLL_INTERVAL_MS, restMs), POLL_INTERVAL_MS_MAX);
+      this.#publish(watch, current, waitMs);
+      if (watch.streams.size > 0)
+        watch.cancelPoll = clock.after(waitMs, () => void this.#poll(subject, watch));
     } catch (err) {
       log.error({ err, groupId: subject }, 'Live update failed');
       for (const stream of watch.streams) stream.destroy();
     }
-    if (watch.streams.size > 0)
-      watch.cancelPoll = clock.after(POLL_INTERVAL_MS, () => void this.#poll(subject, watch));
   }
 
-  #publish(watch: Watch<Response>, current: Fingerprint): void {
+  /** @param waitMs The time until the next poll. */
+  #publish(watch: Watch<Response>, current: Fingerprint, waitMs: number): void {
     const previous = watch.fingerprint;
     const isUnchanged =
       previous?.length === current.length &&
       previous.every((value, index) => value === current[index]);
     watch.fingerprint = current;
     watch.responses.clear();
-    watch.idlePolls = isUnchanged ? (watch.idlePolls + 1) % POLLS_PER_REFRESH : 0;
-    if (watch.idlePolls === 0) this.#send(watch.streams, 'changed');
-    else if (watch.idlePolls % POLLS_PER_PING === 0) this.#send(watch.streams, 'ping');
+    const isRefresh = !isUnchanged || watch.unchangedMs >= REFRESH_INTERVAL_MS;
+    const isEventDue = isRefresh || watch.silentMs + waitMs > PING_INTERVAL_MS;
+    if (isEventDue) this.#send(watch.streams, isRefresh ? 'changed' : 'ping');
+    watch.unchangedMs = (isRefresh ? 0 : watch.unchangedMs) + waitMs;
+    watch.silentMs = (isEventDue ? 0 : watch.silentMs) + waitMs;
   }
 
   /**

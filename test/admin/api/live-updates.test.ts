@@ -39,6 +39,31 @@ describe('LiveUpdates', () => {
     expect(subject.polls).to.equal(7);
   });
 
+  for (const [pollMs, waitMs, events] of [
+    [100, 1_000, ['changed', '', '', '']],
+    [300, 3_000, ['changed', 'ping', 'ping', 'ping']],
+    [2_000, 10_000, ['changed', 'ping', 'changed', 'ping']],
+  ] as const) {
+    it(`waits ${waitMs} ms after a poll of ${pollMs} ms, and keeps the console connected`, async () => {
+      const clock = new ManualClock();
+      const startsMs: number[] = [];
+      const fingerprint = async () => {
+        startsMs.push(clock.monotonicMs());
+        await new Promise<void>((resolve) => clock.after(pollMs, resolve));
+        return [];
+      };
+      const live = new LiveUpdates({ fingerprint, clock, log: new RecordingLogger() });
+      const stream = live.subscribe(null);
+      for (const event of events) {
+        await clock.advance(pollMs);
+        expect(eventsOf(stream)).to.equal(event);
+        await clock.advance(waitMs);
+      }
+      const gapsMs = startsMs.slice(1).map((atMs, index) => atMs - (startsMs[index] ?? 0));
+      expect(gapsMs).to.deep.equal(events.map(() => pollMs + waitMs));
+    });
+  }
+
   it('shares a response only while its subject is watched, and never across a poll', async () => {
     const { clock, live } = setUp();
     let builds = 0;
