@@ -127,6 +127,8 @@ async function createTopic(
       ...(factor !== BROKER_DEFAULT && { 'min.insync.replicas': Math.max(1, factor - 1) }),
       ...preferred,
       'compression.type': 'producer',
+      // A broker rejects a record whose own timestamp is over an hour ahead of its clock.
+      'message.timestamp.type': 'LogAppendTime',
     };
     for (const values of subsetsOf(optional)) {
       const objection = await create(factor, values);

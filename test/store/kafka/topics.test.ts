@@ -103,6 +103,12 @@ describe("the Kafka store's topics", () => {
     expect([...kafka.topics.keys()]).to.have.members([STATE_TOPIC, JOURNAL_TOPIC]);
   });
 
+  it("take their timestamps from the broker, so that an instance's clock cannot fail a write", async () => {
+    await open(0);
+    for (const topic of [STATE_TOPIC, JOURNAL_TOPIC])
+      expect(configsOf(topic)).to.include({ 'message.timestamp.type': 'LogAppendTime' });
+  });
+
   describe('under a policy', () => {
     const rejectIf = (isRejected: (topic: NewTopic) => boolean) =>
       override('CreateTopics', ({ topics }: RequestOf<'CreateTopics'>) => {
