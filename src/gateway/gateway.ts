@@ -261,6 +261,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
         migrations.groupChanged(groupId);
         loans.groupChanged(groupId, state);
         placeholders.groupChanged(groupId, state);
+        heartbeatGuard.groupChanged(groupId, state);
       },
       shardLoaded(shard, groupIds) {
         for (const watcher of shardWatchers) watcher.shardLoaded?.(shard, groupIds);

@@ -2,6 +2,7 @@ import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock } from '../../../actors/ports.ts';
 import { validateHeartbeat } from '../../../machines/heartbeat/validate.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
+import type { GroupState } from '../../../machines/model/group.ts';
 import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import { effectiveTopology } from '../../../machines/topology/resolve-topology.ts';
@@ -62,7 +63,6 @@ const MUST_REJOIN: Rejection = [
 ];
 /** How long a heartbeat waits for the cluster before it gets a retriable error. */
 const UPSTREAM_TIMEOUT_MS = 5_000;
-const GROUPS_MAX = 1_000_000;
 
 /** The error that a joining member gets for each placeholder status other than `joined`. */
 const PLACEHOLDER_ERRORS: Readonly<Record<Exclude<PlaceholderStatus, 'joined'>, Rejection>> = {
@@ -99,6 +99,14 @@ export class HeartbeatGuard {
   /** The topics of these groups may have changed or left the cache while another instance had them. */
   shardLoaded(_shard: number, groupIds: readonly string[]): void {
     for (const groupId of groupIds) this.groupsWithMetadata.delete(groupId);
+  }
+
+  shardUnloaded(_shard: number, groupIds: readonly string[]): void {
+    for (const groupId of groupIds) this.groupsWithMetadata.delete(groupId);
+  }
+
+  groupChanged(groupId: string, state: GroupState): void {
+    if (state === 'Dead') this.groupsWithMetadata.delete(groupId);
   }
 
   /** Guards the local StreamsGroupHeartbeat handler. */
@@ -274,7 +282,6 @@ export class HeartbeatGuard {
       const denial = topics.authorizationFailure(names);
       return denial === undefined ? WAITING : ['COORDINATOR_LOAD_IN_PROGRESS', denial];
     }
-    if (this.groupsWithMetadata.size >= GROUPS_MAX) this.groupsWithMetadata.clear();
     this.groupsWithMetadata.add(groupId);
     return 'ready';
   }
