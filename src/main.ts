@@ -6,10 +6,7 @@ import { runCommand } from './cli/run-command.ts';
 import { promptPassword } from './cli/users/prompt-password.ts';
 import { systemClock } from './lib/clock.ts';
 import { limitHeapGrowth } from './lib/limit-heap-growth.ts';
-import { restartWithSizedPool } from './lib/restart-with-sized-pool.ts';
 import { createLogger } from './observe/logger.ts';
-
-restartWithSizedPool(process);
 
 // Many objects allocated during joins are long-lived, so V8 would start allocating them directly in
 // the old generation. Every later heartbeat would then leave garbage that needs a full collection.
