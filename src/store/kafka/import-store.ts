@@ -148,8 +148,12 @@ async function readContents(source: KeyValues, shardCount: number): Promise<Shar
   }
   const records = values
     .sort(([a], [b]) => sequenceOf(a) - sequenceOf(b))
-    .flatMap(decodeEntries)
-    .map(({ sequence: _, ...entry }) => encodeJournalRecord(entry.groupId, { entry }));
+    // Decoded entries take several times their size in heap, so only those of one block exist at a time.
+    .flatMap((block) =>
+      decodeEntries(block).map(({ sequence: _, ...entry }) =>
+        encodeJournalRecord(entry.groupId, { entry }),
+      ),
+    );
   for (const record of [...records, ...losses])
     shards[shardOf(record.key.toString('utf8'), shardCount)]?.journal.push(record);
   return shards;
