@@ -12,7 +12,7 @@ export const assignmentSettings = {
   'assignor.answer.wait.ms': int(
     { kip: 100, kafka: 10_000 },
     msOrZero,
-    'The maximum time that a heartbeat response waits for an assignment that is being computed.',
+    'The maximum time that a heartbeat response waits for an assignment that is being computed. In the kip profile, it can delay the heartbeats of all members of the group, and the commits behind them.',
   ),
   'assignor.run.timeout.ms': int(
     30_000,
