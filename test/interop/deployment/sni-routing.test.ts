@@ -41,7 +41,7 @@ function exampleFlags(port: number, folder: string): string[] {
     .replaceAll(/\\\n# +/g, '')
     .replaceAll('headgate.example.com', DOMAIN)
     .replaceAll(/\b443\b/g, String(port))
-    .replaceAll('/run/credentials/headgate.service', folder);
+    .replaceAll('/etc/headgate', folder);
   return [...text.matchAll(/^# {3}(\S+)$/gm)].flatMap(([, setting = '']) => ['--set', setting]);
 }
 
