@@ -23,7 +23,10 @@ function variables(text: string, prefix: string): Record<string, string> {
 function systemdConfig(): Promise<Config> {
   return inTemporaryFolder(async (credentials) => {
     writeFileSync(join(credentials, 'peer-secret'), `${SECRET}\n`);
-    const unit = read('headgate.service').replace('directory:/etc/headgate', `directory:${credentials}`);
+    const unit = read('headgate.service').replace(
+      'directory:/etc/headgate',
+      `directory:${credentials}`,
+    );
     return resolveConfig({
       environment: variables(unit, 'Environment='),
       properties: { file: 'headgate.properties', text: read('headgate.properties') },

@@ -7,7 +7,12 @@ import { isLagAcceptable, lagBetween, offsetsByTask } from '../model/lag.ts';
 import type { Member } from '../model/member.ts';
 import { hasTask, intersectTasks, subtractTasks, unionTasks } from '../model/task-list.ts';
 import { NO_TASKS, NO_TASKS_BY_ROLE } from '../model/tasks.ts';
-import { INTERVALS, isWithin, patientIntervalMs, RESTORING_REPORT_INTERVAL_MS } from '../model/timing.ts';
+import {
+  INTERVALS,
+  isWithin,
+  patientIntervalMs,
+  RESTORING_REPORT_INTERVAL_MS,
+} from '../model/timing.ts';
 import type { MemberTransientState } from '../model/transient-state.ts';
 import { hasPart } from '../model/transient-state.ts';
 import type { DecisionContext } from '../state/decision.ts';

@@ -412,7 +412,10 @@ describe('a standby that the target moves', () => {
     [false, 5_000, 75_000],
   ] as const) {
     it(`is kept on the former owner for ${dueMs} ms without a report, with heartbeats every ${intervalMs} ms, if tracksLag is ${tracksLag}`, () => {
-      const fixture = withHeartbeats(intervalMs, { tracksLag }).start({ A: '0:[0-1]', B: '[]|0:[1]' });
+      const fixture = withHeartbeats(intervalMs, { tracksLag }).start({
+        A: '0:[0-1]',
+        B: '[]|0:[1]',
+      });
       fixture.report('A', '');
       fixture.report('B', '0_1:90000/90000');
       fixture.targets = { A: '0:[0]', B: '0:[1]', C: '[]|0:[1]' };
