@@ -115,6 +115,8 @@ describe('the memory budget', function () {
 
   it('lets a group with an endpoint retain at most 50 KiB while 20,000 partitions change', async () => {
     const GROUPS = 200;
+    // These take the costs that a server has only once.
+    const WARM_UP_GROUPS = 20;
     const deployment = await FakeDeployment.open();
     try {
       const flags = Object.entries(deployment.settings).map((one) => `--set=${one.join('=')}`);
@@ -125,10 +127,10 @@ describe('the memory budget', function () {
         for (const topic of topics) deployment.cluster.setTopic(topic, 100 + count);
         expect(errorName((await reader.join()).errorCode)).to.equal('NONE');
       };
-      await addPartitions(0);
-      const beforeBytes = await liveHeapBytes();
-      for (let index = 0; index < GROUPS; index++) {
-        if (index % 10 === 0) await addPartitions(1 + index / 10);
+      let beforeBytes = 0;
+      for (let index = 0; index < WARM_UP_GROUPS + GROUPS; index++) {
+        if (index === WARM_UP_GROUPS) beforeBytes = await liveHeapBytes();
+        if (index % 10 === 0) await addPartitions(index / 10);
         deployment.cluster.setTopic(`own${index}`, 1);
         const { partitionsByUserEndpoint } = await join(connection, `g${index}`, {
           topology: { subtopologies: [{ subtopologyId: '0', sourceTopics: [`own${index}`] }] },
