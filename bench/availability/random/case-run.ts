@@ -363,7 +363,9 @@ export class CaseRun {
 
   /** Waits until there is no obstacle, for as long as the application shows any activity. */
   async #waitUntil(failure: string, findObstacle: () => string | undefined): Promise<void> {
-    const hasStalled = () => Date.now() - this.#view.activityAt > STALL_MS;
+    // A case may have been idle for long before this wait, while the others of its batch were set up.
+    const startedAt = Date.now();
+    const hasStalled = () => Date.now() - Math.max(startedAt, this.#view.activityAt) > STALL_MS;
     await this.#environment.testbed.until(
       () => this.#error !== undefined || findObstacle() === undefined || hasStalled(),
       WAIT_MS_MAX,
