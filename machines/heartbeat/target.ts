@@ -171,9 +171,10 @@ function completeDeferred(
       : heartbeatErrorResponse('GROUP_ID_NOT_FOUND', `Cannot find streams group "${groupId}"`);
   }
   if (hasTemporarilyLeft(builder.member(memberId))) {
+    // The heartbeat was valid, and a client that closes would log that it has been fenced.
     return heartbeatErrorResponse(
-      'FENCED_MEMBER_EPOCH',
-      `Member "${memberId}" left temporarily while its heartbeat was pending: it must rejoin`,
+      'COORDINATOR_LOAD_IN_PROGRESS',
+      `Member "${memberId}" left temporarily while its heartbeat was pending`,
     );
   }
   return concludeHeartbeat(builder, { ...deferred, resumed: false }, delay);

@@ -113,13 +113,13 @@ describe('a static member', () => {
     }
   });
 
-  it('is fenced but not removed if it leaves while its heartbeat is deferred (OFF-8, STAT-6)', () => {
+  it('is neither fenced nor removed if it leaves while its heartbeat is deferred (OFF-8, STAT-6)', () => {
     const fixture = new GroupFixture();
     fixture.coordinator.holdRuns = true;
     expect(fixture.join('S1', { with: I1 })).to.equal(undefined);
     fixture.leave('S1', TEMPORARY_LEAVE);
     const { response } = fixture.coordinator.release();
-    expect(errorOf(response)).to.equal('FENCED_MEMBER_EPOCH');
+    expect(errorOf(response)).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
     expect(fixture.coordinator.entry.group?.members.get('S1')?.memberEpoch).to.equal(-2);
   });
 
