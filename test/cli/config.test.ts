@@ -65,7 +65,7 @@ describe('headgate config', () => {
       inert: false,
       notYet: false,
       about:
-        'The maximum time that a heartbeat response waits for an assignment that is being computed.',
+        'The maximum time that a heartbeat response waits for an assignment that is being computed. In the kip profile, it can delay the heartbeats of all members of the group, and the commits behind them.',
     });
   });
 });

@@ -66,7 +66,7 @@ const distinct = 'a comma-separated list of unique, non-empty names';
 const EXPECTED_CONFIGS: ReadonlyMap<string, Row> = new Map([
   numericConfig('streams.disconnect.timeout.ms', 10_000, ['-1', INT_MAX]),
   numericConfig('streams.session.timeout.ms', 45_000, ['45000', '60000']),
-  numericConfig('streams.heartbeat.interval.ms', 5_000, ['5000', '15000']),
+  numericConfig('streams.heartbeat.interval.ms', 5_000, ['1000', '15000']),
   numericConfig('streams.num.standby.replicas', 0, ['0', '2']),
   numericConfig('streams.initial.rebalance.delay.ms', 3_000, ['0', INT_MAX]),
   numericConfig('streams.assignment.interval.ms', 1_000, ['0', '15000']),
