@@ -4,7 +4,6 @@ import { holdLookup } from '../handover/handovers.ts';
 import { hasConnectedReceiver, isLive, latestTasksOf } from '../handover/receivers.ts';
 import { stagedHolds } from '../handover/staged-holds.ts';
 import type { HandoverView } from '../handover/view.ts';
-import { runToCompletion } from '../lib/run-to-completion.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import type { DrainProgress, DrainTask, ProcessProgress } from '../model/drain.ts';
 import type { Group } from '../model/group.ts';
@@ -44,12 +43,9 @@ export type ProgressQuery = {
  * - Every active task has an owner. Otherwise the assignment that follows the process's leave could
  *   send a released task to a member that has not warmed it up.
  * - Those owners are live, and have acknowledged their new tasks. Otherwise the process may have the last copy of their tasks.
+ *
+ * It yields after each member and process, so that it can be paused.
  */
-export function drainProgress(...args: Parameters<typeof computeDrainProgress>): DrainProgress {
-  return runToCompletion(computeDrainProgress(...args));
-}
-
-/** Like {@link drainProgress}, but yields after each member and process, so that it can be paused. */
 export function* computeDrainProgress(
   snapshot: GroupSnapshot,
   { processIds, activeOnly = false }: ProgressQuery,

@@ -1,5 +1,5 @@
-import { drainProgress } from '../../machines/drain/progress.ts';
 import { sameTasksByRole } from '../../machines/model/task-list.ts';
+import { drainProgress } from '../support/machines/drain-progress.ts';
 import { misfitsOf } from '../support/rollouts/harms.ts';
 import { contextOf } from './coordinator.ts';
 import { fingerprint, taskBits } from './fingerprint.ts';

@@ -5,10 +5,10 @@
  * pauses, or how a lag is computed. Of the lag it checks only that a planned move goes to a current copy.
  */
 
-import { drainProgress } from '../../machines/drain/progress.ts';
 import { intersectTasks, subtractTasks } from '../../machines/model/task-list.ts';
 import { ROLES, type TaskList } from '../../machines/model/tasks.ts';
 import { type ExceptionId, type Excuses, excuse } from '../support/exceptions.ts';
+import { drainProgress } from '../support/machines/drain-progress.ts';
 import { writeTasks } from '../support/machines/task-notation.ts';
 import { statefulOf, tasksBehind } from './client.ts';
 import { contextOf } from './coordinator.ts';

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { decideDrain } from '../../../machines/drain/drain.ts';
-import { drainProgress } from '../../../machines/drain/progress.ts';
 import { describeHold } from '../../../machines/handover/describe-hold.ts';
 import { handoversOf } from '../../../machines/handover/handovers.ts';
+import { drainProgress } from '../../support/machines/drain-progress.ts';
 import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';
 import { PlacementFixture } from '../../support/warmup/placement-fixture.ts';
 

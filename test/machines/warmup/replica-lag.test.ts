@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { decideDrain } from '../../../machines/drain/drain.ts';
-import { drainProgress } from '../../../machines/drain/progress.ts';
 import { tasksWithoutStandby } from '../../../machines/membership/standby-lag.ts';
 import { NOT_STARTED } from '../../../machines/model/lag.ts';
 import { DecisionBuilder } from '../../../machines/state/decision-builder.ts';
 import { latestRefinement } from '../../../machines/warmup/cached-refinement.ts';
+import { drainProgress } from '../../support/machines/drain-progress.ts';
 import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';
 import { readTasks, writeTasks } from '../../support/machines/task-notation.ts';
 import { subtopology, topicInfo, topology } from '../../support/machines/topology-samples.ts';

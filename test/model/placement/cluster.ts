@@ -3,7 +3,6 @@ import { findSwap } from '../../../machines/balancing/find-swap.ts';
 import { decideSwap } from '../../../machines/balancing/install-swap.ts';
 import { decideDrain, decideUndrain } from '../../../machines/drain/drain.ts';
 import { decideLoadedMarks } from '../../../machines/drain/marks.ts';
-import { drainProgress } from '../../../machines/drain/progress.ts';
 import { decideSessionExpired } from '../../../machines/heartbeat/timeouts.ts';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
 import {
@@ -27,6 +26,7 @@ import type { GroupDecision } from '../../../machines/state/decision.ts';
 import { drainingProcesses } from '../../../machines/state/draining.ts';
 import { Chance } from '../../differential/chance.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
+import { drainProgress } from '../../support/machines/drain-progress.ts';
 import {
   COORDINATOR_SETTINGS,
   GROUP_ID,

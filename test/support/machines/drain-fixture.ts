@@ -1,10 +1,10 @@
 import { decideDrain, decideUndrain } from '../../../machines/drain/drain.ts';
-import { drainProgress } from '../../../machines/drain/progress.ts';
 import type { DrainOutcome, DrainProgress } from '../../../machines/model/drain.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import { textOf } from '../../../machines/model/member-steps.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
 import { drainingProcesses } from '../../../machines/state/draining.ts';
+import { drainProgress } from './drain-progress.ts';
 import { GroupFixture } from './group-fixture.ts';
 import { GROUP_ID, type Outcome } from './in-memory-coordinator.ts';
 import { writeTasks } from './task-notation.ts';
