@@ -14,7 +14,8 @@ export function waitForResponse<T>(
 ): Promise<T> {
   let body = '';
   const poll = async () => {
-    const response = await fetch(url);
+    // A starved server can close an idle connection just as the next poll reuses it.
+    const response = await fetch(url, { headers: { connection: 'close' } });
     body = await response.text();
     if (!response.ok) return undefined;
     const parsed: T = JSON.parse(body);
