@@ -96,6 +96,7 @@ function completionText({ durationMs, movedTasks }: Rebalance): string {
   return `The rebalance completed in ${formatDuration(durationMs)}: ${tasks} moved`;
 }
 
+/** Journals store this wording, so it does not follow the formats in `lib/format.ts`. */
 export function formatDuration(ms: number): string {
   return ms < 1000 ? `${ms} ms` : `${Number((ms / 1000).toFixed(1))} s`;
 }

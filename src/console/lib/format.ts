@@ -1,14 +1,15 @@
-import { formatAge, formatNumber } from '../../lib/format.ts';
+import { formatNumber } from '../../lib/format.ts';
 
-export { formatAge, formatBehind, formatCount, formatNumber } from '../../lib/format.ts';
+export {
+  formatAge,
+  formatBehind,
+  formatCount,
+  formatDuration,
+  formatNumber,
+} from '../../lib/format.ts';
 
 /** Orders ids by the numbers in them, so that `0_2` precedes `0_10`. */
 export const compareNaturally = new Intl.Collator('en-US', { numeric: true }).compare;
-
-export function formatDuration(ms: number): string {
-  if (ms < 1_000) return `${Math.max(0, Math.round(ms))} ms`;
-  return ms < 10_000 ? `${(ms / 1_000).toFixed(1)} s` : formatAge(ms);
-}
 
 /** Formats a local time, with the date unless it is today. */
 export function formatTime(atMs: number): string {

@@ -9,7 +9,8 @@ import {
   RACK_AWARE_TAGS_KEY,
   storedTags,
 } from '../../../../machines/state/client-tags.ts';
-import { type Context, type Draft, duration, toClause, who } from './finding.ts';
+import { formatAge } from '../../../lib/format.ts';
+import { type Context, type Draft, toClause, who } from './finding.ts';
 import {
   doubtfulUpdate,
   staleFindings,
@@ -105,7 +106,7 @@ function initialDelay({ group, transient, timers }: Context): Draft | undefined 
   return {
     kind: 'initialDelay',
     severity: 'info',
-    text: `waiting for more members to join; the initial rebalance delay ends in ${duration(remainingMs)}`,
+    text: `waiting for more members to join; the initial rebalance delay ends in ${formatAge(remainingMs)}`,
     remainingMs,
   };
 }
@@ -129,7 +130,7 @@ function assignment({ group, transient, settings, nowMs }: Context): Draft | und
   const remainingMs = group.assignmentTimestampMs + settings.assignmentIntervalMs - nowMs;
   return {
     ...waiting,
-    text: `waiting for the assignment interval, which ends in ${duration(remainingMs)}`,
+    text: `waiting for the assignment interval, which ends in ${formatAge(remainingMs)}`,
     remainingMs,
   };
 }
