@@ -33,8 +33,15 @@ export class RefinementChecker {
     const before = incarnation === this.#incarnation ? this.#last : undefined;
     this.#incarnation = incarnation;
     this.#last = cached;
-    if (cached === undefined || cached === before || cached.refinement === UNREFINED) return;
+    if (cached === undefined || cached === before) return;
+    const { limits, configured } = cached;
+    if (limits.warmupsMax === 0 || configured === undefined || configured.problem) return;
     const input = inputOf(cached, transient.members, before?.refinement ?? UNREFINED, context);
+    if (cached.refinement === UNREFINED) {
+      // A group in which no member holds a task is not refined, so it lacks the list of its moves.
+      expect(refineOrThrow(input).slices, 'a skipped refinement must stage nothing').to.be.empty;
+      return;
+    }
     checkRefinement(input, cached.refinement);
     const [actual, expected] = [materialize(cached.refinement), materialize(refineOrThrow(input))];
     // Chai's comparison is slow, so use it only to print the diff.
