@@ -42,7 +42,7 @@ const EXCUSE_BUDGETS: Record<Family, Excuses> = {
 const STANDBY_BUDGETS: Partial<Record<Family, Excuses>> = {
   restarts: { memberDown: 64 },
   drains: { memberDown: 70 },
-  stalls: { warmupTimeout: 3 },
+  stalls: { stalledStandby: 2, warmupTimeout: 2 },
   faults: { memberDown: 87 },
   threads: { memberDown: 25, warmupTimeout: 2 },
   outages: { memberDown: 89 },
@@ -98,6 +98,11 @@ describe('placement model', () => {
       expect(simulateOrThrow(generateScenario(family, seed)).excuses).to.have.property(id);
     });
   }
+
+  it('counts stalledStandby once for a copy that falls behind on a stalled process', () => {
+    const { standbyExcuses } = simulateOrThrow(generateScenario('stalls', 1));
+    expect(standbyExcuses).to.deep.equal({ stalledStandby: 1 });
+  });
 
   // The checker does not excuse these pauses of docs/guarantees.md, so a search reports them.
   for (const [id, seed, task, pauseMs] of [

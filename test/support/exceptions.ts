@@ -104,6 +104,7 @@ export const EXCEPTIONS = {
   restoringReceiver: placementGap('the receiver is restoring another task'),
   standbyMadeWay: placementGap('a standby makes way for another thread'),
   overtakenStandby: placementGap('a new target overtakes a standby'),
+  stalledStandby: placementGap('a standby stops restoring'),
   needlessDetour: placementGap('several stores are on disk'),
   needlessWarmup: placementGap('a process returns with its disk'),
   replicaAfterDrain: placementGap('a replica is revoked before its member has opened it'),

@@ -191,6 +191,10 @@ export class PlacementChecker {
     for (const { process, memberId, open } of held) {
       const lag = cluster.lagOn(process, task);
       if (lag <= STALE_LAG) watch.hosts.set(process, memberId);
+      else if (process.stalledUntilMs > nowMs - 1000 && watch.hosts.delete(process)) {
+        if (watch.protection > 1) excuse(this.standbyExcuses, 'stalledStandby');
+        watch.protection = Math.max(0, watch.protection - 1);
+      }
       if (lag <= STALE_LAG) current++;
       if (lag <= 200 && nowMs - open.opensAtMs > HANDOVER_MS) established++;
     }
@@ -219,15 +223,13 @@ export class PlacementChecker {
 
   /** Returns the exception that allows a task to have fewer caught-up copies at present, if any. */
   #explainMissingCopy(task: number, { ranAtMs }: Watch): ExceptionId | undefined {
-    const { processes, timedOutAtMs, nowMs } = this.#cluster;
+    const { timedOutAtMs, nowMs } = this.#cluster;
     if (this.#lossAtMs > nowMs - HANDOVER_MS) return 'memberDown';
     if ((this.promises.misjudgedAtMs.get(task) ?? -HANDOVER_MS) + HANDOVER_MS > nowMs)
       return 'standalone';
     // After a timeout, the active copy is not current until the task runs again.
-    if ((timedOutAtMs.get(task) ?? -HANDOVER_MS) + HANDOVER_MS > ranAtMs) return 'warmupTimeout';
-    // A kept copy is released if its replacement makes no progress.
-    const isStalled = processes.some(({ stalledUntilMs }) => stalledUntilMs > nowMs - HANDOVER_MS);
-    return isStalled ? 'warmupTimeout' : undefined;
+    const hasTimedOut = (timedOutAtMs.get(task) ?? -HANDOVER_MS) + HANDOVER_MS > ranAtMs;
+    return hasTimedOut ? 'warmupTimeout' : undefined;
   }
 
   /** No task is being restored for long while a process that could run it has current state. */
