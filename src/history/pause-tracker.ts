@@ -213,6 +213,7 @@ export class PauseTracker {
     const isRevoked = change.after?.members.has(memberId) === true && !this.#away.has(memberId);
     for (const task of tasks) {
       if (this.#unowned.has(task)) continue;
+      // A task that moves again before it runs counts towards the rebalance in which it stopped.
       let paused: PausedTask | undefined = owner?.tasks.get(task);
       owner?.tasks.delete(task);
       if (paused === undefined) {

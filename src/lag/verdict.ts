@@ -199,7 +199,10 @@ export function verdictIn(response: LagResponse, subject: string): Verdict {
   return verdictOf(subject, judged, total);
 }
 
-/** The lag that more processes could reduce. It is unknown if records wait and none is such work. */
+/**
+ * The lag that more processes could reduce. It is unknown if records wait and none is such work.
+ * A task that a transaction in its changelog blocks does not count, as no process could restore it.
+ */
 export function workOf(
   tasks: readonly TaskLag[],
   hasMembers: boolean,

@@ -182,7 +182,8 @@ const GROUP_TRAITS = {
     expandsOnOwner: true,
     isConsumerApi: true,
   },
-  // The cluster checks WRITE on the transactional id when the commit is forwarded.
+  // The cluster checks WRITE on the transactional id when the commit is forwarded. An error for the
+  // group, a topic or the member can therefore come first.
   TxnOffsetCommit: {
     rights: { GROUP: 'READ', TOPIC: 'READ' },
     checkSize: (body) => checkKeyBytes([body]),

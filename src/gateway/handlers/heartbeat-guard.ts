@@ -219,6 +219,8 @@ export class HeartbeatGuard {
     if (topics === 'ready') {
       const { clientId, apiVersion, connection } = request;
       const client = { clientId, apiVersion, clientHost: connection.clientHost };
+      // Check the limits before the placeholder joins. If the join is still rejected later, as for
+      // its patterns, the group stays without members and the placeholder leaves again.
       const rejection = await this.deps.coordinator().validateFirstJoin(join, client);
       if (rejection !== undefined) return [rejection.error, rejection.text];
       return this.claimGroup(join);

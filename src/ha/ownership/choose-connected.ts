@@ -29,6 +29,7 @@ export function isIncumbent({ instance, shards, links }: Subscription): boolean 
 /**
  * Returns the instance to drop, or undefined if no connection is unreachable. The ranking also
  * counts recent failures, because the instances do not notice a partition at the same moment.
+ * A tie drops the instance that fewer others reach, and then the one with fewer shards.
  */
 function findWorst(members: readonly Subscription[]): Subscription | undefined {
   const count = (predicate: (other: Subscription) => boolean) => members.filter(predicate).length;

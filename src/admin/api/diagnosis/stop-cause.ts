@@ -53,7 +53,10 @@ export function streamsStop({ observed, settings, nowMs }: Context): Stop {
   };
 }
 
-/** By default, a classic member does not leave, whether it is closed or fails. */
+/**
+ * By default, a classic member does not leave, whether it is closed or fails. A leave states its
+ * reason only from Kafka 3.2 on, so the poll timeout of an earlier client is not recognized.
+ */
 export function classicStop(group: ObservedGroup | undefined, nowMs: number): Stop {
   const { lastLeave, lastExpired } = group ?? {};
   if (lastExpired !== undefined) {

@@ -347,6 +347,8 @@ final class CoordinatorLink {
    */
   private void connect(Node node, long nowMs) {
     boolean isSame = coordinator != null && coordinator.node().equals(node);
+    // Only the current instance is avoided. If several cannot serve the group, a member may
+    // therefore alternate between them until it is removed.
     if (isSame && nowMs >= searchAtMs && nowMs - searchAtMs < PREFERENCE_MS) {
       return;
     }

@@ -65,6 +65,8 @@ public final class Headgate {
    * a member of the group, and on an interrupt, which stays set. On a stream thread, the call
    * returns false at once. The reason is logged.
    *
+   * <p>The library installs no signal handler or shutdown hook of its own.
+   *
    * @param applicationId the {@code application.id} of an application in direct mode
    * @param timeout the longest wait, which must leave time for {@code close()} before the process
    *     is killed
