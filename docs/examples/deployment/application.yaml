@@ -61,6 +61,7 @@ spec:
               value: http://headgate-admin:10093/groups/orders/drain
             - name: DRAIN_SECONDS
               value: "840"
+            # With true, the hook does not wait for new standbys. That suits pods that keep their volume.
             - name: DRAIN_ACTIVE_ONLY
               value: "false"
           resources:
@@ -74,7 +75,7 @@ spec:
           # A startup probe never runs again once it has passed, so an outage of Headgate does not
           # affect a running pod.
           startupProbe:
-            # After two heartbeat intervals, an earlier container of the same name no longer counts.
+            # For two heartbeat intervals, a crashed container's member would pass for this one.
             initialDelaySeconds: 10
             periodSeconds: 5
             timeoutSeconds: 20
