@@ -15,11 +15,11 @@ export function formatAge(ms: number): string {
   const seconds = Math.max(0, Math.floor(ms / 1_000));
   const minutes = Math.floor(seconds / 60);
   const hours = Math.floor(minutes / 60);
-  const rest = (count: number, unit: string) => (count === 0 ? '' : ` ${count} ${unit}`);
   if (minutes === 0) return `${seconds} s`;
-  if (hours === 0) return `${minutes} min${rest(seconds % 60, 's')}`;
-  if (hours < 24) return `${hours} h${rest(minutes % 60, 'min')}`;
-  return `${Math.floor(hours / 24)} d${rest(hours % 24, 'h')}`;
+  if (hours === 0) return `${minutes} min ${seconds % 60} s`;
+  return hours < 24
+    ? `${hours} h ${minutes % 60} min`
+    : `${Math.floor(hours / 24)} d ${hours % 24} h`;
 }
 
 /** Like {@link formatAge}, with a finer resolution below ten seconds. */

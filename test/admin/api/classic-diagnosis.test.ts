@@ -248,7 +248,7 @@ describe('the diagnosis of a classic group', () => {
     await group.pass(600);
     const { text, advice } = group.view.diagnosis?.findings[0] ?? expect.fail();
     expect(text).to.equal(
-      '5 records wait and the group has no members; the last one, a, was last heard 10 min 50 s ago, soon after the assignment of 0_1',
+      '5 records wait and the group has no members; the last one, a, was last heard 11 min ago, soon after the assignment of 0_1',
     );
     expect(advice).to.match(/exception in the log of .* 0_1 at offset 3 in partition 1 of /);
   });
@@ -264,7 +264,7 @@ describe('the diagnosis of a classic group', () => {
     expect(group.view.severity).to.equal('ok');
     await rejoin();
     expect(group.view.headline).to.match(
-      /a has caused 4 rebalances in 1 min 20 s; most recently, a left .*poll timeout/,
+      /a has caused 4 rebalances in 80 s; most recently, a left .*poll timeout/,
     );
     await group.pass(45);
     expect(group.view.severity).to.equal('ok');
@@ -335,7 +335,7 @@ describe('the cause of a stopped classic group', () => {
     await stop(group, 'consumer poll timeout has expired.');
     await group.pass(60);
     expect(findingsOf(group)).to.deep.equal([
-      'warning emptyGroup: 5 records wait and the group has no members; the last one, a, left 1 min 40 s ago, stating "consumer poll timeout has expired."',
+      'warning emptyGroup: 5 records wait and the group has no members; the last one, a, left 100 s ago, stating "consumer poll timeout has expired."',
     ]);
     expect(group.view.diagnosis?.findings[0]?.advice).to.contain('max.poll.interval.ms');
     await group.played.round(RUNNING);

@@ -28,10 +28,10 @@ describe('diagnosis of an empty group', () => {
     observed.setLag({ 0: ['stalled', 200_000] });
     await pass(observed, 475);
     expect(observed.findings).to.deep.equal([
-      `warning emptyGroup: 200,000 records wait and ${LEFT} 8 min 20 s ago`,
+      `warning emptyGroup: 200,000 records wait and ${LEFT} 8 min ago`,
     ]);
     observed.setLag({ 0: ['idle', 1] });
-    expect(observed.headline).to.equal(`[ok] Empty: ${LEFT} 8 min 20 s ago.`);
+    expect(observed.headline).to.equal(`[ok] Empty: ${LEFT} 8 min ago.`);
   });
 
   it('reads the departure from the journal after a restart', async () => {
@@ -155,7 +155,7 @@ describe('the cause of an empty group', () => {
     expect(observed.headline).to.match(/ago without a final commit, as after a poll timeout or/);
     expect(adviceOf(observed).join()).to.contain('max.poll.interval.ms');
     observed.setLag({ 0: ['stalled', 9] }, {}, leftAtMs + 3_000);
-    expect(observed.headline).to.match(/left the group 1 min ago\.$/);
+    expect(observed.headline).to.match(/left the group 60 s ago\.$/);
     await pass(observed, 60);
     observed.setLag({ 0: ['stalled', 9] }, {}, leftAtMs - 30_000);
     expect(adviceOf(observed).join()).to.match(/^Start the application/);
@@ -207,7 +207,7 @@ describe('the search for departures', () => {
 
 describe('diagnosis of lag', () => {
   const STALL =
-    '0_1 on orders-1-t1 has left records uncommitted for at least 1 min 30 s and is 7,000 records behind in partition 1 of in';
+    '0_1 on orders-1-t1 has left records uncommitted for at least 90 s and is 7,000 records behind in partition 1 of in';
 
   it('names the owner and partition of a stalled or slow task, and clears again', async () => {
     const observed = await ObservedGroup.start([{}]);
@@ -247,7 +247,7 @@ describe('diagnosis of lag', () => {
     }
     await pass(observed, 5);
     observed.setLag({ 1: ['stalled', 7_000] });
-    const loop = `warning stalledTask: ${STALL}, from offset 0; it has been assigned 4 times in 1 min 9 s`;
+    const loop = `warning stalledTask: ${STALL}, from offset 0; it has been assigned 4 times in 69 s`;
     expect(observed.findings).to.deep.equal([loop]);
     await observed.group.stop(1);
     expect(observed.findings).to.deep.equal([loop.replace(' on orders-1-t1', '')]);
@@ -313,9 +313,7 @@ describe('diagnosis of lag', () => {
       expect(observed.headline).to.match(/^\[info\]/);
       await pass(observed, 25);
       expect(observed.findings.join()).to.match(
-        new RegExp(
-          `^${BEHIND} its restoration has not advanced for 1 min \\d+ s, with 2 records to go$`,
-        ),
+        new RegExp(`^${BEHIND} its restoration has not advanced for \\d+ s, with 2 records to go$`),
       );
       const changelogTransaction = { topic: 'g-counts-changelog', partition: 1, offset: 498 };
       Object.assign(observed.lag.sample('g')?.tasks[0] ?? {}, { changelogTransaction });

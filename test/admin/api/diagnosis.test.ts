@@ -33,7 +33,7 @@ describe('diagnosis', () => {
     ]);
     await group.send(1, {});
     expect(diagnosisOf(group)).to.deep.equal([
-      '[info] Reconciling: waiting for orders-1-t1 to revoke 3 tasks; it is fenced in 1 min.',
+      '[info] Reconciling: waiting for orders-1-t1 to revoke 3 tasks; it is fenced in 60 s.',
       RELEASE,
     ]);
     await group.send(1, {});

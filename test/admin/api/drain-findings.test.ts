@@ -35,7 +35,7 @@ describe('the diagnosis of a drain', () => {
     ]);
     await group.run(200, { lag: LAG });
     expect(findingsOf(group)).to.deep.equal([
-      '[warning] drainStalled: orders-2 is draining, with 3 active tasks to go; 0_3 has shown little or no progress for 3 min 23 s',
+      '[warning] drainStalled: orders-2 is draining, with 3 active tasks to go; 0_3 has shown little or no progress for 3 min',
     ]);
     await group.run(15, { lag: 0 });
     expect(findingsOf(group)).to.deep.equal(['[info] drained: orders-2 is safe to stop']);
@@ -44,7 +44,7 @@ describe('the diagnosis of a drain', () => {
       await group.run(1);
     }
     expect(findingsOf(group)).to.deep.equal([
-      '[warning] drainForgotten: orders-2 still runs without tasks, 33 min 40 s after its drain began; the drain expires in 23 h 26 min',
+      '[warning] drainForgotten: orders-2 still runs without tasks, 34 min after its drain began; the drain expires in 23 h',
     ]);
   });
 

@@ -48,7 +48,7 @@ describe('the views of placement decisions', () => {
     );
     await run(group, 180);
     expect(findings(group, 'keptStandby').join()).to.match(
-      /^\[warning\] .* no progress for 3 min \d+ s$/,
+      /^\[warning\] .* no progress for 3 min$/,
     );
     await group.run(30, { lag: 0 });
     expect(overviewOf(group).severity).to.equal('ok');

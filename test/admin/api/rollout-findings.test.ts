@@ -144,7 +144,7 @@ describe('the diagnosis of a rollout', () => {
       return textsOf(group, views).filter((text) => text.includes('doubtfulUpdate'));
     };
     expect(textsAfter(3_540_000)).to.deep.equal([
-      'warning doubtfulUpdate: the update to topology epoch 1, 59 min 10 s ago, may lose state: it drops app-store-changelog and adds app-renamed-changelog. If a store was renamed, it starts empty',
+      'warning doubtfulUpdate: the update to topology epoch 1, 59 min ago, may lose state: it drops app-store-changelog and adds app-renamed-changelog. If a store was renamed, it starts empty',
     ]);
     expect(textsAfter(3_590_000)).to.deep.equal([]);
   });

@@ -35,7 +35,7 @@ describe('the diagnosis of an application that a record has ended', () => {
     await die(observed, 1);
     await pass(observed, TEN_MINUTES_S);
     expect(observed.findings).to.deep.equal([
-      'warning emptyGroup: 907 records wait and the group has no members; the last one, orders-1-t1, missed its session timeout (45 s) 10 min 5 s ago, soon after the assignment of 0_4',
+      'warning emptyGroup: 907 records wait and the group has no members; the last one, orders-1-t1, missed its session timeout (45 s) 10 min ago, soon after the assignment of 0_4',
     ]);
     expect(observed.advice).to.deep.equal([
       'Unless the application was stopped on purpose, look for an exception in the log of "orders-1" at 192.0.2.1 before you start it. A record that cannot be deserialized or processed ends each thread that reads it. The uncommitted records begin with 0_4 at offset 0 in partition 4 of in. See docs/troubleshooting.md#a-record-stops-the-application.',
@@ -49,7 +49,7 @@ describe('the diagnosis of an application that a record has ended', () => {
     observed.restart();
     await pass(observed, 100);
     observed.setLag(Object.fromEntries([0, 1, 2, 3, 4].map((task) => [task, ['stalled', 9]])));
-    expect(observed.headline).to.match(/missed its session timeout \(45 s\) 1 min \d+ s ago\.$/);
+    expect(observed.headline).to.match(/missed its session timeout \(45 s\) \d+ s ago\.$/);
     expect(observed.advice[0]).to.contain(
       '0_3 at offset 0 in partition 3 of in; "headgate groups offsets" lists the others.',
     );

@@ -206,7 +206,7 @@ describe('formatLagChart()', () => {
       '      │                  ████████████',
       '      │      ▁▁▁▁▁▁      ████████████',
       '    0 └────────────??????────────────',
-      '       5 min ago                  now  (? is unknown)',
+      '       5 min 0 s ago              now  (? is unknown)',
       '',
     ]);
   });

@@ -1,10 +1,10 @@
 import { ASSIGNOR_ERRORS } from '../../../../machines/model/classic-metadata.ts';
 import type { ObservedGroup } from '../../../history/classic/observed-group.ts';
-import { formatAge, formatCount } from '../../../lib/format.ts';
+import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
 import type { Diagnosis } from '../types.ts';
-import { type Draft, type Naming, toFindings } from './finding.ts';
+import { type Draft, duration, type Naming, toFindings } from './finding.ts';
 import { lagFindings, unknownLag } from './lag-findings.ts';
 import { refusedJoin } from './refusal-finding.ts';
 import {
@@ -121,7 +121,7 @@ function rebalanceStorm({ recorder }: ObservedGroup, nowMs: number): Draft | und
   return {
     kind: 'rebalanceStorm',
     severity: 'warning',
-    text: `${name} has caused ${rebalances} rebalances in ${formatAge(nowMs - sinceMs)}; most recently, ${text}`,
+    text: `${name} has caused ${rebalances} rebalances in ${duration(nowMs - sinceMs)}; most recently, ${text}`,
     advice:
       "Check the application's log for an uncaught exception, a crash, or an exceeded max.poll.interval.ms or transaction.timeout.ms.",
     members: [{ memberId, name }],

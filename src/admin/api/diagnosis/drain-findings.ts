@@ -2,10 +2,9 @@
 
 import type { ProcessProgress } from '../../../../machines/model/drain.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
-import { formatAge } from '../../../lib/format.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
 import { drainView } from '../views/drains.ts';
-import { type Context, type Draft, LISTED_MAX } from './finding.ts';
+import { type Context, type Draft, duration, LISTED_MAX } from './finding.ts';
 import { stallText } from './warmup-finding.ts';
 
 /** A drained process that still runs this long after its drain began was probably forgotten. */
@@ -49,7 +48,7 @@ function processFinding(progress: ProcessProgress, context: Context): Draft {
       ...base,
       kind: 'drainForgotten',
       severity: 'warning',
-      text: `${name} still runs without tasks, ${formatAge(ageMs)} after its drain began; the drain expires in ${formatAge(remainingMs)}`,
+      text: `${name} still runs without tasks, ${duration(ageMs)} after its drain began; the drain expires in ${duration(remainingMs)}`,
       advice: 'Stop the process, or end the drain with "headgate groups drain --undo".',
       remainingMs,
     };

@@ -90,6 +90,15 @@ export function reportDelayMs(memberId: string | undefined, { group, observed }:
   return observed?.reportDelayMs(group.members.get(memberId ?? '')) ?? 0;
 }
 
+/** Rounds more coarsely than `formatAge`, because consoles reload whenever a finding's text changes. */
+export function duration(ms: number): string {
+  const seconds = Math.max(1, Math.round(ms / 1_000));
+  if (seconds < 120) return `${seconds} s`;
+  if (seconds < 7_200) return `${Math.round(seconds / 60)} min`;
+  const hours = Math.round(seconds / 3_600);
+  return hours < 72 ? `${hours} h` : `${Math.round(hours / 24)} days`;
+}
+
 export function toClause(sentence: string): string {
   return sentence.replace(/^[A-Z](?=[a-z ])/, (letter) => letter.toLowerCase());
 }

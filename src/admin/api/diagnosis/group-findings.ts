@@ -9,8 +9,7 @@ import {
   RACK_AWARE_TAGS_KEY,
   storedTags,
 } from '../../../../machines/state/client-tags.ts';
-import { formatAge } from '../../../lib/format.ts';
-import { type Context, type Draft, toClause, who } from './finding.ts';
+import { type Context, type Draft, duration, toClause, who } from './finding.ts';
 import {
   doubtfulUpdate,
   staleFindings,
@@ -106,7 +105,7 @@ function initialDelay({ group, transient, timers }: Context): Draft | undefined 
   return {
     kind: 'initialDelay',
     severity: 'info',
-    text: `waiting for more members to join; the initial rebalance delay ends in ${formatAge(remainingMs)}`,
+    text: `waiting for more members to join; the initial rebalance delay ends in ${duration(remainingMs)}`,
     remainingMs,
   };
 }
@@ -130,7 +129,7 @@ function assignment({ group, transient, settings, nowMs }: Context): Draft | und
   const remainingMs = group.assignmentTimestampMs + settings.assignmentIntervalMs - nowMs;
   return {
     ...waiting,
-    text: `waiting for the assignment interval, which ends in ${formatAge(remainingMs)}`,
+    text: `waiting for the assignment interval, which ends in ${duration(remainingMs)}`,
     remainingMs,
   };
 }

@@ -6,9 +6,9 @@ import { stagedHolds } from '../../../../machines/handover/staged-holds.ts';
 import type { Hold } from '../../../../machines/model/handover.ts';
 import { isJavaClient } from '../../../../machines/model/presence.ts';
 import { countTasks, taskKeys } from '../../../../machines/model/task-list.ts';
-import { formatAge, formatCount } from '../../../lib/format.ts';
+import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
-import { type Context, type Draft, LISTED_MAX, reportDelayMs, who } from './finding.ts';
+import { type Context, type Draft, duration, LISTED_MAX, reportDelayMs, who } from './finding.ts';
 
 /** A stream thread that takes longer than this to apply an assignment is probably blocked. */
 export const THREAD_OVERDUE_MS = 30_000;
@@ -101,7 +101,7 @@ function* unacknowledgedTasks(
   return {
     kind: 'unacknowledgedTasks',
     severity: 'warning',
-    text: `${who(members, context)} ${has} not acknowledged ${its} assignment for ${formatAge(elapsedMs)}, which holds up ${formatCount(tasks.length, 'task')}`,
+    text: `${who(members, context)} ${has} not acknowledged ${its} assignment for ${duration(elapsedMs)}, which holds up ${formatCount(tasks.length, 'task')}`,
     advice: threadAdvice(members, context),
     members,
     tasks,
@@ -121,7 +121,7 @@ function blockedMoves(context: Context): Draft | undefined {
     ...finding,
     kind: 'blockedMove',
     severity: 'warning',
-    text: `${finding.text}; it has been open for at least ${formatAge(ageMs(holds[0]))}`,
+    text: `${finding.text}; it has been open for at least ${duration(ageMs(holds[0]))}`,
     advice:
       'The task stays on its holder, and moves when the transaction ends. If its producer has gone, abort it with kafka-transactions.sh.',
   };

@@ -3,9 +3,9 @@
 import { SILENCED_CAUSES } from '../../../../machines/config/streams-group-configs.ts';
 import type { Cause, LagSample, TaskLag } from '../../../lag/types.ts';
 import { isRestorationStuck } from '../../../lag/verdict.ts';
-import { formatAge, formatCount, formatNumber } from '../../../lib/format.ts';
+import { formatCount, formatNumber } from '../../../lib/format.ts';
 import { failingRecordAdvice } from './failing-record.ts';
-import type { Draft, Naming } from './finding.ts';
+import { type Draft, duration, type Naming } from './finding.ts';
 import { keepsRestarting } from './task-moves.ts';
 import type { ExplainedTask } from './task-verdicts.ts';
 
@@ -28,7 +28,7 @@ type Wording = (
 
 const stalled: Wording = (first, nowMs, all) => ({
   kind: 'stalledTask',
-  predicate: `has left records uncommitted for at least ${formatAge(nowMs - first.progressSinceMs)} and is ${behind(first, first.severity === 'warning')}`,
+  predicate: `has left records uncommitted for at least ${duration(nowMs - first.progressSinceMs)} and is ${behind(first, first.severity === 'warning')}`,
   othersAre: first.severity === 'info' ? 'waiting too' : 'stalled too',
   advice: stallAdvice(first, all),
 });
@@ -74,7 +74,7 @@ const stuckRestoration: Wording = (first, nowMs) => {
     );
   }
   return say(
-    `its restoration has not advanced for ${formatAge(nowMs - advancedAtMs)}${toGo(left)}`,
+    `its restoration has not advanced for ${duration(nowMs - advancedAtMs)}${toGo(left)}`,
     "Take a thread dump, and look for a state updater that is blocked in a store or a restore listener. Check that the task's changelogs can be read.",
   );
 };
@@ -100,7 +100,7 @@ const blocked: Wording = ({ partitions, blockedRecords, progressSinceMs }, nowMs
   const offset = typeof blockedFromOffset === 'number' ? `offset ${blockedFromOffset} in ` : '';
   return {
     kind: 'blockedTask',
-    predicate: `has waited at least ${formatAge(nowMs - progressSinceMs)} for an open transaction at ${offset}partition ${partition} of ${topic}, which holds back ${records}`,
+    predicate: `has waited at least ${duration(nowMs - progressSinceMs)} for an open transaction at ${offset}partition ${partition} of ${topic}, which holds back ${records}`,
     othersAre: 'blocked too',
     advice: transactionAdvice({ topic, partition }),
   };
@@ -265,13 +265,13 @@ function circumstanceOf(
 ): string | undefined {
   switch (cause) {
     case 'restartLoop':
-      return `it has been assigned ${move.count} times in ${formatAge(nowMs - (move.firstAtMs ?? nowMs))}`;
+      return `it has been assigned ${move.count} times in ${duration(nowMs - (move.firstAtMs ?? nowMs))}`;
     case 'noOwner':
       return 'it has no owner';
     case 'restoring':
       return `its state is being restored${toGo(left)}`;
     case 'newOwner':
-      return `it started there ${formatAge(nowMs - move.startedAtMs)} ago`;
+      return `it started there ${duration(nowMs - move.startedAtMs)} ago`;
     case 'possibleRestoration':
       return 'either it hangs, or it is restoring state, which its client does not report';
     case 'noFirstCommit':

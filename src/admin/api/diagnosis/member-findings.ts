@@ -8,12 +8,12 @@ import { presenceOf } from '../../../../machines/model/presence.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
 import { generatedIdsIn, withNames } from '../../../history/member-names.ts';
-import { formatAge, formatCount } from '../../../lib/format.ts';
+import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import { findHolds } from '../../holds.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
 import { countAllRoles, countHeld } from '../views/members.ts';
-import { type Context, type Draft, LISTED_MAX, reportDelayMs, who } from './finding.ts';
+import { type Context, type Draft, duration, LISTED_MAX, reportDelayMs, who } from './finding.ts';
 import { holdFindings, THREAD_OVERDUE_MS, threadAdvice } from './hold-findings.ts';
 
 const HEARTBEAT_GRACE_MIN_MS = 2_000;
@@ -140,8 +140,8 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
   const remainingMs = obstacle === undefined ? Math.max(0, deadlineMs - nowMs) : expiresInMs;
   const outcome =
     obstacle === undefined
-      ? `it is removed in ${formatAge(remainingMs)} if standbys can take over`
-      : `it stays until its session ends in ${formatAge(remainingMs)}, because ${withNames(obstacle, mentioned)}`;
+      ? `it is removed in ${duration(remainingMs)} if standbys can take over`
+      : `it stays until its session ends in ${duration(remainingMs)}, because ${withNames(obstacle, mentioned)}`;
   return {
     kind: 'disconnectedProcess',
     severity: 'warning',
@@ -165,7 +165,7 @@ function silence(waits: readonly Wait[], context: Context): Draft | undefined {
   return {
     kind: 'silentMember',
     severity: 'warning',
-    text: `${who(members, context)} ${has} sent no heartbeat for ${formatAge(silentMs)} and ${holds} ${activeCount(members)}; ${firstOf(waits)} is removed in ${formatAge(first.remainingMs)}`,
+    text: `${who(members, context)} ${has} sent no heartbeat for ${duration(silentMs)} and ${holds} ${activeCount(members)}; ${firstOf(waits)} is removed in ${duration(first.remainingMs)}`,
     advice: 'Check whether the instance has crashed, is paused or cannot reach the coordinator.',
     members,
     tasks: activeTasks(members),
@@ -180,7 +180,7 @@ function absence(waits: readonly Wait[], context: Context): Draft | undefined {
   return {
     kind: 'staticMemberAway',
     severity: 'warning',
-    text: `waiting for ${who(members, context)} to return to ${activeCount(members)}; ${firstOf(waits)} is removed in ${formatAge(first.remainingMs)}`,
+    text: `waiting for ${who(members, context)} to return to ${activeCount(members)}; ${firstOf(waits)} is removed in ${duration(first.remainingMs)}`,
     advice:
       'A static member keeps its tasks while it is away, and no other member processes them. Restart it with the same group.instance.id.',
     members,
@@ -196,7 +196,7 @@ function drainedAbsence(waits: readonly Wait[], context: Context): Draft | undef
   return {
     kind: 'drained',
     severity: 'info',
-    text: `${who(members, context)} shut down after a drain; ${firstOf(waits)} is removed in ${formatAge(first.remainingMs)}`,
+    text: `${who(members, context)} shut down after a drain; ${firstOf(waits)} is removed in ${duration(first.remainingMs)}`,
     members,
     remainingMs: first.remainingMs,
   };
@@ -216,7 +216,7 @@ function revocation(waits: readonly Wait[], context: Context): Draft | undefined
   return {
     kind: 'revocation',
     severity: isOverdue ? 'warning' : 'info',
-    text: `waiting for ${who(members, context)} to revoke ${formatCount(count, 'task')}; ${firstOf(waits)} is fenced in ${formatAge(first.remainingMs)}`,
+    text: `waiting for ${who(members, context)} to revoke ${formatCount(count, 'task')}; ${firstOf(waits)} is fenced in ${duration(first.remainingMs)}`,
     advice: isOverdue ? threadAdvice(overdue, context) : undefined,
     members,
     tasks: members

@@ -2,9 +2,9 @@
 
 import type { InterimReason } from '../../../../machines/model/refinement.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
-import { formatAge, formatCount } from '../../../lib/format.ts';
+import { formatCount } from '../../../lib/format.ts';
 import { INTERIM_REASONS, PendingTasks } from '../../pending-tasks.ts';
-import { type Context, type Draft, who } from './finding.ts';
+import { type Context, type Draft, duration, who } from './finding.ts';
 import { isStalled, lagText, stallAdvice } from './warmup-finding.ts';
 
 export function placementFindings(context: Context): readonly (Draft | undefined)[] {
@@ -51,7 +51,7 @@ function keptStandbys(kept: PendingTasks['keptStandbys'], context: Context): Dra
   return {
     kind: 'keptStandby',
     severity: 'warning',
-    text: `${text}; the replacement of ${stalled} has shown little or no progress for ${formatAge(idleMs(stalled))}`,
+    text: `${text}; the replacement of ${stalled} has shown little or no progress for ${duration(idleMs(stalled))}`,
     advice: stallAdvice(context),
     members,
     tasks,

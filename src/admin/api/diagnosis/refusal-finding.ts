@@ -1,7 +1,7 @@
 import type { Refusal } from '../../../history/join-refusals.ts';
-import { formatAge, formatCount } from '../../../lib/format.ts';
+import { formatCount } from '../../../lib/format.ts';
 import type { WireErrorName } from '../../../wire/errors.ts';
-import type { Draft } from './finding.ts';
+import { type Draft, duration } from './finding.ts';
 
 const RIGHTS = "Grant that right to the client's user, or to Headgate if the error names it.";
 const OTHER_PROTOCOL =
@@ -28,7 +28,7 @@ export function refusedJoin(refusal: Refusal | undefined, nowMs: number): Draft 
   return {
     kind: 'joinRefused',
     severity: 'warning',
-    text: `${subject} ${formatAge(nowMs - atMs)} ago. ${client} got ${error}${reason}`,
+    text: `${subject} ${duration(nowMs - atMs)} ago. ${client} got ${error}${reason}`,
     advice: ADVICE[error],
   };
 }

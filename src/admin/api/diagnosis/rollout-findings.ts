@@ -17,8 +17,8 @@ import {
   planReturnTo,
 } from '../../../../machines/topology/topology-return.ts';
 import { findStaleInputs } from '../../../lag/stale-inputs.ts';
-import { formatAge, formatCount } from '../../../lib/format.ts';
-import { type Context, type Draft, toClause, who } from './finding.ts';
+import { formatCount } from '../../../lib/format.ts';
+import { type Context, type Draft, duration, toClause, who } from './finding.ts';
 
 const DOUBT_LASTS_MS = 3_600_000;
 const START_NEW_VERSION = 'Start an instance of the new version.';
@@ -140,7 +140,7 @@ export function doubtfulUpdate({ transient, nowMs }: Context): Draft | undefined
   return {
     kind: 'doubtfulUpdate',
     severity: 'warning',
-    text: `the update to topology epoch ${doubt.topologyEpoch}, ${formatAge(nowMs - doubt.atMs)} ago, may lose state: ${doubt.text}`,
+    text: `the update to topology epoch ${doubt.topologyEpoch}, ${duration(nowMs - doubt.atMs)} ago, may lose state: ${doubt.text}`,
     advice:
       'If that is not intended, restore the former operators and their names, and deploy that with the next topology epoch. A store then lacks the records in between, and that update can get this warning too. It ends after an hour.',
   };

@@ -6,9 +6,8 @@ import { formatTaskKeys } from '../../../../machines/model/task-list.ts';
 import type { ObservedGroup } from '../../../history/classic/observed-group.ts';
 import type { LagSample } from '../../../lag/types.ts';
 import { printable } from '../../../lib/escape.ts';
-import { formatAge } from '../../../lib/format.ts';
 import { failingRecordAdvice } from './failing-record.ts';
-import type { Context, Draft, Naming } from './finding.ts';
+import { type Context, type Draft, duration, type Naming } from './finding.ts';
 import { lagFindings } from './lag-findings.ts';
 import { MOVE_GRACE_MS } from './task-moves.ts';
 import type { ExplainedTask } from './task-verdicts.ts';
@@ -47,7 +46,7 @@ export function streamsStop({ observed, settings, nowMs }: Context): Stop {
   if (departure.known === undefined) return { text: `${EMPTY}; how the last one went is unknown` };
   const { member, predicate, atMs, hasLeft, shutdownRequester } = departure.known;
   return {
-    text: `${EMPTY}; the last one, ${member.name}, ${predicate} ${formatAge(nowMs - atMs)} ago`,
+    text: `${EMPTY}; the last one, ${member.name}, ${predicate} ${duration(nowMs - atMs)} ago`,
     last: { member, hasLeft, wentAtMs: hasLeft ? atMs : atMs - settings.sessionTimeoutMs },
     isPlanned: hasLeft && shutdownRequester === undefined,
   };
@@ -62,7 +61,7 @@ export function classicStop(group: ObservedGroup | undefined, nowMs: number): St
   if (lastExpired !== undefined) {
     const { member, seenAtMs: wentAtMs } = lastExpired;
     return {
-      text: `${EMPTY}; the last one, ${member.name}, was last heard ${formatAge(nowMs - wentAtMs)} ago`,
+      text: `${EMPTY}; the last one, ${member.name}, was last heard ${duration(nowMs - wentAtMs)} ago`,
       last: { member, hasLeft: false, wentAtMs },
     };
   }
@@ -70,7 +69,7 @@ export function classicStop(group: ObservedGroup | undefined, nowMs: number): St
   const { name, reason, atMs } = lastLeave;
   if (ORDINARY_REASON.test(reason)) return { text: EMPTY };
   return {
-    text: `${EMPTY}; the last one, ${name}, left ${formatAge(nowMs - atMs)} ago, stating "${reason}"`,
+    text: `${EMPTY}; the last one, ${name}, left ${duration(nowMs - atMs)} ago, stating "${reason}"`,
     advice: POLL_TIMEOUT.test(reason)
       ? `The process may still be running. ${POLL_ADVICE}`
       : undefined,

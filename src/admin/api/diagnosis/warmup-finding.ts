@@ -1,10 +1,10 @@
 import type { TaskMove, WarmupStatus } from '../../../../machines/model/refinement.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
 import { mayBeSwapping } from '../../../../machines/warmup/cached-refinement.ts';
-import { formatAge, formatCount } from '../../../lib/format.ts';
+import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
-import { type Context, type Draft, LISTED_MAX, reportDelayMs, who } from './finding.ts';
+import { type Context, type Draft, duration, LISTED_MAX, reportDelayMs, who } from './finding.ts';
 
 /** A warm-up counts as stalled after this many offset report intervals without progress. */
 const STALLED_AFTER_REPORTS = 3;
@@ -103,7 +103,7 @@ export function stallText(moves: readonly TaskMove[], context: Context): string 
   for (const { subtopologyId, partition, owner } of moves) {
     const stalledMs = nowMs - (waits?.get(subtopologyId)?.[partition]?.sinceMs ?? nowMs);
     if (isStalled(stalledMs, owner, context))
-      return `${taskKey(subtopologyId, partition)} has shown little or no progress for ${formatAge(stalledMs)}`;
+      return `${taskKey(subtopologyId, partition)} has shown little or no progress for ${duration(stalledMs)}`;
   }
   return undefined;
 }
