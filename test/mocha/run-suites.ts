@@ -21,7 +21,8 @@ const SUITES = [
 ];
 const OUTPUT_FOLDER = 'dist/test/';
 const JOB_DEFAULTS = { environment: {}, niceness: 0, limitMinutes: IS_EXTENDED ? 120 : 30 };
-const MORE_CASES = IS_EXTENDED ? { TEST_TIMES: '3' } : {};
+const CASES_FACTOR = IS_EXTENDED ? 3 : 1;
+const MORE_CASES = IS_EXTENDED ? { TEST_TIMES: `${CASES_FACTOR}` } : {};
 
 /** These files start three brokers, and never run at the same time. The longest is first. */
 const CLUSTER_FILES = [
@@ -82,7 +83,7 @@ function rankOf(file: string): number {
   return index < 0 ? LONG_FILES.length : index;
 }
 
-function readConfig(file: string): { readonly spec: readonly string[] } {
+function readConfig(file: string): { readonly spec: readonly string[]; readonly timeout: number } {
   return JSON.parse(readFileSync(file, 'utf8'));
 }
 
@@ -122,10 +123,16 @@ function wholeSuite(suite: string, work: Job['work']): Job[] {
   return filters.length === 0 || filters.includes(suite) ? [job] : [];
 }
 
+/** A property test with more cases gets more time for them. */
+function unitSuite(suite: string, configFile: string): Job[] {
+  const config = readConfig(configFile);
+  return wholeSuite(suite, { mocha: { ...config, timeout: CASES_FACTOR * config.timeout } });
+}
+
 const first = [
   ...wholeSuite('check', { command: ['npm', 'run', 'check'] }),
-  ...wholeSuite('unit', { mocha: readConfig('.mocharc.json') }),
-  ...wholeSuite('slow', { mocha: readConfig('test/mocha/slow.json') }),
+  ...unitSuite('unit', '.mocharc.json'),
+  ...unitSuite('slow', 'test/mocha/slow.json'),
 ];
 const clusters = jobsOf('interop', { includes: (name) => CLUSTER_FILES.includes(name) });
 const brokers = [
