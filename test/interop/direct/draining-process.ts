@@ -110,12 +110,16 @@ export async function awaitTasks(
   description: string,
   accepts: (count: (name: string, role?: keyof Tasks) => number) => boolean,
 ): Promise<void> {
-  let details = '';
+  const startMs = Date.now();
+  const changes: string[] = [];
+  let latest = '';
   const poll = async () => {
     const described = await cluster.client
       .call('streamsGroup', { group: id, bootstrap })
       .catch(String);
-    details = JSON.stringify(described);
+    const text = JSON.stringify(described);
+    if (text !== latest) changes.push(`After ${Date.now() - startMs} ms: ${text}`);
+    latest = text;
     if (typeof described === 'string') return false;
     return accepts((name, role = 'active') =>
       (described as Described).members
@@ -123,5 +127,5 @@ export async function awaitTasks(
         .reduce((sum, { current }) => sum + current[role].length, 0),
     );
   };
-  await waitFor(`${id}: ${description}`, poll, { ...WAIT, details: () => details });
+  await waitFor(`${id}: ${description}`, poll, { ...WAIT, details: () => changes.join('\n') });
 }
