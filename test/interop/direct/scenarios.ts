@@ -12,6 +12,7 @@ import {
   withoutLibrary,
 } from '../../support/direct/direct-application.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
+import { EXCEPTIONS } from '../../support/exceptions.ts';
 import { LONG_TRANSACTIONS } from '../../support/ha/failover-rig.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { waitForResponse } from '../../support/kafka/lag-api.ts';
@@ -22,6 +23,8 @@ export type Scenario = {
   readonly options: Options;
   /** Further flags of `headgate serve`. */
   readonly flags?: readonly string[];
+  /** A documented fault of Kafka that may end a thread here. No other error may. */
+  readonly threadDeath?: 'missingTask';
   /** Opens a gateway other than the usual one. */
   open?(cluster: Cluster): Promise<MeteredGateway>;
   run(app: DirectApplication, gateway: MeteredGateway): Promise<void>;
@@ -59,13 +62,18 @@ export function defineScenarios(
   }
 }
 
-async function runScenario({ id, options, flags = [], open, run }: Scenario, cluster: Cluster) {
+async function runScenario(scenario: Scenario, cluster: Cluster) {
+  const { id, options, flags = [], threadDeath, open, run } = scenario;
   const gateway = await (open?.(cluster) ??
     MeteredGateway.open(cluster.folder, ['--upstream', cluster.brokers, ...flags]));
   const app = new DirectApplication(id, cluster, gateway, options);
   try {
     await run(app, gateway);
-    expect(app.events('uncaught')).to.deep.equal([]);
+    const deaths = app.events('uncaught');
+    const isExcused = (death: object) =>
+      threadDeath !== undefined && JSON.stringify(death).includes(EXCEPTIONS[threadDeath].quote);
+    expect(deaths.filter((death) => !isExcused(death))).to.deep.equal([]);
+    if (threadDeath) console.log(`      ${id} excused: ${threadDeath} (${deaths.length})`);
   } catch (error) {
     console.log(`      ${id} failed: ${error}\n${app.problems().join('\n')}`);
     throw error;

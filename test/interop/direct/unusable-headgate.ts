@@ -151,7 +151,9 @@ export const OTHER_SHARD_COUNT = undoneStart(
 export const EMPTY_STORE: Scenario = {
   id: 'empty-store',
   title: 'lets an application rejoin after a restart with an empty store and without migrations',
-  options: EOS,
+  // Every member is removed while it fetches, which can end a thread of Kafka Streams 4.2.
+  threadDeath: 'missingTask',
+  options: { ...EOS, onError: 'thread' },
   async run(app, gateway) {
     await app.run('a', 'b');
     await becomeBorrowers(app, gateway, 'a', 'b');
