@@ -57,6 +57,7 @@ const LONG_FILES = [
 const TIMED_FILES = [
   'e2e/custom-assignor',
   'interop/compare',
+  'interop/crash-takeover',
   'interop/deployment/layouts',
   'interop/deployment/pods/manual',
   'interop/drill',
