@@ -131,7 +131,9 @@ const LARGE_STATE = scenario(
     await app.cluster.client.call('produce', { topic: app.input, ...keys });
     const options = { beside, threads: 2, stays: true, applicationServer: 'localhost:1' };
     const a = await start('a', options);
-    await app.digest(LARGE_STATE_KEYS);
+    // With less state, the tasks would move without a warm-up.
+    const { records } = await app.digest(LARGE_STATE_KEYS, 300_000);
+    expect(records, 'the output before the drain').to.equal(LARGE_STATE_KEYS);
     await app.feed(4);
     await Promise.all([app.start('b', { blocked: 'standbys' }), beside.start('b')]);
     try {
@@ -341,7 +343,9 @@ const RELAYED = scenario(
   },
   async ({ app: { id, cluster }, start }) => {
     const [current, earlier] = INSTANCE_HOSTS;
-    const flags = ['--upstream', cluster.brokers, '--set', `ha.name=${id}`];
+    // Otherwise a broker can be advertised on either instance, and a client can bypass the earlier one.
+    const settings = [`ha.name=${id}`, `advertised.host=${earlier}`];
+    const flags = ['--upstream', cluster.brokers, ...settings.flatMap((entry) => ['--set', entry])];
     const instances = await InstanceSet.create({ flags, hasBalancer: false });
     try {
       await instances.start(current);
