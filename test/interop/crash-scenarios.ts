@@ -297,8 +297,11 @@ export const RESTARTED_WITHOUT_TASK: Scenario = {
         () => ownApis(gateway).includes('DescribeTransactions'),
         WAIT,
       );
-      await app.settled(2);
-      expect(await app.partitionsOf('a')).to.deep.equal([]);
+      // The task runs on its standby at first, even if the target gives it back after a warm-up.
+      const isOnStandby = async () => (await app.partitionsOf('b')).length === 1;
+      await waitFor('the takeover', isOnStandby, { ...WAIT, pause: () => sleep(100) });
+      const { members } = await app.group('its members', () => true);
+      expect(members, 'the successor and the survivor').to.have.length(2);
       gateway.upstream.release();
       expect(await awaitOutcomes(gateway)).to.deep.equal(['aborted']);
     });

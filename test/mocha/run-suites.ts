@@ -64,6 +64,7 @@ const TIMED_FILES = [
   'interop/lag/long-run',
   'interop/lag/verdicts',
   'interop/routine-operations',
+  'interop/short-heartbeats',
 ];
 /** Its judge allows a task to pause for only 5 s, which the ordinary cases of other files can cause. */
 const STRICTLY_TIMED_FILE = 'interop/random-applications';
