@@ -82,10 +82,18 @@ function checkStoredTopologies(setup: Setup, state: ModelState): string | undefi
   safeMixes.set(setup, checked.add(key));
   for (const own of running) {
     const stored = [topology, ...otherTopologies].find(({ epoch }) => epoch === own.epoch);
-    if (stored !== undefined && stored.subtopologies !== own.subtopologies)
+    if (stored === undefined || stored.subtopologies === own.subtopologies) continue;
+    if (withSortedLists(stored.subtopologies) !== withSortedLists(own.subtopologies))
       return `the topology stored for epoch ${own.epoch} is not that of its members`;
   }
   return undefined;
+}
+
+/** Topologies that differ only in the order of their lists count as one. */
+function withSortedLists(value: unknown): string {
+  return JSON.stringify(value, (_, part) =>
+    Array.isArray(part) ? part.map(withSortedLists).sort() : part,
+  );
 }
 
 /** An update that is adopted while other members run keeps A to D. */
