@@ -282,7 +282,7 @@ const ONE_TASK = { ...exactlyOnce(), shape: 'keyed', tasks: 1 };
 
 export const RESTARTED_WITHOUT_TASK: Scenario = {
   id: 'crash-idle-successor',
-  title: 'aborts the old transaction of a restarted process that gets no task',
+  title: 'aborts the old transaction of a restarted process while it has no task',
   options: ONE_TASK,
   open: behindProxy,
   run(app, gateway) {

@@ -103,7 +103,7 @@ const LATE_TOPIC: Scenario = {
   id: 'short-topic',
   title: 'stops an application whose source topic is created 3 s after its join',
   options: {},
-  // By default, the gateway needs up to 5 s more to notice the topic, which can end both waits.
+  // By default, the gateway can notice the topic 5 s late, and then the patient application stops too.
   flags: ['--set', 'upstream.metadata.poll.ms=100'],
   async run(patient, gateway) {
     const hasty = new DirectApplication('short-hasty', patient.cluster, gateway, {});

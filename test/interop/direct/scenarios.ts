@@ -24,7 +24,7 @@ export type Scenario = {
   /** Further flags of `headgate serve`. */
   readonly flags?: readonly string[];
   /** A documented fault of Kafka that may end a thread here. No other error may. */
-  readonly threadDeath?: 'missingTask';
+  readonly excusedDeath?: 'missingTask';
   /** Opens a gateway other than the usual one. */
   open?(cluster: Cluster): Promise<MeteredGateway>;
   run(app: DirectApplication, gateway: MeteredGateway): Promise<void>;
@@ -63,7 +63,7 @@ export function defineScenarios(
 }
 
 async function runScenario(scenario: Scenario, cluster: Cluster) {
-  const { id, options, flags = [], threadDeath, open, run } = scenario;
+  const { id, options, flags = [], excusedDeath, open, run } = scenario;
   const gateway = await (open?.(cluster) ??
     MeteredGateway.open(cluster.folder, ['--upstream', cluster.brokers, ...flags]));
   const app = new DirectApplication(id, cluster, gateway, options);
@@ -71,9 +71,9 @@ async function runScenario(scenario: Scenario, cluster: Cluster) {
     await run(app, gateway);
     const deaths = app.events('uncaught');
     const isExcused = (death: object) =>
-      threadDeath !== undefined && JSON.stringify(death).includes(EXCEPTIONS[threadDeath].quote);
+      excusedDeath !== undefined && JSON.stringify(death).includes(EXCEPTIONS[excusedDeath].quote);
     expect(deaths.filter((death) => !isExcused(death))).to.deep.equal([]);
-    if (threadDeath) console.log(`      ${id} excused: ${threadDeath} (${deaths.length})`);
+    if (excusedDeath) console.log(`      ${id} excused: ${excusedDeath} (${deaths.length})`);
   } catch (error) {
     console.log(`      ${id} failed: ${error}\n${app.problems().join('\n')}`);
     throw error;
