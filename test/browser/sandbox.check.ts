@@ -23,16 +23,18 @@ describe('the sandbox in the console', () => {
     const handover = () => page.locator('.handover');
     const follow = (task: string) =>
       page.getByRole('navigation', { name: 'Task to follow' }).getByText(task).click();
-    const boxesOf = async (locator: Locator) =>
-      Promise.all(
-        (await locator.all()).map(async (one) => (await one.boundingBox()) ?? expect.fail()),
+    /** Measures in one step, because a live update can replace an element between two. */
+    const boxesOf = (selector: string) =>
+      page.evaluate<Record<'x' | 'y' | 'width' | 'height', number>[]>(
+        `[...document.querySelectorAll('${selector}')].map((one) => one.getBoundingClientRect().toJSON())`,
       );
 
-    async function expectInside(locator: Locator, right: number, bottom = Infinity): Promise<void> {
-      const boxes = await boxesOf(locator);
+    async function expectInside(selector: string, right: number, bottom = Infinity): Promise<void> {
+      const boxes = await boxesOf(selector);
       expect(boxes).to.have.length.above(0);
       const outside = boxes.filter(
-        ({ x, y, width, height }) => x < 0 || x + width > right || y + height > bottom,
+        ({ x, y, width, height }) =>
+          width === 0 || x < 0 || x + width > right || y + height > bottom,
       );
       expect(outside).to.deep.equal([]);
     }
@@ -79,8 +81,8 @@ describe('the sandbox in the console', () => {
       ]).to.deep.equal(['1', '0.3']);
       await see(handover(), /sandbox-[13]-t1 has the task/);
       expect(await page.evaluate('scrollY')).to.equal(0);
-      await expectInside(page.locator('.outline-chart, .events, .processes'), 1360, 860);
-      await expectInside(page.locator('.outline-chart'), (await boxesOf(events()))[0]?.x ?? 0);
+      await expectInside('.outline-chart, .events, .processes', 1360, 860);
+      await expectInside('.outline-chart', (await boxesOf('.events'))[0]?.x ?? 0);
       await see(events(), /received (\d tasks?, )?\d standbys?/);
 
       await events()
@@ -96,8 +98,8 @@ describe('the sandbox in the console', () => {
       await see(events(), 'sandbox-4-t1 joined the group');
       await row('sandbox-2').waitFor({ state: 'detached' });
       await see(processes(), /Revoking \d active task/);
-      await expectInside(page.locator('.outline-chart > g, .chip'), 390);
-      const states = await boxesOf(page.locator('.node'));
+      await expectInside('.outline-chart > g, .chip', 390);
+      const states = await boxesOf('.node');
       expect(Math.min(...states.map(({ height }) => height))).to.be.above(30);
 
       await press('Freeze sandbox-1');
