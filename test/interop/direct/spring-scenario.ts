@@ -45,10 +45,11 @@ function argumentsOf(
   headgate: string,
   classPath: string,
   name: string,
+  mode: 'direct' | 'gateway' = 'direct',
 ): string[] {
   const { folder, brokers } = app.cluster;
   const properties = {
-    ...directProperties(brokers, headgate),
+    ...(mode === 'direct' && directProperties(brokers, headgate)),
     ...EOS.config,
     'application.id': app.id,
     'client.id': `${app.id}-${name}`,
@@ -62,7 +63,7 @@ function argumentsOf(
       `--${server}.address=127.0.0.1`,
       `--${server}.port=0`,
     ]),
-    `--spring.kafka.bootstrap-servers=${brokers}`,
+    `--spring.kafka.bootstrap-servers=${mode === 'direct' ? brokers : headgate}`,
     `--spring.kafka.streams.application-id=${app.id}`,
     ...Object.entries(properties).map(
       ([key, value]) => `--spring.kafka.streams.properties[${key}]=${value}`,
@@ -72,7 +73,7 @@ function argumentsOf(
 
 export const SPRING_BOOT: Scenario = {
   id: 'spring',
-  title: 'runs a Spring Boot application with setClientSupplier, and stops one without it',
+  title: 'runs a Spring Boot application only with its bean, and returns to the gateway without it',
   options: {},
   async run(app, gateway) {
     const classPath = await build(mkdtempSync(join(app.cluster.folder, 'spring-')));
@@ -82,14 +83,24 @@ export const SPRING_BOOT: Scenario = {
     expect(code).to.equal(1);
     expect(output).to.contain('call StreamsBuilderFactoryBean.setClientSupplier');
 
-    const child = spawn('java', [...args, '--supplier=true'], { stdio: 'ignore' });
+    const direct = spawn('java', [...args, '--supplier=true'], { stdio: 'ignore' });
+    const children = [direct];
     try {
       await app.feed(4);
       await app.progresses();
       expect((await app.settled(1)).members[0]?.isDirect).to.equal(true);
+
+      const backArgs = argumentsOf(app, gateway.bootstrap, classPath, 'b', 'gateway');
+      const back = spawn('java', backArgs, { stdio: 'ignore' });
+      children.push(back);
+      await app.settled(2);
+      direct.kill('SIGTERM');
+      await once(direct, 'exit');
+      expect((await app.settled(1)).members[0]?.isDirect).to.equal(false);
+      await app.progresses();
       await app.expectExactOutput();
     } finally {
-      if (child.kill('SIGKILL')) await once(child, 'exit');
+      for (const child of children) if (child.kill('SIGKILL')) await once(child, 'exit');
     }
   },
 };

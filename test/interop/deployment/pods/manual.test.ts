@@ -95,6 +95,17 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
     expect(await observe(() => sleep(10_000))).to.deep.include({ starts: 0, tasksAtStop: [] });
   });
 
+  it("shows each member's mode in a pod of Headgate", async () => {
+    const members = (app: string) =>
+      cluster.shell(
+        `kubectl exec deployment/headgate -- headgate groups members ${app} --admin 127.0.0.1:10093`,
+      );
+    expect(await members('payments')).to.match(/\bdirect\b/);
+    expect(await members('orders'))
+      .to.contain('orders-')
+      .and.not.to.match(/\bdirect\b/);
+  });
+
   for (const app of APPLICATIONS) {
     it(`restarts ${app}, and stops no pod with an active task`, async () => {
       const outcome = await observe(async () => {
