@@ -3,7 +3,7 @@
 // dependency, and in a global installation from Git, for which npm installs no dev dependencies.
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 
 /** Overrides the flags that a nested npm command inherits from a global installation. */
 const IN_THIS_FOLDER = '--global=false --location=project --prefix=.';
@@ -33,6 +33,4 @@ if (compiler.status !== 0) {
   // Without --ignore-scripts, this script would run again and re2 would be compiled.
   npm('install --include=dev --include=optional --ignore-scripts --no-save');
 }
-// An installation or a package gets a full build, whatever has happened to dist/.
-rmSync('dist/tsconfig.tsbuildinfo', { force: true });
 npm('run --silent build');

@@ -2,12 +2,12 @@
 // Deleting all of dist/ would break a server that runs from it, and would drop the executable bit
 // that `npm link` sets on main.js.
 
-import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** The bundler overwrites the same few files here on every build. */
 const CONSOLE_BUNDLE = join('dist', 'console');
-/** The compiler skips the files that this record lists as written, even if they are gone. */
+/** The compiler writes this last, and then trusts it instead of the files in dist/. */
 const BUILD_RECORD = join('dist', 'tsconfig.tsbuildinfo');
 
 function removeStaleOutput(outputDir, sourceDir) {
@@ -19,10 +19,21 @@ function removeStaleOutput(outputDir, sourceDir) {
       removeStaleOutput(output, source);
       if (readdirSync(output).length === 0) rmdirSync(output);
     } else if (!existsSync(source.replace(/\.js(\.map)?$/, '.ts'))) {
-      rmSync(BUILD_RECORD, { force: true });
       rmSync(output);
     }
   }
 }
 
+/**
+ * Whether dist/ has changed since the last complete build. A deletion changes the time of its folder.
+ * @type {() => boolean}
+ */
+function isRecordOutdated() {
+  const { mtimeMs } = statSync(BUILD_RECORD);
+  return ['', ...readdirSync('dist', { recursive: true, encoding: 'utf8' })]
+    .map((name) => join('dist', name))
+    .some((path) => !path.startsWith(CONSOLE_BUNDLE) && statSync(path).mtimeMs > mtimeMs);
+}
+
 if (existsSync('dist')) removeStaleOutput('dist', '.');
+if (existsSync(BUILD_RECORD) && isRecordOutdated()) rmSync(BUILD_RECORD);
