@@ -67,7 +67,7 @@ export function isLive(
 }
 
 /** The time for which the coordinator itself has kept the member waiting does not count. */
-function isOverdue(
+export function isOverdue(
   { nowMs, settings, ownDelayMs }: HandoverView['context'],
   sinceMs: number,
   intervalMs: number,

@@ -40,6 +40,7 @@ import {
   selectTaskLists,
   statusesOf,
 } from './response.ts';
+import { lastReportOf, standingReport } from './standing-report.ts';
 
 /** A heartbeat that has passed validation and has updated the group. */
 export type AcceptedHeartbeat = Omit<DeferredHeartbeat, 'run'> & {
@@ -60,10 +61,10 @@ export function concludeHeartbeat(
 ): HeartbeatResponse {
   const { context } = builder;
   const { request, client } = heartbeat;
-  const owned = ownedTasks(request);
   const stored = builder.member(request.memberId);
   const { memberId } = stored;
   const before = heartbeat.resumed ? resumeStaticMember(stored) : stored;
+  const owned = ownedTasks(request) ?? standingReport(builder, before);
   if (owned !== undefined) trackRoleChange(builder, before, owned);
   const after = reconcileMember(builder, before, owned, heartbeat);
   builder.addEffect(sessionTimerEffect(after, context.settings));
@@ -124,7 +125,8 @@ export function concludeHeartbeat(
   if (opensTasks && (tracksLag || protectsHandovers || keepsStandbys))
     recordTaskChange(builder, before, after);
   if (bumpsEndpointEpoch && storesEndpointEpoch) builder.updateTransient({ endpointEpoch });
-  recordResponse(builder, memberId, { acknowledged, onShortInterval });
+  const lastReport = acknowledged ? undefined : lastReportOf(memberTransient, before, owned);
+  recordResponse(builder, memberId, { acknowledged, lastReport, onShortInterval });
   const intervalMs = onShortInterval
     ? Math.min(shortIntervalMs, heartbeatIntervalMs)
     : heartbeatIntervalMs;
@@ -205,23 +207,33 @@ function reconcileMember(
 
 /**
  * Stores whether the member has acknowledged its tasks and whether it was given the short heartbeat
- * interval. Allocates nothing if both are unchanged.
+ * interval. Allocates nothing if nothing has changed.
  */
 function recordResponse(
   builder: DecisionBuilder,
   memberId: string,
-  { acknowledged, onShortInterval }: Pick<MemberTransientState, 'acknowledged' | 'onShortInterval'>,
+  {
+    acknowledged,
+    lastReport,
+    onShortInterval,
+  }: Pick<MemberTransientState, 'acknowledged' | 'lastReport' | 'onShortInterval'>,
 ): void {
   const memberTransient = builder.transientOf(memberId);
   if (
     acknowledged === memberTransient.acknowledged &&
+    lastReport === memberTransient.lastReport &&
     onShortInterval === memberTransient.onShortInterval
   )
     return;
   const unacknowledgedSinceMs = acknowledged
     ? undefined
     : (memberTransient.unacknowledgedSinceMs ?? builder.context.nowMs);
-  builder.updateMemberTransient(memberId, { acknowledged, unacknowledgedSinceMs, onShortInterval });
+  builder.updateMemberTransient(memberId, {
+    acknowledged,
+    unacknowledgedSinceMs,
+    lastReport,
+    onShortInterval,
+  });
   const delta = Number(onShortInterval) - Number(memberTransient.onShortInterval);
   if (delta === 0) return;
   builder.updateTransient({ shortIntervalMembers: builder.transient.shortIntervalMembers + delta });

@@ -137,6 +137,7 @@ export function copyMemberTransient(
     libraryRoute: state.libraryRoute,
     acknowledged: state.acknowledged,
     unacknowledgedSinceMs: state.unacknowledgedSinceMs,
+    lastReport: state.lastReport,
     onShortInterval: state.onShortInterval,
   };
   if (state.offer !== undefined) copy.offer = state.offer;

@@ -91,6 +91,7 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   libraryRoute: undefined,
   acknowledged: true,
   unacknowledgedSinceMs: undefined,
+  lastReport: undefined,
   onShortInterval: false,
 };
 
