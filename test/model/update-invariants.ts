@@ -83,13 +83,25 @@ function checkStoredTopologies(setup: Setup, state: ModelState): string | undefi
   for (const own of running) {
     const stored = [topology, ...otherTopologies].find(({ epoch }) => epoch === own.epoch);
     if (stored === undefined || stored.subtopologies === own.subtopologies) continue;
-    if (withSortedLists(stored.subtopologies) !== withSortedLists(own.subtopologies))
+    if (contentOf(stored) !== contentOf(own))
       return `the topology stored for epoch ${own.epoch} is not that of its members`;
   }
   return undefined;
 }
 
-/** Topologies that differ only in the order of their lists count as one. */
+/** Topologies that differ only in the order of their lists count as one. Indexes become names first. */
+function contentOf({ subtopologies }: Topology): string {
+  const lists = ['sourceTopics', 'sourceTopicRegex', 'repartitionSourceTopics'] as const;
+  return withSortedLists(
+    subtopologies.map((part) => ({
+      ...part,
+      copartitionGroups: part.copartitionGroups.map((group) =>
+        lists.map((list) => ({ [list]: group[list].map((index) => part[list][index]) })),
+      ),
+    })),
+  );
+}
+
 function withSortedLists(value: unknown): string {
   return JSON.stringify(value, (_, part) =>
     Array.isArray(part) ? part.map(withSortedLists).sort() : part,
