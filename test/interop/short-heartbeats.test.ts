@@ -103,8 +103,6 @@ const LATE_TOPIC: Scenario = {
   id: 'short-topic',
   title: 'stops an application whose source topic is created 3 s after its join',
   options: {},
-  // By default, the gateway can notice the topic 5 s late, and then the patient application stops too.
-  flags: ['--set', 'upstream.metadata.poll.ms=100'],
   async run(patient, gateway) {
     const hasty = new DirectApplication('short-hasty', patient.cluster, gateway, {});
     await shorten(hasty, gateway);

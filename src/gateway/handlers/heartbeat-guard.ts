@@ -63,6 +63,8 @@ const MUST_REJOIN: Rejection = [
 ];
 /** How long a heartbeat waits for the cluster before it gets a retriable error. */
 const UPSTREAM_TIMEOUT_MS = 5_000;
+/** How long a heartbeat waits to learn whether its missing topics exist now. */
+const MISSING_TOPICS_WAIT_MS = 1_000;
 
 /** The error that a joining member gets for each placeholder status other than `joined`. */
 const PLACEHOLDER_ERRORS: Readonly<Record<Exclude<PlaceholderStatus, 'joined'>, Rejection>> = {
@@ -83,9 +85,9 @@ const PLACEHOLDER_ERRORS: Readonly<Record<Exclude<PlaceholderStatus, 'joined'>, 
  *
  * A join waits for current topic metadata, and until the gateway's own member, the placeholder, has
  * joined the upstream group. After a restart, a stored group's heartbeats wait for its topic
- * metadata, because unfetched topics would appear to be missing. Other heartbeats go straight to
- * the coordinator, even if the cluster is unreachable. All heartbeats are rejected for a group that
- * another gateway has taken over.
+ * metadata, because unfetched topics would appear to be missing. While a source topic is missing, a
+ * heartbeat first looks for it. Other heartbeats go straight to the coordinator, even if the cluster
+ * is unreachable. All heartbeats are rejected for a group that another gateway has taken over.
  */
 export class HeartbeatGuard {
   private readonly deps: HeartbeatGuardDependencies;
@@ -125,14 +127,17 @@ export class HeartbeatGuard {
           : this.answerFormerMember(request, groupId, local(request));
       }
       if (memberEpoch > JOIN_EPOCH) {
-        const group = coordinator().view(groupId)?.group;
+        const view = coordinator().view(groupId);
+        const group = view?.group;
+        const lacksSources =
+          view?.transient.configured?.problem?.status === 'MISSING_SOURCE_TOPICS';
         const mayBeGone = (group?.state ?? 'Empty') === 'Empty' || migrations.isMigrating(groupId);
         const mayBeStale =
           ownership !== undefined && (group?.members.get(memberId)?.memberEpoch ?? 0) < memberEpoch;
         const response =
-          this.groupsWithMetadata.has(groupId) && !mayBeStale
+          this.groupsWithMetadata.has(groupId) && !mayBeStale && !lacksSources
             ? local(request)
-            : this.defer(local, request, this.prepareHeartbeat(groupId, mayBeStale));
+            : this.defer(local, request, this.prepareHeartbeat(groupId, mayBeStale, lacksSources));
         return mayBeGone ? this.answerFormerMember(request, groupId, response) : response;
       }
       return this.defer(local, request, this.prepareJoin(request, groupId)).finally(() =>
@@ -203,8 +208,18 @@ export class HeartbeatGuard {
     }
   }
 
-  private async prepareHeartbeat(groupId: string, mayBeStale: boolean): Promise<Outcome> {
+  private async prepareHeartbeat(
+    groupId: string,
+    mayBeStale: boolean,
+    lacksSources: boolean,
+  ): Promise<Outcome> {
+    const { coordinator, topics, clock } = this.deps;
     if (mayBeStale && !(await this.isStillOwner(groupId))) return WAITING;
+    if (lacksSources) {
+      // A client stops after two heartbeat intervals without a source topic, so the next poll is too late.
+      const names = topicsOf(coordinator().view(groupId)?.group.topology);
+      await withTimeout(clock, MISSING_TOPICS_WAIT_MS, topics.ensureKnown(names));
+    }
     return this.loadStoredTopics(groupId);
   }
 

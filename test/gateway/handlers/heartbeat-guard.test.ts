@@ -5,7 +5,7 @@ import {
 } from '../../../src/gateway/handlers/heartbeat-guard.ts';
 import { responseBody, withBody } from '../../../src/gateway/proxy/local-response.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { GroupFixture } from '../../support/machines/group-fixture.ts';
+import { GroupFixture, statusesOf } from '../../support/machines/group-fixture.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { incoming } from '../../support/server/incoming.ts';
 
@@ -21,7 +21,7 @@ describe('HeartbeatGuard', () => {
       const group = { state: 'Stable', members: new Map(), topology, otherTopologies: [] };
       let fetches = 0;
       const guard = new HeartbeatGuard({
-        coordinator: () => ({ view: () => ({ group }) }),
+        coordinator: () => ({ view: () => ({ group, transient: {} }) }),
         placeholders: { isFenced: () => false },
         migrations: { isMigrating: () => false },
         topics: { ensureCached: async () => ++fetches, isCached: () => true },
@@ -35,6 +35,52 @@ describe('HeartbeatGuard', () => {
       expect(fetches).to.equal(forgets ? 2 : 1);
     });
   }
+
+  describe('of a group whose source topic is missing', () => {
+    function guardWith(ensureKnown: (fixture: GroupFixture) => Promise<unknown>) {
+      const fixture = new GroupFixture();
+      fixture.coordinator.setTopic('in', 0);
+      fixture.join('A');
+      const clock = new ManualClock();
+      const fetched: string[] = [];
+      const guard = new HeartbeatGuard({
+        coordinator: () => ({ view: () => fixture.coordinator.entry }),
+        placeholders: { isFenced: () => false },
+        migrations: { isMigrating: () => false },
+        topics: {
+          ensureCached: async () => true,
+          isCached: () => true,
+          ensureKnown: (names: string[]) => {
+            fetched.push(...names);
+            return ensureKnown(fixture);
+          },
+        },
+        clock,
+      } as unknown as HeartbeatGuardDependencies);
+      const handle = guard.handler(async () => statusesOf(fixture.heartbeat('A')) as never);
+      const memberFields = { groupId: 'g', memberId: 'A', memberEpoch: 1 };
+      return { clock, fetched, heartbeat: () => handle({ ...incoming(0), memberFields }) };
+    }
+
+    it('looks for the topic before each heartbeat, until it exists', async () => {
+      let exists = false;
+      const { fetched, heartbeat } = guardWith(async ({ coordinator }) => {
+        if (exists) coordinator.setTopic('in', 2);
+      });
+      expect(String(await heartbeat())).to.contain('MISSING_SOURCE_TOPICS');
+      exists = true;
+      expect(String(await heartbeat())).not.to.contain('MISSING_SOURCE_TOPICS');
+      await heartbeat();
+      expect(fetched).to.deep.equal(['in', 'in']);
+    });
+
+    it('answers after a second if the cluster does not', async () => {
+      const { clock, heartbeat } = guardWith(() => new Promise(() => undefined));
+      const response = heartbeat();
+      await clock.advance(1_000);
+      expect(String(await response)).to.contain('MISSING_SOURCE_TOPICS');
+    });
+  });
 
   it('passes on the join of a known member only once the ownership of its shard is confirmed', async () => {
     const fixture = new GroupFixture({ topology: 'T' });
