@@ -217,8 +217,9 @@ export class HeartbeatGuard {
     if (mayBeStale && !(await this.isStillOwner(groupId))) return WAITING;
     if (lacksSources) {
       // A client stops after two heartbeat intervals without a source topic, so the next poll is too late.
+      // The other topics are fetched too, because it stops at once if their partition counts seem to differ.
       const names = topicsOf(coordinator().view(groupId)?.group.topology);
-      await withTimeout(clock, MISSING_TOPICS_WAIT_MS, topics.ensureKnown(names));
+      await withTimeout(clock, MISSING_TOPICS_WAIT_MS, topics.ensureCurrent(names));
     }
     return this.loadStoredTopics(groupId);
   }

@@ -37,8 +37,8 @@ describe('HeartbeatGuard', () => {
   }
 
   describe('of a group whose source topic is missing', () => {
-    function guardWith(ensureKnown: (fixture: GroupFixture) => Promise<unknown>) {
-      const fixture = new GroupFixture();
+    function guardWith(ensureCurrent: (fixture: GroupFixture) => Promise<unknown>) {
+      const fixture = new GroupFixture({ topology: 'T' });
       fixture.coordinator.setTopic('in', 0);
       fixture.join('A');
       const clock = new ManualClock();
@@ -50,9 +50,9 @@ describe('HeartbeatGuard', () => {
         topics: {
           ensureCached: async () => true,
           isCached: () => true,
-          ensureKnown: (names: string[]) => {
-            fetched.push(...names);
-            return ensureKnown(fixture);
+          ensureCurrent: (names: string[]) => {
+            fetched.push(names.toSorted().join());
+            return ensureCurrent(fixture);
           },
         },
         clock,
@@ -62,7 +62,7 @@ describe('HeartbeatGuard', () => {
       return { clock, fetched, heartbeat: () => handle({ ...incoming(0), memberFields }) };
     }
 
-    it('looks for the topic before each heartbeat, until it exists', async () => {
+    it('fetches all its topics before each heartbeat, until that one exists', async () => {
       let exists = false;
       const { fetched, heartbeat } = guardWith(async ({ coordinator }) => {
         if (exists) coordinator.setTopic('in', 2);
@@ -71,7 +71,7 @@ describe('HeartbeatGuard', () => {
       exists = true;
       expect(String(await heartbeat())).not.to.contain('MISSING_SOURCE_TOPICS');
       await heartbeat();
-      expect(fetched).to.deep.equal(['in', 'in']);
+      expect(fetched).to.deep.equal(Array(2).fill('app-store-changelog,in'));
     });
 
     it('answers after a second if the cluster does not', async () => {
