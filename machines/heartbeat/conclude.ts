@@ -125,7 +125,7 @@ export function concludeHeartbeat(
   if (opensTasks && (tracksLag || protectsHandovers || keepsStandbys))
     recordTaskChange(builder, before, after);
   if (bumpsEndpointEpoch && storesEndpointEpoch) builder.updateTransient({ endpointEpoch });
-  const lastReport = acknowledged ? undefined : lastReportOf(memberTransient, before, owned);
+  const lastReport = acknowledged ? undefined : lastReportOf(builder, before, owned);
   recordResponse(builder, memberId, { acknowledged, lastReport, onShortInterval });
   const intervalMs = onShortInterval
     ? Math.min(shortIntervalMs, heartbeatIntervalMs)

@@ -29,7 +29,7 @@ const SUCCESSORS_MAX = 16;
  * either connection may be the abandoned one, so the previous connection counts as new too.
  *
  * After a load no connection is known, and neither is what the member has acknowledged. A heartbeat is then
- * accepted if it lists the member's active tasks and its offsets.
+ * accepted if it lists the member's active tasks and its offsets, and has task lists if a revocation is pending.
  *
  * @returns Undefined if the request may be processed.
  */
@@ -48,6 +48,7 @@ export function requestRepetition(
     connectionId === (unconfirmedConnectionId ?? connection?.id) ||
     (connection === undefined &&
       !omitsActiveTask(member, request) &&
+      (member.state !== 'unrevokedTasks' || ownedTasks(request) !== undefined) &&
       !isReportLost(builder, request, client));
   if (isAccepted) {
     if (unconfirmedConnectionId !== undefined)

@@ -6,9 +6,8 @@
 import { isOverdue } from '../handover/receivers.ts';
 import type { Member } from '../model/member.ts';
 import { isJavaClient } from '../model/presence.ts';
-import { isSubset, sameTasksByRole, unionTasks } from '../model/task-list.ts';
-import { ROLES, type TasksByRole } from '../model/tasks.ts';
-import type { MemberTransientState } from '../model/transient-state.ts';
+import { sameTasksByRole, subtractTasks, unionTasks } from '../model/task-list.ts';
+import { ROLES, type TaskList, type TasksByRole } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 
 /**
@@ -31,16 +30,27 @@ export function standingReport(builder: DecisionBuilder, member: Member): TasksB
 
 /**
  * Returns what a member has reported last, as of a heartbeat that leaves its assignment unacknowledged.
- * A report of tasks that the member did not hold is not kept, so that a client cannot fill the memory.
+ * A report of unknown tasks is not kept, so that a client cannot fill the memory.
  */
 export function lastReportOf(
-  { acknowledged, lastReport }: MemberTransientState,
-  { assigned, pendingRevocation }: Member,
+  builder: DecisionBuilder,
+  { memberId, assigned, pendingRevocation }: Member,
   owned: TasksByRole | undefined,
 ): TasksByRole | undefined {
+  const { acknowledged, lastReport } = builder.transientOf(memberId);
   if (owned === undefined) return acknowledged ? assigned : lastReport;
-  const held = ROLES.flatMap((role) => [assigned[role], pendingRevocation[role]]).reduce(
-    unionTasks,
+  const subtopologies = builder.transient.configured?.subtopologies ?? [];
+  const unheld = ROLES.flatMap((role) => [
+    assigned[role],
+    pendingRevocation[role],
+  ]).reduce<TaskList>(
+    (tasks, held) => subtractTasks(tasks, held),
+    ROLES.map((role) => owned[role]).reduce(unionTasks),
   );
-  return ROLES.every((role) => isSubset(owned[role], held)) ? owned : undefined;
+  const isKnown = unheld.every(({ subtopologyId, partitions }) => {
+    const taskCount =
+      subtopologies.find((one) => one.subtopologyId === subtopologyId)?.taskCount ?? 0;
+    return partitions.every((partition) => partition >= 0 && partition < taskCount);
+  });
+  return isKnown ? owned : undefined;
 }

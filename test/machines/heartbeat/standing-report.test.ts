@@ -64,6 +64,27 @@ describe('a Java member that omits its task lists', () => {
     expect([stateOfB(), isAcknowledged()]).to.deep.equal(['stable []|0:[0]', true]);
   });
 
+  it('has acknowledged a standby that it reported after its withdrawal, and is given again', () => {
+    const { group, run, assign, stateOfB, isAcknowledged } = startGroup();
+    assign({ standby: '0:[0]' });
+    const { standbyTasks } = group.member('B').request('told');
+    assign({});
+    run(10);
+    group.heartbeat('B', 'told', { with: { standbyTasks } });
+    assign({ standby: '0:[0]' });
+    run(10);
+    expect([stateOfB(), isAcknowledged()]).to.deep.equal(['stable []|0:[0]', true]);
+  });
+
+  it('must repeat its heartbeat if the group is loaded during its revocation', () => {
+    const { group, assign } = startGroup();
+    assign({ standby: '0:[0]' });
+    assign({});
+    group.coordinator.failOver();
+    const options = { with: { taskOffsets: [], taskEndOffsets: [] } };
+    expect(group.heartbeat('B', 'silent', options)?.error).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
+  });
+
   it('does not release a standby that it has reported', () => {
     const { group, run, assign, stateOfB } = startGroup();
     assign({ standby: '0:[0]' });
