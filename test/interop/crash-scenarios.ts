@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { transactionalIdOf } from '../../machines/model/stream-thread.ts';
-import type { JournalResponse } from '../../src/admin/views.ts';
 import {
   type Cluster,
   DirectApplication,
@@ -16,6 +15,7 @@ import {
 } from '../support/direct/direct-application.ts';
 import { ONE_STANDBY } from '../support/direct/faults.ts';
 import { MeteredGateway } from '../support/direct/metered-gateway.ts';
+import { readJournal } from '../support/kafka/lag-api.ts';
 import type { LoadClient } from '../support/kafka/load-client.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -45,8 +45,7 @@ function ownApis({ upstream }: MeteredGateway): readonly string[] {
 }
 
 async function journalOf({ id }: DirectApplication, { admin }: MeteredGateway): Promise<string[]> {
-  const response = await fetch(`http://${admin}/groups/${id}/journal?limit=1000`);
-  const { entries } = (await response.json()) as JournalResponse;
+  const entries = await readJournal(admin, id);
   return entries.filter(({ cause }) => cause === 'open transaction').flatMap((e) => e.because);
 }
 

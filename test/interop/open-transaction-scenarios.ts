@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { DrainResponse } from '../../src/admin/api/types.ts';
 import { LATEST, READ_COMMITTED, READ_UNCOMMITTED } from '../../src/wire/messages/list-offsets.ts';
+import { readJournal } from '../support/kafka/lag-api.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { type Application, EXACTLY_ONCE } from './lag/application.ts';
@@ -98,8 +99,7 @@ export const OPEN_TRANSACTION_SCENARIOS: readonly Scenario[] = [
       expect(await endsOf(app, READ_COMMITTED)).to.deep.equal([0n, 0n]);
       await startSecond(app, config);
       await waitFor('the drain', async () => (await drain(app)).safe, WAIT);
-      const journal = await fetch(`http://${app.rig.admin}/groups/${app.id}/journal`);
-      const text = await journal.text();
+      const text = JSON.stringify(await readJournal(app.rig.admin, app.id));
       expect(text).to.include('drain');
       expect(text.match(/[^"]*open transaction[^"]*/g) ?? []).to.deep.equal([]);
     },

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import type { JournalResponse } from '../../src/admin/views.ts';
 import { entryLines } from '../../src/history/entry-text.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { Deployment, type Instance, runningTasks } from '../support/kafka/deployment.ts';
+import { readJournal } from '../support/kafka/lag-api.ts';
 
 const GROUP_ID = 'placement';
 const OUTPUT = 'placement-counts';
@@ -41,8 +41,7 @@ export function placementCases(gateway: () => { bootstrap: string; admin: string
   }
 
   async function journalSince(sinceMs: number): Promise<string> {
-    const response = await fetch(`http://${gateway().admin}/groups/${GROUP_ID}/journal?limit=1000`);
-    const { entries } = (await response.json()) as JournalResponse;
+    const entries = await readJournal(gateway().admin, GROUP_ID);
     const text = entries.filter(({ atMs }) => atMs >= sinceMs).flatMap(entryLines);
     return text.join('\n');
   }

@@ -43,7 +43,6 @@ describe('direct mode on Kafka 3.9, with Kafka Streams 4.4 and 4.2', () => {
       REFUSED,
       GUARDED_UPDATE,
       ABORTED_CANARY,
-      DRAINED_RESTART,
       killed('crash', 'gateway'),
     ],
     (scenario) => cluster(scenario === UNREACHABLE || scenario === REFUSED ? 1 : 0),
@@ -101,6 +100,11 @@ describe('direct mode on Kafka 3.9, with Kafka Streams 4.4 and 4.2', () => {
       await app.stop().finally(() => gateway.close());
     }
   });
+
+  // A starved exactly-once thread commits after every few records, so it can go minutes without a
+  // poll. It applies no assignment meanwhile, which would outlast the drain's timeout.
+  describe('once the other scenarios have ended', () =>
+    defineScenarios([DRAINED_RESTART], () => cluster()));
 });
 
 extended(() => {

@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { OverviewResponse } from '../../../src/admin/api/types.ts';
-import type { JournalResponse } from '../../../src/admin/views.ts';
 import {
   type Cluster,
   DirectApplication,
@@ -15,7 +14,7 @@ import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { EXCEPTIONS } from '../../support/exceptions.ts';
 import { LONG_TRANSACTIONS } from '../../support/ha/failover-rig.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
-import { waitForResponse } from '../../support/kafka/lag-api.ts';
+import { readJournal, waitForResponse } from '../../support/kafka/lag-api.ts';
 
 export type Scenario = {
   readonly id: string;
@@ -112,8 +111,7 @@ export async function survives(
 }
 
 async function journalOf(app: DirectApplication, { admin }: MeteredGateway): Promise<string> {
-  const response = await fetch(`http://${admin}/groups/${app.id}/journal?limit=1000`);
-  const { entries } = (await response.json()) as JournalResponse;
+  const entries = await readJournal(admin, app.id);
   return entries.flatMap(({ because }) => because).join('\n');
 }
 

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
+import type { JournalResponse } from '../../../src/admin/views.ts';
 import type { LagResponse } from '../../../src/lag/types.ts';
 import { waitFor } from '../wait-for.ts';
 
@@ -26,6 +27,12 @@ export function waitForResponse<T>(
     pause: () => sleep(POLL_INTERVAL_MS),
     details: () => body,
   });
+}
+
+/** Repeats the request, because a server that is too busy to read the journal in time answers 503. */
+export async function readJournal(admin: string, groupId: string) {
+  const url = `http://${admin}/groups/${groupId}/journal?limit=1000`;
+  return (await waitForResponse<JournalResponse>('the journal', url, () => true)).entries;
 }
 
 /** Also checks that no response on the way has a negative figure. */
