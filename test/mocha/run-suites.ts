@@ -63,18 +63,16 @@ const TIMED_FILES = [
   'interop/drill',
   'interop/lag/long-run',
   'interop/lag/verdicts',
+  'interop/random-applications',
   'interop/routine-operations',
   'interop/short-heartbeats',
 ];
-/** Its judge allows a task to pause for only 5 s, which the ordinary cases of other files can cause. */
-const STRICTLY_TIMED_FILE = 'interop/random-applications';
 const BROWSER_FILE_WITH_BROKER = 'browser/streams-application';
 
 const filters = process.argv.slice(2);
 const isSelected = (name: string) =>
   filters.length === 0 || filters.some((text) => name.includes(text));
-const runsAlone = (name: string) =>
-  name === STRICTLY_TIMED_FILE || (IS_EXTENDED && TIMED_FILES.includes(name));
+const runsAlone = (name: string) => IS_EXTENDED && TIMED_FILES.includes(name);
 const outputFiles = readdirSync(OUTPUT_FOLDER, { recursive: true, encoding: 'utf8' })
   .map((file) => OUTPUT_FOLDER + file)
   .filter((file) => file.endsWith('.js') && isSelected(nameOf(file)))
