@@ -44,7 +44,7 @@ export type MemberTransientState = {
   readonly acknowledged: boolean;
   /** Wall-clock time from which it has not. */
   readonly unacknowledgedSinceMs?: number | undefined;
-  /** The lists that it has reported instead. */
+  /** The task lists that the member reported last. Kept only while it is unacknowledged. */
   readonly lastReport?: TasksByRole | undefined;
   /** Whether the last response shortened the heartbeat interval. */
   readonly onShortInterval: boolean;

@@ -1,6 +1,6 @@
 // Removes compiled files whose source no longer exists, so that they are neither tested nor packed.
 // Deleting all of dist/ would break a server that runs from it, and would drop the executable bit
-// that `npm link` sets on main.js.
+// that `npm link` sets on main.js. Also forces a full build if anything else has changed dist/.
 
 import { existsSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';

@@ -216,8 +216,8 @@ export class HeartbeatGuard {
     const { coordinator, topics, clock } = this.deps;
     if (mayBeStale && !(await this.isStillOwner(groupId))) return WAITING;
     if (lacksSources) {
-      // A client stops after two heartbeat intervals without a source topic, so the next poll is too late.
-      // The other topics are fetched too, because it stops at once if their partition counts seem to differ.
+      // A client stops after two heartbeat intervals without a source topic, so the next metadata poll can be too late.
+      // The other topics are fetched too, because an outdated count for a copartitioned topic would stop it at once.
       const names = topicsOf(coordinator().view(groupId)?.group.topology);
       await withTimeout(clock, MISSING_TOPICS_WAIT_MS, topics.ensureCurrent(names));
     }
