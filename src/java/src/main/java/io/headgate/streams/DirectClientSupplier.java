@@ -68,8 +68,10 @@ public final class DirectClientSupplier implements KafkaClientSupplier, Configur
             clientId,
             id -> new Member(id.replaceFirst("-producer$", ""), DirectConfig.waitMaxMs(config)));
     Producer<byte[], byte[]> producer = supplier.getProducer(config);
+    boolean isTransactional = config.get(ProducerConfig.TRANSACTIONAL_ID_CONFIG) != null;
     try {
-      KafkaInternals.route(producer, client -> new ProducerRouter(client, member, servers));
+      KafkaInternals.route(
+          producer, client -> new ProducerRouter(client, member, servers, isTransactional));
     } catch (RuntimeException e) {
       producer.close();
       throw e;

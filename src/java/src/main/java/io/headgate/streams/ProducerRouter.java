@@ -39,14 +39,18 @@ final class ProducerRouter extends Router {
     }
   }
 
+  private final boolean isTransactional;
+
   /** Whether a coordinator has accepted offsets, and so the member, in the open transaction. */
   private boolean hasOffsets;
 
   /** A producer has at most one transactional request in flight. */
   private HeldCommit held;
 
-  ProducerRouter(KafkaClient client, Member member, List<InetSocketAddress> servers) {
+  ProducerRouter(
+      KafkaClient client, Member member, List<InetSocketAddress> servers, boolean isTransactional) {
     super(client, member, servers);
+    this.isTransactional = isTransactional;
   }
 
   /** The producer keeps its batches while it is told that no broker is ready for them. */

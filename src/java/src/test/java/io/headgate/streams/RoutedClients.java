@@ -72,7 +72,7 @@ abstract class RoutedClients {
   final KafkaClient consumer = FakeNetwork.clientOf(router);
   final KafkaClient producer =
       FakeNetwork.clientOf(
-          new ProducerRouter(FakeNetwork.clientOf(network.new Client()), member, SERVERS));
+          new ProducerRouter(FakeNetwork.clientOf(network.new Client()), member, SERVERS, true));
 
   RoutedClients() {
     member.attach("app", () -> {});
