@@ -18,8 +18,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Routes the offset commits of a stream thread's producer, and stops the writes of a member that
- * may have been removed.
+ * Routes the offset commits of a stream thread's producer, and stops the transactional writes of a
+ * member that may have been removed.
+ *
+ * <p>Any other write is neither held nor failed. Under at-least-once, Kafka Streams keeps the
+ * stores of a lost task, in which an operator may have noted that it has emitted the record.
  */
 final class ProducerRouter extends Router {
   private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
@@ -59,9 +62,9 @@ final class ProducerRouter extends Router {
     Object result = super.invoke(proxy, method, args);
     switch (method.getName()) {
       case "ready":
-        return (Boolean) result && member.state() != Member.State.HELD;
+        return (Boolean) result && !holdsWrites();
       case "pollDelayMs":
-        return member.state() == Member.State.HELD ? RETRY_MS : result;
+        return holdsWrites() ? RETRY_MS : result;
       case "inFlightRequestCount":
         return (Integer) result + (args == null ? waitingCount() : 0);
       default:
@@ -73,8 +76,8 @@ final class ProducerRouter extends Router {
   void route(ClientRequest request, long nowMs) {
     switch (request.apiKey()) {
       case PRODUCE:
-        // Kafka Streams handles this error as the loss of its tasks, with either guarantee.
-        if (!member.state().isInGroup()) {
+        // Kafka Streams handles this error as the loss of its tasks.
+        if (isTransactional && !member.state().isInGroup()) {
           respond(Requests.error(request, Errors.INVALID_PRODUCER_EPOCH, nowMs));
         } else {
           client.send(request, nowMs);
@@ -109,6 +112,10 @@ final class ProducerRouter extends Router {
       advance(held, nowMs);
     }
     return Long.MAX_VALUE;
+  }
+
+  private boolean holdsWrites() {
+    return isTransactional && member.state() == Member.State.HELD;
   }
 
   private void endTransaction(ClientRequest request, long nowMs) {
