@@ -226,6 +226,7 @@ final class FakeNetwork implements Time {
         case "connectionFailed":
           return failed.contains(((Node) args[0]).idString());
         case "connectionDelay":
+        case "pollDelayMs":
           return 0L;
         case "newClientRequest":
           AbstractRequest.Builder<?> builder = (AbstractRequest.Builder<?>) args[1];

@@ -17,6 +17,7 @@ final class RandomHistoriesTest {
     Map<String, Integer> counts = new TreeMap<>();
     StringBuilder examples = new StringBuilder();
     int failedWrites = 0;
+    int plainWrites = 0;
     for (long seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       RandomHistory history = new RandomHistory(seed);
       try {
@@ -30,8 +31,10 @@ final class RandomHistoriesTest {
         }
       }
       failedWrites += history.thread.failedWrites;
+      plainWrites += history.thread.plainWritesOutsideGroup;
     }
     assertEquals(Map.of(), counts, examples + "\n");
     assertTrue(SEEDS == 1 || failedWrites > 0, "No history had a failed write");
+    assertTrue(SEEDS == 1 || plainWrites > 0, "No history had a plain write outside the group");
   }
 }

@@ -55,7 +55,7 @@ final class RandomHistory extends RoutedClients {
         request -> {
           assertFalse(
               thread.forbiddenCommits.contains(request.request.correlationId()),
-              "A commit reached a server after a write had failed");
+              "A commit reached a server from outside the group or after a failed write");
           if (request.body.apiKey() == ApiKeys.STREAMS_GROUP_HEARTBEAT) {
             heartbeatSocket = request.socket;
           }

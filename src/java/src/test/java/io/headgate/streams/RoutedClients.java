@@ -74,6 +74,11 @@ abstract class RoutedClients {
       FakeNetwork.clientOf(
           new ProducerRouter(FakeNetwork.clientOf(network.new Client()), member, SERVERS, true));
 
+  /** The producer of an at-least-once thread, which has no transactional id. */
+  final KafkaClient plainProducer =
+      FakeNetwork.clientOf(
+          new ProducerRouter(FakeNetwork.clientOf(network.new Client()), member, SERVERS, false));
+
   RoutedClients() {
     member.attach("app", () -> {});
   }

@@ -17,7 +17,7 @@ import org.apache.kafka.common.requests.AbstractRequest;
 
 /**
  * A stream thread that heartbeats as Kafka's client does, and writes and commits at random. Like
- * Kafka Streams at a shutdown, it also commits after a write has failed.
+ * Kafka Streams at a shutdown, it also commits after its membership has ended.
  */
 final class SimulatedThread {
   private static final int RETRY_BACKOFF_MS = 100;
@@ -25,11 +25,12 @@ final class SimulatedThread {
   /** How long a request may take beyond the member's deadline, for the retry that learns of it. */
   private static final int RETRY_MARGIN_MS = 1_000;
 
-  /** The correlation ids of the commits that were submitted between a failed write and a join. */
+  /** The correlation ids of the commits submitted outside the group or after a failed write. */
   final Set<Integer> forbiddenCommits = new HashSet<>();
 
   final boolean isTransactional;
   int failedWrites;
+  int plainWritesOutsideGroup;
   int commits;
   long acceptedAtMs;
 
@@ -37,6 +38,7 @@ final class SimulatedThread {
   long memberSinceMs = Long.MAX_VALUE;
 
   private final RoutedClients clients;
+  private final KafkaClient producer;
   private final FakeNetwork network;
   private final Random random;
 
@@ -54,6 +56,7 @@ final class SimulatedThread {
     this.clients = clients;
     this.random = random;
     this.isTransactional = isTransactional;
+    producer = isTransactional ? clients.producer : clients.plainProducer;
     network = clients.network;
     writableAtMs = network.nowMs;
     clients.heartbeatTimer.reset(0);
@@ -83,7 +86,7 @@ final class SimulatedThread {
       commit();
     }
     clients.consumer.poll(0, network.nowMs);
-    clients.producer.poll(0, network.nowMs);
+    producer.poll(0, network.nowMs);
     checkDeadlines();
   }
 
@@ -139,14 +142,21 @@ final class SimulatedThread {
   }
 
   private void write() {
-    if (!clients.producer.ready(FakeNetwork.BROKER, network.nowMs)) {
+    boolean isHeld =
+        !producer.ready(FakeNetwork.BROKER, network.nowMs)
+            || producer.pollDelayMs(FakeNetwork.BROKER, network.nowMs) > 0;
+    if (isHeld) {
+      assertTrue(isTransactional, "A write without a transaction was held");
       return;
     }
     writableAtMs = network.nowMs;
     if (random.nextInt(10) == 0) {
       int reached = network.sent.size();
-      submit(clients.producer, RoutedClients.produce(), response -> {});
+      submit(producer, RoutedClients.produce(), response -> {});
       boolean hasFailed = network.sent.size() == reached;
+      assertTrue(
+          isTransactional || !hasFailed, "A write without a transaction did not reach the broker");
+      plainWritesOutsideGroup += !isTransactional && epoch == 0 ? 1 : 0;
       hasFailedWrite |= hasFailed;
       failedWrites += hasFailed ? 1 : 0;
     }
@@ -156,13 +166,13 @@ final class SimulatedThread {
   private void commit() {
     int commitEpoch = epoch == 0 ? -1 : epoch;
     Runnable done = () -> commits++;
-    Runnable end = () -> begin(clients.producer, () -> RoutedClients.endTxn(true), done);
+    Runnable end = () -> begin(producer, () -> RoutedClients.endTxn(true), done);
     if (!isTransactional) {
       begin(clients.consumer, () -> RoutedClients.commit(commitEpoch), done);
     } else if (random.nextInt(4) == 0) {
       end.run();
     } else {
-      begin(clients.producer, () -> RoutedClients.txnCommit(commitEpoch), end);
+      begin(producer, () -> RoutedClients.txnCommit(commitEpoch), end);
     }
   }
 
@@ -191,7 +201,7 @@ final class SimulatedThread {
                 submit(client, RoutedClients.endTxn(false), aborted -> {});
               }
             });
-    if (hasFailedWrite) {
+    if (hasFailedWrite || epoch == 0) {
       forbiddenCommits.add(id);
     }
   }
