@@ -35,6 +35,7 @@ final class ConsumerRouter extends Router {
 
   private final OutageMonitor monitor;
   private final Timer heartbeatTimer;
+  private final Runnable restoreCoordinator;
   private final BooleanSupplier isUnsubscribing;
   private final int topologyEpoch;
   private int heartbeatsInFlight;
@@ -47,11 +48,13 @@ final class ConsumerRouter extends Router {
       List<InetSocketAddress> servers,
       OutageMonitor monitor,
       Timer heartbeatTimer,
+      Object coordinatorManager,
       BooleanSupplier isUnsubscribing,
       int topologyEpoch) {
     super(client, member, servers);
     this.monitor = monitor;
     this.heartbeatTimer = heartbeatTimer;
+    restoreCoordinator = KafkaInternals.coordinatorSetter(coordinatorManager, GROUP_COORDINATOR);
     this.isUnsubscribing = isUnsubscribing;
     this.topologyEpoch = topologyEpoch;
   }
@@ -62,7 +65,14 @@ final class ConsumerRouter extends Router {
       member.close();
       Drain.unregister(member);
     }
-    return super.invoke(proxy, method, args);
+    Object result = super.invoke(proxy, method, args);
+    // Heartbeats must not depend on a broker. The consumer forgets its coordinator after a failed
+    // request, and sends a lookup only once a broker is ready. Its first lookup can also precede
+    // the router, and name a broker. A first join still waits, since it could only take tasks away.
+    if (method.getName().equals("poll") && member.hasJoined()) {
+      restoreCoordinator.run();
+    }
+    return result;
   }
 
   @Override

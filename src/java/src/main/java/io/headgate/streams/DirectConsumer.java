@@ -43,12 +43,20 @@ public final class DirectConsumer extends ConsumerWrapper {
       topologyEpoch = DirectConfig.topologyEpoch(config);
       OutageMonitor monitor = new OutageMonitor(member, servers, consumer.metricsRegistry());
       Timer timer = KafkaInternals.heartbeatTimer(consumer);
+      Object coordinatorManager = KafkaInternals.coordinatorManager(consumer);
       KafkaInternals.route(
           consumer,
           client -> {
             member.attach(groupId, client::wakeup);
             return new ConsumerRouter(
-                client, member, servers, monitor, timer, isUnsubscribing::get, topologyEpoch);
+                client,
+                member,
+                servers,
+                monitor,
+                timer,
+                coordinatorManager,
+                isUnsubscribing::get,
+                topologyEpoch);
           });
       Drain.register(member);
     } catch (RuntimeException e) {

@@ -16,6 +16,7 @@ import org.apache.kafka.clients.consumer.Consumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.Producer;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.Node;
 import org.apache.kafka.common.config.ConfigException;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
 import org.apache.kafka.common.utils.Timer;
@@ -66,6 +67,19 @@ final class KafkaInternals {
     Object state =
         read(manager.orElseThrow(DirectConfig::classicProtocol), "heartbeatRequestState");
     return (Timer) read(state, "heartbeatTimer");
+  }
+
+  /** Returns the part of a consumer that looks up its group coordinator. */
+  static Object coordinatorManager(Consumer<?, ?> consumer) {
+    Object managers = read(networkThread(consumer), "requestManagers");
+    Optional<?> manager = (Optional<?>) read(managers, "coordinatorRequestManager");
+    return manager.orElseThrow(DirectConfig::classicProtocol);
+  }
+
+  /** Returns an action that sets the manager's coordinator. Only the network thread may run it. */
+  static Runnable coordinatorSetter(Object manager, Node coordinator) {
+    Field field = field(manager.getClass(), "coordinator");
+    return () -> write(manager, field, coordinator);
   }
 
   static int generation(TxnOffsetCommitRequestData data) {

@@ -30,7 +30,8 @@ abstract class Router implements InvocationHandler {
   /** How often a request that waits in the router is looked at. */
   static final long RETRY_MS = 25;
 
-  private static final Node GROUP_COORDINATOR = new Node(1_000_000_007, "direct-mode.invalid", 1);
+  static final Node GROUP_COORDINATOR = new Node(1_000_000_007, "direct-mode.invalid", 1);
+
   private static final int OWN_REQUEST_TIMEOUT_MS = 10_000;
   private static final Set<ApiKeys> OFFSET_APIS =
       Set.of(ApiKeys.OFFSET_COMMIT, ApiKeys.TXN_OFFSET_COMMIT, ApiKeys.OFFSET_FETCH);

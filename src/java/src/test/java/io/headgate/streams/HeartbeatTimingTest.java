@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.headgate.streams.FakeNetwork.Sent;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import org.apache.kafka.common.protocol.Errors;
 import org.junit.jupiter.api.Test;
@@ -63,6 +64,38 @@ final class HeartbeatTimingTest extends RoutedClients {
     advance(6_500);
     assertTrue(unanswered.isLost);
     assertEquals("hg2", send(consumer, heartbeat(1)).host);
+  }
+
+  @Test
+  void needsNoBrokerForTheHeartbeatsAfterAFailedRequest() {
+    accept(0, 1, "first");
+    network.refusing.add(FakeNetwork.BROKER.host());
+    coordinatorManager.markCoordinatorUnknown("disconnected", network.nowMs);
+    advance(50);
+    assertCoordinatorIsReady();
+  }
+
+  @Test
+  void replacesABrokerThatTheConsumerFoundBeforeItWasRouted() {
+    KafkaInternals.coordinatorSetter(coordinatorManager, FakeNetwork.BROKER).run();
+    assertEquals(Optional.of(FakeNetwork.BROKER), coordinatorManager.coordinator());
+    accept(0, 1, "first");
+    advance(50);
+    network.frozen.add(FakeNetwork.BROKER.host());
+    assertEquals(Optional.of(Router.GROUP_COORDINATOR), coordinatorManager.coordinator());
+    assertCoordinatorIsReady();
+  }
+
+  @Test
+  void leavesTheLookupBeforeTheFirstJoinToTheConsumer() {
+    advance(50);
+    assertEquals(Optional.empty(), coordinatorManager.coordinator());
+  }
+
+  /** The consumer sends a heartbeat only to a coordinator that it knows and that is ready. */
+  private void assertCoordinatorIsReady() {
+    assertTrue(coordinatorManager.coordinator().isPresent(), "The coordinator is unknown");
+    assertTrue(consumer.ready(coordinatorManager.coordinator().get(), network.nowMs));
   }
 
   @Test

@@ -12,6 +12,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.clients.KafkaClient;
+import org.apache.kafka.clients.consumer.internals.CoordinatorRequestManager;
 import org.apache.kafka.common.message.EndTxnRequestData;
 import org.apache.kafka.common.message.OffsetCommitRequestData;
 import org.apache.kafka.common.message.OffsetCommitRequestData.OffsetCommitRequestPartition;
@@ -38,6 +39,7 @@ import org.apache.kafka.common.requests.StreamsGroupHeartbeatRequest;
 import org.apache.kafka.common.requests.StreamsGroupHeartbeatResponse;
 import org.apache.kafka.common.requests.TxnOffsetCommitRequest;
 import org.apache.kafka.common.requests.TxnOffsetCommitResponse;
+import org.apache.kafka.common.utils.LogContext;
 import org.apache.kafka.common.utils.Timer;
 
 /** A stream thread's routed consumer and producer on a fake network, and their requests. */
@@ -58,6 +60,8 @@ abstract class RoutedClients {
   final Member member = new Member("thread", WAIT_MAX_MS, () -> network.nowMs);
   final Metrics metrics = new Metrics();
   final Timer heartbeatTimer = network.timer(5_000);
+  final CoordinatorRequestManager coordinatorManager =
+      new CoordinatorRequestManager(new LogContext(), 100, 1_000, "app");
   final List<ClientResponse> responses = new ArrayList<>();
   boolean isUnsubscribing;
   final Router router =
@@ -67,6 +71,7 @@ abstract class RoutedClients {
           SERVERS,
           new OutageMonitor(member, SERVERS, metrics),
           heartbeatTimer,
+          coordinatorManager,
           () -> isUnsubscribing,
           TOPOLOGY_EPOCH);
   final KafkaClient consumer = FakeNetwork.clientOf(router);
