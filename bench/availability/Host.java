@@ -55,6 +55,8 @@ public class Host {
     /** The instances with a thread that waits to be killed in its transaction. Null while commits proceed. */
     static volatile Set<String> heldInstances;
     static String broker;
+    /** The security settings of this JVM's own clients. */
+    static Map<String, Object> security = Map.of();
     static int seededRecords;
     static Admin admin;
     static KafkaProducer<String, String> producer;
@@ -63,6 +65,7 @@ public class Host {
     public static void main(String[] args) throws Exception {
         broker = args[0];
         seededRecords = Integer.parseInt(args[1]);
+        if (args.length > 2) security = Utils.propsToMap(Utils.loadProps(args[2]));
         var input = new BufferedReader(new InputStreamReader(System.in));
         for (String line; (line = input.readLine()) != null; ) {
             JsonNode command = JSON.readTree(line);
@@ -86,7 +89,7 @@ public class Host {
         Map<String, String> config = new HashMap<>();
         command.path("config").properties().forEach(entry -> config.put(entry.getKey(), entry.getValue().asText()));
         switch (command.get("op").asText()) {
-            case "topic" -> admin().createTopics(List.of(new NewTopic(name, partitions, (short) 1).configs(config))).all().get();
+            case "topic" -> admin().createTopics(List.of(new NewTopic(name, Optional.of(partitions), Optional.empty()).configs(config))).all().get();
             case "seed" -> seed(name, partitions);
             case "groupConfig" -> configureGroup(command.get("bootstrap").asText(), name, config);
             case "trickle" -> {
@@ -119,15 +122,22 @@ public class Host {
         return JSON.createObjectNode().put("type", type).put("at", System.currentTimeMillis());
     }
 
+    static Map<String, Object> clientConfig(String bootstrap, Map<String, Object> settings) {
+        Map<String, Object> config = new HashMap<>(security);
+        config.put("bootstrap.servers", bootstrap);
+        config.putAll(settings);
+        return config;
+    }
+
     static synchronized Admin admin() {
-        if (admin == null) admin = Admin.create(Map.<String, Object>of("bootstrap.servers", broker));
+        if (admin == null) admin = Admin.create(clientConfig(broker, Map.of()));
         return admin;
     }
 
     static void configureGroup(String bootstrap, String group, Map<String, String> config) throws Exception {
         Collection<AlterConfigOp> changes = new ArrayList<>();
         config.forEach((key, value) -> changes.add(new AlterConfigOp(new ConfigEntry(key, value), AlterConfigOp.OpType.SET)));
-        try (Admin coordinator = Admin.create(Map.<String, Object>of("bootstrap.servers", bootstrap))) {
+        try (Admin coordinator = Admin.create(clientConfig(bootstrap, Map.of()))) {
             coordinator.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.GROUP, group), changes)).all().get();
         }
     }
@@ -181,8 +191,8 @@ public class Host {
 
     /** Each group has its own output partition, so that its open transactions do not delay the output of other groups. */
     static void observe(int partitions) {
-        var consumer = new KafkaConsumer<>(Map.<String, Object>of("bootstrap.servers", broker, "auto.offset.reset", "earliest",
-            "isolation.level", "read_committed", "fetch.min.bytes", 1_000_000, "fetch.max.wait.ms", 250), new StringDeserializer(), new StringDeserializer());
+        var consumer = new KafkaConsumer<>(clientConfig(broker, Map.of("auto.offset.reset", "earliest",
+            "isolation.level", "read_committed", "fetch.min.bytes", 1_000_000, "fetch.max.wait.ms", 250)), new StringDeserializer(), new StringDeserializer());
         consumer.assign(IntStream.range(0, partitions).mapToObj(p -> new TopicPartition("output", p)).toList());
         while (true) {
             var lines = new StringBuilder();

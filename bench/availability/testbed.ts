@@ -19,7 +19,12 @@ import type { InstanceEvent } from './measurement.ts';
 
 /** The initial delay puts all instances into the first assignment, so setup leaves no extra state. */
 export const INITIAL_DELAY_MS = 5000;
-const JAVA_SOURCES = ['Host.java', 'random/RandomHost.java', 'random/RandomTopology.java'];
+const JAVA_SOURCES = [
+  'Host.java',
+  'random/RandomHost.java',
+  'random/RandomTopology.java',
+  'random/DeferredOperators.java',
+];
 const POLL_INTERVAL_MS = 200;
 /** The broker and the shared JVM run long enough to gain from the optimizing compiler. */
 const LONG_LIVED_JVM = [
@@ -44,6 +49,8 @@ const HOST_JVM = [
 ];
 
 export type TestbedOptions = {
+  /** Running brokers to use instead of starting one, and the file with the settings of an admin client. */
+  readonly cluster?: { readonly bootstrap: string; readonly clientConfig: string };
   /** The broker's port. Each gateway takes ten of the following ports. */
   readonly port: number;
   readonly records: number;
@@ -75,7 +82,7 @@ export class Testbed {
 
   constructor(options: TestbedOptions) {
     this.#options = options;
-    this.broker = `127.0.0.1:${options.port}`;
+    this.broker = options.cluster?.bootstrap ?? `127.0.0.1:${options.port}`;
     if (options.keep !== undefined) mkdirSync(options.keep, { recursive: true });
     this.logDir =
       options.keep === undefined ? this.dataDir : mkdtempSync(join(options.keep, 'availability-'));
@@ -88,6 +95,7 @@ export class Testbed {
     const sources = JAVA_SOURCES.map((file) => join(projectRoot, 'bench/availability', file));
     const flags = ['-J-XX:TieredStopAtLevel=1', '-nowarn', '-proc:none', '-d', this.#classes];
     await this.#runToEnd('javac', [...flags, '-cp', this.#classPath(KAFKA_VERSION), ...sources]);
+    if (this.#options.cluster !== undefined) return;
     this.status = 'starting the broker';
     const jvm = [...this.#longLivedJvm, ...fixedHeap(BROKER_HEAP), this.#gcLog('broker')];
     const start = [oracleScript, 'start', join(this.dataDir, 'kafka'), `${this.#options.port}`];
@@ -153,6 +161,7 @@ export class Testbed {
     // Hundreds of JVM threads would otherwise delay Headgate's health checks on a busy machine.
     const priority = ['-n', this.#options.savesCpu ? '5' : '0'];
     const args = [...priority, 'java', ...flags, 'Host', this.broker, `${this.#options.records}`];
+    if (this.#options.cluster !== undefined) args.push(this.#options.cluster.clientConfig);
     const child = this.launch(log, 'nice', args, {
       stdio: ['pipe', 'pipe', openSync(this.logFile(log), 'a')],
     });

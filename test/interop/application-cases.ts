@@ -1,11 +1,14 @@
 import {
   type ApplicationCase,
+  DEFERRED_KINDS,
   type Operation,
   type OperationKind,
   PLACEMENT_TIMEOUTS,
+  SHORT_POLL_INTERVAL_MS,
   type Store,
   type StoreKind,
 } from '../../bench/availability/random/application-case.ts';
+import { LOST_TASKS_RANGE_MS } from '../../bench/availability/random/generate-case.ts';
 import { FAILOVER_MS } from '../../bench/availability/random/headgate-faults.ts';
 
 const onDisk = (kind: StoreKind, history: Store['history'] = 'small'): Store => ({
@@ -41,7 +44,9 @@ const DEFAULTS = {
   mode: 'gateway',
 } as const;
 
-export const CASES: readonly (ApplicationCase & { readonly title: string })[] = [
+type TitledCase = ApplicationCase & { readonly title: string };
+
+export const CASES: readonly TitledCase[] = [
   {
     ...DEFAULTS,
     title: 'keeps its members when their epochs change while a Headgate instance is frozen',
@@ -112,5 +117,62 @@ export const CASES: readonly (ApplicationCase & { readonly title: string })[] = 
     isStatic: true,
     standbys: 1,
     rounds: [[after(1, 'drainAndRestart', 'a')], [after(1, 'restart', 'b')]],
+  },
+];
+
+/** Each case has every deferred operator, and the default timeouts. */
+const DEFERRED_DEFAULTS = {
+  ...DEFAULTS,
+  checks: 'survival',
+  timeouts: {},
+  partitions: 2,
+  instances: ['a'],
+  subtopologies: [DEFERRED_KINDS.map((kind) => onDisk(kind))],
+  headgateFault: { kind: 'lostTasks', lengthsMs: [LOST_TASKS_RANGE_MS[0]] },
+  mode: 'direct',
+  rounds: [[]],
+} as const;
+const DEFERRED_IN_MEMORY = [DEFERRED_KINDS.map((kind) => inMemory(kind))];
+
+/** The only instance of each case loses its tasks, and gets them back. */
+export const LOST_TASK_CASES: readonly TitledCase[] = [
+  {
+    ...DEFERRED_DEFAULTS,
+    title: 'loses no at-least-once result when a task returns to the disk on which it was lost',
+    id: 'returning-task',
+    hasCache: true,
+  },
+  {
+    ...DEFERRED_DEFAULTS,
+    title: 'loses no at-least-once result after a poll timeout',
+    id: 'poll-timeout',
+    timeouts: { 'max.poll.interval.ms': SHORT_POLL_INTERVAL_MS },
+    rounds: [[], [after(1, 'pollTimeout', 'a')]],
+  },
+  {
+    ...DEFERRED_DEFAULTS,
+    title: 'has exact results under exactly-once when a task returns',
+    id: 'returning-transaction',
+    exactlyOnce: true,
+    hasCache: true,
+  },
+];
+
+/** The broker coordinates these cases, so no fault reaches them. */
+export const KAFKA_CASES: readonly TitledCase[] = [
+  {
+    ...DEFERRED_DEFAULTS,
+    title: "expects the results that Kafka's coordinator gives under at-least-once",
+    id: 'kafka-at-least-once',
+    mode: 'kafka',
+    hasCache: true,
+  },
+  {
+    ...DEFERRED_DEFAULTS,
+    title: "expects the results that Kafka's coordinator gives under exactly-once",
+    id: 'kafka-exactly-once',
+    mode: 'kafka',
+    exactlyOnce: true,
+    subtopologies: DEFERRED_IN_MEMORY,
   },
 ];

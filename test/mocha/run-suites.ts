@@ -58,6 +58,7 @@ const TIMED_FILES = [
   'e2e/custom-assignor',
   'interop/compare',
   'interop/crash-takeover',
+  'interop/deferred-operators',
   'interop/deployment/layouts',
   'interop/deployment/pods/manual',
   'interop/drill',

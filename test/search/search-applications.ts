@@ -1,9 +1,6 @@
 import { tmpdir } from 'node:os';
-import {
-  BROKER_VERSIONS,
-  type BrokerVersion,
-} from '../../bench/availability/random/application-case.ts';
-import { CaseRunner } from '../../bench/availability/random/case-runner.ts';
+import { BROKER_VERSIONS } from '../../bench/availability/random/application-case.ts';
+import { CaseRunner, type RunnerOptions } from '../../bench/availability/random/case-runner.ts';
 import {
   BATCH_SIZE,
   batchOf,
@@ -11,67 +8,61 @@ import {
 } from '../../bench/availability/random/generate-case.ts';
 import { haproxySkipReason } from '../support/ha/haproxy.ts';
 import { KAFKA_TOOLS, missingTool } from '../support/prerequisites.ts';
-import type { Release } from '../support/released-build.ts';
 import type { SearchLimits, Tally } from './tally.ts';
 
-export type ApplicationSearch = {
-  readonly release: Release | undefined;
+export type ApplicationSearch = RunnerOptions & {
   /** The search skips the seeds that have another fault of Headgate. */
   readonly faults: readonly string[];
 };
 
-/** Runs generated applications in batches, on all brokers at once. Each one's first batch always runs. */
+/**
+ * Runs generated applications, one batch at a time, because two would starve each other. Each broker
+ * version gets an equal share of the time, and its first batch always runs.
+ */
 export async function searchApplications(
   { firstSeed, count, durationMs }: SearchLimits,
-  { release, faults }: ApplicationSearch,
+  search: ApplicationSearch,
   tally: Tally,
 ): Promise<void> {
-  const deadline = Date.now() + durationMs;
-  const runners = new Set<CaseRunner>();
+  let runner: CaseRunner | undefined;
   for (const signal of ['SIGINT', 'SIGTERM']) {
     process.once(signal, () => {
-      const folders = [...runners].map(({ logDir }) => logDir).join(' and ');
-      console.log(`Interrupted. The logs are in ${folders}.\n${tally.format()}`);
-      void Promise.all([...runners].map((runner) => runner.destroy())).finally(() =>
-        process.exit(1),
-      );
+      console.log(`Interrupted. The logs are in ${runner?.logDir}.\n${tally.format()}`);
+      void Promise.resolve(runner?.destroy()).finally(() => process.exit(1));
     });
   }
-  const searchOn = async (broker: BrokerVersion): Promise<void> => {
-    let runner: CaseRunner | undefined;
+  for (const broker of BROKER_VERSIONS) {
+    const deadline = Date.now() + durationMs / BROKER_VERSIONS.length;
     try {
-      for (const seeds of batchesOf(firstSeed, count, faults)) {
+      for (const seeds of batchesOf(firstSeed, count, search.faults)) {
         const batch = batchOf(seeds[0]);
         if (batch.broker !== broker) continue;
-        runner ??= await CaseRunner.create(tmpdir(), broker, release);
-        runners.add(runner);
+        runner ??= await CaseRunner.create(tmpdir(), broker, search);
         const { kind, lengthsMs } = batch.headgateFault;
         const lengths = lengthsMs.map((ms) => `, ${(ms / 1000).toFixed(1)} s`).join('');
         console.log(
           `Running the seeds ${seeds.join(', ')} on Kafka ${broker} (fault: ${kind}${lengths}).`,
         );
-        await runBatch(runner, seeds, release, tally);
+        await runBatch(runner, seeds, search, tally);
         if (Date.now() >= deadline) break;
       }
     } finally {
-      if (runner !== undefined) runners.delete(runner);
       await runner?.destroy();
+      runner = undefined;
     }
-  };
-  // An error on one broker must not end the process while the other's Headgate is running.
-  for (const result of await Promise.allSettled(BROKER_VERSIONS.map(searchOn)))
-    if (result.status === 'rejected') throw result.reason;
+  }
 }
 
 async function runBatch(
   runner: CaseRunner,
   seeds: readonly number[],
-  release: Release | undefined,
+  { release, isSecured }: RunnerOptions,
   tally: Tally,
 ): Promise<void> {
   const results = await runner.run(seeds.map(generateCase));
+  const options = `${release ? ` --release ${release}` : ''}${isSecured ? ' --secured' : ''}`;
   for (const [index, { violations, excused }] of results.entries()) {
-    const flags = `--applications 1 --seed ${seeds[index]}${release ? ` --release ${release}` : ''}`;
+    const flags = `--applications 1 --seed ${seeds[index]}${options}`;
     tally.add('applications', excused, violations.length > 0 ? flags : undefined);
     if (violations.length === 0) continue;
     const heading = `Seed ${seeds[index]} of the applications failed. Its logs are in ${runner.logDir}.`;

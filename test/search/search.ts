@@ -3,11 +3,13 @@
 import { randomInt } from 'node:crypto';
 import { FAULT_KINDS } from '../../bench/availability/random/application-case.ts';
 import { CYCLE_SIZE } from '../../bench/availability/random/generate-case.ts';
+import { PLAINTEXT_FAULTS } from '../../bench/availability/random/headgate-faults.ts';
 import {
   type BenchOption,
   choiceListOption,
   choiceOption,
   countOption,
+  flagOption,
   runBench,
   UsageError,
 } from '../../bench/lib/command-line.ts';
@@ -44,6 +46,7 @@ const options = {
     SEED_MAX,
   ),
   release: choiceOption(RELEASES, undefined, 'run the applications against this release'),
+  secured: flagOption('run the applications on three brokers with TLS and SASL'),
   seed: countOption(undefined, 'the first seed', SEED_MAX),
 };
 
@@ -71,6 +74,11 @@ await runBench('search', { options, notes }, async (values) => {
     throw new UsageError(
       'The models cannot run a release. Use --release with --applications only.',
     );
+  const faults = (values.faults ?? FAULT_KINDS).filter(
+    (kind) => !values.secured || !PLAINTEXT_FAULTS.some((plaintext) => plaintext === kind),
+  );
+  if (faults.length === 0)
+    throw new UsageError(`The faults ${PLAINTEXT_FAULTS.join(', ')} cannot run with --secured.`);
   const missing = hasApplications ? missingPrerequisite() : undefined;
   if (missing !== undefined)
     throw new Error(`Cannot run applications: ${missing}. Use "--models all" to skip them.`);
@@ -88,7 +96,7 @@ await runBench('search', { options, notes }, async (values) => {
   if (hasApplications)
     await searchApplications(
       limits(values.applications, isTimeShared),
-      { release: values.release, faults: values.faults ?? FAULT_KINDS },
+      { release: values.release, isSecured: values.secured, faults },
       tally,
     );
   report();

@@ -87,6 +87,8 @@ export const EXCEPTIONS = {
     'a commit that has timed out can still arrive after a later one',
   ),
 
+  resultLostInCrash: knownGap([], 'an at-least-once instance is killed'),
+
   loadingCoordinator: {
     ...ofPromise(11, 'while its coordinator is loading'),
     section: 'guarantees.md#direct-mode',

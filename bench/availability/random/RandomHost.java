@@ -6,10 +6,11 @@ import java.util.*;
 import java.util.concurrent.*;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.regex.*;
-import org.apache.kafka.clients.admin.RecordsToDelete;
+import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
+import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.errors.ErrorHandlerContext;
 import org.apache.kafka.streams.errors.ProductionExceptionHandler;
@@ -19,7 +20,6 @@ import org.apache.kafka.streams.processor.api.*;
 /** Host's commands for generated applications. It reports only what an application can observe by itself. */
 class RandomHost {
     static final int KEYS = 8;
-    static final int TICK_MS = 1000;
     static final String INJECTED_FAILURE = "This failure replaces a thread";
     static final Pattern FENCED = Pattern.compile("clientId=(\\S+-StreamThread-\\d+)-consumer.*Request failed .*member \\S+ (because epoch .* is fenced|is unknown).*");
     static final Pattern MEMBERSHIP = Pattern.compile("clientId=(\\S+-StreamThread-\\d+)-consumer.*Member \\S+ with epoch \\S+ transitioned from \\w+ to (\\w+)");
@@ -29,6 +29,10 @@ class RandomHost {
     static final Pattern TASK = Pattern.compile("\\d+_\\d+");
     /** The instances in which the next record fails. */
     static final Set<String> failing = ConcurrentHashMap.newKeySet();
+    /** For how many milliseconds the next record of an instance blocks its thread. */
+    static final Map<String, Long> blocking = new ConcurrentHashMap<>();
+    /** The milliseconds by which the timestamps of a group's input have jumped ahead. */
+    static final Map<String, Long> skippedMs = new ConcurrentHashMap<>();
     static Producer<byte[], byte[]> producer;
 
     // No listener is told about membership, assignments, revocations, fencing and wiped state, so they are taken from the client's log.
@@ -51,9 +55,12 @@ class RandomHost {
         switch (command.get("op").asText()) {
             case "fill" -> fill(name, partitions, command);
             case "expire" -> expire(name, partitions);
-            case "feed" -> Host.trickles.put(name, feed(command.get("topics"), partitions, command.get("startedAt").asLong()));
+            case "feed" -> Host.trickles.put(name, feed(name, partitions, command));
+            case "skipTime" -> skippedMs.put(name, command.get("ms").asLong());
+            case "removePlaceholder" -> removeMembers(name);
             case "createRandom" -> create(name, command, config);
             case "replaceThread" -> failing.add(name);
+            case "pollTimeout" -> blocking.put(name, command.get("blockMs").asLong());
             case "addThread" -> {
                 if (streams != null && streams.addStreamThread().isPresent()) report(event("threads", name).put("change", 1));
             }
@@ -98,13 +105,17 @@ class RandomHost {
     }
 
     static synchronized Producer<byte[], byte[]> producer() {
-        Map<String, Object> config = Map.of("bootstrap.servers", Host.broker, "max.in.flight.requests.per.connection", 1, "linger.ms", 20, "batch.size", 65_536);
+        Map<String, Object> config = Host.clientConfig(Host.broker, Map.of("max.in.flight.requests.per.connection", 1, "linger.ms", 20, "batch.size", 65_536));
         if (producer == null) producer = new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer());
         return producer;
     }
 
+    static String keyOf(long offset) {
+        return "k" + offset % KEYS;
+    }
+
     static Future<?> send(String topic, int partition, long timestamp, long offset) {
-        return producer().send(new ProducerRecord<>(topic, partition, timestamp, ("k" + offset % KEYS).getBytes(), String.valueOf(offset).getBytes()));
+        return producer().send(new ProducerRecord<>(topic, partition, timestamp, keyOf(offset).getBytes(), String.valueOf(offset).getBytes()));
     }
 
     /** Writes records that only take up room, with keys in the store's format, and then one for each key of the input if asked to. */
@@ -133,18 +144,31 @@ class RandomHost {
         Host.admin().deleteRecords(all).all().get();
     }
 
-    static Future<?> feed(JsonNode topics, int partitions, long startedAt) {
+    /** Removes the members of a classic group on the brokers, as the end of their sessions does. */
+    static void removeMembers(String group) throws Exception {
+        var members = Host.admin().describeClassicGroups(List.of(group)).all().get().get(group).members().stream()
+            .map(member -> new MemberToRemove(member.groupInstanceId().orElseThrow())).toList();
+        if (!members.isEmpty()) Host.admin().removeMembersFromConsumerGroup(group, new RemoveMembersFromConsumerGroupOptions(members)).all().get();
+    }
+
+    /** Writes the backlog at once, and then one record for each partition and tick. */
+    static Future<?> feed(String group, int partitions, JsonNode command) {
+        long tickMs = command.get("tickMs").asLong();
         var next = new AtomicLong();
-        return Host.scheduler.scheduleAtFixedRate(() -> {
+        Runnable tick = () -> {
             long offset = next.getAndIncrement();
-            for (JsonNode topic : topics) for (int p = 0; p < partitions; p++) send(topic.asText(), p, startedAt + offset * TICK_MS, offset);
-        }, 0, TICK_MS, TimeUnit.MILLISECONDS);
+            long timestamp = command.get("startedAt").asLong() + offset * tickMs + skippedMs.getOrDefault(group, 0L);
+            for (JsonNode topic : command.get("topics")) for (int p = 0; p < partitions; p++) send(topic.asText(), p, timestamp, offset);
+        };
+        for (int i = 0; i < command.get("backlog").asInt(); i++) tick.run();
+        return Host.scheduler.scheduleAtFixedRate(tick, 0, tickMs, TimeUnit.MILLISECONDS);
     }
 
     static void create(String name, JsonNode command, Map<String, String> config) {
         Properties properties = new Properties();
         properties.putAll(config);
         failing.remove(name);
+        blocking.remove(name);
         Host.create(name, new RandomTopology(name, config.get("application.id"), command).build(command.get("subtopologies"), properties), config);
         Host.instances.get(name).setUncaughtExceptionHandler(error -> {
             Throwable cause = error;
@@ -192,6 +216,11 @@ class RandomHost {
 
         public void process(FixedKeyRecord<String, String> record) {
             if (failing.remove(instance)) throw new IllegalStateException(INJECTED_FAILURE);
+            Long blockMs = blocking.remove(instance);
+            if (blockMs != null) {
+                report(taskEvent("blocked"));
+                Utils.sleep(blockMs);
+            }
             context().forward(record);
         }
 

@@ -28,6 +28,7 @@ class RandomTopology {
     final String instance;
     final String group;
     final long startedAt;
+    final Duration grace;
     final boolean hasPunctuator;
     final boolean hasAddedInput;
     final Optional<Set<Integer>> outputPartition;
@@ -36,6 +37,7 @@ class RandomTopology {
         this.instance = instance;
         this.group = group;
         startedAt = command.get("startedAt").asLong();
+        grace = Duration.ofMillis(command.get("graceMs").asLong());
         hasPunctuator = command.get("hasPunctuator").asBoolean();
         hasAddedInput = command.path("hasAddedInput").asBoolean();
         outputPartition = Optional.of(Set.of(command.get("outputPartition").asInt()));
@@ -62,7 +64,8 @@ class RandomTopology {
         DslStoreSuppliers type = inMemory ? BuiltInDslStoreSuppliers.IN_MEMORY : BuiltInDslStoreSuppliers.ROCKS_DB;
         KeyValueBytesStoreSupplier keyValues = inMemory ? Stores.inMemoryKeyValueStore(name) : Stores.persistentKeyValueStore(name);
         ValueJoiner<String, String, String> left = (offset, other) -> offset;
-        switch (store.get("kind").asText()) {
+        String kind = store.get("kind").asText();
+        switch (kind) {
             case "keyValue" -> count(input, Stores.keyValueStoreBuilder(keyValues, Serdes.String(), Serdes.Long()),
                 counts -> counts.get("count"), (counts, count) -> counts.put("count", count));
             case "unlogged" -> count(input, Stores.keyValueStoreBuilder(keyValues, Serdes.String(), Serdes.Long()).withLoggingDisabled(),
@@ -80,11 +83,12 @@ class RandomTopology {
             }
             case "join" -> emit(input.join(builder.<String, String>stream(topic), left, JoinWindows.ofTimeDifferenceWithNoGrace(WINDOW),
                 StreamJoined.<String, String, String>as(name).withDslStoreSuppliers(type)), name, null);
-            case "suppress" -> emit(input.toTable(Materialized.as(keyValues))
+            // A cache would merge the records whose output is checked.
+            case "suppress" -> emit(input.toTable(Materialized.<String, String>as(keyValues).withCachingDisabled())
                 .suppress(Suppressed.<String>untilTimeLimit(SUPPRESSION, Suppressed.BufferConfig.unbounded()).withName(name + "-buffer")).toStream(), name, null);
             case "sourceTable" -> emit(input.join(builder.<String, String>table(topic, Materialized.as(keyValues)), left), name, null);
             case "globalTable" -> emit(input.join(builder.<String, String>globalTable(topic, Materialized.as(keyValues)), (key, offset) -> key, left), name, null);
-            default -> throw new IllegalArgumentException("Unknown store " + store);
+            default -> emit(new DeferredOperators(builder, group, name, type, grace).apply(kind, input), name, null);
         }
     }
 
@@ -103,7 +107,7 @@ class RandomTopology {
     }
 
     <S extends StateStore> void count(KStream<String, String> input, StoreBuilder<S> store, Function<S, Long> read, BiConsumer<S, Long> write) {
-        builder.addStateStore(store);
+        builder.addStateStore(store.withCachingEnabled());
         emit(input, store.name(), context -> {
             S counts = context.getStateStore(store.name());
             long count = Objects.requireNonNullElse(read.apply(counts), 0L) + 1;
@@ -117,7 +121,9 @@ class RandomTopology {
     void emit(KStream<String, String> records, String stream, ToLongFunction<ProcessingContext> counter) {
         FixedKeyProcessorSupplier<String, String, String> format = () -> new ContextualFixedKeyProcessor<>() {
             public void process(FixedKeyRecord<String, String> record) {
-                context().forward(record.withValue("\"name\":\"" + instance + "\",\"task\":\"" + context().taskId() + "\",\"stream\":\"" + stream
+                int originEnd = record.key().indexOf(DeferredOperators.ORIGIN_SEPARATOR);
+                String task = originEnd < 0 ? context().taskId().toString() : record.key().substring(0, originEnd);
+                context().forward(record.withValue("\"name\":\"" + instance + "\",\"task\":\"" + task + "\",\"stream\":\"" + stream
                     + "\",\"offset\":" + record.value() + (counter == null ? "" : ",\"count\":" + counter.applyAsLong(context()))));
             }
         };

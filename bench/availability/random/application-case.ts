@@ -12,7 +12,47 @@ export const STORE_HISTORIES = {
   globalTable: ['small'],
 } as const;
 
-export type StoreKind = keyof typeof STORE_HISTORIES;
+/** Each input partition gets one record in this time. */
+export const TICK_MS = 1000;
+/** The grace period of the deferred operators. It is longer than any replay. */
+export const GRACE_TICKS = 240;
+
+type DeferredOperator = {
+  /** A result can wait until the grace period has passed in stream time. */
+  readonly waitsForGrace: boolean;
+  /** A store records that a result has been emitted, so a replay does not emit it again. */
+  readonly recordsEmission: boolean;
+  /** The operator adds subtopologies, whose tasks the judge does not observe. */
+  readonly repartitions: boolean;
+};
+
+const BUFFERING = { waitsForGrace: true, recordsEmission: true, repartitions: false };
+/** How far such an operator has emitted is committed with the offsets. */
+const ON_CLOSE = { waitsForGrace: true, recordsEmission: false, repartitions: false };
+const REPARTITIONING = { waitsForGrace: false, recordsEmission: false, repartitions: true };
+
+/** The operators that emit later or only once. Their changelogs are small. */
+export const DEFERRED_OPERATORS = {
+  leftJoin: BUFFERING,
+  outerJoin: BUFFERING,
+  suppressedWindow: BUFFERING,
+  suppressedSession: BUFFERING,
+  windowOnClose: ON_CLOSE,
+  sessionOnClose: ON_CLOSE,
+  foreignKeyJoin: REPARTITIONING,
+  repartition: REPARTITIONING,
+  deduplicator: { ...BUFFERING, waitsForGrace: false },
+  punctuatedStore: BUFFERING,
+} as const satisfies Record<string, DeferredOperator>;
+
+export type DeferredKind = keyof typeof DEFERRED_OPERATORS;
+export const DEFERRED_KINDS = Object.keys(DEFERRED_OPERATORS) as readonly DeferredKind[];
+
+export type StoreKind = keyof typeof STORE_HISTORIES | DeferredKind;
+
+export function isDeferred(kind: StoreKind): kind is DeferredKind {
+  return kind in DEFERRED_OPERATORS;
+}
 
 export type Store = {
   readonly kind: StoreKind;
@@ -31,7 +71,8 @@ export type OperationKind =
   | 'killAndRestart'
   | 'replaceThread'
   | 'addThread'
-  | 'removeThread';
+  | 'removeThread'
+  | 'pollTimeout';
 
 /** `afterS` is the delay after the previous operation, which may still be in progress. */
 export type Operation = {
@@ -53,6 +94,7 @@ export const OUTAGES = [
   'closeInOutage',
   'emptyStore',
   'standalone',
+  'lostTasks',
 ] as const;
 export const FAULT_KINDS = ['none', ...FAILOVERS, ...OUTAGES] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
@@ -69,6 +111,7 @@ export const CLIENT_VERSIONS = ['4.2.2', '4.3.1', '4.4.0'] as const;
 export type Timeouts = {
   readonly 'commit.interval.ms'?: number;
   readonly 'request.timeout.ms'?: number;
+  readonly 'max.poll.interval.ms'?: number;
   readonly 'producer.transaction.timeout.ms'?: number;
   readonly 'producer.max.block.ms'?: number;
   readonly 'producer.delivery.timeout.ms'?: number;
@@ -82,6 +125,9 @@ export const PLACEMENT_TIMEOUTS = {
   'producer.transaction.timeout.ms': 60_000,
   'commit.interval.ms': 2000,
 } as const;
+
+/** The `max.poll.interval.ms` of a case with the operation `pollTimeout`. */
+export const SHORT_POLL_INTERVAL_MS = 20_000;
 
 /** A Kafka Streams application and what happens to it. */
 export type ApplicationCase = {
@@ -98,6 +144,8 @@ export type ApplicationCase = {
   readonly hasPunctuator: boolean;
   /** In direct mode, the production exception handler skips a record that cannot be written. */
   readonly skipsFailedWrites: boolean;
+  /** The stores have a cache of the default size, where that merges no records that are checked. */
+  readonly hasCache?: boolean;
   /** The stores of each subtopology. */
   readonly subtopologies: readonly (readonly Store[])[];
   readonly partitions: number;
@@ -105,8 +153,11 @@ export type ApplicationCase = {
   readonly exactlyOnce: boolean;
   readonly isStatic: boolean;
   readonly standbys: number;
-  /** With `mixed`, every other start of an instance is in direct mode. */
-  readonly mode: 'gateway' | 'direct' | 'mixed';
+  /**
+   * With `mixed`, every other start of an instance is in direct mode. With `kafka`, the broker
+   * coordinates the group, which checks the judge's expectations.
+   */
+  readonly mode: 'gateway' | 'direct' | 'mixed' | 'kafka';
   readonly instances: readonly string[];
   readonly headgateFault: HeadgateFault;
   /** A kill waits until the instance has committed offsets in a transaction that is still open. */
@@ -142,4 +193,9 @@ export function tasksOf(spec: ApplicationCase): Map<string, readonly NamedStore[
 
 export function hasChangelog({ kind }: Store): boolean {
   return kind !== 'unlogged' && kind !== 'globalTable';
+}
+
+/** Returns the case's `commit.interval.ms`, or the default of Kafka Streams for its guarantee. */
+export function commitIntervalMs({ timeouts, exactlyOnce }: ApplicationCase): number {
+  return timeouts['commit.interval.ms'] ?? (exactlyOnce ? 100 : 30_000);
 }

@@ -10,11 +10,17 @@ import type { Host } from '../host.ts';
 import type { Testbed } from '../testbed.ts';
 import {
   type ApplicationCase,
+  commitIntervalMs,
+  GRACE_TICKS,
+  isDeferred,
   type NamedStore,
   namedStores,
   type Operation,
+  SHORT_POLL_INTERVAL_MS,
+  TICK_MS,
   tasksOf,
 } from './application-case.ts';
+import { compareResults } from './deferred-results.ts';
 import { GroupView } from './group-view.ts';
 import { streamsOf } from './judge.ts';
 import { STALL_MS } from './limits.ts';
@@ -30,6 +36,8 @@ const QUIET_MS = 7000;
 const DRAIN_REQUEST_TIMEOUT_MS = 5000;
 /** This exceeds every commit interval under exactly-once. */
 const HOLD_TIMEOUT_MS = 6000;
+/** The member leaves at its poll timeout, and another one has time to take its tasks. */
+const BLOCK_MS = SHORT_POLL_INTERVAL_MS + 10_000;
 const WAIT_MS_MAX = 600_000;
 /** Closing an instance can take the longest outage, and then a few timeouts of the client. */
 const COMMAND_MS_MAX = 240_000;
@@ -41,6 +49,8 @@ export type Environment = {
   /** The admin address of a Headgate instance that does not fail. */
   readonly admin: string;
   readonly mainFile: string;
+  /** The security settings of the applications. */
+  readonly security: Readonly<Record<string, string>>;
 };
 
 /** Runs one application, applies its operations, and collects its observations. */
@@ -52,7 +62,10 @@ export class CaseRun {
   readonly #view: GroupView;
   #starts = 0;
   #topologyEpoch = 0;
-  readonly #startedAt = Date.now();
+  /** The input begins with a backlog of this many records, so that windows close from the start. */
+  readonly #backlog: number;
+  /** The timestamp of the first input record. */
+  readonly #startedAt: number;
   /** An instance that will be killed has a JVM of its own until then. */
   readonly #victims = new Map<string, Host>();
   /** The instance of each kill that is still to come. */
@@ -69,6 +82,8 @@ export class CaseRun {
     this.#outputPartition = outputPartition;
     this.#environment = environment;
     this.#view = new GroupView(spec);
+    this.#backlog = this.#hasDeferredOperators ? GRACE_TICKS : 0;
+    this.#startedAt = Date.now() - this.#backlog * TICK_MS;
     const kills = spec.rounds.flat().filter(({ kind }) => kind.startsWith('kill'));
     this.#kills = kills.map(({ instance }) => instance);
     this.log(JSON.stringify(spec));
@@ -93,8 +108,7 @@ export class CaseRun {
   /** Creates the topics and their history, and waits until the first instances have settled. */
   async setUp(): Promise<void> {
     const { id, partitions, standbys, instances } = this.spec;
-    const { testbed, bootstrap } = this.#environment;
-    const host = testbed.host();
+    const host = this.#environment.testbed.host();
     for (const instance of new Set(this.#kills)) this.#isolate(instance);
     const topics = this.spec.subtopologies.map((_, index) => `${id}-input${index}`);
     const stores = namedStores(this.spec).flat();
@@ -105,13 +119,17 @@ export class CaseRun {
     await Promise.all([
       ...topics.map((name) => host.call('topic', { name, partitions })),
       ...stores.map((store) => this.#createHistory(store)),
-      host.call('groupConfig', { name: id, bootstrap, config }),
+      host.call('groupConfig', { name: id, bootstrap: this.#coordinator, config }),
       this.#throttle(RESTORE_RATES.setup),
     ]);
-    await host.call('feed', { name: id, topics, partitions, startedAt: this.#startedAt });
+    const timing = { startedAt: this.#startedAt, tickMs: TICK_MS, backlog: this.#backlog };
+    await host.call('feed', { name: id, topics, partitions, ...timing });
     await Promise.all(instances.map((instance) => this.#start(instance)));
     // A task has no output until it has processed the history of its source tables.
     await this.#awaitOutput();
+    // Until the first commit, any fault replays the whole input, which would repair every loss.
+    if (this.#hasDeferredOperators)
+      this.#continueWith('the first commit', () => sleep(commitIntervalMs(this.spec)));
     await this.#settle();
     for (const store of stores.filter(({ history }) => history === 'expired'))
       await host.call('expire', { name: this.#changelogOf(store), partitions });
@@ -130,6 +148,7 @@ export class CaseRun {
     }
     if (this.spec.updatesTopology && end === undefined) await this.#updateTopology();
     await this.#awaitOutput();
+    if (this.#hasDeferredOperators && end === undefined) await this.#closeWindows();
   }
 
   /** Ends the observations, and frees the CPU for other cases. */
@@ -156,7 +175,7 @@ export class CaseRun {
     };
     const records = history === 'small' ? 0 : LARGE_RECORDS;
     const source = `${this.spec.id}-${store.name}`;
-    if (kind === 'sourceTable' || kind === 'globalTable')
+    if (kind === 'sourceTable' || kind === 'globalTable' || kind === 'foreignKeyJoin')
       return create(source, 'compact', records, true);
     if (kind === 'join') await create(source, 'delete', 0, history !== 'expired');
     const policy = { keyValue: 'compact', join: 'delete' }[kind as string] ?? 'compact,delete';
@@ -216,10 +235,12 @@ export class CaseRun {
         await this.#stop(instance);
         if (kind === 'drainAndRestart') await startLater();
       });
-    } else if (kind === 'replaceThread') {
-      // A thread fails at its next record, which must not be in a later round.
-      const hasTasks = this.#view.tasksOn(`${this.spec.id}-${instance}`).length > 0;
-      if (hasTasks) await this.#call(kind, instance);
+    } else if (kind === 'replaceThread' || kind === 'pollTimeout') {
+      // A thread fails or blocks at its next record, which must not be in a later round.
+      if (this.#view.tasksOn(`${this.spec.id}-${instance}`).length === 0) return;
+      await this.#call(kind, instance, { blockMs: BLOCK_MS });
+      if (kind === 'pollTimeout')
+        this.#continueWith(`the block of ${instance}`, () => sleep(BLOCK_MS));
     } else {
       if (kind === 'removeThread') this.#note(kind, instance);
       await this.#call(kind, instance);
@@ -262,13 +283,14 @@ export class CaseRun {
   async #start(instance: string): Promise<void> {
     if (this.#isOver) return;
     const { id, threads, exactlyOnce, isStatic, mode, timeouts, skipsFailedWrites } = this.spec;
-    const { testbed, bootstrap } = this.#environment;
+    const { testbed, bootstrap, security } = this.#environment;
     const isDirect = mode === 'direct' || (mode === 'mixed' && this.#starts++ % 2 === 0);
     const name = `${id}-${instance}`;
     const config = {
       'application.id': id,
       'client.id': name,
-      'bootstrap.servers': bootstrap,
+      'bootstrap.servers': this.#coordinator,
+      ...security,
       ...(isDirect && directProperties(testbed.broker, bootstrap)),
       ...(this.#topologyEpoch > 0 && { 'topology.epoch': this.#topologyEpoch }),
       'group.protocol': 'streams',
@@ -277,8 +299,7 @@ export class CaseRun {
       'default.key.serde': 'org.apache.kafka.common.serialization.Serdes$StringSerde',
       'default.value.serde': 'org.apache.kafka.common.serialization.Serdes$StringSerde',
       'topology.optimization': 'reuse.ktable.source.topics',
-      // A cache would merge the records whose output is checked.
-      'statestore.cache.max.bytes': 0,
+      ...(!this.spec.hasCache && { 'statestore.cache.max.bytes': 0 }),
       // These settings save CPU, so that many applications can run at once.
       'poll.ms': 250,
       'metric.reporters': '',
@@ -295,6 +316,7 @@ export class CaseRun {
       config,
       subtopologies: namedStores(this.spec),
       startedAt: this.#startedAt,
+      graceMs: GRACE_TICKS * TICK_MS,
       outputPartition: this.#outputPartition,
       hasPunctuator: this.spec.hasPunctuator,
       hasAddedInput: this.#topologyEpoch > 0,
@@ -351,6 +373,19 @@ export class CaseRun {
     });
   }
 
+  /** Advances the stream time of every partition. The judge reports the results that do not arrive. */
+  async #closeWindows(): Promise<void> {
+    const { testbed } = this.#environment;
+    const offset = Math.max(...this.#offsets.values());
+    this.record({ type: 'windowsClosed', at: Date.now(), offset });
+    await testbed.host().call('skipTime', { name: this.spec.id, ms: 2 * GRACE_TICKS * TICK_MS });
+    const isComplete = () =>
+      compareResults(this.spec, this.observations, offset).every(
+        ({ missing }) => missing.length === 0,
+      );
+    await testbed.until(isComplete, STALL_MS);
+  }
+
   async #settle(): Promise<void> {
     await this.#waitUntil('The group did not settle', () => {
       const [pending] = this.#pending;
@@ -386,6 +421,15 @@ export class CaseRun {
     const host = this.#victims.get(instance) ?? this.#sharedHost;
     const name = `${this.spec.id}-${instance}`;
     return withDeadline(`${op} of ${name}`, host.call(op, { name, ...args }));
+  }
+
+  get #hasDeferredOperators(): boolean {
+    return this.spec.subtopologies.flat().some(({ kind }) => isDeferred(kind));
+  }
+
+  get #coordinator(): string {
+    const { testbed, bootstrap } = this.#environment;
+    return this.spec.mode === 'kafka' ? testbed.broker : bootstrap;
   }
 
   /** The JVM of all instances that have this client and will not be killed. */

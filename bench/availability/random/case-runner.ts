@@ -1,17 +1,16 @@
-import { copyFileSync, existsSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { JournalResponse } from '../../../src/admin/views.ts';
 import { formatJournal } from '../../../src/cli/output/journal.ts';
-import { TrafficMeter } from '../../../test/support/gateway/traffic-meter.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../../test/support/ha/instance-set.ts';
 import { mainFile } from '../../../test/support/headgate-process.ts';
-import { freePorts } from '../../../test/support/oracle.ts';
 import { type Release, releasedMainFile } from '../../../test/support/released-build.ts';
-import { Testbed } from '../testbed.ts';
+import type { Testbed } from '../testbed.ts';
 import type { ApplicationCase, BrokerVersion, HeadgateFault } from './application-case.ts';
+import { type Brokers, startPlaintextBroker, startSecuredBrokers } from './brokers.ts';
 import { CaseRun } from './case-run.ts';
 import { injectFault } from './headgate-faults.ts';
 import { judge, type Verdict } from './judge.ts';
@@ -29,44 +28,42 @@ export type CaseResult = Verdict & {
   readonly observations: readonly Observation[];
 };
 
-/** Runs applications through HAProxy and three Headgate instances, on one broker. */
+export type RunnerOptions = {
+  /** Replaces the Headgate of this checkout. */
+  readonly release?: Release | undefined;
+  /** Three brokers with TLS, SASL and ACLs replace the plaintext broker. */
+  readonly isSecured?: boolean;
+};
+
+/** Runs applications through HAProxy and three Headgate instances. */
 export class CaseRunner {
   readonly #testbed: Testbed;
   readonly #instances: InstanceSet;
-  readonly #upstream = new TrafficMeter();
+  readonly #brokers: Brokers;
   readonly #release: Release | undefined;
   #hasFailures = false;
   /** False until a batch has ended, so that an error or an interruption keeps the logs too. */
   #isComplete = false;
 
-  private constructor(testbed: Testbed, instances: InstanceSet, release: Release | undefined) {
-    this.#testbed = testbed;
+  private constructor(brokers: Brokers, instances: InstanceSet, release: Release | undefined) {
+    this.#testbed = brokers.testbed;
+    this.#brokers = brokers;
     this.#instances = instances;
     this.#release = release;
   }
 
-  /**
-   * @param keep The folder in which the logs are kept if a case fails.
-   * @param release Replaces the Headgate of this checkout.
-   */
-  static async create(keep: string, broker: BrokerVersion, release?: Release): Promise<CaseRunner> {
-    const port = await freePorts(4);
-    const [controllerPort, listenerPort, upstreamPort] = [port + 1, port + 2, port + 3];
-    const testbed = new Testbed({ port, records: 0, keep, savesCpu: true });
-    // Headgate has a listener of its own, which is advertised at a proxy that can cut it off.
-    const listeners = `PLAINTEXT://${testbed.broker},CONTROLLER://127.0.0.1:${controllerPort}`;
-    await testbed.start(broker, [
-      `listeners=${listeners},HEADGATE://127.0.0.1:${listenerPort}`,
-      `advertised.listeners=${listeners},HEADGATE://127.0.0.1:${upstreamPort}`,
-      'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,HEADGATE:PLAINTEXT',
-    ]);
-    const flags = ['--upstream', `127.0.0.1:${upstreamPort}`];
-    const instances = await InstanceSet.create({ flags, hasBalancer: true });
-    const runner = new CaseRunner(testbed, instances, release);
-    const host = testbed.host();
+  /** @param keep The folder in which the logs are kept if a case fails. */
+  static async create(
+    keep: string,
+    version: BrokerVersion,
+    { release, isSecured }: RunnerOptions = {},
+  ): Promise<CaseRunner> {
+    const brokers = await (isSecured ? startSecuredBrokers : startPlaintextBroker)(keep, version);
+    const instances = await InstanceSet.create({ flags: brokers.gatewayFlags, hasBalancer: true });
+    const runner = new CaseRunner(brokers, instances, release);
+    const host = brokers.testbed.host();
     const config = { 'message.timestamp.type': 'LogAppendTime' };
     try {
-      await runner.#upstream.listen(upstreamPort, listenerPort, 1);
       await Promise.all([
         runner.#startHeadgate(...INSTANCE_HOSTS).then(() => instances.settled()),
         host.call('topic', { name: 'output', partitions: BATCH_SIZE_MAX, config }),
@@ -96,6 +93,7 @@ export class CaseRunner {
       bootstrap: this.#instances.bootstrap,
       admin: this.#instances.adminAddress(ADMIN_HOST),
       mainFile: this.#release === undefined ? mainFile : await releasedMainFile(this.#release),
+      security: this.#brokers.security,
     };
     // The earlier releases are compared in the mode that they were built for.
     const specs = batch.map((spec) =>
@@ -103,6 +101,7 @@ export class CaseRunner {
     );
     for (const version of new Set(specs.map(({ clientVersion }) => clientVersion)))
       await this.#testbed.fetchKafka(version);
+    for (const { id } of specs) await this.#brokers.authorize(id);
     const runs = specs.map((spec, index) => new CaseRun(spec, index, environment));
     const errors = new Map<CaseRun, string>();
     const attempt = async (run: CaseRun, step: () => Promise<void>): Promise<void> => {
@@ -134,12 +133,8 @@ export class CaseRunner {
 
   async destroy(): Promise<void> {
     writeFileSync(this.#testbed.logFile('headgate'), `${this.#instances.log.join('\n')}\n`);
-    const brokerLog = join(this.#testbed.dataDir, 'kafka/broker.log');
-    if (existsSync(brokerLog)) copyFileSync(brokerLog, this.#testbed.logFile('broker'));
-    this.#upstream.close();
     this.#testbed.isInterrupted = true;
-    this.#testbed.destroy();
-    await this.#instances.destroy();
+    await Promise.all([this.#brokers.stop(), this.#instances.destroy()]);
     if (this.#isComplete && !this.#hasFailures)
       rmSync(this.logDir, { recursive: true, force: true });
   }
@@ -174,8 +169,14 @@ export class CaseRunner {
     await sleep(FAULT_DELAY_MS);
     const deployment = {
       instances: this.#instances,
-      upstream: this.#upstream,
+      upstream: this.#brokers.upstream,
       start: (...hosts: readonly string[]) => this.#startHeadgate(...hosts),
+      removePlaceholders: async () => {
+        const names = runs.filter(({ spec }) => spec.mode !== 'kafka').map(({ spec }) => spec.id);
+        await Promise.all(
+          names.map((name) => this.#testbed.host().call('removePlaceholder', { name })),
+        );
+      },
       report: (type: FaultStep) => {
         for (const run of runs) run.record({ type, at: Date.now() });
       },

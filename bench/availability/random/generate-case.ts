@@ -4,6 +4,8 @@ import {
   BROKER_VERSIONS,
   type BrokerVersion,
   CLIENT_VERSIONS,
+  DEFERRED_KINDS,
+  DEFERRED_OPERATORS,
   FAILOVERS,
   FAULT_KINDS,
   type HeadgateFault,
@@ -11,16 +13,17 @@ import {
   type OperationKind,
   OUTAGES,
   PLACEMENT_TIMEOUTS,
+  SHORT_POLL_INTERVAL_MS,
   STORE_HISTORIES,
   type Store,
-  type StoreKind,
   type Timeouts,
 } from './application-case.ts';
 
 const NAMES = [...'abcdefghijklmnop'];
 const INSTANCES_MAX = 4;
 const ROUNDS = 2;
-const STORE_KINDS = Object.keys(STORE_HISTORIES) as StoreKind[];
+type ImmediateKind = keyof typeof STORE_HISTORIES;
+const STORE_KINDS = Object.keys(STORE_HISTORIES) as ImmediateKind[];
 const LARGE_KINDS = ['keyValue', 'keyValue', 'window', 'session', 'join', 'sourceTable'] as const;
 /** Consecutive seeds share a broker and a fault of Headgate, so that they can run at once. */
 export const BATCH_SIZE = 5;
@@ -35,6 +38,8 @@ const LENGTH_RANGES_MS = [
   [20_000, 45_000],
   [45_000, 70_000],
 ] as const;
+/** A member notices the loss of its identity and reaches its deadline within the shorter time. */
+export const LOST_TASKS_RANGE_MS = [58_000, 70_000] as const;
 /** The manual requires this setting through the gateway. */
 const GATEWAY_TIMEOUTS: Timeouts = {
   'producer.transaction.timeout.ms': PLACEMENT_TIMEOUTS['producer.transaction.timeout.ms'],
@@ -62,6 +67,7 @@ const WEIGHTS: Readonly<Record<ApplicationCase['checks'], Partial<Record<Operati
       replaceThread: 2,
       addThread: 1,
       removeThread: 2,
+      pollTimeout: 3,
     },
   };
 
@@ -77,7 +83,8 @@ export function batchOf(seed: number): Batch {
   const strikes =
     kind === 'none' ? 0 : FAILOVERS.some((failover) => failover === kind) ? 1 : ROUNDS;
   const lengthsMs = Array.from({ length: strikes }, () => {
-    const [minMs, maxMs] = chance.pick(LENGTH_RANGES_MS);
+    const [minMs, maxMs] =
+      kind === 'lostTasks' ? LOST_TASKS_RANGE_MS : chance.pick(LENGTH_RANGES_MS);
     return chance.between(minMs, maxMs);
   });
   return {
@@ -93,8 +100,8 @@ export function generateCase(seed: number): ApplicationCase {
   const isSurvival = isOutage || (headgateFault.kind !== 'none' && chance.percent(30));
   const checks = isSurvival ? 'survival' : 'placement';
   const clientVersion = isSurvival ? chance.pick(CLIENT_VERSIONS) : '4.4.0';
-  const memoryPercent = chance.pick([0, 40, 100]);
-  const store = (kind: StoreKind, history?: Store['history']): Store => ({
+  const memoryPercent = chance.pick([0, 0, 40, 100]);
+  const store = (kind: ImmediateKind, history?: Store['history']): Store => ({
     kind,
     history: isSurvival
       ? 'small'
@@ -103,11 +110,28 @@ export function generateCase(seed: number): ApplicationCase {
   });
   const stores = (min: number, max: number) =>
     Array.from({ length: chance.between(min, max) }, () => store(chance.pick(STORE_KINDS)));
-  const subtopologies = [[store(chance.pick(LARGE_KINDS), 'large'), ...stores(0, 3)]];
+  // The checks of placement must know every task.
+  const kinds = DEFERRED_KINDS.filter(
+    (kind) => isSurvival || !DEFERRED_OPERATORS[kind].repartitions,
+  );
+  const deferred = (min: number, max: number): Store[] => {
+    const picked = Array.from({ length: chance.between(min, max) }, () => chance.pick(kinds));
+    return [...new Set(picked)].map((kind) => ({
+      kind,
+      history: 'small',
+      inMemory: chance.percent(memoryPercent),
+    }));
+  };
+  const others = isSurvival
+    ? [...stores(0, 1), ...deferred(2, 4)]
+    : [...stores(0, 2), ...deferred(1, 2)];
+  const subtopologies = [[store(chance.pick(LARGE_KINDS), 'large'), ...others]];
   if (chance.percent(40)) subtopologies.push(stores(0, 2));
   // Through the gateway, a standalone coordinator would be another cluster, and not an outage.
+  // A member that uses the gateway has no identity to lose.
+  const losesTasks = headgateFault.kind === 'lostTasks';
   const mode =
-    isSurvival && (chance.percent(75) || headgateFault.kind === 'standalone')
+    isSurvival && (chance.percent(75) || headgateFault.kind === 'standalone' || losesTasks)
       ? 'direct'
       : chance.pick(['gateway', 'gateway', 'direct', 'mixed'] as const);
   const settings = {
@@ -116,23 +140,30 @@ export function generateCase(seed: number): ApplicationCase {
     mode,
     partitions: subtopologies.length === 1 ? chance.between(4, 7) : chance.between(3, 4),
     threads: chance.between(1, 3),
-    exactlyOnce: chance.percent(isSurvival ? 60 : 50),
+    exactlyOnce: chance.percent(50),
     isStatic: clientVersion === '4.4.0' && chance.percent(25),
     standbys: chance.between(0, 1),
-    instances: NAMES.slice(0, chance.between(2, 3)),
+    // The fewer instances there are, the more tasks return to the disk on which they were lost.
+    instances: NAMES.slice(0, losesTasks ? chance.between(1, 2) : chance.between(2, 3)),
   } as const;
+  const rounds =
+    headgateFault.kind === 'closeInOutage'
+      ? closingRounds(headgateFault, settings.instances)
+      : generateRounds(chance, settings);
+  const hasPollTimeout = rounds.flat().some(({ kind }) => kind === 'pollTimeout');
   return {
     id: `seed${seed}`,
     subtopologies,
     ...settings,
-    timeouts: isSurvival ? generateTimeouts(chance, settings) : PLACEMENT_TIMEOUTS,
+    timeouts: {
+      ...(isSurvival ? generateTimeouts(chance, settings) : PLACEMENT_TIMEOUTS),
+      ...(hasPollTimeout && { 'max.poll.interval.ms': SHORT_POLL_INTERVAL_MS }),
+    },
+    hasCache: chance.percent(50),
     hasPunctuator: isSurvival && chance.percent(50),
     skipsFailedWrites: isSurvival && mode === 'direct' && chance.percent(50),
     headgateFault,
-    rounds:
-      headgateFault.kind === 'closeInOutage'
-        ? closingRounds(headgateFault, settings.instances)
-        : generateRounds(chance, settings),
+    rounds,
     killsInTransaction: settings.exactlyOnce && chance.percent(70),
     updatesTopology: !isSurvival && mode === 'direct' && chance.percent(70),
     hasShortHeartbeats: chance.percent(30),
@@ -192,7 +223,8 @@ function generateRounds(
     const draining: string[] = [];
     const targets = (kind: OperationKind): readonly string[] => {
       if (kind === 'scaleOut') return running.size < INSTANCES_MAX ? unused.slice(0, 1) : [];
-      if (kind === 'addThread') return [survivor, ...available, ...draining];
+      if (kind === 'addThread' || kind === 'pollTimeout')
+        return [survivor, ...available, ...draining];
       if (kind === 'removeThread') return threads > 1 ? [survivor, ...available, ...draining] : [];
       if (kind === 'replaceThread') return [...available, ...draining];
       // A static member cannot return until the session of its killed predecessor has expired.
@@ -212,7 +244,7 @@ function generateRounds(
       if (kind === 'scaleOut') {
         for (const set of [running, available, added]) set.add(instance);
         unused.shift();
-      } else if (!kind.endsWith('Thread')) available.delete(instance);
+      } else if (!kind.endsWith('Thread') && kind !== 'pollTimeout') available.delete(instance);
       if (kind.startsWith('drain')) draining.push(instance);
       if (kind === 'drainAndStop' || kind === 'stop' || kind === 'kill') running.delete(instance);
       return { kind, instance, afterS: chance.pick([1, 2, 2, 4, 8]) };

@@ -18,6 +18,8 @@ export type Deployment = {
   /** Carries Headgate's connections to the broker, but not those of direct mode. */
   readonly upstream: TrafficMeter;
   start(...hosts: readonly string[]): Promise<void>;
+  /** Removes the placeholders from the brokers' groups, so that no lent identity is valid. */
+  removePlaceholders(): Promise<void>;
   report(step: FaultStep): void;
 };
 
@@ -113,7 +115,22 @@ const FAULTS: Readonly<Record<Exclude<FaultKind, 'none'>, Fault>> = {
     await stopAll(instances, 'SIGKILL');
     await start(...INSTANCE_HOSTS);
   },
+
+  /** Every member drops its tasks at its deadline, and no other member can run them meanwhile. */
+  async lostTasks({ instances, removePlaceholders }, lengthMs) {
+    await instances.stopBalancers();
+    await Promise.all([removePlaceholders(), sleep(lengthMs)]);
+    instances.startBalancer();
+  },
 };
+
+/** These faults need a proxy or a coordinator that the secured cluster does not have. */
+export const PLAINTEXT_FAULTS: readonly FaultKind[] = [
+  'noBrokers',
+  'cutOffInstance',
+  'slowResponses',
+  'standalone',
+];
 
 /** Resolves when all instances serve their shards again. */
 export async function injectFault(

@@ -1,10 +1,12 @@
 import { type ExceptionId, type Excuses, excuse } from '../../../test/support/exceptions.ts';
 import {
   type ApplicationCase,
+  isDeferred,
   type NamedStore,
   PLACEMENT_TIMEOUTS,
   tasksOf,
 } from './application-case.ts';
+import { findWrongResults } from './deferred-results.ts';
 import { GroupView } from './group-view.ts';
 import { PAUSE_MS_MAX, REMOVAL_MS_MAX, SESSION_TIMEOUT_MS, STALL_MS } from './limits.ts';
 import { type History, Move } from './move.ts';
@@ -37,12 +39,12 @@ export function judge(spec: ApplicationCase, observations: readonly Observation[
   return new Judge(spec, observations).verdict();
 }
 
-/** Returns the output streams of a task that have a record for every input record. */
+/** Returns the output streams of a task that have a record for every input record, at once. */
 export function streamsOf(stores: readonly NamedStore[]): string[] {
-  return [
-    'input',
-    ...stores.filter(({ history }) => history !== 'expired').map(({ name }) => name),
-  ];
+  const immediate = stores.filter(
+    ({ kind, history }) => !isDeferred(kind) && history !== 'expired',
+  );
+  return ['input', ...immediate.map(({ name }) => name)];
 }
 
 class Judge {
@@ -86,6 +88,10 @@ class Judge {
           records.sort((a, b) => a.offset - b.offset);
         this.#checkOutput(records, kind !== 'unlogged');
       }
+    }
+    for (const fault of findWrongResults(this.#spec, this.#events, this.#outputs)) {
+      if (fault.excuse === undefined) this.#violations.push(fault.text);
+      else excuse(this.#excused, fault.excuse);
     }
     return { violations: this.#violations, excused: this.#excused, moves: this.#moves };
   }

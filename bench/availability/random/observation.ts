@@ -35,11 +35,21 @@ export type ThreadFailure = OfThread & {
 /** A failed instance may return after the others have recovered, which moves shards once more. */
 export type FaultStep = 'headgateFails' | 'headgateReturns' | 'headgateRecovered';
 
+/** The stream time has jumped ahead, so the results of the input up to `offset` are due. */
+export type WindowsClosed = {
+  readonly type: 'windowsClosed';
+  readonly at: number;
+  readonly offset: number;
+};
+
 /** What an application has observed, or what was done to it. Nothing comes from Headgate's reports. */
 export type Observation =
   | Close
   | Output
   | Restoration
+  | WindowsClosed
+  /** A record has begun to keep the thread from polling. */
+  | (OfThread & { readonly type: 'blocked' })
   | (OfThread & { readonly type: 'open'; readonly task: string })
   /** The client's network thread has been told to revoke these active tasks. */
   | (OfThread & { readonly type: 'revocation'; readonly tasks: readonly string[] })

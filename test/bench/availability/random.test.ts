@@ -4,7 +4,9 @@ import {
   type ApplicationCase,
   BROKER_VERSIONS,
   CLIENT_VERSIONS,
+  DEFERRED_KINDS,
   FAULT_KINDS,
+  isDeferred,
   OUTAGES,
   STORE_HISTORIES,
 } from '../../../bench/availability/random/application-case.ts';
@@ -32,9 +34,24 @@ describe('generated applications', () => {
   it('have every kind of store and operation within 80 seeds', () => {
     const stores = cases.flatMap(({ subtopologies }) => subtopologies.flat());
     const operations = cases.flatMap(({ rounds }) => rounds.flat());
-    expect(new Set(stores.map(({ kind }) => kind))).to.have.keys(Object.keys(STORE_HISTORIES));
+    expect(new Set(stores.map(({ kind }) => kind))).to.have.keys(
+      ...Object.keys(STORE_HISTORIES),
+      ...DEFERRED_KINDS,
+    );
     expect(new Set(stores.map(({ history }) => history))).to.have.keys('small', 'large', 'expired');
-    expect(new Set(operations.map(({ kind }) => kind)).size).to.equal(10);
+    expect(new Set(operations.map(({ kind }) => kind)).size).to.equal(11);
+  });
+
+  it('have each deferred operator with either guarantee, store type and cache within 400 seeds', () => {
+    const combinations = manyCases
+      .slice(0, 400)
+      .flatMap(({ subtopologies, exactlyOnce, hasCache }) =>
+        subtopologies
+          .flat()
+          .filter(({ kind }) => isDeferred(kind))
+          .map(({ kind, inMemory }) => `${kind} ${exactlyOnce} ${inMemory} ${hasCache}`),
+      );
+    expect(new Set(combinations).size).to.equal(DEFERRED_KINDS.length * 8);
   });
 
   it('have a kill inside a transaction, with and without a restart, within 200 seeds', () => {
