@@ -38,10 +38,7 @@ export type ShardOptions = {
   readonly changelogs?: ChangelogsPort | undefined;
   /** Absent in standalone mode, which has no transactions. */
   readonly transactions?: TransactionsPort | undefined;
-  /**
-   * Returns the time since clients were last unable to authenticate, which is 0 during an outage.
-   * Absent if authentication does not depend on another system.
-   */
+  /** Returns the time since no broker was reachable, which is 0 during an outage, in a gateway. */
   readonly msSinceLockout?: (() => number) | undefined;
   /** Returns the time since the cluster or one of its brokers was last unreachable, in a gateway. */
   readonly msSinceOutage?: (() => number) | undefined;

@@ -127,13 +127,17 @@ export class Timers<T> {
   /**
    * Makes an expired timer fire again after `delayMs`, without restarting its elapsed time.
    *
+   * @param deferralsMax if absent, this deferral is neither limited nor counted.
    * @returns false if the timer is outdated, or has already been deferred `deferralsMax` times.
    */
-  defer(fired: FiredTimer<T>, delayMs: number, deferralsMax: number): boolean {
+  defer(fired: FiredTimer<T>, delayMs: number, deferralsMax?: number): boolean {
     const entry = this.#entries.get(fired.key);
-    if (entry?.generation !== fired.generation || entry.deferrals >= deferralsMax) return false;
+    if (entry?.generation !== fired.generation) return false;
+    if (deferralsMax !== undefined) {
+      if (entry.deferrals >= deferralsMax) return false;
+      entry.deferrals += 1;
+    }
     const deadlineMs = this.#clock.monotonicMs() + delayMs;
-    entry.deferrals += 1;
     entry.delayMs += deadlineMs - entry.deadlineMs;
     entry.deadlineMs = deadlineMs;
     this.#addToBucket(entry);

@@ -44,8 +44,8 @@ import { type RecordedTransition, ShardLifecycle } from './shard-lifecycle.ts';
 import { ShardLog } from './shard-log.ts';
 import {
   armLoadedTimers,
+  deferAfterLockout,
   deferAfterStall,
-  postponeAfterLockout,
   reachabilityOf,
   restoreTimers,
 } from './shard-timers.ts';
@@ -323,6 +323,7 @@ export class ShardActor implements Schedulable {
         this.#handleQuery(message);
         return;
       case 'timer':
+        if (deferAfterLockout(message.fired, this.#timers, this.#env)) return;
         if (deferAfterStall(message.fired, this.#timers, this.#log, this.#env)) return;
         if (this.#timers.claim(message.fired)) this.#handleTimer(message.fired.payload);
         return;
@@ -453,7 +454,6 @@ export class ShardActor implements Schedulable {
   }
 
   #handleTimer(purpose: TimerPurpose): void {
-    if (postponeAfterLockout(purpose, this.#timers, this.#env)) return;
     if (purpose.type === 'sweep') this.#sweepExpiredOffsets();
     else if (purpose.type === 'deferral')
       this.#deferred.onDeferralExpired(purpose.groupId, purpose.run);

@@ -14,6 +14,8 @@ import type { TimerPurpose } from './timer-purpose.ts';
 const RECONNECT_MS = 3_000;
 /** Without this limit, a coordinator that stalls constantly would never remove a dead member. */
 const STALL_DEFERRALS_MAX = 3;
+/** How often an expired timer checks whether the cluster is reachable. */
+const LOCKOUT_CHECK_MS = 1_000;
 
 /** The key of a session timer also serves as its payload. */
 export function sessionKey(
@@ -130,20 +132,24 @@ export function deferAfterStall(
 }
 
 /**
- * Restarts a member's expired timer if clients could not authenticate during the last session
- * timeout, because the member may have been unable to send heartbeats. Returns whether it did.
+ * Defers a member's expired timer if the cluster was unreachable during the last session timeout.
+ * Without a broker, a client cannot authenticate, and may not look up its coordinator. Returns
+ * whether it did.
+ *
+ * Only the checks that find the cluster reachable count towards the limit. A dead member is therefore
+ * removed after a session timeout of service, however often the cluster fails meanwhile.
  */
-export function postponeAfterLockout(
-  purpose: TimerPurpose,
+export function deferAfterLockout(
+  fired: FiredTimer<TimerPurpose>,
   timers: Timers<TimerPurpose>,
   { msSinceLockout, settings }: Pick<ShardOptions, 'msSinceLockout' | 'settings'>,
 ): boolean {
-  if (msSinceLockout === undefined || (purpose.type !== 'session' && purpose.type !== 'rebalance'))
+  const { payload } = fired;
+  if (msSinceLockout === undefined || (payload.type !== 'session' && payload.type !== 'rebalance'))
     return false;
-  const { type, groupId, memberId } = purpose;
-  const remainingMs = settings.group(groupId).sessionTimeoutMs - msSinceLockout();
-  if (remainingMs <= 0) return false;
-  const keyOf = type === 'session' ? sessionKey : rebalanceKey;
-  timers.arm(keyOf(groupId, memberId), remainingMs, purpose);
-  return true;
+  const reachableMs = msSinceLockout();
+  if (reachableMs === 0) return timers.defer(fired, LOCKOUT_CHECK_MS);
+  const { sessionTimeoutMs } = settings.group(payload.groupId);
+  const delayMs = Math.min(sessionTimeoutMs - reachableMs, LOCKOUT_CHECK_MS);
+  return delayMs > 0 && timers.defer(fired, delayMs, sessionTimeoutMs / LOCKOUT_CHECK_MS);
 }

@@ -33,7 +33,7 @@ export type DeploymentMode = {
   readonly saslBackend?: SaslBackend | undefined;
   /** Applies the upstream cluster's ACLs. */
   readonly authorizer?: Authorizer | undefined;
-  /** Returns the time since an upstream outage last kept clients from authenticating. */
+  /** Returns the time since an outage of all brokers last kept clients from their coordinator. */
   readonly msSinceLockout?: (() => number) | undefined;
   readonly msSinceOutage?: (() => number) | undefined;
   readonly watcher: GroupWatcher;
@@ -113,7 +113,7 @@ export function createGatewayMode(
     offsetSource: gateway.offsetSource,
     saslBackend: gateway.security?.saslBackend,
     authorizer: gateway.security?.authorizer,
-    msSinceLockout: config.security.sasl && gateway.reachableForMs,
+    msSinceLockout: gateway.msSinceUnreachable,
     msSinceOutage: gateway.msSinceOutage,
     watcher: gateway.groupWatcher,
     nodeId: 'bootstrap',

@@ -112,8 +112,8 @@ export interface Gateway {
   /** Whether that refresh failed although a broker responded, because Headgate could not log in. */
   isLockedOut(): boolean;
   readonly logins: UpstreamPool['logins'];
-  /** How long the cluster has been reachable without interruption. */
-  reachableForMs(): number;
+  /** The time since no broker was reachable. It is infinite if that has never been the case. */
+  msSinceUnreachable(): number;
   /** How long the cluster and each of its live brokers have been reachable. */
   msSinceOutage(): number;
   readonly brokerHealth: UpstreamPool['brokerHealth'];
@@ -294,7 +294,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     isReachable: () => monitor.isReachable,
     isLockedOut: () => monitor.isLockedOut,
     logins: () => pool.logins(),
-    reachableForMs: () => monitor.reachableForMs,
+    msSinceUnreachable: () => monitor.msSinceUnreachable,
     msSinceOutage: () => Math.min(monitor.reachableForMs, brokerProblems.msSinceUnreachable()),
     brokerHealth: () => pool.brokerHealth(),
     brokerProblems: () => brokerProblems.list(),

@@ -44,6 +44,7 @@ export class ClusterMonitor {
   #isReachable = false;
   #isLockedOut = false;
   #reachableSinceMs = 0;
+  #hasFailed = false;
   #isClosed = false;
   #interruptSleep = (): void => undefined;
 
@@ -65,6 +66,11 @@ export class ClusterMonitor {
   /** How long the cluster has been reachable without interruption. */
   get reachableForMs(): number {
     return this.#isReachable ? this.#deps.clock.monotonicMs() - this.#reachableSinceMs : 0;
+  }
+
+  /** Unlike {@link reachableForMs}, this does not take the start of the process for an outage. */
+  get msSinceUnreachable(): number {
+    return this.#hasFailed || !this.#isReachable ? this.reachableForMs : Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -90,6 +96,7 @@ export class ClusterMonitor {
       } catch (error) {
         if (this.#isClosed) break;
         if (!(error instanceof UpstreamError)) throw error;
+        this.#hasFailed = true;
         const needsAdvice = error.fault === 'unreachable' && findSecurityError(error) === undefined;
         const advice = needsAdvice ? '. Check upstream.bootstrap.servers.' : '';
         const failure = new UpstreamError(error.fault, error.message + advice, { cause: error });
@@ -123,6 +130,7 @@ export class ClusterMonitor {
       await pool.refresh();
     } catch (error) {
       this.#isReachable = false;
+      this.#hasFailed = true;
       this.#isLockedOut = isLoginFailure(error);
       this.#warn(error, 'Upstream cannot be reached');
       return;

@@ -6,7 +6,7 @@ import { ManualClock } from '../../support/manual-clock.ts';
 
 const OUTAGE_MS = 200_000;
 
-describe('a shard whose clients cannot authenticate', () => {
+describe('a shard during an outage of the cluster', () => {
   it('removes no member until one session timeout after the outage', async () => {
     const clock = new ManualClock();
     const endMs = clock.monotonicMs() + OUTAGE_MS;
@@ -22,4 +22,29 @@ describe('a shard whose clients cannot authenticate', () => {
     await clock.advance(2_000);
     expect(harness.router.view('g')?.group.members.size).to.equal(0);
   });
+
+  for (const [upMs, downMs] of [
+    [5_000, 5_000],
+    [10_000, 35_000],
+    [30_000, 5_000],
+  ] as const) {
+    it(`removes a dead member after a session timeout of service, if the cluster is up for ${upMs} ms and down for ${downMs} ms in turn`, async () => {
+      const clock = new ManualClock();
+      const periodMs = upMs + downMs;
+      // The offset keeps the changes apart from the checks of the timer.
+      const startMs = clock.monotonicMs() - 500;
+      const msSinceLockout = () =>
+        Math.max(0, ((clock.monotonicMs() - startMs) % periodMs) - downMs);
+      const { harness } = await harnessOnFaultyLog({ clock, overrides: { msSinceLockout } });
+      const { sessionTimeoutMs } = harness.settings;
+      await harness.heartbeat(joinHeartbeat('g', 'A'));
+      await clock.advance(sessionTimeoutMs);
+      let servedMs = 0;
+      while (harness.router.view('g')?.group.members.size === 1 && servedMs < OUTAGE_MS) {
+        await clock.advance(1_000);
+        if (msSinceLockout() > 0) servedMs += 1_000;
+      }
+      expect(servedMs).to.be.within(sessionTimeoutMs, sessionTimeoutMs + 10_000);
+    });
+  }
 });
