@@ -80,7 +80,7 @@ const quickCases = [
   ...[HEADGATE.tuned, HEADGATE.tuned + RESTART_DRAIN],
 ].map((arm) => timed('rolling-restart', arm));
 
-const LAST_RELEASE = '3a794f68';
+const LAST_RELEASE = '5cdea609';
 
 /**
  * Cases that run on this build and on the last release, with the number of groups on each. The longest

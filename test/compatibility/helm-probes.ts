@@ -6,7 +6,7 @@ import { parse, stringify } from 'yaml';
 import { runClient } from '../support/kubernetes/helm.ts';
 import { parseManifest } from '../support/kubernetes/manifest.ts';
 import type { Build } from './build.ts';
-import { collect, FIFTH_RELEASE, fixture, type Probe } from './snapshot.ts';
+import { collect, FIFTH_RELEASE, fixture, type Probe, SIXTH_RELEASE } from './snapshot.ts';
 
 const CHART = 'docs/examples/deployment/chart';
 /** No value of release 0.4.0 controls these fields, so a release may tune them. */
@@ -36,21 +36,36 @@ export const HELM_PROBES: Record<string, Probe> = {
     };
   },
 
-  /** Renders each of the values files in `helm-values.yaml`. */
-  async 'helm-manifests'(build) {
-    const files = parse(await readFile(fixture(FIFTH_RELEASE, 'helm-values.yaml'), 'utf8'));
-    const { appVersion } = parse(await readChartFile(build, 'Chart.yaml'));
-    return collect(Object.keys(files), async (release) => {
-      const args = ['template', release, join(build.root, CHART), '--values', '-'];
-      const { code, out, errors } = await runClient('helm', args, stringify(files[release]));
-      if (code !== 0) throw new Error(`The values "${release}" do not render: ${errors}`);
-      const objects = parseManifest(out.replace(`:${appVersion}"`, ':APP_VERSION"'));
-      return Object.fromEntries(
-        objects.map((object) => [`${object.kind} ${object.metadata.name}`, comparable(object)]),
-      );
-    });
-  },
+  'helm-manifests': (build) => render(build, FIFTH_RELEASE, TUNING),
 };
+
+/** The values that the sixth release added, some of which control the security contexts. */
+export const HELM_POD_PROBES: Record<string, Probe> = {
+  'helm-manifests-pod': (build) =>
+    render(
+      build,
+      SIXTH_RELEASE,
+      TUNING.filter((field) => field !== 'securityContext'),
+    ),
+};
+
+/** Renders each of the values files in the `helm-values.yaml` of a release's fixtures. */
+async function render(build: Build, folder: string, ignored: readonly string[]): Promise<unknown> {
+  const files = parse(await readFile(fixture(folder, 'helm-values.yaml'), 'utf8'));
+  const { appVersion } = parse(await readChartFile(build, 'Chart.yaml'));
+  return collect(Object.keys(files), async (release) => {
+    const args = ['template', release, join(build.root, CHART), '--values', '-'];
+    const { code, out, errors } = await runClient('helm', args, stringify(files[release]));
+    if (code !== 0) throw new Error(`The values "${release}" do not render: ${errors}`);
+    const objects = parseManifest(out.replace(`:${appVersion}"`, ':APP_VERSION"'));
+    return Object.fromEntries(
+      objects.map((object) => [
+        `${object.kind} ${object.metadata.name}`,
+        comparable(object, ignored),
+      ]),
+    );
+  });
+}
 
 function readChartFile({ root }: Build, name: string): Promise<string> {
   return readFile(join(root, CHART, name), 'utf8');
@@ -74,12 +89,12 @@ function acceptedValues(schema: Schema, path: string, root: Schema): string[] {
 }
 
 /** Turns lists of named items, such as variables and ports, into objects, so that they may grow. */
-function comparable(value: unknown): unknown {
+function comparable(value: unknown, ignored: readonly string[]): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (!Array.isArray(value)) {
-    const entries = Object.entries(value).filter(([key]) => !TUNING.includes(key));
-    return Object.fromEntries(entries.map(([key, field]) => [key, comparable(field)]));
+    const entries = Object.entries(value).filter(([key]) => !ignored.includes(key));
+    return Object.fromEntries(entries.map(([key, field]) => [key, comparable(field, ignored)]));
   }
-  if (!value.every((item) => item?.name)) return value.map(comparable);
-  return Object.fromEntries(value.map(({ name, ...item }) => [name, comparable(item)]));
+  if (!value.every((item) => item?.name)) return value.map((item) => comparable(item, ignored));
+  return Object.fromEntries(value.map(({ name, ...item }) => [name, comparable(item, ignored)]));
 }

@@ -1,11 +1,17 @@
 import { ALL_RELEASES, type Release } from '../support/released-build.ts';
 import { COMMAND_PROBES } from './command-probes.ts';
 import { DIRECT_PROBES } from './direct-probes.ts';
-import { HELM_PROBES } from './helm-probes.ts';
+import { HELM_POD_PROBES, HELM_PROBES } from './helm-probes.ts';
 import { OBSERVER_PROBES } from './observer-probes.ts';
 import { OPERATION_PROBES } from './operation-probes.ts';
 import { EXTENDED_SINCE, PROBES } from './probes.ts';
-import { FIFTH_RELEASE, FOURTH_RELEASE, type Probe, THIRD_RELEASE } from './snapshot.ts';
+import {
+  FIFTH_RELEASE,
+  FOURTH_RELEASE,
+  type Probe,
+  SIXTH_RELEASE,
+  THIRD_RELEASE,
+} from './snapshot.ts';
 
 /** The first snapshot is complete, and each later one holds what its release added. */
 type RecordedProbe = { name: string; probe: Probe; snapshots: readonly string[] };
@@ -19,6 +25,7 @@ export const RECORDED_PROBES: readonly RecordedProbe[] = [
   ...since(THIRD_RELEASE, OPERATION_PROBES),
   ...since(FOURTH_RELEASE, { ...COMMAND_PROBES, ...DIRECT_PROBES }),
   ...since(FIFTH_RELEASE, { ...OBSERVER_PROBES, ...HELM_PROBES }),
+  ...since(SIXTH_RELEASE, HELM_POD_PROBES),
 ];
 
 function since(first: Release, probes: Record<string, Probe>): RecordedProbe[] {

@@ -17,7 +17,7 @@ describe('compatibility with the releases', () => {
         });
         testProbe(probe, snapshots);
       });
-    } else if (name === 'helm-manifests') {
+    } else if (name.startsWith('helm-manifests')) {
       extendedSuite('the rendered Helm chart', () => {
         before(function () {
           requireTools(this, 'helm');

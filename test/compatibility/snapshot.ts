@@ -10,6 +10,7 @@ export const SECOND_RELEASE = 'ee3d0091';
 export const THIRD_RELEASE = 'ac4f76cc';
 export const FOURTH_RELEASE = '489bb8ff';
 export const FIFTH_RELEASE = '3a794f68';
+export const SIXTH_RELEASE = '5cdea609';
 
 /** Observes one part of a build's interface. A `Set` in the result may gain elements later. */
 export type Probe = (build: Build) => Promise<unknown>;

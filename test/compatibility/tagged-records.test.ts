@@ -37,7 +37,7 @@ const CASES = {
     key: TOPOLOGY_KEY,
     value: bytes('0000 00000001', SUBTOPOLOGIES, '00'),
   },
-  'a topology with an earlier and a withdrawn one': {
+  'a topology with an earlier and a withdrawn one, as release 5cdea609 wrote it': {
     record: {
       ...TOPOLOGY,
       others: [

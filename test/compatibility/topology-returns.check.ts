@@ -3,7 +3,13 @@ import { expect } from 'chai';
 import { toWire } from '../../src/description/wire-format.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { extended } from '../support/extended.ts';
-import { ALL_RELEASES, releasedBuild, skipWithoutRelease } from '../support/released-build.ts';
+import {
+  ALL_RELEASES,
+  RETURNS_RELEASE,
+  type Release,
+  releasedBuild,
+  skipWithoutRelease,
+} from '../support/released-build.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { counting } from '../topology-view/samples.ts';
 import { Build, SERVER_WAIT, type Server, type Settings } from './build.ts';
@@ -152,11 +158,13 @@ class Application {
   }
 }
 
-async function passThrough(release: Build, serve: Serve): Promise<void> {
+async function passThrough(release: Release, serve: Serve): Promise<void> {
+  const hasReturns = ALL_RELEASES.indexOf(release) >= ALL_RELEASES.indexOf(RETURNS_RELEASE);
   const mixed = new Application('mixed');
   const returned = new Application('returned');
   const updated = new Application('updated');
-  const applications = [mixed, returned, updated];
+  const withdrawn = new Application('withdrawn');
+  const applications = [mixed, returned, updated, ...(hasReturns ? [withdrawn] : [])];
   const descriptions = new Map<Application, unknown>();
   const stage = (build: Build, work: (server: Server) => Promise<void>) =>
     serve(build, async (server) => {
@@ -180,7 +188,7 @@ async function passThrough(release: Build, serve: Serve): Promise<void> {
     await returned.expectVersion('old', 0);
   });
 
-  await stage(release, async (server) => {
+  await stage(new Build(await releasedBuild(release)), async (server) => {
     expect((await readJournal(server)).status).to.equal(200);
     // The release rebalances both groups, and must not rewrite their topology records.
     await mixed.join('second-canary', 'new', 1);
@@ -188,6 +196,10 @@ async function passThrough(release: Build, serve: Serve): Promise<void> {
     await returned.join('b', 'old', 0);
     await returned.expectVersion('old', 0);
     await updated.join('canary', 'new', 1);
+    if (!hasReturns) return;
+    await withdrawn.join('canary', 'new', 1);
+    await withdrawn.leave('canary');
+    await withdrawn.expectVersion('old', 0);
   });
 
   await stage(CURRENT, async (server) => {
@@ -203,8 +215,16 @@ async function passThrough(release: Build, serve: Serve): Promise<void> {
     await returned.join('fix', 'new', 2);
     await returned.expectVersion('new', 2);
 
-    // The release has stored no earlier topology. The old code needs the next epoch, as before.
     await updated.leave('canary');
+    if (hasReturns) {
+      // Both steps need a topology that the release has stored.
+      await updated.expectVersion('old', 0);
+      await withdrawn.join('fix', 'new', 2);
+      await withdrawn.expectVersion('new', 2);
+      return;
+    }
+
+    // The release has stored no earlier topology. The old code needs the next epoch, as before.
     expect((await updated.describe()).topology?.epoch).to.equal(1);
     expect(updated.tasksOf('a')).to.deep.equal(PARTITIONS.map((each) => `0_${each}`));
     await updated.join('b', 'old', 0, STREAMS_TOPOLOGY_FENCED);
@@ -228,8 +248,7 @@ describe('a mixed and a returned group', function () {
       const register = () =>
         it(`keep their members and topologies when handed to ${name}, and back`, async function () {
           skipWithoutRelease(this, release);
-          const released = new Build(await releasedBuild(release));
-          await withStore((serve) => passThrough(released, serve));
+          await withStore((serve) => passThrough(release, serve));
         });
       extended(register, !ORDINARY_CASES.includes(name));
     }

@@ -14,6 +14,7 @@ const COMMITS = {
   ac4f76cc: 'ac4f76ccc45e0539af0f701700d3c51b5751065b',
   '489bb8ff': '489bb8ff19eec2d71969dedf404887d5a5e87092',
   '3a794f68': '3a794f689d4bbfc2e112ca29650582ac0e822b1c',
+  '5cdea609': '5cdea6092aa61a75177540076a04e20812d079ff',
 };
 export type Release = keyof typeof COMMITS;
 /** The releases that lend no identity, oldest first. */
@@ -22,8 +23,14 @@ export const RELEASES: readonly Release[] = ['ee3d0091', 'ac4f76cc'];
 export const DIRECT_RELEASE: Release = '489bb8ff';
 /** Version 0.4.0, the first release with topology updates, journal blocks and the Helm chart. */
 export const UPDATES_RELEASE: Release = '3a794f68';
+/** Version 0.5.0, the first release that stores earlier topologies and returns to them. */
+export const RETURNS_RELEASE: Release = '5cdea609';
 /** The releases with direct mode and the Java library, oldest first. */
-export const DIRECT_RELEASES: readonly Release[] = [DIRECT_RELEASE, UPDATES_RELEASE];
+export const DIRECT_RELEASES: readonly Release[] = [
+  DIRECT_RELEASE,
+  UPDATES_RELEASE,
+  RETURNS_RELEASE,
+];
 /** The releases whose instances must be able to run beside those of this checkout, oldest first. */
 export const ALL_RELEASES: readonly Release[] = [...RELEASES, ...DIRECT_RELEASES];
 /** The default, because this release lacks the most features. */
