@@ -37,6 +37,7 @@ final class ConsumerRouter extends Router {
   private final Timer heartbeatTimer;
   private final Runnable restoreCoordinator;
   private final BooleanSupplier isUnsubscribing;
+  private final Runnable makeCommitDue;
   private final int topologyEpoch;
   private int heartbeatsInFlight;
   private boolean isChecking;
@@ -50,12 +51,14 @@ final class ConsumerRouter extends Router {
       Timer heartbeatTimer,
       Object coordinatorManager,
       BooleanSupplier isUnsubscribing,
+      Runnable makeCommitDue,
       int topologyEpoch) {
     super(client, member, servers);
     this.monitor = monitor;
     this.heartbeatTimer = heartbeatTimer;
     restoreCoordinator = KafkaInternals.coordinatorSetter(coordinatorManager, GROUP_COORDINATOR);
     this.isUnsubscribing = isUnsubscribing;
+    this.makeCommitDue = makeCommitDue;
     this.topologyEpoch = topologyEpoch;
   }
 
@@ -103,6 +106,7 @@ final class ConsumerRouter extends Router {
     monitor.addresses.poll(
         nowMs, (builder, callback) -> broker.add(newRequest(builder, nowMs, callback)));
     checkIdentityIfDue(nowMs);
+    stopThreadIfRemoved();
     if (member.state() == Member.State.FENCED) {
       headgate.withdraw(
           ConsumerRouter::isHeartbeat, request -> Requests.retryLater(request, nowMs));
@@ -180,8 +184,19 @@ final class ConsumerRouter extends Router {
   }
 
   /**
-   * Outside the group every write fails, and Kafka Streams may still commit the offsets of its
-   * other tasks. An empty group would accept that commit as an offset reset.
+   * An at-least-once thread that may have been removed is stopped by a commit. It flushes its
+   * caches while their values are fresh, and then waits in the commit or drops its tasks.
+   */
+  private void stopThreadIfRemoved() {
+    Member.State state = member.state();
+    if (state == Member.State.HELD || !state.isInGroup()) {
+      makeCommitDue.run();
+    }
+  }
+
+  /**
+   * The refusal makes a thread outside the group drop its tasks. An empty group would accept its
+   * commit as an offset reset.
    */
   private void commitOffsets(ClientRequest request, long nowMs) {
     if (!member.state().isInGroup()) {

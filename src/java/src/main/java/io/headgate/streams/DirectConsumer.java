@@ -8,8 +8,11 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.consumer.internals.AsyncKafkaConsumer;
 import org.apache.kafka.clients.consumer.internals.StreamsRebalanceData;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.errors.TopicAuthorizationException;
 import org.apache.kafka.common.utils.Timer;
 import org.apache.kafka.streams.internals.ConsumerWrapper;
@@ -24,6 +27,9 @@ public final class DirectConsumer extends ConsumerWrapper {
   private final AtomicBoolean isUnsubscribing = new AtomicBoolean();
   private Member member;
   private int topologyEpoch;
+
+  /** Null until the first poll, because another thread creates the consumer. */
+  private volatile Thread streamThread;
 
   /** Kafka Streams creates the wrapper that {@code __internal.consumer.wrapper__} names. */
   public DirectConsumer() {}
@@ -44,6 +50,7 @@ public final class DirectConsumer extends ConsumerWrapper {
       OutageMonitor monitor = new OutageMonitor(member, servers, consumer.metricsRegistry());
       Timer timer = KafkaInternals.heartbeatTimer(consumer);
       Object coordinatorManager = KafkaInternals.coordinatorManager(consumer);
+      Runnable makeCommitDue = KafkaInternals.commitTrigger(() -> streamThread);
       KafkaInternals.route(
           consumer,
           client -> {
@@ -56,6 +63,7 @@ public final class DirectConsumer extends ConsumerWrapper {
                 timer,
                 coordinatorManager,
                 isUnsubscribing::get,
+                makeCommitDue,
                 topologyEpoch);
           });
       Drain.register(member);
@@ -71,6 +79,7 @@ public final class DirectConsumer extends ConsumerWrapper {
    */
   @Override
   public ConsumerRecords<byte[], byte[]> poll(Duration timeout) {
+    streamThread = Thread.currentThread();
     boolean isTooShort =
         timeout.compareTo(POLL_MIN_OUTSIDE_GROUP) < 0 && !member.state().isInGroup();
     try {
@@ -82,6 +91,22 @@ public final class DirectConsumer extends ConsumerWrapper {
           topologyEpoch > 0 && !e.unauthorizedTopics().isEmpty() && !member.state().isInGroup();
       if (isLeftToHeadgate) return ConsumerRecords.empty();
       throw e;
+    }
+  }
+
+  /**
+   * A held member waits in its commit until the deadline. After a timeout, the thread would write
+   * again, and {@code task.timeout.ms} could end it.
+   */
+  @Override
+  public void commitSync(Map<TopicPartition, OffsetAndMetadata> offsets) {
+    while (true) {
+      try {
+        super.commitSync(offsets);
+        return;
+      } catch (TimeoutException e) {
+        if (member.state() != Member.State.HELD) throw e;
+      }
     }
   }
 

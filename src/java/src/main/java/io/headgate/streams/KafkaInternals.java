@@ -10,6 +10,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.apache.kafka.clients.KafkaClient;
 import org.apache.kafka.clients.MetadataUpdater;
 import org.apache.kafka.clients.consumer.Consumer;
@@ -80,6 +81,21 @@ final class KafkaInternals {
   static Runnable coordinatorSetter(Object manager, Node coordinator) {
     Field field = field(manager.getClass(), "coordinator");
     return () -> write(manager, field, coordinator);
+  }
+
+  /**
+   * Returns an action that makes the next commit of an at-least-once stream thread due. The field
+   * is not volatile, and the thread can overwrite it, so the caller must repeat the action.
+   */
+  static Runnable commitTrigger(Supplier<Thread> owner) {
+    Field isExactlyOnce = field(StreamThread.class, "eosEnabled");
+    Field lastCommitMs = field(StreamThread.class, "lastCommitMs");
+    return () -> {
+      Thread thread = owner.get();
+      if (thread instanceof StreamThread && !(Boolean) read(thread, isExactlyOnce)) {
+        write(thread, lastCommitMs, 0L);
+      }
+    };
   }
 
   static int generation(TxnOffsetCommitRequestData data) {

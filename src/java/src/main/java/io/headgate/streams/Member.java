@@ -16,10 +16,14 @@ import org.apache.kafka.common.protocol.Errors;
  * docs/direct-mode.md.
  */
 final class Member {
+  /**
+   * Where commits wait or fail, so do transactional writes. An at-least-once thread is made to
+   * commit there instead.
+   */
   enum State {
-    /** The member has not joined yet, has left, or was removed. Writes and commits fail. */
+    /** The member has not joined yet, has left, or was removed. Commits fail. */
     OUTSIDE,
-    /** Headgate has not accepted the join yet. Writes and commits fail. */
+    /** Headgate has not accepted the join yet. Commits fail. */
     JOINING,
     /** The member commits on the broker. Its identity shows that it has not been removed. */
     BORROWING,
@@ -27,9 +31,9 @@ final class Member {
     REJECTED,
     /** Headgate has lent no identity, so commits go through it. */
     DEPENDENT,
-    /** Headgate is silent and may have removed the member, so writes and commits wait. */
+    /** Headgate is silent and may have removed the member, so commits wait. */
     HELD,
-    /** The member has waited for too long. Writes and commits fail until it joins again. */
+    /** The member has waited for too long. Commits fail until it joins again. */
     FENCED,
     CLOSED;
 
@@ -79,7 +83,7 @@ final class Member {
   private boolean isTransactionWaiting;
   private long silentFromMs = NEVER;
 
-  /** When the member fences itself, unless its writes and its transaction stop waiting before. */
+  /** When the member fences itself, unless it stops waiting for Headgate before. */
   private long deadlineMs = NEVER;
 
   Member(String threadName, long waitMaxMs) {

@@ -23,6 +23,9 @@ final class RandomHistory extends RoutedClients {
   /** Enough for a thread to leave any bad connection, rejoin, and be answered promptly. */
   private static final int RECOVERY_MS = 45_000;
 
+  /** The interval of the identity checks, and a margin for their response. */
+  private static final int STOP_MS = 4_000;
+
   /** The faults so far, for the message of a failure. */
   final List<String> log = new ArrayList<>();
 
@@ -39,6 +42,7 @@ final class RandomHistory extends RoutedClients {
   private final Map<String, Long> servingSinceMs = new HashMap<>();
 
   private long refusingSinceMs = Long.MAX_VALUE;
+  private long expiredAtMs;
   private Socket heartbeatSocket;
 
   RandomHistory(long seed) {
@@ -180,11 +184,15 @@ final class RandomHistory extends RoutedClients {
       network.nowMs += TICK_MS;
       thread.poll();
       cluster.poll();
+      assertTrue(
+          network.nowMs - expiredAtMs != STOP_MS || commitDueAtMs >= expiredAtMs,
+          "A removed member was not made to commit");
     }
   }
 
   private void checkExpiry() {
     note("the session expires");
+    expiredAtMs = network.nowMs;
     long fromMs = network.nowMs - SimulatedCluster.SESSION_MS - TICK_MS;
     boolean couldStay =
         thread.memberSinceMs <= fromMs

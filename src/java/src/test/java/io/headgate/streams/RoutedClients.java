@@ -64,6 +64,10 @@ abstract class RoutedClients {
       new CoordinatorRequestManager(new LogContext(), 100, 1_000, "app");
   final List<ClientResponse> responses = new ArrayList<>();
   boolean isUnsubscribing;
+
+  /** When the router last made the thread's commit due. */
+  long commitDueAtMs;
+
   final Router router =
       new ConsumerRouter(
           FakeNetwork.clientOf(network.new Client()),
@@ -73,6 +77,7 @@ abstract class RoutedClients {
           heartbeatTimer,
           coordinatorManager,
           () -> isUnsubscribing,
+          () -> commitDueAtMs = network.nowMs,
           TOPOLOGY_EPOCH);
   final KafkaClient consumer = FakeNetwork.clientOf(router);
   final KafkaClient producer =

@@ -233,7 +233,7 @@ final class RouterTest extends RoutedClients {
   }
 
   @Test
-  void holdsWritesAfterARejectionUntilHeadgateAcceptsAHeartbeat() {
+  void holdsTransactionalWritesAfterARejectionUntilHeadgateAcceptsAHeartbeat() {
     accept(0, 1, "first");
     send(producer, txnCommit(1)).answer(txnCommitted());
     advance(SILENT_AFTER_MS);
@@ -246,7 +246,7 @@ final class RouterTest extends RoutedClients {
   }
 
   @Test
-  void failsTheWritesOfAFencedMember() {
+  void failsTheTransactionalWritesOfAFencedMember() {
     accept(0, 1, "first");
     send(consumer, heartbeat(1)).answer(Errors.UNKNOWN_MEMBER_ID);
     assertNull(send(producer, produce()));
@@ -275,6 +275,32 @@ final class RouterTest extends RoutedClients {
       assertNull(send(consumer, commit(-1)));
       assertError(Errors.UNKNOWN_MEMBER_ID);
     }
+  }
+
+  @Test
+  void makesACommitDueOnlyWhileTheMemberIsHeldOrOutsideTheGroup() {
+    send(consumer, heartbeat(0));
+    assertCommitDue(Member.State.JOINING, true);
+    network.sent.get(0).answer(accepted(1, "first"));
+    assertCommitDue(Member.State.BORROWING, false);
+    rejectIdentity();
+    assertCommitDue(Member.State.REJECTED, false);
+    accept(1, 1, null);
+    assertCommitDue(Member.State.DEPENDENT, false);
+    advance(SILENT_AFTER_MS);
+    assertCommitDue(Member.State.HELD, true);
+    advance(WAIT_MAX_MS);
+    assertCommitDue(Member.State.FENCED, true);
+    accept(0, 2, "second");
+    advance(2 * WAIT_MAX_MS);
+    assertCommitDue(Member.State.BORROWING, false);
+    send(consumer, heartbeat(2)).answer(Errors.UNKNOWN_MEMBER_ID);
+    assertCommitDue(Member.State.OUTSIDE, true);
+  }
+
+  private void assertCommitDue(Member.State state, boolean isDue) {
+    advance(50);
+    assertEquals(List.of(state, isDue), List.of(member.state(), commitDueAtMs == network.nowMs));
   }
 
   @Test

@@ -82,12 +82,16 @@ final class SimulatedThread {
       Runnable due = retry;
       retry = null;
       due.run();
-    } else if (!isCommitting && random.nextInt(20) == 0) {
+    } else if (!isCommitting && (isCommitDue() || random.nextInt(20) == 0)) {
       commit();
     }
     clients.consumer.poll(0, network.nowMs);
     producer.poll(0, network.nowMs);
     checkDeadlines();
+  }
+
+  private boolean isCommitDue() {
+    return !isTransactional && clients.commitDueAtMs >= commitStartedAtMs;
   }
 
   private void checkDeadlines() {
