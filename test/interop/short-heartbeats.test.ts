@@ -125,7 +125,7 @@ const LATE_TOPIC: Scenario = {
 
 const EARLIER_HOLD: Scenario = {
   id: 'short-hold',
-  title: 'holds the writes of a member without an identity after 4 s instead of 8 s',
+  title: 'stops a member without an identity after 4 s instead of 8 s',
   options: {},
   flags: ['--set', 'gateway.direct.commits.enable=false'],
   async run(app, gateway) {
@@ -139,7 +139,7 @@ const EARLIER_HOLD: Scenario = {
       gateway.signal('SIGCONT');
       return gaps.map((partitions) => partitions.some(({ records }) => records > 0));
     };
-    // A commit would block the thread before the hold does.
+    // A regular commit would block the thread before the early one does.
     await app.createTopics();
     await app.feed(4);
     await app.start('a', { config: { 'commit.interval.ms': 600_000 } });

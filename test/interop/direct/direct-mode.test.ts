@@ -110,7 +110,7 @@ describe('direct mode on Kafka 3.9, with Kafka Streams 4.4 and 4.2', () => {
 extended(() => {
   describe('direct mode on Kafka 4.4, with Kafka Streams 4.4 and 4.3', () => {
     const cluster = useCluster('4.4.0', '4.4.0', '4.3.1');
-    const onOlderClient = ['frozen', 'poll-timeout', 'ticks-alos'];
+    const onOlderClient = ['frozen', 'poll-timeout', 'ticks-alos', 'late-no-lending', 'backlog'];
     const all = [...PUNCTUATORS, ...LONG_SCENARIOS, FIFTY_LEAVES, SPRING_BOOT];
 
     // Every scenario starts its own Headgate. All of them at once starve the JVMs on two cores.
@@ -123,6 +123,6 @@ extended(() => {
     }
 
     describe('long outages', () =>
-      defineScenarios(LONG_CUT_OFFS, ({ id }) => cluster(id === 'late-no-lending' ? 1 : 0)));
+      defineScenarios(LONG_CUT_OFFS, ({ id }) => cluster(onOlderClient.includes(id) ? 1 : 0)));
   });
 });

@@ -6,7 +6,7 @@ import { becomeBorrowers, hasStandbys, ONE_STANDBY } from '../../support/direct/
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { EOS, type Scenario } from './scenarios.ts';
 
-/** This outlasts the 45 s after which a member that cannot write fences itself. */
+/** This outlasts the 45 s after which a member that cannot commit fences itself. */
 const CUT_MS = 55_000;
 /** The broker aborts such a transaction if its commit waits for the whole request timeout. */
 const SHORTER_TRANSACTIONS = {

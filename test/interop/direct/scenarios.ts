@@ -14,6 +14,7 @@ import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { EXCEPTIONS } from '../../support/exceptions.ts';
 import { LONG_TRANSACTIONS } from '../../support/ha/failover-rig.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
+import { CLIENT_DEFAULTS } from '../../support/kafka/deployment.ts';
 import { readJournal, waitForResponse } from '../../support/kafka/lag-api.ts';
 
 export type Scenario = {
@@ -31,6 +32,8 @@ export type Scenario = {
 
 /** This outlasts a session, also if Headgate has extended it once. */
 export const OUTAGE_MS = 65_000;
+/** A member that must wait for Headgate drops its tasks after this time. */
+const DEADLINE_MS = 45_000;
 /** This outlasts `delivery.timeout.ms`, and `max.block.ms` twice. */
 const CLIENT_TIMEOUTS_MS = 135_000;
 const IN_MEMORY_STORES =
@@ -131,10 +134,15 @@ async function blockRestoration(app: DirectApplication): Promise<void> {
 }
 
 /** The cut-off instance keeps a task whose punctuator writes five records a second. */
-function silencesPunctuator(id: string, guarantee: string, options: Options): Scenario {
+function silencesPunctuator(
+  id: string,
+  what: string,
+  options: Options,
+  { graceMs, hasInput = false }: { readonly graceMs: number; readonly hasInput?: boolean },
+): Scenario {
   return {
     id,
-    title: `stops the writes of a member that is cut off and removed, with ${guarantee}`,
+    title: `stops the punctuator of a member that is cut off and removed, with ${what}`,
     options: { ...options, shape: 'ticks' },
     async run(app, gateway) {
       await app.createTopics();
@@ -142,13 +150,15 @@ function silencesPunctuator(id: string, guarantee: string, options: Options): Sc
       await app.settled(2);
       await app.borrows('a', 'b');
       await app.ticksAgain('b', 0);
+      if (hasInput) await app.feed(4);
       await cutOff(app, gateway);
       const removedAtMs = Date.now();
-      await sleep(15_000);
+      await sleep(graceMs + 15_000);
       const ticks = await app.ticks('b');
       expect(ticks, 'the output before the removal').not.to.be.empty;
-      // An exactly-once punctuator commits nothing after the grant. Other writes end within 5 s.
-      const graceMs = guarantee === 'exactly-once' ? 0 : 5_000;
+      console.log(
+        `      ${app.id}: last write ${Math.max(...ticks) - removedAtMs} ms after the removal`,
+      );
       expect(ticks.filter((atMs) => atMs > removedAtMs + graceMs)).to.deep.equal([]);
       const returnedAtMs = Date.now();
       gateway.meter.restore();
@@ -232,8 +242,15 @@ export const SWITCHED: Scenario = {
 };
 
 export const PUNCTUATORS: readonly Scenario[] = [
-  silencesPunctuator('ticks-eos', 'exactly-once', { config: EXACTLY_ONCE }),
-  silencesPunctuator('ticks-alos', 'at-least-once', {}),
+  silencesPunctuator('ticks-eos', 'exactly-once', { config: EXACTLY_ONCE }, { graceMs: 0 }),
+  silencesPunctuator('ticks-alos', 'at-least-once', {}, { graceMs: 5_000, hasInput: true }),
+  // A task that has consumed nothing sends no commit, so only the deadline stops it.
+  silencesPunctuator(
+    'ticks-idle',
+    'at-least-once and no input',
+    {},
+    { graceMs: DEADLINE_MS + 10_000 },
+  ),
 ];
 
 /** The removed member cannot learn of its removal before the timeouts of its clients expire. */
@@ -260,7 +277,50 @@ function rejoinsLate(id: string, application: string, options: Options): Scenari
   };
 }
 
+/**
+ * The removed instance needs 100 s for the records of one poll, and its counts are in a cache. It
+ * is watched beyond its deadline, at which it closes its stores.
+ */
+function stopsBacklog(id: string, what: string, config: object): Scenario {
+  return {
+    id,
+    title: `stops a removed at-least-once member with a cache and a backlog, with ${what}`,
+    options: {},
+    async run(app, gateway) {
+      const sent = async () => (await app.metrics('b', 'producer-metrics'))['record-send-total'];
+      await app.createTopics();
+      const slow = { slowMs: 100, config: { ...CLIENT_DEFAULTS, ...config } };
+      await Promise.all([app.start('a'), app.start('b', slow)]);
+      await app.settled(2);
+      await app.borrows('a', 'b');
+      await app.cluster.client.call('produce', { topic: app.input, count: 4_000, now: true });
+      await cutOff(app, gateway);
+      const removedAtMs = Date.now();
+      let last = { records: await sent(), afterMs: 0 };
+      while (Date.now() < removedAtMs + DEADLINE_MS + 20_000) {
+        await sleep(250);
+        const records = await sent();
+        if (records !== last.records) last = { records, afterMs: Date.now() - removedAtMs };
+      }
+      console.log(`      ${app.id}: last write ${last.afterMs} ms after the removal`);
+      expect(last.records, 'the flushed records').to.be.above(0);
+      expect(last.afterMs, 'the time of the last write').to.be.below(10_000);
+      await app.update('b', { slowMs: 0 });
+      gateway.meter.restore();
+      await app.settled(2);
+      await app.feed(4);
+      await app.progresses();
+    },
+  };
+}
+
 export const LONG_CUT_OFFS: readonly Scenario[] = [
+  stopsBacklog('backlog', 'default settings', {}),
+  stopsBacklog('backlog-timeouts', 'rare commits and short timeouts', {
+    'commit.interval.ms': 600_000,
+    'main.consumer.default.api.timeout.ms': 5_000,
+    'task.timeout.ms': 0,
+  }),
   rejoinsLate('late-eos', 'an exactly-once application', { config: EXACTLY_ONCE }),
   rejoinsLate('late-alos', 'an at-least-once application', {}),
   rejoinsLate('late-ticks', 'an exactly-once punctuator', { config: EXACTLY_ONCE, shape: 'ticks' }),

@@ -27,8 +27,8 @@ async function markedWithoutOutput(app: DirectApplication): Promise<readonly str
 export function closeDuringOutage(id: string): Scenario {
   return {
     id,
-    title: 'loses no record of an at-least-once instance that closes while its writes are held',
-    // A regular commit would notice the failed writes before the close does.
+    title: 'loses no record of an at-least-once instance that closes after its removal',
+    // No regular commit may stop the thread before the library does.
     options: { config: { 'commit.interval.ms': 600_000 } },
     flags: set(
       'group.streams.min.session.timeout.ms=10000',
@@ -40,7 +40,7 @@ export function closeDuringOutage(id: string): Scenario {
       gateway.meter.cutOff(`${app.id}-a`);
       await app.group('the group to expire', ({ state }) => state === 'Empty');
       await app.cluster.client.call('produce', { topic: app.input, now: true, ...MARKED });
-      expect(await markedWithoutOutput(app), 'the held records').not.to.deep.equal([]);
+      expect(await markedWithoutOutput(app), 'the records that wait').not.to.deep.equal([]);
       const closed = app.close('a');
       await sleep(RETURN_AFTER_CLOSE_MS);
       gateway.meter.restore();
