@@ -37,7 +37,7 @@ export const EXCEPTIONS = {
   missedHandBack: ofPromise(1, "a classic member's join in a hand-back"),
   lateLeave: knownGap(1, 'a late leave that cannot be recognized'),
   silentDirectGroup: ofPromise(1, 'a group that is silent as a whole'),
-  directDeadline: ofPromise(1, 'a member that cannot write until its deadline'),
+  directDeadline: ofPromise(1, 'a member that cannot commit until its deadline'),
   lateClassicRequest: knownGap([1, 2], 'a late request of a classic member'),
   repeatedLeave: { section: 'protocol.md#fencing', quote: 'a repeated leave' },
 
