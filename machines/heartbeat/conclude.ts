@@ -40,7 +40,6 @@ import {
   selectTaskLists,
   statusesOf,
 } from './response.ts';
-import { lastReportOf, standingReport } from './standing-report.ts';
 
 /** A heartbeat that has passed validation and has updated the group. */
 export type AcceptedHeartbeat = Omit<DeferredHeartbeat, 'run'> & {
@@ -64,7 +63,7 @@ export function concludeHeartbeat(
   const stored = builder.member(request.memberId);
   const { memberId } = stored;
   const before = heartbeat.resumed ? resumeStaticMember(stored) : stored;
-  const owned = ownedTasks(request) ?? standingReport(builder, before);
+  const owned = ownedTasks(request);
   if (owned !== undefined) trackRoleChange(builder, before, owned);
   const after = reconcileMember(builder, before, owned, heartbeat);
   builder.addEffect(sessionTimerEffect(after, context.settings));
@@ -125,8 +124,7 @@ export function concludeHeartbeat(
   if (opensTasks && (tracksLag || protectsHandovers || keepsStandbys))
     recordTaskChange(builder, before, after);
   if (bumpsEndpointEpoch && storesEndpointEpoch) builder.updateTransient({ endpointEpoch });
-  const lastReport = acknowledged ? undefined : lastReportOf(builder, before, owned);
-  recordResponse(builder, memberId, { acknowledged, lastReport, onShortInterval });
+  recordResponse(builder, memberId, { acknowledged, onShortInterval });
   const intervalMs = onShortInterval
     ? Math.min(shortIntervalMs, heartbeatIntervalMs)
     : heartbeatIntervalMs;
@@ -212,16 +210,11 @@ function reconcileMember(
 function recordResponse(
   builder: DecisionBuilder,
   memberId: string,
-  {
-    acknowledged,
-    lastReport,
-    onShortInterval,
-  }: Pick<MemberTransientState, 'acknowledged' | 'lastReport' | 'onShortInterval'>,
+  { acknowledged, onShortInterval }: Pick<MemberTransientState, 'acknowledged' | 'onShortInterval'>,
 ): void {
   const memberTransient = builder.transientOf(memberId);
   if (
     acknowledged === memberTransient.acknowledged &&
-    lastReport === memberTransient.lastReport &&
     onShortInterval === memberTransient.onShortInterval
   )
     return;
@@ -231,7 +224,6 @@ function recordResponse(
   builder.updateMemberTransient(memberId, {
     acknowledged,
     unacknowledgedSinceMs,
-    lastReport,
     onShortInterval,
   });
   const delta = Number(onShortInterval) - Number(memberTransient.onShortInterval);

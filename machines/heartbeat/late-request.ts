@@ -7,6 +7,7 @@
  * there. Connection ids do not tell which connection is newer, because requests may be relayed.
  */
 
+import { isOverdue } from '../handover/receivers.ts';
 import { ownedTasks } from '../membership/owned.ts';
 import { findSupersededMembers } from '../membership/predecessor.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
@@ -31,6 +32,8 @@ const SUCCESSORS_MAX = 16;
  * After a load no connection is known, and neither is what the member has acknowledged. A heartbeat is then
  * accepted if it lists the member's active tasks and its offsets, and has task lists if a revocation is pending.
  *
+ * The same error asks for the task lists of a member whose acknowledgement is overdue.
+ *
  * @returns Undefined if the request may be processed.
  */
 export function requestRepetition(
@@ -40,7 +43,7 @@ export function requestRepetition(
   client: Client,
 ): HeartbeatDecision | undefined {
   const { connectionId } = client;
-  const { behaviour, settings } = builder.context;
+  const { behaviour } = builder.context;
   if (connectionId === undefined || !behaviour.toleratesLateRequests) return undefined;
   const { memberId } = member;
   const { connection, unconfirmedConnectionId } = builder.transientOf(memberId);
@@ -51,14 +54,42 @@ export function requestRepetition(
       (member.state !== 'unrevokedTasks' || ownedTasks(request) !== undefined) &&
       !isReportLost(builder, request, client));
   if (isAccepted) {
+    if (omitsOverdueLists(builder, member, request)) {
+      const text = `Member "${memberId}" has not acknowledged its assignment, so it must send its task lists`;
+      return askAgain(builder, member, text);
+    }
     if (unconfirmedConnectionId !== undefined)
       builder.updateMemberTransient(memberId, { unconfirmedConnectionId: undefined });
     return undefined;
   }
   builder.updateMemberTransient(memberId, { unconfirmedConnectionId: connectionId });
-  if (!hasTemporarilyLeft(member)) builder.addEffect(sessionTimerEffect(member, settings));
   const cause = connection === undefined ? 'The group was reloaded' : 'The connection has changed';
   const text = `${cause}, so member "${memberId}" must send its heartbeat again`;
+  return askAgain(builder, member, text);
+}
+
+/**
+ * A Java client omits its task lists if they equal those that it sent last, even if it has joined
+ * again or applied another assignment since. Its silence can therefore mean that it has its tasks, or
+ * that its thread is blocked. It sends the lists after any error, so the repetition is never refused.
+ */
+function omitsOverdueLists(
+  builder: DecisionBuilder,
+  { memberId }: Member,
+  request: HeartbeatRequest,
+): boolean {
+  const { context } = builder;
+  const { unacknowledgedSinceMs } = builder.transientOf(memberId);
+  return (
+    unacknowledgedSinceMs !== undefined &&
+    ownedTasks(request) === undefined &&
+    isOverdue(context, unacknowledgedSinceMs, context.settings.heartbeatIntervalMs)
+  );
+}
+
+function askAgain(builder: DecisionBuilder, member: Member, text: string): HeartbeatDecision {
+  if (!hasTemporarilyLeft(member))
+    builder.addEffect(sessionTimerEffect(member, builder.context.settings));
   const value = heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', text);
   return builder.build({ kind: 'response', value });
 }

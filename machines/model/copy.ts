@@ -137,7 +137,6 @@ export function copyMemberTransient(
     libraryRoute: state.libraryRoute,
     acknowledged: state.acknowledged,
     unacknowledgedSinceMs: state.unacknowledgedSinceMs,
-    lastReport: state.lastReport,
     onShortInterval: state.onShortInterval,
   };
   if (state.offer !== undefined) copy.offer = state.offer;

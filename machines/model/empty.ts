@@ -91,7 +91,6 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   libraryRoute: undefined,
   acknowledged: true,
   unacknowledgedSinceMs: undefined,
-  lastReport: undefined,
   onShortInterval: false,
 };
 

@@ -12,7 +12,7 @@ import type { ClassicOffer } from './migration.ts';
 import type { MovementIndex } from './movement-index.ts';
 import type { GroupPatterns, PatternSearch } from './patterns.ts';
 import type { Interruption, Refinement, RefinerLimits } from './refinement.ts';
-import type { TaskOffset, TasksByRole } from './tasks.ts';
+import type { TaskOffset } from './tasks.ts';
 import type { ConfiguredTopology, CreatableTopic } from './topology.ts';
 
 /** The last heartbeat of a member that may receive a task. */
@@ -44,8 +44,6 @@ export type MemberTransientState = {
   readonly acknowledged: boolean;
   /** Wall-clock time from which it has not. */
   readonly unacknowledgedSinceMs?: number | undefined;
-  /** The task lists that the member reported last. Kept only while it is unacknowledged. */
-  readonly lastReport?: TasksByRole | undefined;
   /** Whether the last response shortened the heartbeat interval. */
   readonly onShortInterval: boolean;
   readonly heard?: RecordedHeartbeat | undefined;

@@ -91,3 +91,24 @@ describe('a request that arrives after its client has given it up', () => {
     await expectTasksAfter(arrivalMs, member);
   });
 });
+
+describe('a member that joins again and receives the tasks that it reported last', () => {
+  it('hands one of them to a new member', async () => {
+    const world = new World(1);
+    world.addInstance();
+    await world.time.advance(MEMBER_SESSION_MS);
+    const advanceUntil = (description: string, condition: () => boolean) =>
+      waitFor(description, condition, advancing(world.time, 10));
+    const member = world.addThread(GROUP);
+    if (!(member instanceof StreamsMember)) expect.fail('Expected a streams member');
+    await advanceUntil('all tasks', () => member.tasks.size === 2);
+    await world.time.advance(MEMBER_HEARTBEAT_MS);
+    member.resubscribe();
+    await advanceUntil('the leave', () => member.hasLeft);
+    await advanceUntil('all tasks', () => member.tasks.size === 2);
+    const other = world.addThread(GROUP);
+    await world.time.advance(10 * MEMBER_HEARTBEAT_MS);
+    expect([member.tasks.size, other.tasks.size]).to.deep.equal([1, 1]);
+    expect([...world.invariants.violations]).to.deep.equal([]);
+  });
+});

@@ -109,7 +109,7 @@ describe('several instances under random faults', () => {
 
   for (const [id, scenario, fault, seed] of [
     ['lateLeave', 'members', ['resubscription', 'reset connections'], 24],
-    ['lateClassicRequest', 'migration', ['late heartbeats', 'late commits'], 233],
+    ['lateClassicRequest', 'migration', ['late heartbeats', 'late commits'], 18],
     ['commitDuringMigration', 'migration', ['late heartbeats', 'late commits'], 140],
   ] as const satisfies readonly (readonly [ExceptionId, Scenario, readonly string[], number])[]) {
     it(`count ${id} after ${fault.join(' and ')}`, async () => {

@@ -5,7 +5,7 @@ import { extended } from '../../support/extended.ts';
 import { freePorts } from '../../support/oracle.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { killed } from '../crash-scenarios.ts';
-import { DRAINED_RESTART } from './drains.ts';
+import { DRAINED_AFTER_REJOIN, DRAINED_RESTART } from './drains.ts';
 import { LATE_COMMIT } from './late-commit.ts';
 import { REFUSED } from './partial-outages.ts';
 import { CRASH_LOOP } from './restarts.ts';
@@ -104,7 +104,7 @@ describe('direct mode on Kafka 3.9, with Kafka Streams 4.4 and 4.2', () => {
   // A starved exactly-once thread commits after every few records, so it can go minutes without a
   // poll. It applies no assignment meanwhile, which would outlast the drain's timeout.
   describe('once the other scenarios have ended', () =>
-    defineScenarios([DRAINED_RESTART], () => cluster()));
+    defineScenarios([DRAINED_RESTART, DRAINED_AFTER_REJOIN], () => cluster()));
 });
 
 extended(() => {

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
+import type { DrainResponse } from '../../../src/admin/api/types.ts';
 import { DirectApplication } from '../../support/direct/direct-application.ts';
 import { becomeBorrowers, hasStandbys } from '../../support/direct/faults.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
@@ -41,6 +42,8 @@ const HOLDS_IDENTITY_BYTES = 4;
 const CUT_MS = 60_000;
 /** Longer than a commit interval on a busy machine, and much shorter than the cut. */
 const PAUSE_MAX_MS = 10_000;
+/** The default transaction timeout of Kafka Streams, the broker's interval of checking it, and a margin. */
+const TRANSACTION_ABORTED_MS = 22_000;
 /** Each of the two tasks gets more keys than the acceptable recovery lag. */
 const LARGE_STATE_KEYS = 30_000;
 
@@ -116,6 +119,48 @@ export const DRAINED_RESTART = scenario(
     expectTasksKept();
   },
 );
+
+/** The client omits the task lists after its second join, because they equal those that it sent last. */
+export const DRAINED_AFTER_REJOIN: Scenario = {
+  id: 'drain-rejoined',
+  title: 'drains a static member that has joined again after its transaction expired',
+  options: EOS,
+  async run(app, { admin }) {
+    await app.createTopics();
+    await app.feed(4);
+    // With this interval a transaction is nearly always open. It has the default timeout.
+    const config = { 'commit.interval.ms': 5_000, 'producer.transaction.timeout.ms': null };
+    await Promise.all([app.start('a'), app.start('b', { instanceId: 'b', config })]);
+    await app.settled(2);
+    await app.progresses();
+    const partitions = await app.partitionsOf('b');
+    const isFenced = (line: string) =>
+      line.includes(`[${app.id}-b-Stream`) && line.includes('the thread is being fenced');
+    const { log } = app.cluster.client;
+    for (let attempt = 0; !log.some(isFenced); attempt++) {
+      expect(attempt, 'the attempts to let a transaction expire').to.be.below(3);
+      await app.update('b', { blocked: 'processor' });
+      await sleep(TRANSACTION_ABORTED_MS);
+      await app.update('b', { blocked: '' });
+      await app.progresses();
+    }
+    expect(await app.partitionsOf('b'))
+      .to.deep.equal(partitions)
+      .and.have.length(1);
+    const isSafe = async () => {
+      const response = await fetch(`http://${admin}/groups/${app.id}/drain`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({ clientIds: [`${app.id}-b`] }),
+      });
+      return ((await response.json()) as DrainResponse).safe;
+    };
+    const startMs = Date.now();
+    await waitFor('the drain', isSafe, { timeoutMs: 120_000, pause: () => sleep(500) });
+    console.log(`      The drain after the second join took ${Date.now() - startMs} ms.`);
+    await app.expectExactOutput();
+  },
+};
 
 const LARGE_STATE = scenario(
   {

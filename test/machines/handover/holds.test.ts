@@ -164,9 +164,13 @@ describe('a handover between Java clients', () => {
 
     it('waits for that acknowledgement for at most the session timeout', () => {
       const group = withUnappliedPromotion();
-      group.advance(group.coordinator.settings.sessionTimeoutMs - 1, 'silent', 'A', 'B');
+      // B is asked for its lists, which are still those from before the promotion.
+      const lists = { activeTasks: readTasks('0:[2]'), standbyTasks: readTasks('0:[1]') };
+      group.advance(group.coordinator.settings.sessionTimeoutMs - 1, 'silent', 'A');
+      group.heartbeat('B', 'all', { with: lists });
       expect(group.tasksOf('B')).to.equal('0:[1-2]|[]');
-      group.advance(1, 'silent', 'A', 'B');
+      group.advance(1, 'silent', 'A');
+      group.heartbeat('B', 'all', { with: lists });
       expect(group.tasksOf('B')).to.equal('0:[0-2]|[]');
     });
   });

@@ -119,7 +119,9 @@ export class StreamThread {
   request(nowMs: number, distort = (offsets: Offsets) => offsets): HeartbeatRequest {
     const sent = this.#sent;
     const [offsets, ends] = [distort(this.#offsets(nowMs)), distort(this.#ends(nowMs))];
-    const owned = sent.owned === this.owned ? undefined : this.owned;
+    const isJoin = this.epoch === 0;
+    const isSame = sent.owned !== undefined && sameTasksByRole(sent.owned, this.owned);
+    const owned = isSame && !isJoin ? undefined : this.owned;
     const isDue =
       owned !== undefined ||
       nowMs >= (sent.atMs ?? 0) + this.#taskOffsetIntervalMs ||
@@ -128,7 +130,8 @@ export class StreamThread {
     const taskEndOffsets = isDue ? listIfChanged(ends, sent.ends) : null;
     if (taskOffsets !== null || taskEndOffsets !== null)
       Object.assign(sent, { offsets, ends, atMs: nowMs });
-    sent.owned = this.owned;
+    // The empty lists of a join do not count as sent.
+    if (!isJoin) sent.owned = this.owned;
     const request = {
       ...idleHeartbeat(GROUP_ID, this.memberId, this.epoch),
       instanceId: this.#instanceId,
@@ -138,7 +141,7 @@ export class StreamThread {
       taskOffsets,
       taskEndOffsets,
     };
-    if (this.epoch > 0) return request;
+    if (!isJoin) return request;
     const { processId } = this.process;
     return {
       ...request,

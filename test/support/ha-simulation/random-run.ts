@@ -13,6 +13,7 @@ import {
 import type { Violation } from './invariants.ts';
 import { GROUP_IDS, REQUEST_TIMEOUT_MS, SHARD_COUNT } from './parameters.ts';
 import type { SimulatedInstance } from './simulated-instance.ts';
+import { StreamsMember } from './streams-member.ts';
 import { type Mutation, World } from './world.ts';
 
 /** What a run concentrates on. Every run relays requests, and half of the groups use transactions. */
@@ -254,6 +255,8 @@ class RandomRun {
       return 'disconnected peers';
     if (this.#world.peerNetwork.hasDeadConnection) return 'a dead peer connection is in use';
     if (!this.#applications.every(({ hasMigrated }) => hasMigrated)) return 'unfinished migration';
+    if (this.#world.threads.some((one) => one instanceof StreamsMember && !one.isAcknowledged))
+      return 'an unacknowledged assignment';
     return this.#world.hasCommittedSince(startMs) ? undefined : 'no commits';
   }
 

@@ -33,12 +33,16 @@ export class StreamsMember extends StreamThread {
   readonly protocol = 'streams';
   /** True from a leave until the response to the next join. */
   hasLeft = false;
+  /** False while the responses repeat the member's task lists. */
+  isAcknowledged = true;
   /** When a coordinator last removed the member, and whether it had to wait for the whole session. */
   removal: { readonly atMs: number; readonly isEarly: boolean } | undefined;
   /** Overrides the library's tagged fields, as a wrong address or an earlier release does. */
   directFields: Partial<DirectFields> = {};
   #joinedAtMs = 0;
   #target = NO_TASKS;
+  #applied = NO_TASKS;
+  /** What heartbeats report. Unlike `#applied`, it outlasts a leave and a join, as `#lastSent` does. */
   #reconciled = NO_TASKS;
   #lastSent: Assignment | undefined;
   /** Identifies the reconciliation in progress. */
@@ -116,12 +120,14 @@ export class StreamsMember extends StreamThread {
       const join = { rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS, topology: { subtopologies } };
       return { ...streamsJoin({ processId }), ...join, ...report };
     }
-    const previous = this.#lastSent;
-    if (isDeepStrictEqual(previous, this.#reconciled)) return { memberEpoch };
+    return { memberEpoch, ...(this.#lastSent === undefined && report), ...this.#changedLists() };
+  }
+
+  #changedLists() {
+    if (isDeepStrictEqual(this.#lastSent, this.#reconciled)) return undefined;
     this.#lastSent = this.#reconciled;
     const { active, standby } = this.#reconciled;
-    const tasks = { activeTasks: taskIds(active), standbyTasks: taskIds(standby), warmupTasks: [] };
-    return { memberEpoch, ...tasks, ...(previous === undefined && report) };
+    return { activeTasks: taskIds(active), standbyTasks: taskIds(standby), warmupTasks: [] };
   }
 
   #handleSuccess(response: Response, sentAtMs: number): void {
@@ -132,6 +138,7 @@ export class StreamsMember extends StreamThread {
       invariants.acknowledged(this.groupId, this.memberId, memberEpoch, sentAtMs);
     this.memberEpoch = memberEpoch;
     this.hasLeft = false;
+    this.isAcknowledged = activeTasks === null;
     this.#intervalMs = response.heartbeatIntervalMs;
     this.#backoffMs = BACKOFF_MS.min;
     this.renewSession();
@@ -155,26 +162,28 @@ export class StreamsMember extends StreamThread {
     if (!this.#isRemoved && !this.hasLeft)
       this.world.invariants.report('fenced member', `${this.name} got error ${code}`, this.groupId);
     this.#loseTasks();
+    this.#reconciled = NO_TASKS;
   }
 
   async #sendLeave(): Promise<void> {
     this.#mustResubscribe = false;
     this.hasLeft = true;
     this.#loseTasks();
-    await this.#send({ memberEpoch: -1 });
+    await this.#send({ memberEpoch: -1, ...this.#changedLists() });
   }
 
   #loseTasks(): void {
     this.dropMembership();
     this.#target = NO_TASKS;
-    this.#reconciled = NO_TASKS;
+    this.#applied = NO_TASKS;
     this.#reconciliation = undefined;
   }
 
   /** Revokes and opens tasks in two callbacks, each of which waits for the thread's next poll. */
   async #reconcile(): Promise<void> {
     const target = this.#target;
-    if (isDeepStrictEqual(target, this.#reconciled)) return;
+    if ([this.#applied, this.#reconciled].every((tasks) => isDeepStrictEqual(target, tasks)))
+      return;
     const reconciliation = Symbol();
     this.#reconciliation = reconciliation;
     const kept = [...this.tasks.keys()].filter((partition) => target.active.includes(partition));
@@ -185,6 +194,7 @@ export class StreamsMember extends StreamThread {
       if (this.#reconciliation !== reconciliation) return;
       this.assign(partitions);
     }
+    this.#applied = target;
     this.#reconciled = target;
     this.#reconciliation = undefined;
     this.#sendNextAtOnce();
