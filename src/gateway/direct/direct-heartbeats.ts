@@ -87,7 +87,7 @@ async function complete(
       ? await deps.drainRequests.answer(groupId, memberId)
       : undefined;
   const isDirect = direct !== undefined;
-  const granted = grantedTasks(request, response);
+  const granted = grantedTasks(request, response, deps.loans.movedTasks(groupId));
   if (granted.length > 0 || (isDirect && isRejoining(deps, groupId))) {
     const status = await awaitFence(deps, groupId, isDirect ? granted : NO_TASKS);
     // An accepted heartbeat would let a direct member write beside the other group's members.
@@ -122,11 +122,18 @@ function loanFor(
   return identity ?? (holdsIdentity && loans.mayKeep(groupId) ? 'keep' : undefined);
 }
 
-/** Returns the active tasks in a response that the member may not be running yet. */
-function grantedTasks(request: IncomingRequest, { activeTasks }: Response): TaskList {
+/**
+ * Returns the active tasks in a response that the member may not be running yet. A report of a moved
+ * task does not count: after a second join, a Java client reports its old tasks until it applies new ones.
+ */
+function grantedTasks(
+  request: IncomingRequest,
+  { activeTasks }: Response,
+  moved: TaskList,
+): TaskList {
   if (activeTasks === null || activeTasks.length === 0) return NO_TASKS;
   const owned = decodeBody('StreamsGroupHeartbeat', request).activeTasks ?? NO_TASKS;
-  return subtractTasks(toTaskList(activeTasks), toTaskList(owned));
+  return subtractTasks(toTaskList(activeTasks), subtractTasks(toTaskList(owned), moved));
 }
 
 /** A direct member waits for the next identity, because its own is about to be rejected. */

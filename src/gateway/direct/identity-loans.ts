@@ -4,7 +4,8 @@ import { hasClassicMembers, isFrozen } from '../../../machines/membership/migrat
 import { hasTemporarilyLeft } from '../../../machines/membership/static-member.ts';
 import type { Group, GroupState } from '../../../machines/model/group.ts';
 import type { DirectFields, Member } from '../../../machines/model/member.ts';
-import { isSubset, unionTasks } from '../../../machines/model/task-list.ts';
+import { isSubset, subtractTasks, unionTasks } from '../../../machines/model/task-list.ts';
+import { NO_TASKS, type TaskList } from '../../../machines/model/tasks.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { PlaceholderIdentity } from '../placeholder/requests.ts';
 
@@ -26,6 +27,8 @@ type Loan = {
   readonly borrowers: Set<string>;
   /** The group's members when the loan was last reviewed. */
   members: Group['members'];
+  /** The active tasks that members have been assigned since the recall. */
+  movedTasks?: TaskList;
   /** When this owner first accepted a heartbeat for an inherited identity. */
   firstHeardAtMs?: number;
 };
@@ -73,6 +76,11 @@ export class IdentityLoans implements GroupWatcher {
   /** Whether the broker may still accept a commit for a task that its sender no longer owns. */
   isRecalling(groupId: string): boolean {
     return this.#review(groupId)?.borrowers.size === 0;
+  }
+
+  /** Returns the active tasks whose grant must wait for the end of the current recall. */
+  movedTasks(groupId: string): TaskList {
+    return this.#review(groupId)?.movedTasks ?? NO_TASKS;
   }
 
   isInherited(groupId: string): boolean {
@@ -203,6 +211,14 @@ export class IdentityLoans implements GroupWatcher {
     previous.forEachChange(loan.members, (memberId, before, after) => {
       const loss = before && borrowers.has(memberId) ? describeLoss(before, after) : undefined;
       if (loss !== undefined) this.recall(groupId, `${memberId} ${loss}`);
+    });
+    if (borrowers.size > 0) return loan;
+    previous.forEachChange(loan.members, (_, before, after) => {
+      const gained = subtractTasks(
+        after?.assigned.active ?? NO_TASKS,
+        before?.assigned.active ?? NO_TASKS,
+      );
+      loan.movedTasks = unionTasks(loan.movedTasks ?? NO_TASKS, gained);
     });
     return loan;
   }

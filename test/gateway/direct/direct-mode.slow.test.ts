@@ -1,11 +1,12 @@
 import { expect } from 'chai';
 import { LOST } from '../../support/ha-simulation/kafka-link.ts';
-import { MEMBER_SESSION_MS } from '../../support/ha-simulation/parameters.ts';
+import { MEMBER_HEARTBEAT_MS, MEMBER_SESSION_MS } from '../../support/ha-simulation/parameters.ts';
 import { SimulatedClient } from '../../support/ha-simulation/simulated-client.ts';
 import type { SimulatedInstance } from '../../support/ha-simulation/simulated-instance.ts';
 import type { StreamThread } from '../../support/ha-simulation/stream-thread.ts';
 import type { StreamsMember } from '../../support/ha-simulation/streams-member.ts';
 import { World } from '../../support/ha-simulation/world.ts';
+import { advancing, waitFor } from '../../support/wait-for.ts';
 
 const SETTLE_MS = 6_000;
 const REPLACED = 'The identity for direct commits is being replaced, because';
@@ -89,6 +90,37 @@ describe('a gateway with members in direct mode', () => {
     instance.link.interceptors.delete(loseJoins);
     await world.time.advance(10 * MEMBER_SESSION_MS);
     expect(threads[1]?.tasks.size).to.equal(2);
+  });
+
+  it('holds back a task that a member still reports from before its second join', async () => {
+    await start();
+    const ownerOf = (task: number) => threads.find(({ tasks }) => tasks.has(task)) as StreamsMember;
+    const [holder, member] = [ownerOf(0), ownerOf(1)];
+    const advanceUntil = (description: string, condition: () => boolean) =>
+      waitFor(description, condition, advancing(world.time, 1));
+    member.resubscribe();
+    await advanceUntil('the leave', () => member.hasLeft);
+    let reconnect = cutOff(member);
+    await advanceUntil('the takeover', () => holder.tasks.size === 2);
+    // The next callback is the first one after the join, which would replace the old report.
+    const delaysMs = [2 * MEMBER_SESSION_MS];
+    world.pollDelayMs = () => delaysMs.pop() ?? 1;
+    reconnect();
+    const stored = () => instance.harness.router.view('a')?.group.members.get(holder.memberId);
+    await advanceUntil('the revocation', () => stored()?.state === 'unrevokedTasks');
+    const delayJoins = ({ api, groupId }: { api: string; groupId: unknown }) =>
+      api === 'JoinGroup' && groupId === 'a' ? 5 * MEMBER_SESSION_MS : 0;
+    instance.link.interceptors.add(delayJoins);
+    // A failed heartbeat makes the member send its lists.
+    reconnect = cutOff(member);
+    await world.time.advance(2 * MEMBER_HEARTBEAT_MS);
+    reconnect();
+    world.clientTimeoutMs = MEMBER_SESSION_MS;
+    await world.time.advance(3 * MEMBER_SESSION_MS);
+    expect([holder.tasks.size, member.tasks.size]).to.deep.equal([1, 0]);
+    instance.link.interceptors.delete(delayJoins);
+    await world.time.advance(10 * MEMBER_SESSION_MS);
+    expect([...member.tasks.keys()]).to.deep.equal([1]);
   });
 
   it('lets a member keep its identity while the placeholder cannot rejoin', async () => {
