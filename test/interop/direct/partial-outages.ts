@@ -8,6 +8,8 @@ import { EOS, type Scenario } from './scenarios.ts';
 
 /** This outlasts the 45 s after which a member that cannot commit fences itself. */
 const CUT_MS = 55_000;
+/** This outlasts the heartbeat interval, but not the 6 s after which the library reconnects. */
+const NEXT_HEARTBEAT_MS = 5_500;
 /** The broker aborts such a transaction if its commit waits for the whole request timeout. */
 const SHORTER_TRANSACTIONS = {
   config: { ...EOS.config, 'producer.transaction.timeout.ms': 20_000 },
@@ -71,6 +73,42 @@ function withoutBrokers(id: string, what: string, options: Scenario['options']):
   };
 }
 
+/** Cuts everything off from the broker, and then makes one member look up its coordinator. */
+export function brokerOutage(
+  id: string,
+  title: string,
+  during: Scenario['run'] = () => sleep(CUT_MS),
+): Scenario {
+  return {
+    id,
+    title,
+    options: {},
+    open: ({ folder, brokers }) => MeteredGateway.behindProxy(folder, brokers, []),
+    async run(app, gateway) {
+      const { meter, upstream, proxiedBroker } = gateway;
+      await app.createTopics();
+      const config = { 'bootstrap.servers': proxiedBroker };
+      await Promise.all(['a', 'b'].map((name) => app.start(name, { config })));
+      await app.settled(2);
+      await becomeBorrowers(app, gateway, 'a', 'b');
+      const { groupEpoch } = await app.settled(2);
+      upstream.cutOff('');
+      // The consumer forgets its coordinator only if a request is in flight when the connection ends.
+      meter.holdAt('StreamsGroupHeartbeat');
+      await sleep(NEXT_HEARTBEAT_MS);
+      meter.cutOff(`${app.id}-b-`);
+      meter.restore();
+      meter.release();
+      await during(app, gateway);
+      upstream.restore();
+      await app.feed(4);
+      await app.progresses();
+      expect((await app.settled(2)).groupEpoch, 'the group epoch').to.equal(groupEpoch);
+      await app.expectExactOutput();
+    },
+  };
+}
+
 export const REFUSED = refusedConnections('refused', ['b', 'a'], 'two exactly-once instances', EOS);
 
 export const PARTIAL_OUTAGES: readonly Scenario[] = [
@@ -83,4 +121,9 @@ export const PARTIAL_OUTAGES: readonly Scenario[] = [
   refusedConnections('refusing-alos', ['c', 'a', 'b'], 'three instances with default settings', {}),
   withoutBrokers('no-brokers-eos', 'an exactly-once application', EOS),
   withoutBrokers('no-brokers-alos', 'an at-least-once application', {}),
+  brokerOutage(
+    'broker-outage',
+    'resumes its heartbeats while no broker is reachable',
+    (app, { meter }) => meter.nextHeartbeat(`${app.id}-b-`),
+  ),
 ];

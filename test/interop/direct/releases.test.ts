@@ -1,6 +1,17 @@
 import { extendedSuite } from '../../support/extended.ts';
-import { ALL_RELEASES, DIRECT_RELEASES, skipWithoutRelease } from '../../support/released-build.ts';
-import { BESIDE_RELEASES, RELEASED_LIBRARIES, RELEASED_SERVERS, ROLLBACKS } from './releases.ts';
+import {
+  ALL_RELEASES,
+  DIRECT_RELEASES,
+  RETURNS_RELEASE,
+  skipWithoutRelease,
+} from '../../support/released-build.ts';
+import {
+  BESIDE_RELEASES,
+  RELEASED_LIBRARIES,
+  RELEASED_SERVERS,
+  ROLLBACKS,
+  SILENT_LIBRARY,
+} from './releases.ts';
 import { defineScenarios } from './scenarios.ts';
 import { useCluster } from './use-cluster.ts';
 
@@ -15,6 +26,9 @@ extendedSuite('direct mode with earlier releases of Headgate', () => {
     defineScenarios([...ROLLBACKS, ...RELEASED_SERVERS, ...RELEASED_LIBRARIES], (scenario) =>
       cluster(RELEASED_LIBRARIES.indexOf(scenario) + 1),
     ));
+
+  describe('an outage of the brokers', () =>
+    defineScenarios([SILENT_LIBRARY], () => cluster(DIRECT_RELEASES.indexOf(RETURNS_RELEASE) + 1)));
 
   // The first instance creates a Kafka store, which is too slow while other scenarios start.
   describe('several instances', () => defineScenarios(BESIDE_RELEASES, () => cluster()));

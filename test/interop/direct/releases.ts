@@ -12,6 +12,7 @@ import {
   type Release,
   releasedMainFile,
 } from '../../support/released-build.ts';
+import { brokerOutage } from './partial-outages.ts';
 import { EOS, type Scenario } from './scenarios.ts';
 
 const [CURRENT, EARLIER] = INSTANCE_HOSTS;
@@ -86,6 +87,12 @@ export const ROLLBACKS = ALL_RELEASES.map((release) =>
 /** Each of these scenarios must run in a JVM with the library of its release. */
 export const RELEASED_LIBRARIES = DIRECT_RELEASES.map((release) =>
   cutOffAcross(`library-${release}`, `a restart, with the library of ${release}`),
+);
+
+/** The libraries up to 0.5.0 can send no heartbeat until a broker is back. */
+export const SILENT_LIBRARY = brokerOutage(
+  'silent-library',
+  'keeps a member with a released library that an outage of the brokers has silenced',
 );
 
 export const RELEASED_SERVERS = DIRECT_RELEASES.map(

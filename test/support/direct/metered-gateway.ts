@@ -14,6 +14,8 @@ export class MeteredGateway {
   readonly upstream = new TrafficMeter();
   readonly bootstrap: string;
   readonly admin: string;
+  /** The address of {@link upstream}, which applications can use too. */
+  proxiedBroker = '';
   readonly #args: readonly string[];
   readonly #argsWith: (flags: readonly string[]) => readonly string[];
   readonly #main: string;
@@ -52,6 +54,7 @@ export class MeteredGateway {
     const port = await freePorts(1);
     const upstream = ['--upstream', `127.0.0.1:${port}`];
     const gateway = await MeteredGateway.#create(folder, [...upstream, ...flags], mainFile);
+    gateway.proxiedBroker = `127.0.0.1:${port}`;
     await gateway.upstream.listenForBroker(port, Number(broker.split(':')[1]));
     await gateway.start();
     return gateway;
