@@ -23,6 +23,7 @@ import {
 } from './scenarios.ts';
 import { SPRING_BOOT } from './spring-scenario.ts';
 import { GUARDED_UPDATE } from './topology-scenarios.ts';
+import { OTHER_CLUSTER } from './unusable-headgate.ts';
 import { useCluster } from './use-cluster.ts';
 import { defineWrongSettings } from './wrong-settings.ts';
 
@@ -41,6 +42,7 @@ describe('direct mode on Kafka 3.9, with Kafka Streams 4.4 and 4.2', () => {
       LATE_COMMIT,
       CRASH_LOOP,
       REFUSED,
+      OTHER_CLUSTER,
       GUARDED_UPDATE,
       ABORTED_CANARY,
       killed('crash', 'gateway'),

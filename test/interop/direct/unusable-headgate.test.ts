@@ -6,6 +6,7 @@ import {
   closeDuringOutage,
   EMPTY_STORE,
   OTHER_SHARD_COUNT,
+  REWRITTEN_CLUSTER_ID,
   STANDALONE,
   slowResponses,
 } from './unusable-headgate.ts';
@@ -29,6 +30,7 @@ extendedSuite('an unusable Headgate, on Kafka 3.9 with Kafka Streams 4.2', () =>
     [
       ownerCutOff('cut-owner', 'the current library'),
       STANDALONE,
+      REWRITTEN_CLUSTER_ID,
       EMPTY_STORE,
       slowResponses('slow'),
     ],

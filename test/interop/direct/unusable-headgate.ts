@@ -2,9 +2,19 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
-import type { Cluster, DirectApplication } from '../../support/direct/direct-application.ts';
+import {
+  type Cluster,
+  type DirectApplication,
+  type Options,
+  PARTITIONS,
+} from '../../support/direct/direct-application.ts';
 import { becomeBorrowers } from '../../support/direct/faults.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
+import { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
+import { TrafficMeter } from '../../support/gateway/traffic-meter.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+import { freePorts } from '../../support/oracle.ts';
+import { WireClient } from '../../support/server/wire-client.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { Balancer } from './balancer.ts';
 import { EOS, OUTAGE_MS, type Scenario } from './scenarios.ts';
@@ -13,6 +23,10 @@ const MARKED = { keyPrefix: 'marked', count: 100, keys: 100, perSecond: 10 };
 const RETURN_AFTER_CLOSE_MS = 3_000;
 const RESPONSE_DELAY_MS = 10_000;
 const WRONG_START_MS = 20_000;
+/** A waiting thread tries again about once a second. */
+const RETRIES_MS = 5_000;
+/** A leave that waited for Headgate would take 30 s. */
+const CLOSE_MS_MAX = 20_000;
 
 const set = (...settings: readonly string[]) => settings.flatMap((entry) => ['--set', entry]);
 const NO_MIGRATIONS = set('group.streams.migration.policy=disabled');
@@ -147,6 +161,96 @@ export const OTHER_SHARD_COUNT = undoneStart(
   ({ brokers }) => ['--upstream', brokers, ...set('offsets.topic.num.partitions=7')],
   'another number of shards',
 );
+
+async function clusterIdOf(port: number): Promise<string> {
+  const broker = await WireClient.connect(port);
+  try {
+    const { clusterId } = await broker.call('Metadata', 12, { topics: [] });
+    return clusterId ?? expect.fail('The broker names no cluster');
+  } finally {
+    broker.destroy();
+  }
+}
+
+/** Starts instances while Headgate serves another cluster, which has the same input topic. */
+async function waitsForRightGateway(
+  app: DirectApplication,
+  gateway: MeteredGateway,
+  clusterId: string,
+  options: Options = {},
+): Promise<void> {
+  await app.createTopics();
+  await app.feed(2 * PARTITIONS);
+  await app.start('a', options);
+  await app.settled(1);
+  await becomeBorrowers(app, gateway, 'a');
+  const expectTasksKept = app.watchTasks('a');
+  const warnings = (name: string) =>
+    app.cluster.client.log.filter(
+      (line) => line.includes(`[${app.id}-${name}-`) && line.includes('another cluster'),
+    );
+  const other = await FakeCluster.open(new ManualClock());
+  try {
+    other.setTopic(app.input, PARTITIONS);
+    await gateway.kill();
+    await gateway.startEmpty(['--upstream', `127.0.0.1:${other.broker(1).port}`]);
+    await Promise.all(['b', 'c'].map((name) => app.start(name, options)));
+    await waitFor('the warnings', () => ['a', 'b', 'c'].every((name) => warnings(name).length), {
+      timeoutMs: 120_000,
+      pause: () => sleep(500),
+    });
+    await sleep(RETRIES_MS);
+    await app.progresses();
+    const apis = gateway.meter.traffic(`${app.id}-b-`).flatMap((connection) => connection.apis);
+    expect(apis, 'the requests of the new instance').not.to.include('StreamsGroupHeartbeat');
+    const closingAtMs = Date.now();
+    await app.close('c');
+    expect(Date.now() - closingAtMs, 'the time to close').to.be.below(CLOSE_MS_MAX);
+    await gateway.kill();
+  } finally {
+    await other.stop();
+  }
+  await gateway.start();
+  await app.settled(2);
+  await app.borrows('a', 'b');
+  await app.progresses();
+  await app.expectExactOutput();
+  expectTasksKept();
+  for (const name of ['a', 'b']) {
+    expect(warnings(name)).to.have.length(1);
+    expect(warnings(name)[0]).to.contain(`"${other.clusterId}"`).and.contain(`"${clusterId}"`);
+  }
+}
+
+const portOf = ({ brokers }: Cluster) => Number(brokers.split(':')[1]);
+
+export const OTHER_CLUSTER: Scenario = {
+  id: 'other-cluster',
+  title: 'lets a new instance wait while Headgate serves another cluster, and join afterwards',
+  options: {},
+  run: async (app, gateway) =>
+    waitsForRightGateway(app, gateway, await clusterIdOf(portOf(app.cluster))),
+};
+
+export const REWRITTEN_CLUSTER_ID: Scenario = {
+  id: 'rewritten-id',
+  title: 'tells the right gateway from a wrong one behind a proxy that rewrites the cluster id',
+  options: EOS,
+  async run(app, gateway) {
+    const clusterId = await clusterIdOf(portOf(app.cluster));
+    const rewritten = 'v'.repeat(clusterId.length);
+    const proxy = new TrafficMeter();
+    const port = await freePorts(1);
+    proxy.replaceText(clusterId, rewritten);
+    await proxy.listenForBroker(port, portOf(app.cluster));
+    try {
+      const config = { 'bootstrap.servers': `127.0.0.1:${port}` };
+      await waitsForRightGateway(app, gateway, rewritten, { config });
+    } finally {
+      await app.stop().finally(() => proxy.close());
+    }
+  },
+};
 
 export const EMPTY_STORE: Scenario = {
   id: 'empty-store',

@@ -9,9 +9,7 @@ import {
   EXACTLY_ONCE,
 } from '../../support/direct/direct-application.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
-import { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { waitForResponse } from '../../support/kafka/lag-api.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
 
 /** Runs `test` with an application whose instance `a` has started. */
 async function withApplication(
@@ -102,22 +100,6 @@ export function defineWrongSettings(clusterOf: () => Cluster): void {
         await expectNoDirectCommits(app, gateway);
       },
     );
-  });
-
-  it('warns and reports no direct commits if Headgate serves another cluster', async () => {
-    const other = await FakeCluster.open(new ManualClock());
-    try {
-      const gateway = await open('--upstream', `127.0.0.1:${other.broker(1).port}`);
-      await withApplication(
-        new DirectApplication('elsewhere', clusterOf(), gateway, {}),
-        async (app, warns) => {
-          await expectNoDirectCommits(app, gateway);
-          await warns('another cluster');
-        },
-      );
-    } finally {
-      await other.stop();
-    }
   });
 
   it('warns about a max.block.ms that limits a wait to less than 10 s', async () => {

@@ -21,6 +21,8 @@ type Connection = {
   heartbeatAtMs: number;
   answeredHeartbeatAtMs: number;
 };
+/** Two byte sequences of the same length. */
+type Replacement = readonly [from: Buffer, to: Buffer];
 /** `bytes` counts requests and responses. */
 export type Traffic = {
   readonly clientId: string;
@@ -36,6 +38,7 @@ export class TrafficMeter {
   #cutOffPid: number | undefined;
   #refusesConnections = false;
   #hidesBroker = false;
+  #replacedTexts: readonly Replacement[] = [];
   #heldApi: string | undefined;
   readonly #held: Socket[] = [];
 
@@ -52,6 +55,11 @@ export class TrafficMeter {
   async listenForBroker(from: number, to: number): Promise<void> {
     this.#hidesBroker = true;
     await this.listen(from, to, 1);
+  }
+
+  /** Makes a proxy for a broker replace a text in every response with one of the same length. */
+  replaceText(from: string, to: string): void {
+    this.#replacedTexts = [[Buffer.from(from), Buffer.from(to)]];
   }
 
   /** Returns an entry for each past or present connection of the matching clients. */
@@ -158,27 +166,35 @@ export class TrafficMeter {
     });
     socket.pipe(server);
     const responses = this.#hidesBroker
-      ? server.pipe(replacingPort(port, socket.localPort ?? 0))
+      ? server.pipe(
+          replacing([portReplacement(port, socket.localPort ?? 0), ...this.#replacedTexts]),
+        )
       : server;
     responses.pipe(socket);
   }
 }
 
 /** Every response that names a broker has the port, an INT32, directly after the host. */
-function replacingPort(from: number, to: number): Transform {
-  const int32 = (value: number) => {
+function portReplacement(from: number, to: number): Replacement {
+  const address = (port: number) => {
     const bytes = Buffer.alloc(4);
-    bytes.writeInt32BE(value);
-    return bytes;
+    bytes.writeInt32BE(port);
+    return Buffer.concat([Buffer.from(HOST), bytes]);
   };
-  const address = Buffer.concat([Buffer.from(HOST), int32(from)]);
+  return [address(from), address(to)];
+}
+
+function replacing(replacements: readonly Replacement[]): Transform {
   const splitter = new FrameSplitter(FRAME_BYTES_MAX);
   return new Transform({
     transform(chunk: Buffer, _encoding, done) {
       for (const frame of splitter.push(chunk)) {
-        for (let at = frame.indexOf(address); at >= 0; at = frame.indexOf(address, at + 1))
-          frame.writeInt32BE(to, at + HOST.length);
-        this.push(Buffer.concat([int32(frame.length), frame]));
+        for (const [from, to] of replacements)
+          for (let at = frame.indexOf(from); at >= 0; at = frame.indexOf(from, at + 1))
+            to.copy(frame, at);
+        const length = Buffer.alloc(4);
+        length.writeInt32BE(frame.length);
+        this.push(Buffer.concat([length, frame]));
       }
       done();
     },

@@ -24,10 +24,7 @@ final class AddressCheck {
             + " stops while it is down. Set bootstrap.servers to the brokers."),
     STANDALONE(
         "The Headgate in headgate.bootstrap.servers is standalone, so it knows neither the topics"
-            + " nor the offsets of the brokers. Start it with --upstream and the brokers' address."),
-    OTHER_CLUSTER(
-        "The Headgate in headgate.bootstrap.servers is a gateway for another cluster than the one"
-            + " in bootstrap.servers, and would commit offsets there. Correct one of the two.");
+            + " nor the offsets of the brokers. Start it with --upstream and the brokers' address.");
 
     private final String warning;
 
@@ -42,12 +39,13 @@ final class AddressCheck {
 
   private final Member member;
   private Server headgate;
-  private Server broker;
-  private String clusterId;
+  private boolean hasClusterChanged;
   private long dueAtMs;
 
+  private Result result = Result.UNKNOWN;
+
   /** Only the consumer's network thread writes this, but metrics reporters read it. */
-  private volatile Result result = Result.UNKNOWN;
+  private volatile Server broker;
 
   AddressCheck(Member member) {
     this.member = member;
@@ -55,6 +53,17 @@ final class AddressCheck {
 
   Result result() {
     return result;
+  }
+
+  boolean leadsToBrokers() {
+    return broker != null && !broker.isHeadgate();
+  }
+
+  /** Returns true once after the brokers' address has begun to lead to another cluster. */
+  boolean takeClusterChange() {
+    boolean hasChanged = hasClusterChanged;
+    hasClusterChanged = false;
+    return hasChanged;
   }
 
   void headgateFound(Server server) {
@@ -84,7 +93,8 @@ final class AddressCheck {
     dueAtMs = metadata.receivedTimeMs() + (isComplete ? INTERVAL_MS : RETRY_MS);
     if (isComplete) {
       broker = server;
-      clusterId = ((MetadataResponse) metadata.responseBody()).clusterId();
+      String clusterId = ((MetadataResponse) metadata.responseBody()).clusterId();
+      hasClusterChanged |= member.cluster.forgetUnless(clusterId);
       evaluate();
     }
   }
@@ -93,9 +103,6 @@ final class AddressCheck {
     Result next = compare();
     if (next != result && next.warning != null) {
       LOG.warn("[{}] {}", member.threadName(), next.warning);
-    }
-    if (next == Result.CORRECT) {
-      member.gatewayVerified(clusterId);
     }
     result = next;
   }
@@ -107,9 +114,6 @@ final class AddressCheck {
     if (broker == null) {
       return Result.UNKNOWN;
     }
-    if (broker.isHeadgate()) {
-      return Result.THROUGH_GATEWAY;
-    }
-    return headgate.servesAnotherCluster(clusterId) ? Result.OTHER_CLUSTER : Result.CORRECT;
+    return broker.isHeadgate() ? Result.THROUGH_GATEWAY : Result.CORRECT;
   }
 }

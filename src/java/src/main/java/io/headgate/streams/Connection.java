@@ -22,6 +22,8 @@ final class Connection {
     CONNECTING,
     /** The server has been asked whether it is Headgate. */
     PROBING,
+    /** Headgate's cluster is being compared with that of the brokers. */
+    CHECKING,
     OPEN,
     /** The connection is not in use, and may fail unnoticed. It is probed before its next use. */
     IDLE
@@ -32,21 +34,30 @@ final class Connection {
   private static final long WRONG_SERVER_BACKOFF_MS = 1_000;
 
   private final KafkaClient client;
+  private final Member member;
   private final Node node;
   private final BiPredicate<Node, Server> onProbed;
   private State state = State.CLOSED;
+  private ClusterCheck check;
   private long setupTimeoutMs = SETUP_TIMEOUT_FIRST_MS;
   private long startedAtMs;
   private long retryAtMs;
 
   /**
    * @param onProbed null for a broker. Otherwise the connection opens only if this accepts the
-   *     server.
+   *     server, and the server passes a {@link ClusterCheck}.
    */
-  Connection(KafkaClient client, Node node, BiPredicate<Node, Server> onProbed) {
+  Connection(KafkaClient client, Member member, Node node, BiPredicate<Node, Server> onProbed) {
     this.client = client;
+    this.member = member;
     this.node = node;
     this.onProbed = onProbed;
+  }
+
+  /** Returns any broker that is ready for a request, or null. */
+  static Node readyBroker(KafkaClient client, long nowMs) {
+    Node broker = client.leastLoadedNode(nowMs).node();
+    return broker != null && client.ready(broker, nowMs) ? broker : null;
   }
 
   Node node() {
@@ -97,6 +108,15 @@ final class Connection {
     if (isReady && state == State.CONNECTING) {
       connected(nowMs);
     }
+    if (isReady && state == State.CHECKING) {
+      Status checked = check.poll(nowMs);
+      if (checked == Status.FAILED) {
+        retryAtMs = nowMs + WRONG_SERVER_BACKOFF_MS;
+        close();
+        return Status.FAILED;
+      }
+      state = checked == Status.READY ? State.OPEN : state;
+    }
     if (state == State.OPEN) {
       setupTimeoutMs = SETUP_TIMEOUT_FIRST_MS;
       return isReady ? Status.READY : Status.PENDING;
@@ -128,7 +148,9 @@ final class Connection {
       return;
     }
     if (onProbed.test(node, server)) {
-      state = State.OPEN;
+      state = State.CHECKING;
+      startedAtMs = response.receivedTimeMs();
+      check = new ClusterCheck(client, member, node, server);
     } else {
       retryAtMs = response.receivedTimeMs() + WRONG_SERVER_BACKOFF_MS;
       // The state stays, so that the next poll reports a failure and the link looks elsewhere.

@@ -105,6 +105,9 @@ final class ConsumerRouter extends Router {
     monitor.poll();
     monitor.addresses.poll(
         nowMs, (builder, callback) -> broker.add(newRequest(builder, nowMs, callback)));
+    if (monitor.addresses.takeClusterChange()) {
+      headgate.abort(nowMs);
+    }
     checkIdentityIfDue(nowMs);
     stopThreadIfRemoved();
     if (member.state() == Member.State.FENCED) {
@@ -247,6 +250,7 @@ final class ConsumerRouter extends Router {
     }
     if (data.topology() != null) {
       data.topology().setEpoch(topologyEpoch);
+      member.cluster.setTopology(data.topology());
     }
     Consumer<StreamsGroupHeartbeatResponseData> handler = member.sending(data);
     Consumer<StreamsGroupHeartbeatResponseData> drain =
@@ -265,6 +269,10 @@ final class ConsumerRouter extends Router {
                 monitor.answered(bodyOf(response));
               }
             }));
+    // No join has been sent, so closing the thread need not wait for a Headgate to leave.
+    if (data.memberEpoch() < 0 && !member.hasJoined() && !member.cluster.hasFoundHeadgate()) {
+      headgate.withdraw(ConsumerRouter::isHeartbeat, unsent -> Requests.retryLater(unsent, nowMs));
+    }
   }
 
   private void addTags(List<RawTaggedField> fields, boolean asksForDrain) {

@@ -128,7 +128,7 @@ final class CoordinatorLink {
     for (InetSocketAddress server : servers) {
       int id = HEADGATE_NODE_ID - 1 - link.bootstrap.size();
       Node node = new Node(id, server.getHostString(), server.getPort());
-      link.bootstrap.add(new Connection(client, node, onProbed));
+      link.bootstrap.add(new Connection(client, member, node, onProbed));
     }
     return link;
   }
@@ -293,8 +293,8 @@ final class CoordinatorLink {
   /** Every address of Headgate is asked at once, so that a frozen instance delays nothing. */
   private List<Node> readyNodes(long nowMs) {
     if (bootstrap.isEmpty()) {
-      Node broker = client.leastLoadedNode(nowMs).node();
-      return broker != null && client.ready(broker, nowMs) ? List.of(broker) : List.of();
+      Node broker = Connection.readyBroker(client, nowMs);
+      return broker == null ? List.of() : List.of(broker);
     }
     return bootstrap.stream()
         .filter(connection -> connection.poll(nowMs) == Connection.Status.READY)
@@ -359,7 +359,7 @@ final class CoordinatorLink {
     }
     if (replaces) {
       reset();
-      coordinator = new Connection(client, node, onProbed);
+      coordinator = new Connection(client, member, node, onProbed);
     }
     needsLookup = false;
     bootstrap.forEach(Connection::close);

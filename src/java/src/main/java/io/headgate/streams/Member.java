@@ -55,6 +55,8 @@ final class Member {
 
   private static final long NEVER = Long.MAX_VALUE;
 
+  final KnownCluster cluster = new KnownCluster();
+
   private final String threadName;
   private final long waitMaxMs;
   private final LongSupplier monotonicMs;
@@ -76,9 +78,6 @@ final class Member {
   private int membership;
 
   private boolean hasJoined;
-
-  /** The brokers' cluster id, once a gateway for that cluster has answered. Null until then. */
-  private String verifiedClusterId;
 
   private boolean isTransactionWaiting;
   private long silentFromMs = NEVER;
@@ -146,25 +145,6 @@ final class Member {
 
   synchronized boolean hasJoined() {
     return hasJoined;
-  }
-
-  synchronized void gatewayVerified(String clusterId) {
-    verifiedClusterId = clusterId;
-  }
-
-  synchronized boolean hasVerifiedGateway() {
-    return verifiedClusterId != null;
-  }
-
-  /**
-   * A standalone Headgate or another cluster's gateway would end the thread, or give it foreign
-   * offsets. It is used only by a thread that has never found the right one, which may have joined
-   * it.
-   */
-  synchronized boolean mayUse(Server server) {
-    return verifiedClusterId == null
-        ? server.isHeadgate()
-        : server.kind() == Server.Kind.GATEWAY && !server.servesAnotherCluster(verifiedClusterId);
   }
 
   /** Notes a heartbeat that is about to be sent, and returns the handler of its response. */

@@ -91,6 +91,7 @@ final class OutageMonitor {
       isLost = false;
       lastReason = null;
       loggedProblem = null;
+      member.cluster.outageEnded();
       returns.record();
       LOG.info("[{}] Headgate at {} accepts heartbeats again.", member.threadName(), servers);
     }
@@ -106,8 +107,8 @@ final class OutageMonitor {
 
   private boolean isIndependent() {
     return member.commitsDirectly()
-        && member.hasVerifiedGateway()
-        && addresses.result() != AddressCheck.Result.THROUGH_GATEWAY;
+        && member.cluster.hasFoundGateway()
+        && addresses.leadsToBrokers();
   }
 
   private String consequence() {

@@ -158,7 +158,7 @@ abstract class Router implements InvocationHandler {
 
   private boolean accepts(Node node, Server server) {
     probed(node, server);
-    return member.mayUse(server);
+    return member.cluster.acceptsKindOf(server);
   }
 
   private void send(ClientRequest request, long nowMs) {

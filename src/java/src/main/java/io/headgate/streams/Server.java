@@ -26,12 +26,12 @@ final class Server {
 
   private final Kind kind;
 
-  /** The value of Headgate's tagged field, which releases up to 0.3.0 do not send. */
-  private final byte[] echo;
+  /** The hash code of a gateway's cluster id. Releases up to 0.3.0 send none. */
+  private final Integer clusterHash;
 
-  private Server(Kind kind, byte[] echo) {
+  private Server(Kind kind, Integer clusterHash) {
     this.kind = kind;
-    this.echo = echo;
+    this.clusterHash = clusterHash;
   }
 
   /** Names the same client software as Kafka's own request, whose builder drops tagged fields. */
@@ -63,7 +63,11 @@ final class Server {
     if (echo == null && !hasHeadgatesVersions) {
       return new Server(Kind.OTHER, null);
     }
-    return new Server(fetch == null ? Kind.STANDALONE : Kind.GATEWAY, echo);
+    if (fetch == null) {
+      return new Server(Kind.STANDALONE, null);
+    }
+    boolean hasHash = echo != null && echo.length >= Integer.BYTES;
+    return new Server(Kind.GATEWAY, hasHash ? ByteBuffer.wrap(echo).getInt() : null);
   }
 
   Kind kind() {
@@ -76,9 +80,11 @@ final class Server {
 
   /** Returns false if either cluster id is unknown. */
   boolean servesAnotherCluster(String clusterId) {
-    return clusterId != null
-        && echo != null
-        && echo.length >= Integer.BYTES
-        && ByteBuffer.wrap(echo).getInt() != clusterId.hashCode();
+    return clusterId != null && clusterHash != null && clusterHash != clusterId.hashCode();
+  }
+
+  /** Whether this server names no cluster, or the one that the other server has named. */
+  boolean agreesWith(Server other) {
+    return clusterHash == null || clusterHash.equals(other.clusterHash);
   }
 }

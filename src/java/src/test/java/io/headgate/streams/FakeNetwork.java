@@ -19,10 +19,12 @@ import org.apache.kafka.clients.KafkaClient;
 import org.apache.kafka.clients.LeastLoadedNode;
 import org.apache.kafka.clients.RequestCompletionHandler;
 import org.apache.kafka.common.Node;
+import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.message.ApiVersionsResponseData;
 import org.apache.kafka.common.message.ApiVersionsResponseData.ApiVersion;
 import org.apache.kafka.common.message.HeartbeatResponseData;
 import org.apache.kafka.common.message.MetadataResponseData;
+import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopic;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.protocol.types.RawTaggedField;
@@ -31,6 +33,7 @@ import org.apache.kafka.common.requests.AbstractResponse;
 import org.apache.kafka.common.requests.ApiVersionsResponse;
 import org.apache.kafka.common.requests.FindCoordinatorResponse;
 import org.apache.kafka.common.requests.HeartbeatResponse;
+import org.apache.kafka.common.requests.MetadataRequest;
 import org.apache.kafka.common.requests.MetadataResponse;
 import org.apache.kafka.common.utils.Time;
 
@@ -119,6 +122,20 @@ final class FakeNetwork implements Time {
   final Map<String, ApiVersionsResponseData> servers =
       new HashMap<>(Map.of("hg1", gateway(CLUSTER_ID), "hg2", gateway(CLUSTER_ID)));
 
+  /** The hosts whose metadata is that of another cluster than {@link #CLUSTER_ID}. */
+  final Map<String, String> clusters = new HashMap<>();
+
+  /** The cluster id that a proxy writes into the metadata of a host. */
+  final Map<String, String> rewrittenIds = new HashMap<>();
+
+  /** Every Metadata request so far. */
+  final List<Sent> metadataRequests = new ArrayList<>();
+
+  /** The error of every topic in every cluster. A topic with an error has no id. */
+  Errors topicError = Errors.NONE;
+
+  Errors metadataError = Errors.NONE;
+
   /** The times of the checks of an identity, and the broker's answer to them. */
   final List<Long> checks = new ArrayList<>();
 
@@ -157,6 +174,12 @@ final class FakeNetwork implements Time {
     ClassLoader loader = KafkaClient.class.getClassLoader();
     return (KafkaClient)
         Proxy.newProxyInstance(loader, new Class<?>[] {KafkaClient.class}, handler);
+  }
+
+  /** Makes a host a gateway for a cluster. */
+  void serve(String host, String clusterId) {
+    servers.put(host, gateway(clusterId));
+    clusters.put(host, clusterId);
   }
 
   String hostAt(String address) {
@@ -314,6 +337,24 @@ final class FakeNetwork implements Time {
     }
   }
 
+  private MetadataResponseData metadata(Sent sent) {
+    MetadataResponseData data = new MetadataResponseData().setErrorCode(metadataError.code());
+    if (metadataError != Errors.NONE) {
+      return data;
+    }
+    String clusterId = clusters.getOrDefault(sent.host, CLUSTER_ID);
+    for (String name : ((MetadataRequest) sent.body).topics()) {
+      Uuid id = new Uuid(clusterId.hashCode(), name.hashCode());
+      data.topics()
+          .add(
+              new MetadataResponseTopic()
+                  .setName(name)
+                  .setErrorCode(topicError.code())
+                  .setTopicId(topicError == Errors.NONE ? id : Uuid.ZERO_UUID));
+    }
+    return data.setClusterId(rewrittenIds.getOrDefault(sent.host, clusterId));
+  }
+
   private AbstractResponse responseTo(Sent sent) {
     switch (sent.body.apiKey()) {
       case FIND_COORDINATOR:
@@ -326,8 +367,8 @@ final class FakeNetwork implements Time {
         return new ApiVersionsResponse(
             asksForEcho ? data : new ApiVersionsResponseData().setApiKeys(data.apiKeys()));
       case METADATA:
-        return new MetadataResponse(
-            new MetadataResponseData().setClusterId(CLUSTER_ID), (short) 12);
+        metadataRequests.add(sent);
+        return new MetadataResponse(metadata(sent), (short) 13);
       default:
         checks.add(nowMs);
         short code = checkIdentity.apply(sent).code();

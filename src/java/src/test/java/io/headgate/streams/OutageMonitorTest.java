@@ -93,11 +93,6 @@ final class OutageMonitorTest extends RoutedClients {
   }
 
   @Test
-  void reportsNoDirectCommitsWithAGatewayOfAnotherCluster() {
-    assertEquals(0.0, directCommitsWith(FakeNetwork.gateway("other")));
-  }
-
-  @Test
   void noticesWhenTheBrokersAddressBeginsAndCeasesToLeadToHeadgate() {
     assertEquals(1.0, directCommitsWith(FakeNetwork.gateway(FakeNetwork.CLUSTER_ID)));
     network.servers.put("broker", FakeNetwork.gateway(FakeNetwork.CLUSTER_ID));

@@ -67,6 +67,15 @@ final class RandomHistory extends RoutedClients {
   }
 
   void run() {
+    if (random.nextBoolean()) {
+      note("a proxy rewrites the cluster id");
+      network.rewrittenIds.put(FakeNetwork.BROKER.host(), "virtual");
+    }
+    if (random.nextInt(4) == 0) {
+      setAll(Mode.OTHER_CLUSTER);
+      pass(random.nextInt(60_000));
+      setAll(Mode.SERVING);
+    }
     pass(3_000);
     for (int episode = 0; episode < EPISODES; episode++) {
       int kind = random.nextInt(10);

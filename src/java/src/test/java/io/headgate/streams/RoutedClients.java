@@ -20,6 +20,8 @@ import org.apache.kafka.common.message.OffsetCommitRequestData.OffsetCommitReque
 import org.apache.kafka.common.message.OffsetFetchRequestData;
 import org.apache.kafka.common.message.ProduceRequestData;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData;
+import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData.Subtopology;
+import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData.Topology;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatResponseData;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData.TxnOffsetCommitRequestPartition;
@@ -184,10 +186,15 @@ abstract class RoutedClients {
   }
 
   static StreamsGroupHeartbeatRequest.Builder heartbeat(int epoch) {
+    Topology topology =
+        new Topology()
+            .setEpoch(TOPOLOGY_EPOCH)
+            .setSubtopologies(List.of(new Subtopology().setSourceTopics(List.of("in"))));
     return new StreamsGroupHeartbeatRequest.Builder(
         new StreamsGroupHeartbeatRequestData()
             .setMemberId("member")
             .setMemberEpoch(epoch)
+            .setTopology(epoch == 0 ? topology : null)
             .setTaskOffsets(List.of(new StreamsGroupHeartbeatRequestData.TaskOffset())));
   }
 

@@ -91,9 +91,10 @@ final class SimulatedCluster {
     } else if (mode == Mode.REFUSING || mode == Mode.DOWN) {
       network.refusing.add(host);
     }
-    String clusterId = mode == Mode.OTHER_CLUSTER ? "other" : FakeNetwork.CLUSTER_ID;
-    network.servers.put(
-        host, mode == Mode.STANDALONE ? FakeNetwork.versions(-1) : FakeNetwork.gateway(clusterId));
+    network.serve(host, mode == Mode.OTHER_CLUSTER ? "other" : FakeNetwork.CLUSTER_ID);
+    if (mode == Mode.STANDALONE) {
+      network.servers.put(host, FakeNetwork.versions(-1));
+    }
   }
 
   /** The broker rejects the identity that has been lent so far. */

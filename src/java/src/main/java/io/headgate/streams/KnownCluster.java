@@ -1,0 +1,93 @@
+package io.headgate.streams;
+
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData.Topology;
+
+/**
+ * What a stream thread has learned from its {@link ClusterCheck}s. The network threads of its
+ * consumer and its producer share this object.
+ */
+final class KnownCluster {
+  private static final int REPORTED_MAX = 16;
+
+  /** The warnings of the current outage. Several addresses can each have their own. */
+  private final Set<String> reported = new HashSet<>();
+
+  private List<String> sourceTopics = List.of();
+
+  /** The Headgate that has passed the latest check, or null. */
+  private Server headgate;
+
+  /** The cluster id that the brokers named in that check. */
+  private String clusterId;
+
+  private boolean hasFoundGateway;
+
+  synchronized void setTopology(Topology topology) {
+    sourceTopics =
+        topology.subtopologies().stream()
+            .flatMap(subtopology -> subtopology.sourceTopics().stream())
+            .collect(Collectors.toUnmodifiableList());
+  }
+
+  synchronized List<String> sourceTopics() {
+    return sourceTopics;
+  }
+
+  synchronized boolean hasFoundHeadgate() {
+    return headgate != null;
+  }
+
+  synchronized boolean hasFoundGateway() {
+    return hasFoundGateway;
+  }
+
+  /**
+   * A standalone Headgate would end the thread. It is used only by a thread that has never found a
+   * gateway for its cluster, which may have joined it.
+   */
+  synchronized boolean acceptsKindOf(Server server) {
+    return hasFoundGateway ? server.kind() == Server.Kind.GATEWAY : server.isHeadgate();
+  }
+
+  /** Whether an earlier check holds for this server, so that reconnecting needs no broker. */
+  synchronized boolean covers(Server server) {
+    return headgate != null && server.kind() == headgate.kind() && server.agreesWith(headgate);
+  }
+
+  /** Returns false for a standalone Headgate if a gateway has passed its check meanwhile. */
+  synchronized boolean accept(Server server, String brokersClusterId) {
+    if (!acceptsKindOf(server)) {
+      return false;
+    }
+    headgate = server;
+    clusterId = brokersClusterId;
+    hasFoundGateway = server.kind() == Server.Kind.GATEWAY;
+    return true;
+  }
+
+  /** Forgets the latest check if the brokers now name another cluster, and returns whether so. */
+  synchronized boolean forgetUnless(String brokersClusterId) {
+    if (headgate == null || brokersClusterId == null || brokersClusterId.equals(clusterId)) {
+      return false;
+    }
+    headgate = null;
+    return true;
+  }
+
+  /** Returns whether the warning is new, and so should be logged. */
+  synchronized boolean report(String warning) {
+    return reported.size() < REPORTED_MAX && reported.add(warning);
+  }
+
+  synchronized Set<String> reported() {
+    return Set.copyOf(reported);
+  }
+
+  synchronized void outageEnded() {
+    reported.clear();
+  }
+}
