@@ -1,6 +1,7 @@
 import type { ExceptionId } from '../../../test/support/exceptions.ts';
 import {
   type ApplicationCase,
+  commitIntervalMs,
   DEFERRED_OPERATORS,
   type DeferredKind,
   GRACE_TICKS,
@@ -13,8 +14,8 @@ import type { Fault } from './move.ts';
 import type { Observation, Output, WindowsClosed } from './observation.ts';
 import { excuseOfDeath } from './thread-deaths.ts';
 
-/** A cache delays a result for up to the default commit interval, and a window or a punctuator adds a few ticks. */
-const EMISSION_DELAY_TICKS_MAX = 40;
+/** A window, a punctuator and the throttling of emissions delay a result that is due. */
+const EMISSION_DELAY_TICKS_MAX = 10;
 /** The output that tells how far the input has got is committed and read a little later. */
 const OBSERVATION_DELAY_TICKS_MAX = 10;
 
@@ -81,7 +82,7 @@ export function findWrongResults(
     if (spec.exactlyOnce) add('repeats', results.repeated);
     if (closed === undefined) continue;
     const lostInCrash = results.missing.filter((offset) =>
-      crashes.some((crash) => mayHaveDiscarded(crash, results, offset, outputs, closed)),
+      crashes.some((crash) => mayHaveDiscarded(spec, crash, results, offset, outputs, closed)),
     );
     const unexplained = results.missing.filter((offset) => !lostInCrash.includes(offset));
     add('lacks', lostInCrash, 'resultLostInCrash');
@@ -112,6 +113,7 @@ function findCrashes(spec: ApplicationCase, events: readonly Observation[]): Cra
 
 /** Whether a result was due between the task's last successful write and the crash. */
 function mayHaveDiscarded(
+  spec: ApplicationCase,
   crash: Crash,
   { task, kind }: Results,
   offset: number,
@@ -125,8 +127,9 @@ function mayHaveDiscarded(
   );
   const fedOffset = closed.offset - (closed.at - crash.at) / TICK_MS;
   const dueOffset = offset + (waitsForGrace ? GRACE_TICKS : 0);
+  const cachedTicks = spec.hasCache ? commitIntervalMs(spec) / TICK_MS : 0;
   return (
-    dueOffset >= (written?.offset ?? 0) - EMISSION_DELAY_TICKS_MAX &&
+    dueOffset >= (written?.offset ?? 0) - cachedTicks - EMISSION_DELAY_TICKS_MAX &&
     dueOffset <= fedOffset + OBSERVATION_DELAY_TICKS_MAX
   );
 }

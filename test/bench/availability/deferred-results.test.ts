@@ -21,6 +21,7 @@ const kill = (name: string, seconds: number): Observation => ({
 function verdictOf({
   kind = 'leftJoin' as DeferredKind,
   exactlyOnce = false,
+  hasCache = false,
   missing = [] as number[],
   repeated = [] as number[],
   events = [] as Observation[],
@@ -31,6 +32,8 @@ function verdictOf({
     partitions: 1,
     subtopologies: [[{ kind, history: 'small', inMemory: false }]],
     exactlyOnce,
+    hasCache,
+    timeouts: {},
   };
   const offsets = Array.from({ length: LAST_OFFSET + 1 }, (_, offset) => offset);
   const results = [...offsets.filter((offset) => !missing.includes(offset)), ...repeated].reverse();
@@ -84,6 +87,12 @@ describe('the judge of operators that emit later or only once', () => {
       violations: lacks('60, 260'),
       excused: { resultLostInCrash: 1 },
     });
+  });
+
+  it('counts a result from the last commit interval before a kill only with a cache', () => {
+    const loss = { missing: [dueAt(370)], events: [kill('a', 400)] };
+    expect(verdictOf({ ...loss, hasCache: true }).excused).to.deep.equal({ resultLostInCrash: 1 });
+    expect(verdictOf(loss).violations).to.deep.equal(lacks('130'));
   });
 
   it('counts no loss after the kill of another instance, or under exactly-once', () => {
