@@ -2,8 +2,11 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { becomeBorrowers, hasStandbys, ONE_STANDBY } from '../../support/direct/faults.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
+import { freePorts } from '../../support/oracle.ts';
+import { waitFor } from '../../support/wait-for.ts';
 import { EOS, type Scenario } from './scenarios.ts';
 
 /** This outlasts the 45 s after which a member that cannot commit fences itself. */
@@ -74,11 +77,7 @@ function withoutBrokers(id: string, what: string, options: Scenario['options']):
 }
 
 /** Cuts everything off from the broker, and then makes one member look up its coordinator. */
-export function brokerOutage(
-  id: string,
-  title: string,
-  during: Scenario['run'] = () => sleep(CUT_MS),
-): Scenario {
+export function brokerOutage(id: string, title: string): Scenario {
   return {
     id,
     title,
@@ -99,7 +98,7 @@ export function brokerOutage(
       meter.cutOff(`${app.id}-b-`);
       meter.restore();
       meter.release();
-      await during(app, gateway);
+      await sleep(CUT_MS);
       upstream.restore();
       await app.feed(4);
       await app.progresses();
@@ -108,6 +107,49 @@ export function brokerOutage(
     },
   };
 }
+
+const INSTANCE_WITHOUT_BROKERS: Scenario = {
+  id: 'brokerless',
+  title: 'moves the task of an at-least-once instance that reaches Headgate, but no broker',
+  options: {},
+  async run(app, { upstream }) {
+    const port = await freePorts(1);
+    await upstream.listenForBroker(port, Number(app.cluster.brokers.split(':')[1]));
+    await app.createTopics();
+    await app.feed(2);
+    const config = { 'bootstrap.servers': `127.0.0.1:${port}` };
+    await Promise.all([app.start('a'), app.start('b', { config })]);
+    await app.settled(2);
+    await app.borrows('a', 'b');
+    await app.progresses();
+    // A write that is in flight would block the thread before its commit, until the delivery timeout.
+    await app.feed(0);
+    await sleep(1000);
+    upstream.cutOff('');
+    await app.feed(2);
+    await app.settled(1);
+    await app.progresses();
+    upstream.restore();
+    await app.settled(2);
+  },
+};
+
+/** The thread is busy with a backlog, so it commits before it polls again. */
+const DENIED_HEARTBEAT: Scenario = {
+  id: 'denied-heartbeat',
+  title: 'ends a thread whose heartbeat fails group authorization, although its commit is refused',
+  options: { slowMs: 100 },
+  expectedDeath: 'GroupAuthorizationException',
+  async run(app, { meter }) {
+    await app.run('a');
+    await app.cluster.client.call('produce', { topic: app.input, count: 1_000, now: true });
+    await meter.nextHeartbeat(app.id);
+    meter.failNextHeartbeat(ERROR_CODES.GROUP_AUTHORIZATION_FAILED);
+    await waitFor('the end of the thread', () => app.events('uncaught').length > 0, {
+      timeoutMs: CUT_MS,
+    });
+  },
+};
 
 export const REFUSED = refusedConnections('refused', ['b', 'a'], 'two exactly-once instances', EOS);
 
@@ -121,9 +163,7 @@ export const PARTIAL_OUTAGES: readonly Scenario[] = [
   refusedConnections('refusing-alos', ['c', 'a', 'b'], 'three instances with default settings', {}),
   withoutBrokers('no-brokers-eos', 'an exactly-once application', EOS),
   withoutBrokers('no-brokers-alos', 'an at-least-once application', {}),
-  brokerOutage(
-    'broker-outage',
-    'resumes its heartbeats while no broker is reachable',
-    (app, { meter }) => meter.nextHeartbeat(`${app.id}-b-`),
-  ),
+  brokerOutage('broker-outage', 'keeps its members while no broker is reachable'),
+  INSTANCE_WITHOUT_BROKERS,
+  DENIED_HEARTBEAT,
 ];

@@ -89,7 +89,6 @@ export const RELEASED_LIBRARIES = DIRECT_RELEASES.map((release) =>
   cutOffAcross(`library-${release}`, `a restart, with the library of ${release}`),
 );
 
-/** The libraries up to 0.5.0 can send no heartbeat until a broker is back. */
 export const SILENT_LIBRARY = brokerOutage(
   'silent-library',
   'keeps a member with a released library that an outage of the brokers has silenced',

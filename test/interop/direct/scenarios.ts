@@ -25,6 +25,8 @@ export type Scenario = {
   readonly flags?: readonly string[];
   /** A documented fault of Kafka that may end a thread here. No other error may. */
   readonly excusedDeath?: 'missingTask';
+  /** The class of the exception that must end exactly one thread. */
+  readonly expectedDeath?: string;
   /** Opens a gateway other than the usual one. */
   open?(cluster: Cluster): Promise<MeteredGateway>;
   run(app: DirectApplication, gateway: MeteredGateway): Promise<void>;
@@ -65,7 +67,7 @@ export function defineScenarios(
 }
 
 async function runScenario(scenario: Scenario, cluster: Cluster) {
-  const { id, options, flags = [], excusedDeath, open, run } = scenario;
+  const { id, options, flags = [], excusedDeath, expectedDeath, open, run } = scenario;
   const gateway = await (open?.(cluster) ??
     MeteredGateway.open(cluster.folder, ['--upstream', cluster.brokers, ...flags]));
   const app = new DirectApplication(id, cluster, gateway, options);
@@ -74,7 +76,12 @@ async function runScenario(scenario: Scenario, cluster: Cluster) {
     const deaths = app.events('uncaught');
     const isExcused = (death: object) =>
       excusedDeath !== undefined && JSON.stringify(death).includes(EXCEPTIONS[excusedDeath].quote);
-    expect(deaths.filter((death) => !isExcused(death))).to.deep.equal([]);
+    const unexcused = deaths.filter((death) => !isExcused(death));
+    if (expectedDeath === undefined) expect(unexcused).to.deep.equal([]);
+    else
+      expect(unexcused)
+        .to.have.length(1)
+        .and.to.containSubset([{ class: expectedDeath }]);
     if (excusedDeath) console.log(`      ${id} excused: ${excusedDeath} (${deaths.length})`);
   } catch (error) {
     console.log(`      ${id} failed: ${error}\n${app.problems().join('\n')}`);

@@ -12,6 +12,8 @@ const HOST = '127.0.0.1';
 const FRAME_BYTES_MAX = 2 ** 30;
 /** The first byte of a TLS connection, whose client id and requests stay unknown. */
 const TLS_HANDSHAKE = 0x16;
+/** The length, the header and the throttle time precede the error code of a streams heartbeat. */
+const HEARTBEAT_ERROR_POSITION = 13;
 
 type Connection = {
   readonly socket: Socket;
@@ -40,6 +42,7 @@ export class TrafficMeter {
   #hidesBroker = false;
   #replacedTexts: readonly Replacement[] = [];
   #heldApi: string | undefined;
+  #heartbeatError: number | undefined;
   readonly #held: Socket[] = [];
 
   /** Maps `count` consecutive loopback ports. */
@@ -95,6 +98,11 @@ export class TrafficMeter {
   /** Delays each request of this API, and those behind it, until {@link release}. */
   holdAt(api: string): void {
     this.#heldApi = api;
+  }
+
+  /** Replaces the error code in the next response to a streams heartbeat. */
+  failNextHeartbeat(errorCode: number): void {
+    this.#heartbeatError = errorCode;
   }
 
   release(): void {
@@ -161,7 +169,12 @@ export class TrafficMeter {
     const server = connect({ host: HOST, port, noDelay: true });
     socket.on('error', () => {}).on('close', () => server.destroy());
     server.on('error', () => socket.destroy());
-    server.on('data', () => {
+    server.on('data', (chunk: Buffer) => {
+      const isHeartbeat = connection.answeredHeartbeatAtMs < connection.heartbeatAtMs;
+      if (isHeartbeat && this.#heartbeatError !== undefined) {
+        chunk.writeInt16BE(this.#heartbeatError, HEARTBEAT_ERROR_POSITION);
+        this.#heartbeatError = undefined;
+      }
       connection.answeredHeartbeatAtMs = connection.heartbeatAtMs;
     });
     socket.pipe(server);

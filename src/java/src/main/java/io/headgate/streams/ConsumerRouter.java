@@ -10,6 +10,7 @@ import org.apache.kafka.clients.ClientRequest;
 import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.clients.KafkaClient;
 import org.apache.kafka.clients.RequestCompletionHandler;
+import org.apache.kafka.clients.consumer.internals.CoordinatorRequestManager;
 import org.apache.kafka.common.Node;
 import org.apache.kafka.common.message.OffsetCommitRequestData;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData;
@@ -35,7 +36,7 @@ final class ConsumerRouter extends Router {
 
   private final OutageMonitor monitor;
   private final Timer heartbeatTimer;
-  private final Runnable restoreCoordinator;
+  private final CoordinatorRequestManager coordinatorManager;
   private final BooleanSupplier isUnsubscribing;
   private final Runnable makeCommitDue;
   private final int topologyEpoch;
@@ -49,14 +50,14 @@ final class ConsumerRouter extends Router {
       List<InetSocketAddress> servers,
       OutageMonitor monitor,
       Timer heartbeatTimer,
-      Object coordinatorManager,
+      CoordinatorRequestManager coordinatorManager,
       BooleanSupplier isUnsubscribing,
       Runnable makeCommitDue,
       int topologyEpoch) {
     super(client, member, servers);
     this.monitor = monitor;
     this.heartbeatTimer = heartbeatTimer;
-    restoreCoordinator = KafkaInternals.coordinatorSetter(coordinatorManager, GROUP_COORDINATOR);
+    this.coordinatorManager = coordinatorManager;
     this.isUnsubscribing = isUnsubscribing;
     this.makeCommitDue = makeCommitDue;
     this.topologyEpoch = topologyEpoch;
@@ -68,14 +69,7 @@ final class ConsumerRouter extends Router {
       member.close();
       Drain.unregister(member);
     }
-    Object result = super.invoke(proxy, method, args);
-    // Heartbeats must not depend on a broker. The consumer forgets its coordinator after a failed
-    // request, and sends a lookup only once a broker is ready. Its first lookup can also precede
-    // the router, and name a broker. A first join still waits, since it could only take tasks away.
-    if (method.getName().equals("poll") && member.hasJoined()) {
-      restoreCoordinator.run();
-    }
-    return result;
+    return super.invoke(proxy, method, args);
   }
 
   @Override
@@ -102,6 +96,7 @@ final class ConsumerRouter extends Router {
 
   @Override
   long runTimers(long nowMs) {
+    forgetBrokerAsCoordinator(nowMs);
     monitor.poll();
     monitor.addresses.poll(
         nowMs, (builder, callback) -> broker.add(newRequest(builder, nowMs, callback)));
@@ -151,6 +146,16 @@ final class ConsumerRouter extends Router {
         Requests.error(heartbeat, Errors.INVALID_REQUEST, heartbeat.createdTimeMs());
     bodyOf(response).setErrorMessage(message);
     return response;
+  }
+
+  /**
+   * The consumer's first lookup can precede the router, and name a broker. Every heartbeat would
+   * then wait for a connection to that broker. The router answers the next lookup.
+   */
+  private void forgetBrokerAsCoordinator(long nowMs) {
+    if (coordinatorManager.coordinator().filter(node -> !isGroupCoordinator(node)).isPresent()) {
+      coordinatorManager.markCoordinatorUnknown("Headgate coordinates this group", nowMs);
+    }
   }
 
   /**

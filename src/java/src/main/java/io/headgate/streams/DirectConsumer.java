@@ -10,8 +10,10 @@ import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.consumer.internals.AsyncKafkaConsumer;
+import org.apache.kafka.clients.consumer.internals.CoordinatorRequestManager;
 import org.apache.kafka.clients.consumer.internals.StreamsRebalanceData;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.GroupAuthorizationException;
 import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.errors.TopicAuthorizationException;
 import org.apache.kafka.common.utils.Timer;
@@ -49,7 +51,7 @@ public final class DirectConsumer extends ConsumerWrapper {
       topologyEpoch = DirectConfig.topologyEpoch(config);
       OutageMonitor monitor = new OutageMonitor(member, servers, consumer.metricsRegistry());
       Timer timer = KafkaInternals.heartbeatTimer(consumer);
-      Object coordinatorManager = KafkaInternals.coordinatorManager(consumer);
+      CoordinatorRequestManager coordinatorManager = KafkaInternals.coordinatorManager(consumer);
       Runnable makeCommitDue = KafkaInternals.commitTrigger(() -> streamThread);
       KafkaInternals.route(
           consumer,
@@ -80,6 +82,12 @@ public final class DirectConsumer extends ConsumerWrapper {
   @Override
   public ConsumerRecords<byte[], byte[]> poll(Duration timeout) {
     streamThread = Thread.currentThread();
+    // A refused commit makes the thread unsubscribe, which discards this error if it is still
+    // queued.
+    // The thread would then stay alive with a consumer that never joins again.
+    if (member.isDenied()) {
+      throw GroupAuthorizationException.forGroupId(member.groupId());
+    }
     boolean isTooShort =
         timeout.compareTo(POLL_MIN_OUTSIDE_GROUP) < 0 && !member.state().isInGroup();
     try {

@@ -14,10 +14,10 @@ import java.util.function.Supplier;
 import org.apache.kafka.clients.KafkaClient;
 import org.apache.kafka.clients.MetadataUpdater;
 import org.apache.kafka.clients.consumer.Consumer;
+import org.apache.kafka.clients.consumer.internals.CoordinatorRequestManager;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.Producer;
 import org.apache.kafka.common.KafkaException;
-import org.apache.kafka.common.Node;
 import org.apache.kafka.common.config.ConfigException;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
 import org.apache.kafka.common.utils.Timer;
@@ -71,16 +71,10 @@ final class KafkaInternals {
   }
 
   /** Returns the part of a consumer that looks up its group coordinator. */
-  static Object coordinatorManager(Consumer<?, ?> consumer) {
+  static CoordinatorRequestManager coordinatorManager(Consumer<?, ?> consumer) {
     Object managers = read(networkThread(consumer), "requestManagers");
     Optional<?> manager = (Optional<?>) read(managers, "coordinatorRequestManager");
-    return manager.orElseThrow(DirectConfig::classicProtocol);
-  }
-
-  /** Returns an action that sets the manager's coordinator. Only the network thread may run it. */
-  static Runnable coordinatorSetter(Object manager, Node coordinator) {
-    Field field = field(manager.getClass(), "coordinator");
-    return () -> write(manager, field, coordinator);
+    return (CoordinatorRequestManager) manager.orElseThrow(DirectConfig::classicProtocol);
   }
 
   /**

@@ -78,6 +78,7 @@ final class Member {
   private int membership;
 
   private boolean hasJoined;
+  private boolean isDenied;
 
   private boolean isTransactionWaiting;
   private long silentFromMs = NEVER;
@@ -147,6 +148,11 @@ final class Member {
     return hasJoined;
   }
 
+  /** Whether a heartbeat has failed group authorization, which is fatal to the consumer. */
+  synchronized boolean isDenied() {
+    return isDenied;
+  }
+
   /** Notes a heartbeat that is about to be sent, and returns the handler of its response. */
   synchronized Consumer<StreamsGroupHeartbeatResponseData> sending(
       StreamsGroupHeartbeatRequestData heartbeat) {
@@ -211,6 +217,7 @@ final class Member {
 
   private synchronized void received(StreamsGroupHeartbeatResponseData response, int sentIn) {
     Errors error = Errors.forCode(response.errorCode());
+    isDenied |= error == Errors.GROUP_AUTHORIZATION_FAILED;
     // A write may have failed in these states, so only a join may end them.
     if (sentIn != membership || state() == State.FENCED || state == State.OUTSIDE) {
       return;

@@ -30,8 +30,7 @@ abstract class Router implements InvocationHandler {
   /** How often a request that waits in the router is looked at. */
   static final long RETRY_MS = 25;
 
-  static final Node GROUP_COORDINATOR = new Node(1_000_000_007, "direct-mode.invalid", 1);
-
+  private static final Node GROUP_COORDINATOR = new Node(1_000_000_007, "direct-mode.invalid", 1);
   private static final int OWN_REQUEST_TIMEOUT_MS = 10_000;
   private static final Set<ApiKeys> OFFSET_APIS =
       Set.of(ApiKeys.OFFSET_COMMIT, ApiKeys.TXN_OFFSET_COMMIT, ApiKeys.OFFSET_FETCH);
@@ -72,7 +71,7 @@ abstract class Router implements InvocationHandler {
         return poll((Long) args[0], (Long) args[1]);
       case "ready":
       case "isReady":
-        return ((Node) args[0]).host().equals(GROUP_COORDINATOR.host())
+        return isGroupCoordinator((Node) args[0])
             || (Boolean) KafkaInternals.forward(client, method, args);
       case "hasInFlightRequests":
         return args == null && waitingCount() > 0
@@ -89,6 +88,11 @@ abstract class Router implements InvocationHandler {
    */
   boolean hidesDisconnect(String nodeId, boolean isAuthenticationFailure) {
     return CoordinatorLink.isHeadgate(nodeId) && (!isAuthenticationFailure || member.hasJoined());
+  }
+
+  /** Whether this is the node that the router has named. The client gives it another id. */
+  static boolean isGroupCoordinator(Node node) {
+    return node.host().equals(GROUP_COORDINATOR.host());
   }
 
   int waitingCount() {

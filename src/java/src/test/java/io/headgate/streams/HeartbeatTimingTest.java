@@ -5,10 +5,15 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.headgate.streams.FakeNetwork.Sent;
+import java.lang.reflect.Field;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import org.apache.kafka.common.Node;
+import org.apache.kafka.common.message.FindCoordinatorRequestData;
 import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.requests.FindCoordinatorRequest;
+import org.apache.kafka.common.requests.FindCoordinatorResponse;
 import org.junit.jupiter.api.Test;
 
 final class HeartbeatTimingTest extends RoutedClients {
@@ -67,35 +72,35 @@ final class HeartbeatTimingTest extends RoutedClients {
   }
 
   @Test
-  void needsNoBrokerForTheHeartbeatsAfterAFailedRequest() {
-    accept(0, 1, "first");
-    network.refusing.add(FakeNetwork.BROKER.host());
-    coordinatorManager.markCoordinatorUnknown("disconnected", network.nowMs);
-    advance(50);
-    assertCoordinatorIsReady();
-  }
-
-  @Test
-  void replacesABrokerThatTheConsumerFoundBeforeItWasRouted() {
-    KafkaInternals.coordinatorSetter(coordinatorManager, FakeNetwork.BROKER).run();
-    assertEquals(Optional.of(FakeNetwork.BROKER), coordinatorManager.coordinator());
-    accept(0, 1, "first");
-    advance(50);
-    network.frozen.add(FakeNetwork.BROKER.host());
-    assertEquals(Optional.of(Router.GROUP_COORDINATOR), coordinatorManager.coordinator());
-    assertCoordinatorIsReady();
-  }
-
-  @Test
-  void leavesTheLookupBeforeTheFirstJoinToTheConsumer() {
+  void makesTheConsumerForgetABrokerThatItFoundBeforeItWasRouted() throws Exception {
+    setCoordinator(FakeNetwork.BROKER);
     advance(50);
     assertEquals(Optional.empty(), coordinatorManager.coordinator());
   }
 
-  /** The consumer sends a heartbeat only to a coordinator that it knows and that is ready. */
-  private void assertCoordinatorIsReady() {
-    assertTrue(coordinatorManager.coordinator().isPresent(), "The coordinator is unknown");
-    assertTrue(consumer.ready(coordinatorManager.coordinator().get(), network.nowMs));
+  @Test
+  void leavesTheConsumerTheCoordinatorThatTheRouterHasNamed() throws Exception {
+    FindCoordinatorRequestData lookup = new FindCoordinatorRequestData().setKey("app");
+    send(consumer, new FindCoordinatorRequest.Builder(lookup));
+    var named = ((FindCoordinatorResponse) responses.get(0).responseBody()).coordinators().get(0);
+    setCoordinator(new Node(Integer.MAX_VALUE - named.nodeId(), named.host(), named.port()));
+    advance(50);
+    assertEquals(Optional.of(named.host()), coordinatorManager.coordinator().map(Node::host));
+  }
+
+  /** A thread that reaches no broker can then fall silent, so that its tasks move. */
+  @Test
+  void leavesTheLookupAfterAFailedRequestToTheConsumer() {
+    accept(0, 1, "first");
+    coordinatorManager.markCoordinatorUnknown("disconnected", network.nowMs);
+    advance(50);
+    assertEquals(Optional.empty(), coordinatorManager.coordinator());
+  }
+
+  private void setCoordinator(Node node) throws ReflectiveOperationException {
+    Field field = coordinatorManager.getClass().getDeclaredField("coordinator");
+    field.setAccessible(true);
+    field.set(coordinatorManager, node);
   }
 
   @Test

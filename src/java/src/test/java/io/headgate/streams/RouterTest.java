@@ -70,6 +70,15 @@ final class RouterTest extends RoutedClients {
   }
 
   @Test
+  void remembersADeniedHeartbeatBeyondALeave() {
+    accept(0, 1, "first");
+    assertFalse(member.isDenied());
+    send(consumer, heartbeat(1)).answer(Errors.GROUP_AUTHORIZATION_FAILED);
+    send(consumer, heartbeat(-1)).answer(Errors.UNKNOWN_MEMBER_ID);
+    assertTrue(member.isDenied());
+  }
+
+  @Test
   void commitsAndFetchesThroughHeadgateWithoutAnIdentity() {
     accept(0, 1, null);
     assertEquals("hg1", send(consumer, commit(1)).host);
