@@ -8,14 +8,17 @@ export type FiredTimer<T> = {
   readonly payload: T;
 };
 
+/** Limits how often a timer may be deferred for one cause. */
+export type DeferralLimit = { readonly cause: string; readonly max: number };
+
 type Entry<T> = {
   key: TimerKey;
   payload: T;
   generation: number;
   delayMs: number;
   deadlineMs: number;
-  /** How often the timer has been deferred since it was last armed or rescheduled. */
-  deferrals: number;
+  /** How often the timer has been deferred for each cause since it was last armed or rescheduled. */
+  deferrals: Map<string, number> | undefined;
   /** The entry's bucket. A postponed entry stays there until that bucket is processed. */
   bucket: number;
 };
@@ -94,7 +97,7 @@ export class Timers<T> {
       generation: ++this.#generation,
       delayMs,
       deadlineMs,
-      deferrals: 0,
+      deferrals: undefined,
       bucket: 0,
     };
     this.#entries.set(key, created);
@@ -111,7 +114,7 @@ export class Timers<T> {
     const entry = this.#entries.get(key);
     if (entry === undefined) return false;
     entry.generation = ++this.#generation;
-    entry.deferrals = 0;
+    entry.deferrals = undefined;
     entry.delayMs = delayMs;
     entry.deadlineMs = this.#clock.monotonicMs() + delayMs;
     // A timer that has fired but is not yet claimed is no longer in any bucket.
@@ -127,15 +130,17 @@ export class Timers<T> {
   /**
    * Makes an expired timer fire again after `delayMs`, without restarting its elapsed time.
    *
-   * @param deferralsMax if absent, this deferral is neither limited nor counted.
-   * @returns false if the timer is outdated, or has already been deferred `deferralsMax` times.
+   * @param limit if absent, this deferral is neither limited nor counted.
+   * @returns false if the timer is outdated, or has reached the limit.
    */
-  defer(fired: FiredTimer<T>, delayMs: number, deferralsMax?: number): boolean {
+  defer(fired: FiredTimer<T>, delayMs: number, limit?: DeferralLimit): boolean {
     const entry = this.#entries.get(fired.key);
     if (entry?.generation !== fired.generation) return false;
-    if (deferralsMax !== undefined) {
-      if (entry.deferrals >= deferralsMax) return false;
-      entry.deferrals += 1;
+    if (limit !== undefined) {
+      entry.deferrals ??= new Map();
+      const count = entry.deferrals.get(limit.cause) ?? 0;
+      if (count >= limit.max) return false;
+      entry.deferrals.set(limit.cause, count + 1);
     }
     const deadlineMs = this.#clock.monotonicMs() + delayMs;
     entry.delayMs += deadlineMs - entry.deadlineMs;

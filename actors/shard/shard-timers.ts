@@ -128,7 +128,7 @@ export function deferAfterStall(
   if (!('memberId' in payload)) return false;
   const maxMs = Math.max(settings.group(payload.groupId).heartbeatIntervalMs, RECONNECT_MS);
   const graceMs = Math.max(writes.remainingGraceMs(maxMs), pauses?.remainingGraceMs(maxMs) ?? 0);
-  return graceMs > 0 && timers.defer(fired, graceMs, STALL_DEFERRALS_MAX);
+  return graceMs > 0 && timers.defer(fired, graceMs, { cause: 'stall', max: STALL_DEFERRALS_MAX });
 }
 
 /**
@@ -151,5 +151,6 @@ export function deferAfterLockout(
   if (reachableMs === 0) return timers.defer(fired, LOCKOUT_CHECK_MS);
   const { sessionTimeoutMs } = settings.group(payload.groupId);
   const delayMs = Math.min(sessionTimeoutMs - reachableMs, LOCKOUT_CHECK_MS);
-  return delayMs > 0 && timers.defer(fired, delayMs, sessionTimeoutMs / LOCKOUT_CHECK_MS);
+  const limit = { cause: 'lockout', max: sessionTimeoutMs / LOCKOUT_CHECK_MS };
+  return delayMs > 0 && timers.defer(fired, delayMs, limit);
 }

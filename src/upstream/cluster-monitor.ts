@@ -35,6 +35,8 @@ export type ClusterMonitorDependencies = {
 };
 
 const BACK_OFF = { firstMs: 200, maxMs: 5_000 };
+/** A poll fails only after every broker has timed out, which can take longer than a member's session. */
+const UNANSWERED_POLL_MS_MAX = 10_000;
 
 /** Makes first contact with the upstream cluster, then tracks its brokers and its reachability. */
 export class ClusterMonitor {
@@ -44,7 +46,9 @@ export class ClusterMonitor {
   #isReachable = false;
   #isLockedOut = false;
   #reachableSinceMs = 0;
-  #hasFailed = false;
+  #outageEndMs = Number.NEGATIVE_INFINITY;
+  /** Undefined unless a poll is waiting for a broker. */
+  #pollStartMs: number | undefined;
   #isClosed = false;
   #interruptSleep = (): void => undefined;
 
@@ -68,9 +72,14 @@ export class ClusterMonitor {
     return this.#isReachable ? this.#deps.clock.monotonicMs() - this.#reachableSinceMs : 0;
   }
 
-  /** Unlike {@link reachableForMs}, this does not take the start of the process for an outage. */
+  /**
+   * Unlike {@link reachableForMs}, this takes an unanswered poll for an outage, but not the start
+   * of the process.
+   */
   get msSinceUnreachable(): number {
-    return this.#hasFailed || !this.#isReachable ? this.reachableForMs : Number.POSITIVE_INFINITY;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const isUnanswered = nowMs - (this.#pollStartMs ?? nowMs) > UNANSWERED_POLL_MS_MAX;
+    return this.#isReachable && !isUnanswered ? nowMs - this.#outageEndMs : 0;
   }
 
   /**
@@ -91,12 +100,12 @@ export class ClusterMonitor {
         if (listenFailure !== undefined) throw listenFailure.error;
         await pool.connectAll();
         await this.#saveBrokers();
+        if (attempt > 0) this.#outageEndMs = this.#deps.clock.monotonicMs();
         this.#markReachable();
         break;
       } catch (error) {
         if (this.#isClosed) break;
         if (!(error instanceof UpstreamError)) throw error;
-        this.#hasFailed = true;
         const needsAdvice = error.fault === 'unreachable' && findSecurityError(error) === undefined;
         const advice = needsAdvice ? '. Check upstream.bootstrap.servers.' : '';
         const failure = new UpstreamError(error.fault, error.message + advice, { cause: error });
@@ -125,15 +134,18 @@ export class ClusterMonitor {
   }
 
   async #poll(): Promise<void> {
-    const { pool, listeners } = this.#deps;
+    const { pool, listeners, clock } = this.#deps;
+    this.#pollStartMs = clock.monotonicMs();
     try {
       await pool.refresh();
+      if (this.msSinceUnreachable === 0) this.#outageEndMs = clock.monotonicMs();
     } catch (error) {
       this.#isReachable = false;
-      this.#hasFailed = true;
       this.#isLockedOut = isLoginFailure(error);
       this.#warn(error, 'Upstream cannot be reached');
       return;
+    } finally {
+      this.#pollStartMs = undefined;
     }
     this.#markReachable();
     void listeners?.retryFailed();

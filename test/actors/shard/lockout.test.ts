@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { Stalls } from '../../../actors/runtime/stalls.ts';
 import { joinHeartbeat } from '../../support/actors/harness.ts';
 import { acknowledge, harnessOnFaultyLog } from '../../support/actors/harness-on-faulty-log.ts';
 import { idleHeartbeat } from '../../support/machines/idle-heartbeat.ts';
@@ -20,6 +21,22 @@ describe('a shard during an outage of the cluster', () => {
     await clock.advance(OUTAGE_MS + harness.settings.sessionTimeoutMs - 1_000);
     expect(harness.router.view('g')?.group.members.size).to.equal(2);
     await clock.advance(2_000);
+    expect(harness.router.view('g')?.group.members.size).to.equal(0);
+  });
+
+  it('still defers the removal after a stall at the end of that time', async () => {
+    const clock = new ManualClock();
+    const endMs = clock.monotonicMs() + OUTAGE_MS;
+    const msSinceLockout = () => Math.max(0, clock.monotonicMs() - endMs);
+    const pauses = new Stalls(clock);
+    const { harness } = await harnessOnFaultyLog({ clock, overrides: { msSinceLockout, pauses } });
+    await harness.heartbeat(joinHeartbeat('g', 'A'));
+    await clock.advance(OUTAGE_MS + harness.settings.sessionTimeoutMs - 2_000);
+    clock.pause(4_000);
+    pauses.record(4_000);
+    await clock.advance(1_000);
+    expect(harness.router.view('g')?.group.members.size).to.equal(1);
+    await clock.advance(5_000);
     expect(harness.router.view('g')?.group.members.size).to.equal(0);
   });
 

@@ -121,7 +121,7 @@ final class OutageMonitor {
     }
     return isIndependent()
         ? "This thread keeps processing its tasks, but no task can move."
-        : "This thread's writes and commits wait until then.";
+        : "This thread cannot commit until then.";
   }
 
   /** Reporters such as Micrometer recognize a counter by its class, and not by its name. */
