@@ -97,7 +97,12 @@ export class RecordedGroup {
       connectionId: n,
       direct: this.isDirect ? { holdsIdentity: false, isThroughGateway: false } : undefined,
     };
-    member.receive(await this.harness.heartbeat({ ...member.request(report), ...fields }, client));
+    const heartbeat = (tasks: TaskReport) =>
+      this.harness.heartbeat({ ...member.request(tasks), ...fields }, client);
+    const response = await heartbeat(report);
+    const isAskedForLists =
+      report === 'silent' && response.error === 'COORDINATOR_LOAD_IN_PROGRESS';
+    member.receive(isAskedForLists ? await heartbeat('repeated') : response);
     for (const draft of this.harness.drafts.splice(0)) this.recorder.write(draft);
   }
 

@@ -11,9 +11,10 @@ import { GROUP_ID } from './in-memory-coordinator.ts';
 
 /**
  * Selects the owned tasks that a heartbeat reports: no lists, the latest assignment (which
- * completes any revocation), or all running tasks, including those not yet revoked.
+ * completes any revocation), all running tasks, including those not yet revoked, or the lists that
+ * it sent last, as a blocked thread's client does after an error.
  */
-export type TaskReport = 'silent' | 'told' | 'all';
+export type TaskReport = 'silent' | 'told' | 'all' | 'repeated';
 
 /** A well-behaved client that keeps running revoked tasks until the test has it acknowledge. */
 export class SimulatedMember {
@@ -26,6 +27,7 @@ export class SimulatedMember {
   assigned: TasksByRole = NO_TASKS_BY_ROLE;
   /** The assigned tasks, plus those that the member has not yet closed. */
   running: TasksByRole = NO_TASKS_BY_ROLE;
+  #reported: TasksByRole = NO_TASKS_BY_ROLE;
 
   constructor(memberId: string, processId: string, topology: Topology) {
     this.memberId = memberId;
@@ -37,7 +39,8 @@ export class SimulatedMember {
   request(report: TaskReport): HeartbeatRequest {
     if (this.epoch === 0) return this.join();
     if (report === 'told') this.running = this.assigned;
-    const owned = report === 'silent' ? undefined : this.running;
+    if (report === 'told' || report === 'all') this.#reported = this.running;
+    const owned = report === 'silent' ? undefined : this.#reported;
     return {
       ...idleHeartbeat(GROUP_ID, this.memberId, this.epoch),
       activeTasks: owned?.active ?? null,
@@ -49,6 +52,7 @@ export class SimulatedMember {
   join(): HeartbeatRequest {
     this.assigned = NO_TASKS_BY_ROLE;
     this.running = NO_TASKS_BY_ROLE;
+    this.#reported = NO_TASKS_BY_ROLE;
     return {
       ...idleHeartbeat(GROUP_ID, this.memberId, 0),
       rebalanceTimeoutMs: 60_000,
