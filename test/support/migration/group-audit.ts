@@ -68,6 +68,8 @@ export class GroupAudit {
     for (const code of codes) {
       const isHarmless =
         COORDINATOR_ERRORS.includes(code) ||
+        // The broker gives this retriable error while it completes the producer's previous transaction.
+        (api === 'TxnOffsetCommit' && code === ERROR_CODES.CONCURRENT_TRANSACTIONS) ||
         (!isCommit && REJOIN_CODES.includes(code)) ||
         (isFirstJoin && code === ERROR_CODES.UNKNOWN_MEMBER_ID);
       if (!isHarmless) this.violations.push(`${clientId} got ${formatErrorCode(code)} from ${api}`);
