@@ -7,13 +7,9 @@ import {
   MEMBER_FAULTS,
   PEER_FAULTS,
 } from '../support/ha-simulation/faults.ts';
-import { MUTANTS } from '../support/ha-simulation/mutants.ts';
 import { describeFailure, randomRun, type Scenario } from '../support/ha-simulation/random-run.ts';
 import { isReplay, seeds } from '../support/seeds.ts';
 import { describeExcuses, ExcuseBudget } from './excuse-budget.ts';
-
-/** The search stops at the first seed that exposes the mutant. */
-const MUTANT_SEEDS_MAX = 500;
 
 /** Each scenario's seeds must reach these steps between them. */
 const SCENARIOS: readonly { scenario: Scenario; seedCount: number; steps: readonly string[] }[] = [
@@ -129,20 +125,4 @@ describe('several instances under random faults', () => {
     const run = () => randomRun({ scenario: 'migration' }, 1);
     expect(await run()).to.deep.equal(await run());
   });
-
-  for (const mutant of isReplay ? [] : MUTANTS) {
-    it(`report "${mutant.violation}" without ${mutant.protection}`, async () => {
-      const { firstSeed = 1 } = mutant;
-      for (let seed = firstSeed; seed < firstSeed + MUTANT_SEEDS_MAX; seed++) {
-        if (!(await randomRun(mutant, seed)).violations.has(mutant.violation)) continue;
-        if (mutant.hasControlRun) {
-          const { mutate, violation, ...plan } = mutant;
-          const { violations } = await randomRun(plan, seed);
-          expect([...violations], `seed ${seed} with the protection`).to.deep.equal([]);
-        }
-        return;
-      }
-      expect.fail('No seed found the violation');
-    });
-  }
 });

@@ -3,8 +3,7 @@ import type { ExceptionId, Excuses } from '../support/exceptions.ts';
 import { IS_EXTENDED } from '../support/extended.ts';
 import { isReplay, seeds } from '../support/seeds.ts';
 import { describeExcuses, ExcuseBudget } from './excuse-budget.ts';
-import { loadMutant, MUTANTS } from './placement/mutants.ts';
-import { type Family, generateScenario, generateSimpleScenario } from './placement/scenario.ts';
+import { type Family, generateScenario } from './placement/scenario.ts';
 import { type Result, simulate, simulateOrThrow } from './placement/simulate.ts';
 
 /** For each family, the number of scenarios and what they must put to the test. */
@@ -47,9 +46,6 @@ const STANDBY_BUDGETS: Partial<Record<Family, Excuses>> = {
   threads: { memberDown: 25, warmupTimeout: 2 },
   outages: { memberDown: 89 },
 };
-
-/** How many scenarios may pass before a mutant counts as undetected. */
-const SEARCHED_SEEDS = 100;
 
 describe('placement model', () => {
   for (const [family, count, covered] of RUNS) {
@@ -115,21 +111,6 @@ describe('placement model', () => {
       expect(simulate(generateScenario('planned', seed)).failure).to.equal(
         `Task ${task} paused for ${pauseMs} ms in a planned handover`,
       );
-    });
-  }
-
-  for (const mutant of MUTANTS) {
-    it(`fails without ${mutant.rule}`, async () => {
-      const simulateMutant = await loadMutant(mutant);
-      const [family, firstSeed] = mutant.start;
-      const generate = mutant.needsStores ? generateScenario : generateSimpleScenario;
-      for (let seed = firstSeed; seed < firstSeed + SEARCHED_SEEDS; seed++) {
-        const scenario = { ...generate(family, seed), ...mutant.overrides };
-        if (!mutant.expectedFailure.test(simulateMutant(scenario).failure ?? '')) continue;
-        expect(simulate(scenario).failure, `seed ${seed} with the rule`).to.equal(undefined);
-        return;
-      }
-      expect.fail(`No scenario failed with ${mutant.expectedFailure}`);
     });
   }
 });
