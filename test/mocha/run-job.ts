@@ -64,7 +64,7 @@ export async function runJob(job: Job, folder: string): Promise<JobResult> {
   running.delete(tree);
   if (status !== 0) problem ??= `exited with ${status}`;
 
-  const report: Pick<JobResult, 'tally' | 'files'> | undefined = existsSync(tallyFile)
+  const tally: JobResult['tally'] = existsSync(tallyFile)
     ? JSON.parse(readFileSync(tallyFile, 'utf8'))
     : undefined;
   const reapedBefore = reapedCpuSeconds;
@@ -73,8 +73,8 @@ export async function runJob(job: Job, folder: string): Promise<JobResult> {
     suite: job.suite,
     name: job.name,
     hasTests: 'mocha' in work,
-    tally: report?.tally,
-    files: report?.files ?? [],
+    tally,
+    files: [],
     problem,
     output: readFileSync(logFile, 'utf8'),
     elapsedSeconds: (performance.now() - startMs) / 1000,
