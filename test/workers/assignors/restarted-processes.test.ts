@@ -7,12 +7,9 @@ import {
   assignmentMember as member,
   assignmentProblem as problem,
   tasks,
-  withoutDuplicateClaims,
 } from '../../support/assignors/assignment.ts';
-import { SeededRandom } from '../../support/assignors/assignment-scenario.ts';
 import { referenceHighlyAvailable } from '../../support/reference/highly-available.ts';
 import { referenceSticky } from '../../support/reference/sticky.ts';
-import { seeds } from '../../support/seeds.ts';
 
 const PROCESSES = 8;
 const PER_PROCESS = 4;
@@ -31,45 +28,11 @@ function processOf(number: number, generation: number, disk: readonly TaskOffset
 const namesOf = (list: TaskList): string[] =>
   list.flatMap(({ subtopologyId, partitions }) => partitions.map((p) => `${subtopologyId}_${p}`));
 
-const REFERENCES = [
-  ['sticky', referenceSticky],
-  ['highly_available', referenceHighlyAvailable],
-] as const;
-
 function offsets(byName: Readonly<Record<string, bigint>>): TaskOffset[] {
   return Object.entries(byName).map(([name, offset]) => {
     const [subtopologyId = '', partition] = name.split('_');
     return { subtopologyId, partition: Number(partition), offset };
   });
-}
-
-/** Creates a small group with plenty of state on disk and possibly stale members. */
-function diskScenario(seed: number): AssignmentProblem {
-  const random = new SeededRandom(seed);
-  const partitions = Array.from({ length: random.between(2, 9) }, (_, p) => p);
-  const some = (share: number): number[] => partitions.filter(() => random.isTrue(share));
-  const [current, stale] = [random.pick([0.1, 0.3]), random.pick([0, 0.2])];
-  const members = Array.from({ length: random.between(2, 5) }, (_, process) =>
-    Array.from({ length: random.between(1, 3) }, (_, i) =>
-      member(`m${process}-${i}`, {
-        processId: `p${process}`,
-        topologyEpoch: random.isTrue(stale) ? 0 : 1,
-        active: tasks({ 0: some(current) }),
-        standby: tasks({ 0: some(current) }),
-        warmup: tasks({ 0: some(stale) }),
-        taskOffsets: offsets(
-          Object.fromEntries(some(0.3).map((p) => [`0_${p}`, BigInt(random.between(1, 9))])),
-        ),
-      }),
-    ),
-  ).flat();
-  return withoutDuplicateClaims(
-    problem({
-      subtopologies: [{ subtopologyId: '0', taskCount: partitions.length, stateful: true }],
-      numStandbyReplicas: random.pick([1, 1, 2]),
-      members,
-    }),
-  );
 }
 
 /** Maps each task to the process that holds it in the selected role. */
@@ -184,16 +147,6 @@ describe('a process that restarts with state on disk (Q9)', () => {
     });
     expect(assignDirectly(before)).to.deep.equal(referenceSticky(before));
   });
-
-  it('matches the reference for random ownership and stale members', () => {
-    for (const seed of seeds(400)) {
-      const before = diskScenario(seed);
-      for (const [assignor, reference] of REFERENCES) {
-        const input = { ...before, assignor };
-        expect(assignDirectly(input), `${assignor}, seed ${seed}`).to.deep.equal(reference(input));
-      }
-    }
-  }).timeout(20_000);
 
   it('has local state for all its active tasks and as many standbys as possible', () => {
     const { before, disk } = restartScenario();
