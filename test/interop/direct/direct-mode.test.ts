@@ -22,8 +22,9 @@ import {
   UNREACHABLE,
 } from './scenarios.ts';
 import { SPRING_BOOT } from './spring-scenario.ts';
+import { SHORT_DELIVERY_TIMEOUT } from './stranded.ts';
 import { GUARDED_UPDATE } from './topology-scenarios.ts';
-import { OTHER_CLUSTER } from './unusable-headgate.ts';
+import { closeDuringOutage, OTHER_CLUSTER } from './unusable-headgate.ts';
 import { useCluster } from './use-cluster.ts';
 import { defineWrongSettings } from './wrong-settings.ts';
 
@@ -39,6 +40,8 @@ describe('direct mode on Kafka 3.9, with Kafka Streams 4.4 and 4.2', () => {
       CUT_OFF,
       KILLED,
       UNREACHABLE,
+      closeDuringOutage('closing'),
+      SHORT_DELIVERY_TIMEOUT,
       LATE_COMMIT,
       CRASH_LOOP,
       REFUSED,

@@ -3,7 +3,6 @@ import { skipWithoutRelease, UPDATES_RELEASE } from '../../support/released-buil
 import { ALL_CUT_OFF, FAILOVER, ownerCutOff } from './balanced-instances.ts';
 import { defineScenarios } from './scenarios.ts';
 import {
-  closeDuringOutage,
   EMPTY_STORE,
   OTHER_SHARD_COUNT,
   REWRITTEN_CLUSTER_ID,
@@ -18,9 +17,8 @@ extendedSuite('an unusable Headgate, on Kafka 4.4 with Kafka Streams 4.4 and 4.3
   });
   const cluster = useCluster('4.4.0', '4.4.0', { version: '4.3.1', library: UPDATES_RELEASE });
   const released = [ownerCutOff('cut-owner-released', 'the library of 0.4.0'), ALL_CUT_OFF];
-  defineScenarios(
-    [closeDuringOutage('closing'), OTHER_SHARD_COUNT, FAILOVER, ...released],
-    (scenario) => cluster(released.includes(scenario) ? 1 : 0),
+  defineScenarios([OTHER_SHARD_COUNT, FAILOVER, ...released], (scenario) =>
+    cluster(released.includes(scenario) ? 1 : 0),
   );
 });
 
