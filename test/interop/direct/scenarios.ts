@@ -8,6 +8,7 @@ import {
   DirectApplication,
   EXACTLY_ONCE,
   type Options,
+  SLOW_FEED,
   withoutLibrary,
 } from '../../support/direct/direct-application.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
@@ -182,7 +183,7 @@ function silencesPunctuator(
 export const KILLED: Scenario = {
   id: 'killed',
   title: 'keeps an exactly-once application running while Headgate is down, and sends it no record',
-  options: { ...EOS, shape: 'count' },
+  options: { ...EOS, ...SLOW_FEED, shape: 'count' },
   async run(app, gateway) {
     await app.run('a', 'b');
     await survives(app, { begin: () => gateway.kill(), end: () => gateway.start() });
@@ -195,7 +196,7 @@ export const KILLED: Scenario = {
 export const UNREACHABLE: Scenario = {
   id: 'unreachable',
   title: 'keeps the members of an at-least-once application whose load balancer has failed',
-  options: {},
+  options: SLOW_FEED,
   async run(app, { meter }) {
     await app.run('a', 'b');
     await survives(app, { begin: () => meter.cutOff(app.id), end: () => meter.restore() });
@@ -222,7 +223,7 @@ export const CUT_OFF: Scenario = {
 export const SWITCHED: Scenario = {
   id: 'switched',
   title: 'switches between the modes with rolling restarts, and shows the mode of each member',
-  options: { ...EOS, applicationServer: 'localhost:1' },
+  options: { ...EOS, ...SLOW_FEED, applicationServer: 'localhost:1' },
   async run(app, { bootstrap, admin }) {
     const throughGateway = { config: withoutLibrary(bootstrap) };
     await app.run('a');

@@ -6,6 +6,7 @@ import type { TopologyVersionsResponse } from '../../../src/admin/topology-route
 import {
   type DirectApplication,
   type Options,
+  SLOW_FEED,
   withoutLibrary,
 } from '../../support/direct/direct-application.ts';
 import { waitForResponse } from '../../support/kafka/lag-api.ts';
@@ -36,7 +37,7 @@ export async function watchGroup(
 export const GUARDED_UPDATE: Scenario = {
   id: 'update',
   title: 'rejects a renumbered topology, delays one that lacks a topic, and rolls that one out',
-  options: EXACT,
+  options: { ...EXACT, ...SLOW_FEED },
   flags: STANDBYS,
   async run(app, gateway) {
     const rollout = new Rollout(app, gateway);

@@ -7,6 +7,7 @@ import {
   type DirectApplication,
   type Options,
   PARTITIONS,
+  SLOW_FEED,
 } from '../../support/direct/direct-application.ts';
 import { becomeBorrowers } from '../../support/direct/faults.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
@@ -227,7 +228,7 @@ const portOf = ({ brokers }: Cluster) => Number(brokers.split(':')[1]);
 export const OTHER_CLUSTER: Scenario = {
   id: 'other-cluster',
   title: 'lets a new instance wait while Headgate serves another cluster, and join afterwards',
-  options: {},
+  options: SLOW_FEED,
   run: async (app, gateway) =>
     waitsForRightGateway(app, gateway, await clusterIdOf(portOf(app.cluster))),
 };

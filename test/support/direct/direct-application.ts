@@ -18,6 +18,11 @@ export const EXACTLY_ONCE = {
   'commit.interval.ms': 100,
 };
 const FEED_INTERVAL_MS = 200;
+/**
+ * Each batch costs an exactly-once thread a transaction. This rate is for scenarios in which no
+ * commit races with a fault, and no pause is measured.
+ */
+export const SLOW_FEED: Options = { feedIntervalMs: 1_000 };
 /** Kafka Streams logs one of these when a thread loses its tasks, or their state. */
 const TASK_LOSS = /the thread is being fenced|are corrupted/;
 const WAIT = { timeoutMs: 180_000, pause: () => sleep(500) };
@@ -31,10 +36,12 @@ export type Cluster = {
   readonly clientConfig?: string;
 };
 export type Coordinator = { readonly bootstrap: string; readonly admin: string };
-/** The options of `test/oracle/src/StreamsApp.java`, and the number of partitions of each topic. */
+/** The options of `test/oracle/src/StreamsApp.java`, and those of the topics and the input. */
 export type Options = {
   readonly config?: object;
+  /** The number of partitions of each topic. */
   readonly tasks?: number;
+  readonly feedIntervalMs?: number;
   readonly [option: string]: unknown;
 };
 type Gap = { readonly records: number; readonly ms: number };
@@ -99,11 +106,11 @@ export class DirectApplication {
     await this.cluster.client.call('createTopics', { topics, config });
   }
 
-  /** Writes this many records five times a second. */
+  /** Writes batches of this many records, by default five times a second. */
   async feed(records: number, valueBytes = 1): Promise<void> {
     const rate = {
       perTick: records,
-      tickMs: FEED_INTERVAL_MS,
+      tickMs: this.#options.feedIntervalMs ?? FEED_INTERVAL_MS,
       valueBytes,
       partitions: this.#partitions,
     };
