@@ -3,11 +3,13 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { WireClient } from '../support/server/wire-client.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 const PROCESS_TIMEOUT_MS = 300_000;
+const RUN_COMMANDS = fileURLToPath(new URL('run-commands.js', import.meta.url));
 /** A server process can be slow to start and to compute on a loaded machine. */
 export const SERVER_WAIT = { timeoutMs: 30_000, pause: () => sleep(20) };
 
@@ -51,6 +53,22 @@ export class Build {
 
   async json<T = unknown>(...args: Parameters<Build['run']>): Promise<T> {
     return JSON.parse(await this.run(...args));
+  }
+
+  /**
+   * Runs a command for each key, and returns by key what `read` finds in its standard output. The
+   * commands share one process, because most take less time than its start. Each must succeed.
+   */
+  async runEach<T>(
+    keys: readonly string[],
+    argsOf: (key: string) => readonly string[],
+    read: (output: string, key: string) => T,
+  ): Promise<Record<string, T>> {
+    const args = [RUN_COMMANDS, this.main, JSON.stringify(keys.map(argsOf))];
+    const options = { env: {}, timeout: PROCESS_TIMEOUT_MS };
+    const { stdout } = await promisify(execFile)(process.execPath, args, options);
+    const outputs = stdout.split('\0');
+    return Object.fromEntries(keys.map((key, index) => [key, read(outputs[index] ?? '', key)]));
   }
 
   /** Runs `work` against a server on free ports, then shuts the server down cleanly. */

@@ -2,7 +2,6 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Release } from '../support/released-build.ts';
-import type { Build } from './build.ts';
 import { readSource } from './operation-probes.ts';
 import { withDeployment } from './scenario.ts';
 import { probeGroupCommands, probeServer, probeStore } from './server-probes.ts';
@@ -74,8 +73,10 @@ export const PROBES: Record<string, Probe> = {
     }),
 
   settings: (build) =>
-    collect(['kip', 'kafka'], (profile) =>
-      readSettings(build, [`--set=protocol.profile=${profile}`]),
+    build.runEach(
+      ['kip', 'kafka'],
+      (profile) => ['config', '--json', `--set=protocol.profile=${profile}`],
+      readSettings,
     ),
 
   async environment(build) {
@@ -104,32 +105,32 @@ export const PROBES: Record<string, Probe> = {
   'gateway-server': (build) => probeServer(build, 'gateway'),
 
   flags: (build) =>
-    collect(COMMANDS, async (command) => {
-      const help = await build.run(`${command} --help`.trim().split(' '));
-      // An unknown command prints its parent's help, so check which command is described.
-      const exists = help.includes(`headgate ${command}`);
-      const options = help.match(/^ {2}(-[\w-]+, )?--[\w-]+/gm) ?? [];
-      return { exists, flags: new Set(options.flatMap((option) => option.trim().split(', '))) };
-    }),
+    build.runEach(
+      COMMANDS,
+      (command) => `${command} --help`.trim().split(' '),
+      (help, command) => {
+        // An unknown command prints its parent's help, so check which command is described.
+        const exists = help.includes(`headgate ${command}`);
+        const options = help.match(/^ {2}(-[\w-]+, )?--[\w-]+/gm) ?? [];
+        return { exists, flags: new Set(options.flatMap((option) => option.trim().split(', '))) };
+      },
+    ),
 
   charts: (build) =>
-    collect(
+    build.runEach(
       ['group', 'member', 'shard', 'description', 'placeholder', 'migration', 'handover'],
-      async (name) => {
-        const chart = await build.json<{ states: { name: string }[] }>([
-          'visualize',
-          name,
-          '--format=json',
-        ]);
+      (name) => ['visualize', name, '--format=json'],
+      (output) => {
+        const chart: { states: { name: string }[] } = JSON.parse(output);
         return { shape: shapeOf(chart), states: new Set(chart.states.map((state) => state.name)) };
       },
     ),
 
   'chart-formats': (build) =>
-    collect(
+    build.runEach(
       ['svg', 'dot', 'mermaid'],
-      async (format) =>
-        /<svg|digraph|stateDiagram/.exec(await build.run(['visualize', '--format', format]))?.[0],
+      (format) => ['visualize', '--format', format],
+      (output) => /<svg|digraph|stateDiagram/.exec(output)?.[0],
     ),
 
   'codec-keys': async (build) =>
@@ -175,8 +176,8 @@ type Setting = {
   dynamic: boolean;
 };
 
-async function readSettings(build: Build, flags: string[]) {
-  const rows = await build.json<Setting[]>(['config', '--json', ...flags]);
+function readSettings(output: string) {
+  const rows: Setting[] = JSON.parse(output);
   const values = Object.fromEntries(rows.map(({ name, value, type }) => [name, { value, type }]));
   const dynamic = new Set(rows.filter((row) => row.dynamic).map((row) => row.name));
   return { shape: shapeOf(rows), values, dynamic };

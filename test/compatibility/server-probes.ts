@@ -114,9 +114,12 @@ export function probeGroupCommands(build: Build) {
       await runScenario(server, 'standalone');
       const admin = `--admin=${server.admin}`;
       const bootstrap = `--bootstrap=127.0.0.1:${server.port}`;
-      const run = (target: string, commands: string[], exitCode = 0) =>
-        collect(commands, async (command) =>
-          shapeOf(await build.json([...command.split(' '), target, '--json'], { exitCode })),
+      const argsOf = (command: string, target: string) => [...command.split(' '), target, '--json'];
+      const run = (target: string, commands: string[]) =>
+        build.runEach(
+          commands,
+          (command) => argsOf(command, target),
+          (output) => shapeOf(JSON.parse(output)),
         );
       return {
         admin: await run(admin, [
@@ -135,7 +138,9 @@ export function probeGroupCommands(build: Build) {
           'topics list',
           'groups delete-offsets offsets-only --all-topics',
         ]),
-        partialFailure: await run(bootstrap, ['groups delete expired orders'], 1),
+        partialFailure: await collect(['groups delete expired orders'], async (command) =>
+          shapeOf(await build.json(argsOf(command, bootstrap), { exitCode: 1 })),
+        ),
       };
     }),
   );

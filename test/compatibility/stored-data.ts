@@ -61,8 +61,10 @@ export const storedDataProbes = (release: Release): Record<string, Probe> => ({
           `/api/machines?group=${MIGRATING}`,
           `/api/classic-rebalances?group=${MIGRATING}`,
         ]),
-        commands: await collect(['instances', `groups migration ${MIGRATING}`], async (command) =>
-          shapeOf(await build.json([...command.split(' '), `--admin=${server.admin}`, '--json'])),
+        commands: await build.runEach(
+          ['instances', `groups migration ${MIGRATING}`],
+          (command) => [...command.split(' '), `--admin=${server.admin}`, '--json'],
+          (output) => shapeOf(JSON.parse(output)),
         ),
         metrics: await readMetrics(server),
       }));
