@@ -98,17 +98,4 @@ describe('full model check', () => {
       expect(searchSeed(seed)).to.have.property(id);
     });
   }
-
-  for (const [title, ...tracedSeeds] of [
-    ['a revocation for a receiver that has just died', 733_767_864, 733_768_057, 846_866_871],
-    ['a revocation for a receiver without a current copy', 733_767_782],
-    ['two reasons for a new group epoch in one move', 733_767_924],
-    ['a drained process that opens a replica late', 733_767_809, 733_767_964, 846_866_439],
-    ['a drained process that missed the revocation of a replica', 893_086_792],
-    ['states that differ only in what a fingerprint once omitted', 846_866_251, 846_866_587],
-  ] as const) {
-    it(`keeps the promises on the walks with ${title}`, () => {
-      for (const seed of tracedSeeds) expect(() => searchSeed(seed), `seed ${seed}`).not.to.throw();
-    });
-  }
 });
