@@ -43,6 +43,33 @@ describe('HistoryRecorder', () => {
     });
   }
 
+  it('explains a move from a member that closed its connection', async () => {
+    const group = await RecordedGroup.start({ numStandbyReplicas: 1 });
+    for (const n of [1, 2]) await group.join(n);
+    await group.run(10, { lag: 0 });
+    const { memberId } = group.members.get(2) ?? expect.fail();
+    group.members.delete(2);
+    const closed = { memberId, connectionId: 2, isClosedByClient: true };
+    group.harness.router.connectionClosed('g', closed);
+    await group.run(20, { lag: 0 });
+    expect(group.moves.at(-1)).to.equal(
+      `${MOVED} orders-2-t1 to orders-1-t1 because orders-2-t1 closed its connection and did not reconnect within 10 s`,
+    );
+  });
+
+  it('explains the moves of a drain', async () => {
+    const group = await RecordedGroup.start({ numWarmupReplicas: 6 });
+    await group.join(1);
+    await group.join(2, { processId: '77aa00bb-7d4e-4b1a-9c55-0e8f6a2d1b77' });
+    await group.run(20, { lag: 0 });
+    const selectors = [{ kind: 'clientId', value: 'orders-2' }] as const;
+    await group.harness.settle(group.harness.router.drains.start({ groupId: 'g', selectors }));
+    await group.run(20, { lag: 0 });
+    expect(group.moves.at(-1)).to.equal(
+      `${MOVED} orders-2-t1 to orders-1-t1 because a drain of process orders-2 was requested`,
+    );
+  });
+
   it('names the process that a member is waiting for', async () => {
     const group = await RecordedGroup.start();
     await group.join(1, { processId: '3f2a9c1b-7d4e-4b1a-9c55-0e8f6a2d1b77' });

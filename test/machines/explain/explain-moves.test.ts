@@ -141,6 +141,17 @@ describe('explainMoves() with an assignment analysis', () => {
     forStandbys: (memberId) => () => (memberId === 'B' ? newStandby : undefined),
   });
 
+  it('says that the previous owner is draining', () => {
+    const drained = runOf({
+      forActives: () => () => ({ leaving: 'draining', landing: 'onDisk' }),
+      forStandbys: () => () => undefined,
+    });
+    const changes = [change('A', active(0), none), change('B', none, active(0))];
+    expect(explain(changes, drained).lines).to.deep.equal([
+      '0_0 is planned to move from A to B: the process of the previous owner is draining; the process of B has the state on disk',
+    ]);
+  });
+
   it('writes one line per source, destination and reason, and includes the quota', () => {
     const changes = [
       change('A', active(0, 1, 2, 3, 4), active(1)),
