@@ -14,7 +14,7 @@ import { FINDING_SCENARIOS } from './lag/finding-scenarios.ts';
 import { LAG_SCENARIOS } from './lag/lag-scenarios.ts';
 import { startScenarios } from './lag/scenarios.ts';
 import { OPEN_TRANSACTION_SCENARIOS } from './open-transaction-scenarios.ts';
-import { placementCases } from './placement-cases.ts';
+import { standbyTakeoverCases } from './standby-takeover-cases.ts';
 
 const GROUP_ID = 'routine';
 const COUNT_TASKS = 2 * PARTITIONS;
@@ -126,7 +126,7 @@ describe('routine operations on a real application with default settings', funct
   });
 
   describe('under exactly-once', () => {
-    placementCases(() => ({ bootstrap, admin: `127.0.0.1:${adminPort}` }));
+    standbyTakeoverCases(() => ({ bootstrap, admin: `127.0.0.1:${adminPort}` }));
   });
 
   describe('lag and diagnosis of the applications that ran meanwhile', () => {

@@ -175,7 +175,7 @@ export class Deployment {
   }
 }
 
-export function runningTasks({ lines }: Instance): readonly string[] {
+function runningTasks({ lines }: Instance): readonly string[] {
   const threads = lines.findLast(({ event }) => event === 'tasks')?.threads ?? [];
   return threads.flatMap(({ state, active }) => (state === 'RUNNING' ? active : []));
 }

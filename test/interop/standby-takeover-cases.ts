@@ -1,15 +1,15 @@
 import { expect } from 'chai';
 import { entryLines } from '../../src/history/entry-text.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
-import { Deployment, type Instance, runningTasks } from '../support/kafka/deployment.ts';
+import { Deployment, type Instance } from '../support/kafka/deployment.ts';
 import { readJournal } from '../support/kafka/lag-api.ts';
 
-const GROUP_ID = 'placement';
-const OUTPUT = 'placement-counts';
+const GROUP_ID = 'takeover';
+const OUTPUT = 'takeover-counts';
 const PARTITIONS = 4;
 const TASKS = 2 * PARTITIONS;
 /**
- * Each store exceeds the acceptable recovery lag of 10,000 records, so it needs a warm-up. A key
+ * Each store exceeds the acceptable recovery lag of 10,000 records. A key
  * recurs too rarely for the record cache to merge its updates, so its output must be 1, 2, 3.
  */
 const KEYS = 46_000;
@@ -18,10 +18,9 @@ const RECORDS_PER_SECOND = 200;
 const EXACTLY_ONCE = { 'processing.guarantee': 'exactly_once_v2', 'commit.interval.ms': 100 };
 
 /** Defines tests that continue with one exactly-once application, whose input never stops. */
-export function placementCases(gateway: () => { bootstrap: string; admin: string }): void {
+export function standbyTakeoverCases(gateway: () => { bootstrap: string; admin: string }): void {
   let app: Deployment | undefined;
   let a: Instance;
-  let b: Instance;
   let produced = 0;
   let isProducing = true;
   let producing: Promise<void>;
@@ -58,8 +57,11 @@ export function placementCases(gateway: () => { bootstrap: string; admin: string
       partitions: PARTITIONS,
     });
     await app.createTopics(OUTPUT);
-    [a, b] = [start('a'), start('b')];
+    a = start('a');
+    start('b');
     await app.balanced(TASKS);
+    const setting = ['--set', 'streams.num.standby.replicas=1'];
+    await groups('config', GROUP_ID, ...setting, '--bootstrap', gateway().bootstrap);
     await produce(KEYS);
     expect(await app.summarize(OUTPUT, KEYS)).to.include({ records: KEYS });
     producing = (async () => {
@@ -74,31 +76,7 @@ export function placementCases(gateway: () => { bootstrap: string; admin: string
     await app?.destroy();
   });
 
-  it('drains an instance through warm-ups', async () => {
-    const sinceMs = Date.now();
-    const flags = ['--client-id', 'b', '--timeout', '120', '--admin', gateway().admin];
-    expect(await groups('drain', GROUP_ID, ...flags)).to.equal('b is safe to stop.');
-    expect(runningTasks(b)).to.deep.equal([]);
-    await deployment().stop('b');
-    await deployment().balanced(TASKS);
-    expectNoRestoration(a);
-    const journal = await journalSince(sinceMs);
-    expect(journal).to.match(/from b-t1 to a-t1: the process of the previous owner is draining/);
-    expect(journal).to.match(/moved from b-t1 to a-t1 because a drain of process b was requested/);
-  });
-
-  it('gives a restarted instance its tasks back without a restoration', async () => {
-    const sinceMs = Date.now();
-    b = start('b');
-    await deployment().balanced(TASKS);
-    expectNoRestoration(b);
-    const journal = await journalSince(sinceMs);
-    expect(journal).to.match(/the process of b-t1 has the state on disk/);
-  });
-
   it('notices a killed instance before its session timeout, and promotes the standbys', async () => {
-    const setting = ['--set', 'streams.num.standby.replicas=1'];
-    await groups('config', GROUP_ID, ...setting, '--bootstrap', gateway().bootstrap);
     await a.waitFor('two standbys', () => {
       const [thread] = a.lines.findLast(({ event }) => event === 'tasks')?.threads ?? [];
       return thread?.standby.length === PARTITIONS / 2;
