@@ -22,7 +22,6 @@ import {
   UNREACHABLE,
 } from './scenarios.ts';
 import { SPRING_BOOT } from './spring-scenario.ts';
-import { SHORT_DELIVERY_TIMEOUT } from './stranded.ts';
 import { GUARDED_UPDATE } from './topology-scenarios.ts';
 import { closeDuringOutage, OTHER_CLUSTER } from './unusable-headgate.ts';
 import { useCluster } from './use-cluster.ts';
@@ -41,7 +40,6 @@ describe('direct mode on Kafka 3.9, with Kafka Streams 4.4 and 4.2', () => {
       KILLED,
       UNREACHABLE,
       closeDuringOutage('closing'),
-      SHORT_DELIVERY_TIMEOUT,
       LATE_COMMIT,
       CRASH_LOOP,
       REFUSED,

@@ -99,12 +99,7 @@ function shortDelivery(seconds: number): Scenario {
   };
 }
 
-/** A write that waited for the member's return would expire, and the handler would skip it. */
-export const SHORT_DELIVERY_TIMEOUT = shortDelivery(25);
-
 export const STRANDED: readonly Scenario[] = [
-  shortDelivery(5),
-  shortDelivery(40),
   ...RETURNS_S.flatMap((seconds) => [
     punctuator('expired', 'resumes an exactly-once punctuator with default timeouts', {}, seconds),
     punctuator(
@@ -113,6 +108,7 @@ export const STRANDED: readonly Scenario[] = [
       { 'max.block.ms': 5_000 },
       seconds,
     ),
+    shortDelivery(seconds),
     counter(
       'stranded-eos',
       'an exactly-once member with default timeouts',
