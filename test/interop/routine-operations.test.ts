@@ -13,6 +13,7 @@ import { waitFor } from '../support/wait-for.ts';
 import { FINDING_SCENARIOS } from './lag/finding-scenarios.ts';
 import { LAG_SCENARIOS } from './lag/lag-scenarios.ts';
 import { startScenarios } from './lag/scenarios.ts';
+import { VERDICT_SCENARIOS } from './lag/verdict-scenarios.ts';
 import { OPEN_TRANSACTION_SCENARIOS } from './open-transaction-scenarios.ts';
 import { standbyTakeoverCases } from './standby-takeover-cases.ts';
 
@@ -51,12 +52,10 @@ describe('routine operations on a real application with default settings', funct
     bootstrap = formatHostPort(await HeadgateProcess.serveWithDefaults(folder, ...flags).ready());
     app = new Deployment(bootstrap, GROUP_ID);
     await app.createTopics('counts', 'copies', 'recounts');
-    app.start('a', 'count', 'counts');
-    await app.balanced(COUNT_TASKS);
   });
 
   const scenarioCases = startScenarios(
-    [...FINDING_SCENARIOS, ...LAG_SCENARIOS, ...OPEN_TRANSACTION_SCENARIOS],
+    [...VERDICT_SCENARIOS, ...LAG_SCENARIOS, ...FINDING_SCENARIOS, ...OPEN_TRANSACTION_SCENARIOS],
     () => ({
       bootstrap,
       admin: `127.0.0.1:${adminPort}`,
@@ -72,6 +71,8 @@ describe('routine operations on a real application with default settings', funct
   });
 
   it('scales out without warming up empty stores', async () => {
+    app.start('a', 'count', 'counts');
+    await app.balanced(COUNT_TASKS);
     const added = ['b', 'c'].map((name) => app.start(name, 'count', 'counts'));
     await app.balanced(COUNT_TASKS);
     const events = added.flatMap(({ lines }) => lines.map(({ event }) => event));

@@ -5,24 +5,6 @@ import type { Scenario } from './scenarios.ts';
 /** Each condition must be noticed within two minutes, and its finding must clear after the repair. */
 export const FINDING_SCENARIOS: readonly Scenario[] = [
   {
-    id: 'closed',
-    title: 'warns about a closed application only once records wait',
-    async run(app) {
-      await app.createTopics();
-      await app.produce(10);
-      await app.start('a', { config: EXACTLY_ONCE });
-      await app.lag('the commit', ({ total }) => total.records === 0);
-      await app.close('a');
-      const { diagnosis } = await app.overview('no members', ({ members }) => members === 0);
-      expect(diagnosis).to.deep.include({ severity: 'ok', findings: [] });
-      expect(diagnosis.headline).to.match(/closed-a.* left/);
-      await app.feed(5);
-      expect((await app.warns('emptyGroup')).text).to.match(/closed-a.* left/);
-      await app.start('a', { config: EXACTLY_ONCE });
-      await app.recovers();
-    },
-  },
-  {
     id: 'killed',
     title: 'warns about a killed application, and says how its last member went',
     async run(app) {
@@ -35,53 +17,6 @@ export const FINDING_SCENARIOS: readonly Scenario[] = [
       const { text } = await app.warns('emptyGroup');
       expect(text).to.match(/killed-a.*(connection|session|timed out)/);
       await app.start('a');
-      await app.recovers();
-    },
-  },
-  {
-    id: 'blocked',
-    title: 'warns about a task whose processor blocks while its member sends heartbeats',
-    async run(app) {
-      await app.createTopics({ [app.input]: 2, [app.output]: 1 });
-      await app.produce(10);
-      await app.start('a', { config: EXACTLY_ONCE });
-      await app.lag('the commit', ({ total }) => total.records === 0);
-      const { groupEpoch } = await app.running();
-      await app.update('a', { blocked: 'processor' });
-      await app.produce(3, { partition: 1 });
-      const { tasks, members } = await app.warns('stalledTask');
-      expect(tasks).to.deep.equal(['0_1']);
-      expect(members.map(({ name }) => name)).to.deep.equal(['blocked-a-t1']);
-      expect(await app.running()).to.include({ groupEpoch });
-      await app.update('a', { blocked: null });
-      await app.recovers();
-    },
-  },
-  {
-    id: 'poisoned',
-    title: 'warns about a task that fails on its first record',
-    async run(app) {
-      await app.createTopics();
-      await app.start('a', { onError: 'thread' });
-      await app.running();
-      await app.produce(1, { value: 'poison' });
-      expect((await app.warns('stalledTask')).tasks).to.deep.equal(['0_0']);
-      await app.keepsWarning('stalledTask');
-      await app.update('a', { poison: 'none' });
-      await app.lag('the commit', ({ total }) => total.records === 0);
-      await app.recovers();
-    },
-  },
-  {
-    id: 'slow',
-    title: 'warns about a task that processes half of its input',
-    async run(app) {
-      await app.createTopics();
-      await app.start('a', { slowMs: 50 });
-      await app.running();
-      await app.feed(40);
-      expect((await app.warns('fallingBehind')).tasks).to.deep.equal(['0_0']);
-      await app.update('a', { slowMs: 0 });
       await app.recovers();
     },
   },

@@ -137,14 +137,17 @@ export const LAG_SCENARIOS: readonly Scenario[] = [
   }),
   {
     id: 'reset',
-    title: 'shows no negative rate after the offsets are reset',
+    title:
+      'has no finding for a closed application, and no negative rate after its offsets are reset',
     async run(app) {
       await app.createTopics();
       await app.produce(1_000);
       await app.start('a', { config: EXACTLY_ONCE });
       await app.lag('the commit', isCommitted);
       await app.close('a');
-      await app.overview('no members', ({ members }) => members === 0);
+      const { diagnosis } = await app.overview('no members', ({ members }) => members === 0);
+      expect(diagnosis).to.deep.include({ severity: 'ok', findings: [] });
+      expect(diagnosis.headline).to.match(/reset-a.* left/);
       const flags = ['--all-input-topics', '--to-earliest', '--execute'];
       await app.tool('kafka-streams-groups', '--reset-offsets', '--group', app.id, ...flags);
       await app.lag('the reset', ({ total }) => total.records === 1_000);

@@ -1,12 +1,17 @@
+import { setMaxListeners } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
+import { startDirectClient } from '../../support/direct/direct-application.ts';
 import { KafkaTools } from '../../support/kafka/kafka-tools.ts';
-import { LoadClient } from '../../support/kafka/load-client.ts';
+import type { LoadClient } from '../../support/kafka/load-client.ts';
 import { type Addresses, Application, type Rig } from './application.ts';
 
 const TIMEOUT_MS = 900_000;
+/** An application needs most of its CPU time when it starts. */
+const STAGGER_MS = 3_000;
 
 export type Scenario = {
   /** The application id, which also precedes the names of the topics. */
@@ -16,8 +21,8 @@ export type Scenario = {
 };
 
 /**
- * The scenarios mostly wait, so they all start before the first test of the calling suite, each
- * with its own group. Returns a function that defines the tests that await their outcomes.
+ * The scenarios mostly wait, so they start one after another beside the tests of the calling suite,
+ * each with its own group. Returns a function that defines the tests that await their outcomes.
  */
 export function startScenarios(
   scenarios: readonly Scenario[],
@@ -25,19 +30,23 @@ export function startScenarios(
 ): () => void {
   const runs = new Map<Scenario, { application: Application; outcome: Promise<void> }>();
   const clients: LoadClient[] = [];
+  const ended = new AbortController();
+  setMaxListeners(scenarios.length, ended.signal);
   let rig: Rig | undefined;
 
   before(() => {
     const addClient = () => {
-      const client = new LoadClient(addresses().bootstrap);
+      const client = startDirectClient(addresses().bootstrap);
       clients.push(client);
       return client;
     };
     const stateDir = mkdtempSync(join(tmpdir(), 'headgate-streams-'));
     rig = { ...addresses(), stateDir, client: addClient(), tools: new KafkaTools(), addClient };
-    for (const scenario of scenarios) {
+    for (const [index, scenario] of scenarios.entries()) {
       const application = new Application(rig, scenario.id);
-      const outcome = scenario.run(application).then(() => application.stop());
+      const outcome = sleep(index * STAGGER_MS, undefined, { signal: ended.signal })
+        .then(() => scenario.run(application))
+        .then(() => application.stop());
       // The scenario's test reports the failure.
       outcome.catch(() => {});
       runs.set(scenario, { application, outcome });
@@ -45,6 +54,7 @@ export function startScenarios(
   });
 
   after(async () => {
+    ended.abort();
     if (rig === undefined) return;
     rig.tools.close();
     await Promise.all(clients.map((client) => client.kill()));

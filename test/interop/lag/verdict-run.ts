@@ -30,6 +30,18 @@ export type VerdictResult = {
   readonly kinds?: readonly string[];
 };
 
+/** What a directed case adds to a generated one. */
+export type Specifics = {
+  /** How many partitions get the steady input. With none, the fault precedes the first commit. */
+  readonly fedPartitions?: number;
+  /** The time for each record in the fault `slow`, whose input has 20 records per second. */
+  readonly slowMs?: number;
+  /** Starts with the fault, which is not repaired before this check ends. */
+  duringFault?(app: Application): Promise<void>;
+  /** Runs before the input stops. */
+  afterRepair?(app: Application): Promise<void>;
+};
+
 const POLL_MS = 2_000;
 /** Starting all applications at once would exceed their transaction timeouts. */
 const STAGGER_MS = 2_500;
@@ -89,7 +101,8 @@ export async function runVerdictCases(cases: readonly VerdictCase[]): Promise<Ve
     return await Promise.all(
       cases.map(async (verdictCase, index) => {
         await sleep(index * STAGGER_MS);
-        const run = new VerdictRun(verdictCase, rig, () => passTenMinutes(verdictCase));
+        const app = new Application(rig, `verdict${verdictCase.seed}`);
+        const run = new VerdictRun(verdictCase, app, () => passTenMinutes(verdictCase));
         const result = await run.play().catch((error) => ({ failure: errorMessage(error) }));
         await run.stopEvent().catch(() => {});
         await run.app.stop().catch(() => {});
@@ -105,17 +118,30 @@ export async function runVerdictCases(cases: readonly VerdictCase[]): Promise<Ve
   }
 }
 
+/** Runs a case beside other applications. A fatal fault would have to advance their server's clock. */
+export async function playVerdictCase(
+  verdictCase: VerdictCase & Specifics,
+  app: Application,
+): Promise<void> {
+  const run = new VerdictRun(verdictCase, app, () => expect.fail('The clock is shared'));
+  await run.play().finally(() => run.stopEvent());
+}
+
 class VerdictRun {
   readonly app: Application;
   /** Ends an event that runs in the background. */
   stopEvent = (): Promise<void> => Promise.resolve();
-  readonly #case: VerdictCase;
+  readonly #case: VerdictCase & Specifics;
   readonly #passTenMinutes: () => Promise<void>;
 
-  constructor(verdictCase: VerdictCase, rig: Rig, passTenMinutes: () => Promise<void>) {
+  constructor(
+    verdictCase: VerdictCase & Specifics,
+    app: Application,
+    passTenMinutes: () => Promise<void>,
+  ) {
     this.#case = verdictCase;
     this.#passTenMinutes = passTenMinutes;
-    this.app = new Application(rig, `verdict${verdictCase.seed}`);
+    this.app = app;
   }
 
   async play(): Promise<VerdictResult> {
@@ -132,10 +158,13 @@ class VerdictRun {
       await app.produce(200);
       await this.#start({ blocked: 'processor' });
       await app.isBlocked();
+    } else if (this.#case.fedPartitions === 0) {
+      await this.#start();
+      await app.running();
     } else {
       if (event === 'deletedInput') await app.produce(10, { topic: `${app.id}-side` });
       await this.#start();
-      await this.#call('feed', FEED);
+      await this.#feed(FEED.perSecond);
       await this.#healthyUntil('the first commit', async () => {
         const lag = await this.#get<{ total: { committedAtMs: unknown } }>(
           `api/lag?group=${app.id}`,
@@ -148,8 +177,14 @@ class VerdictRun {
   }
 
   async #playFault(): Promise<VerdictResult> {
-    const { event, mode, threads } = this.#case;
     const repair = await this.#beginFault();
+    const [result] = await Promise.all([this.#watchFault(), this.#case.duringFault?.(this.app)]);
+    await this.#recover(repair);
+    return result;
+  }
+
+  async #watchFault(): Promise<VerdictResult> {
+    const { event, mode, threads } = this.#case;
     const startMs = Date.now();
     const cause = this.#cause();
     const namesCause = ({ tasks, text }: Finding) =>
@@ -188,12 +223,12 @@ class VerdictRun {
       ]);
       expect(await this.#scaling()).to.include({ lag: null });
     }
-    await this.#recover(repair);
     return { warnedAfterMs, kinds: [...kinds] };
   }
 
   async #recover(repair: () => Promise<unknown>): Promise<void> {
     await repair();
+    await this.#case.afterRepair?.(this.app);
     await this.app.feed(0);
     const endMs = Date.now() + SETTLE_MAX_MS;
     for (let [warning] = await this.#warnings(); warning; [warning] = await this.#warnings()) {
@@ -313,8 +348,8 @@ class VerdictRun {
         await app.produce(1, { value: 'poison', partition: 1 });
         return update({ poison: 'none' });
       case 'slow':
-        await app.update('a', { slowMs: 200 });
-        await this.#call('feed', { ...FEED, perSecond: 20 });
+        await app.update('a', { slowMs: this.#case.slowMs ?? 200 });
+        await this.#feed(20);
         return update({ slowMs: 0 });
       case 'pause':
         await app.update('a', { paused: true });
@@ -564,6 +599,11 @@ class VerdictRun {
 
   async #processed(): Promise<number> {
     return (await this.#call('processed', { name: `${this.app.id}-a` })) as number;
+  }
+
+  #feed(perSecond: number): Promise<unknown> {
+    const partitions = this.#case.fedPartitions ?? FEED.partitions;
+    return this.#call('feed', { perSecond, partitions });
   }
 
   #call(op: string, fields: object): Promise<unknown> {
