@@ -5,39 +5,45 @@ import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { formatHostPort, type HostPort } from '../../src/lib/host-port.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
-import { kafkaTool } from '../support/oracle.ts';
+import { KafkaTools, type ToolName } from '../support/kafka/kafka-tools.ts';
 import { requireKafka } from '../support/prerequisites.ts';
-
-const streamsGroups = 'org.apache.kafka.tools.streams.StreamsGroupCommand';
-const groups = 'org.apache.kafka.tools.GroupsCommand';
-const topics = 'org.apache.kafka.tools.TopicCommand';
 
 describe('Kafka tools against a standalone coordinator', function () {
   this.timeout(300_000);
   const folder = mkdtempSync(join(tmpdir(), 'headgate-data-'));
   let address: HostPort = { host: '', port: 0 };
+  let tools: KafkaTools;
 
   before(async function () {
     requireKafka(this);
+    tools = new KafkaTools();
     const noDelay = 'group.streams.initial.rebalance.delay.ms=0';
     address = await HeadgateProcess.serveWithDefaults(folder, '--set', noDelay).ready();
   });
 
   after(async () => {
+    tools?.close();
     await HeadgateProcess.killAll('SIGTERM');
     rmSync(folder, { recursive: true, force: true });
   });
 
-  function tool(main: string, ...args: string[]) {
-    return kafkaTool(main, ['--bootstrap-server', formatHostPort(address), ...args]);
+  function tool(name: ToolName, ...args: string[]) {
+    return tools.run(name, ['--bootstrap-server', formatHostPort(address), ...args]);
   }
 
   it('creates, lists, describes and deletes topics with kafka-topics', async () => {
-    const created = await tool(topics, '--create', '--topic', 'orders', '--partitions', '4');
+    const created = await tool(
+      'kafka-topics',
+      '--create',
+      '--topic',
+      'orders',
+      '--partitions',
+      '4',
+    );
     expect(created.code, created.output).to.equal(0);
-    const listed = await tool(topics, '--list');
+    const listed = await tool('kafka-topics', '--list');
     expect(listed.output).to.match(/^orders$/m);
-    const described = await tool(topics, '--describe', '--topic', 'orders');
+    const described = await tool('kafka-topics', '--describe', '--topic', 'orders');
     expect(described.output).to.match(/PartitionCount:\s*4/);
   });
 
@@ -51,22 +57,28 @@ describe('Kafka tools against a standalone coordinator', function () {
     try {
       await member.join();
       await member.acknowledge();
-      const listed = await tool(groups, '--list');
+      const listed = await tool('kafka-groups', '--list');
       expect(listed.output, listed.output).to.match(/^shop\s+Streams\s+streams/m);
-      const state = await tool(streamsGroups, '--describe', '--group', 'shop', '--state');
+      const state = await tool('kafka-streams-groups', '--describe', '--group', 'shop', '--state');
       expect(state.output).to.match(/shop\s.*Stable\s+1/);
-      const members = await tool(streamsGroups, '--describe', '--group', 'shop', '--members');
+      const members = await tool(
+        'kafka-streams-groups',
+        '--describe',
+        '--group',
+        'shop',
+        '--members',
+      );
       expect(members.output).to.match(/shop\s+m1\s/);
-      const offsets = await tool(streamsGroups, '--describe', '--group', 'shop');
+      const offsets = await tool('kafka-streams-groups', '--describe', '--group', 'shop');
       expect(offsets.code, offsets.output).to.equal(0);
       expect(offsets.output).to.match(/shop\s+orders\s+0/);
       await member.leave();
     } finally {
       member.close();
     }
-    const deleted = await tool(streamsGroups, '--delete', '--group', 'shop');
+    const deleted = await tool('kafka-streams-groups', '--delete', '--group', 'shop');
     expect(deleted.code, deleted.output).to.equal(0);
-    const after = await tool(groups, '--list');
+    const after = await tool('kafka-groups', '--list');
     expect(after.output).to.not.match(/^shop\s/m);
   });
 });

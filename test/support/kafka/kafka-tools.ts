@@ -10,6 +10,7 @@ export const toolClasses = {
   'kafka-streams-groups': 'org.apache.kafka.tools.streams.StreamsGroupCommand',
   'kafka-groups': 'org.apache.kafka.tools.GroupsCommand',
   'kafka-consumer-groups': 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand',
+  'kafka-topics': 'org.apache.kafka.tools.TopicCommand',
   'kafka-configs': 'org.apache.kafka.tools.ConfigCommand',
   'kafka-acls': 'org.apache.kafka.tools.AclCommand',
   'kafka-cluster': 'org.apache.kafka.tools.ClusterTool',
