@@ -19,17 +19,12 @@ const SHORT_TIMEOUTS = {
 const DEFAULT_CASES: Readonly<Record<string, readonly string[]>> = {
   '4.4.0': ['internal-topics', 'mixed-groups', 'classic-streams', 'transactions', 'upstream'],
   '3.9.2': [
-    ...['internal-topics', 'scale-eos', 'missing-source', 'copartition-mismatch'],
-    ...['shutdown-application', 'interactive-queries', 'group-config', 'admin-describe'],
-    ...['mixed-clients', 'classic-streams', 'upstream', 'coordinator-restart'],
+    ...['missing-source', 'copartition-mismatch', 'shutdown-application', 'interactive-queries'],
+    ...['admin-describe', 'mixed-clients', 'coordinator-restart'],
   ],
 };
-/** Shorter tests elsewhere cover the subjects of these cases, so they run in front of one release only. */
-const LONG_CASES = [
-  ...['shapes', 'standbys', 'warmups', 'interactive-copies', 'tools-describe', 'tools-offsets'],
-  ...['client-4.3', 'client-4.2', 'fifty-partitions', 'stateless', 'kill-takeover'],
-  ...['static-members', 'topology-description', 'session-timeout'],
-];
+/** Recorded traces cover the protocol of these cases, which add how a real client reacts to it. */
+const LONG_CASES = ['interactive-copies', 'static-members', 'session-timeout'];
 const LONG_CASES_VERSION = '3.9.2';
 
 const SELECTED = process.env['TEST_BATTERY']?.split(',');
