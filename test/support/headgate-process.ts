@@ -2,12 +2,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { HostPort } from '../../src/lib/host-port.ts';
-import { cpuTimesOf, timeoutExcluding } from './cpu-wait.ts';
 
 /** The compiled entry point of the CLI. */
 export const mainFile = fileURLToPath(new URL('../../src/main.js', import.meta.url));
 const LINES_MAX = 10_000;
-/** Beside starting JVMs, a process can get 5% of a core or less, so its waits for a CPU do not count. */
 const OUTPUT_TIMEOUT_MS = 90_000;
 const EXIT_TIMEOUT_MS = 20_000;
 /** The environment without `HEADGATE_*`, so that a developer's settings cannot affect tests. */
@@ -99,7 +97,7 @@ export class HeadgateProcess {
    */
   async waitForLine(lines: readonly string[], pattern: RegExp, fromIndex = 0): Promise<string> {
     let check = () => {};
-    let cancel = () => {};
+    let timer: NodeJS.Timeout | undefined;
     const match = new Promise<string>((resolve, reject) => {
       const recentOutput = () => [...this.out, ...this.err].slice(-20).join('\n');
       check = () => {
@@ -108,11 +106,10 @@ export class HeadgateProcess {
         );
         if (line !== undefined) resolve(line);
       };
-      const expire = () => {
-        const times = JSON.stringify(cpuTimesOf(this.pid));
-        reject(new Error(`Timed out waiting for ${pattern} ${times}: ${recentOutput()}`));
-      };
-      cancel = timeoutExcluding(() => cpuTimesOf(this.pid).waitMs, OUTPUT_TIMEOUT_MS, expire);
+      timer = setTimeout(
+        () => reject(new Error(`Timed out waiting for ${pattern}: ${recentOutput()}`)),
+        OUTPUT_TIMEOUT_MS,
+      );
       void this.exited.then((status) => {
         check();
         reject(new Error(`Exited with ${status} before printing ${pattern}: ${recentOutput()}`));
@@ -123,7 +120,7 @@ export class HeadgateProcess {
     try {
       return await match;
     } finally {
-      cancel();
+      clearTimeout(timer);
       this.#watchers.delete(check);
     }
   }
