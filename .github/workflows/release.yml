@@ -13,7 +13,7 @@ jobs:
     uses: ./.github/workflows/test.yml
 
   build:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
@@ -54,7 +54,7 @@ jobs:
   # Only this job may write, and it runs no code from the repository or its dependencies.
   publish:
     needs: [test, build]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
       contents: write

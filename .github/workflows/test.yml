@@ -1,4 +1,4 @@
-# Runs every suite once and the unit tests on each supported Node.js release, and starts the image.
+# Runs each step and area of `.ci/run` as a job, runs the unit tests on each supported Node.js release, and starts the image.
 name: Test
 
 on:
@@ -12,7 +12,7 @@ permissions:
 
 jobs:
   unit:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 30
     strategy:
       fail-fast: false
@@ -31,8 +31,12 @@ jobs:
       - run: npm run test:slow
 
   suites:
-    runs-on: ubuntu-latest
-    timeout-minutes: 120
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [check, unit, processes, applications, direct-mode, models, assignors, java, diagnosis, protocol, cluster, server]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -49,38 +53,10 @@ jobs:
           java-version: 17
           cache: maven
       # The runner's image has Helm and Chromium. The script installs the other tools with apt.
-      - run: .ci/run
-
-  check:
-    runs-on: ubuntu-latest
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 24
-          cache: npm
-      - run: npm ci --ignore-scripts
-      - run: npm run check
-
-  java:
-    runs-on: ubuntu-latest
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 17
-          cache: maven
-      - run: mvn -B -f src/java -Pcheck verify
+      - run: .ci/run ${{ matrix.part }}
 
   image:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5

@@ -1,207 +1,90 @@
-// Runs the checks and every suite for `.ci/run`, several jobs at a time. With arguments, it runs
-// only the test files whose names contain one of them.
+// Runs the steps and the areas for `.ci/run`, which describes the arguments.
 
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, matchesGlob } from 'node:path';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { IS_EXTENDED } from '../support/extended.ts';
+import { configOf, formatTable, nameOf, parseTable, type Row, TABLE } from './job-table.ts';
+import { AREAS, affectedAreas, PARTS, STEPS } from './parts.ts';
 import { type Job, killJobs, runJob } from './run-job.ts';
-import { formatCounts, type JobResult, nameOf, summarize, tallyOf } from './summary.ts';
+import { type Load, schedule } from './schedule.ts';
+import { formatCounts, type JobResult, summarize, tallyOf } from './summary.ts';
 
-const SUITES = [
-  'check',
-  'unit',
-  'slow',
-  'model',
-  'recorded',
-  'install',
-  'e2e',
-  'browser',
-  'interop',
-];
-const OUTPUT_FOLDER = 'dist/test/';
-const JOB_DEFAULTS = { environment: {}, niceness: 0, limitMinutes: IS_EXTENDED ? 120 : 30 };
 const CASES_FACTOR = IS_EXTENDED ? 3 : 1;
 const MORE_CASES = IS_EXTENDED ? { TEST_TIMES: `${CASES_FACTOR}` } : {};
 
-/** These files start three brokers, and never run at the same time. The longest is first. */
-const CLUSTER_FILES = [
-  'interop/drill',
-  'interop/high-availability',
-  'interop/broker-failures',
-  'interop/deployment/sni-routing',
-  'interop/direct/secured-cluster',
-];
-/** The long files of a queue start first, so that none is left running alone at the end. */
-const LONG_FILES = [
-  ...CLUSTER_FILES,
-  'interop/battery',
-  'interop/lag/verdicts',
-  'interop/direct/direct-mode',
-  'interop/direct/half-working',
-  'interop/direct/releases',
-  'interop/direct/unusable-headgate',
-  'interop/migration',
-  'interop/routine-operations',
-  'interop/security/secured-cluster',
-  'interop/traces',
-  'model/exhaustive',
-  'model/high-availability',
-  'model/placement',
-  'model/mixed-groups',
-];
-/**
- * These files have upper bounds on wall time, which the long cases of other files could make them
- * exceed. With those cases, they run last, and one at a time.
- */
-const TIMED_FILES = [
-  'e2e/custom-assignor',
-  'interop/compare',
-  'interop/crash-takeover',
-  'interop/deferred-operators',
-  'interop/deployment/layouts',
-  'interop/deployment/pods/manual',
-  'interop/drill',
-  'interop/lag/long-run',
-  'interop/lag/verdicts',
-  'interop/random-applications',
-  'interop/routine-operations',
-  'interop/short-heartbeats',
-];
-const BROWSER_FILE_WITH_BROKER = 'browser/streams-application';
-
-const filters = process.argv.slice(2);
-const isSelected = (name: string) =>
-  filters.length === 0 || filters.some((text) => name.includes(text));
-const runsAlone = (name: string) => IS_EXTENDED && TIMED_FILES.includes(name);
-const outputFiles = readdirSync(OUTPUT_FOLDER, { recursive: true, encoding: 'utf8' })
-  .map((file) => OUTPUT_FOLDER + file)
-  .filter((file) => file.endsWith('.js') && isSelected(nameOf(file)))
-  .sort((a, b) => rankOf(a) - rankOf(b) || a.localeCompare(b));
-
-function rankOf(file: string): number {
-  const index = LONG_FILES.indexOf(nameOf(file));
-  return index < 0 ? LONG_FILES.length : index;
-}
-
-function readConfig(file: string): { readonly spec: readonly string[]; readonly timeout: number } {
-  return JSON.parse(readFileSync(file, 'utf8'));
-}
-
-type Plan = Partial<Pick<Job, 'environment' | 'niceness' | 'limitMinutes'>> & {
-  /** By default each file is a job. Short files share one, because loading the code takes seconds. */
-  readonly jobsMax?: number;
-  readonly includes?: (name: string) => boolean;
-  readonly mochaOptions?: object;
-  /** Selects the files that run alone, instead of the others. */
-  readonly isAlone?: boolean;
-};
-
-function jobsOf(suite: string, plan: Plan = {}): Job[] {
-  const {
-    jobsMax = Infinity,
-    includes = () => true,
-    mochaOptions,
-    isAlone = false,
-    ...overrides
-  } = plan;
-  const config = readConfig(`test/mocha/${suite}.json`);
-  const files = outputFiles
-    .filter((file) => runsAlone(nameOf(file)) === isAlone)
-    .filter(
-      (file) => includes(nameOf(file)) && config.spec.some((pattern) => matchesGlob(file, pattern)),
-    );
-  return files.slice(0, jobsMax).map((firstFile, index, { length: jobCount }) => {
-    const spec = files.filter((_, position) => position % jobCount === index);
-    const name = spec.length === 1 ? nameOf(firstFile) : `${suite}, part ${index + 1}`;
-    const mocha = { ...config, ...mochaOptions, spec, parallel: false };
-    return { ...JOB_DEFAULTS, ...overrides, suite, name, work: { mocha } };
-  });
-}
-
-function wholeSuite(suite: string, work: Job['work']): Job[] {
-  const job = { ...JOB_DEFAULTS, environment: MORE_CASES, suite, name: suite, work };
-  return filters.length === 0 || filters.includes(suite) ? [job] : [];
-}
-
-/** A property test with more cases gets more time for them. */
-function unitSuite(suite: string, configFile: string): Job[] {
-  const config = readConfig(configFile);
-  return wholeSuite(suite, { mocha: { ...config, timeout: CASES_FACTOR * config.timeout } });
-}
-
-const first = [
-  ...wholeSuite('check', { command: ['npm', 'run', 'check'] }),
-  ...unitSuite('unit', '.mocharc.json'),
-  ...unitSuite('slow', 'test/mocha/slow.json'),
-];
-const clusters = jobsOf('interop', { includes: (name) => CLUSTER_FILES.includes(name) });
-const brokers = [
-  ...jobsOf('interop', { includes: (name) => !CLUSTER_FILES.includes(name) }),
-  ...jobsOf('browser', { includes: (name) => name === BROWSER_FILE_WITH_BROKER }),
-];
-/** These tests have the shortest timeouts, so they take precedence when the CPU is busy. */
-const servers = [
-  ...jobsOf('recorded'),
-  ...jobsOf('install'),
-  ...jobsOf('e2e', { jobsMax: 8, environment: MORE_CASES }),
-  ...jobsOf('browser', { jobsMax: 4, includes: (name) => name !== BROWSER_FILE_WITH_BROKER }),
-].map((job) => ({ ...job, niceness: -2 }));
-/** The models never wait, so they fill the time in which the other jobs do. */
-const models = jobsOf('model', {
-  niceness: 10,
-  limitMinutes: 2 * JOB_DEFAULTS.limitMinutes,
-  mochaOptions: { require: [`./${OUTPUT_FOLDER}mocha/no-timeouts.js`] },
+const { values: options, positionals: filters } = parseArgs({
+  options: { since: { type: 'string' }, measure: { type: 'boolean' } },
+  allowPositionals: true,
 });
-const alone = [
-  ...jobsOf('e2e', { isAlone: true, environment: MORE_CASES }),
-  ...jobsOf('interop', { isAlone: true }),
-];
-const queued = [first, clusters, brokers, servers, models, alone].flat();
+const rows = parseTable();
+
+function partsSince(revision: string): string[] {
+  const git = (line: string) => execFileSync('git', line.split(' ')).toString().split('\0');
+  const changed = git(`diff -z --name-only --no-renames ${revision} --`);
+  const untracked = git('ls-files -z --others --exclude-standard');
+  return [...STEPS, ...affectedAreas(rows, [...changed, ...untracked])];
+}
+
+function jobsOf(row: Row): (Row & Job & Load)[] {
+  const { part, suite } = row;
+  const isWhole = filters.length === 0 || filters.includes(part);
+  const texts = filters.filter((text) => !PARTS.includes(text));
+  const files = row.files.filter((file) => isWhole || texts.some((t) => nameOf(file).includes(t)));
+  const isUnit = suite === 'unit' || suite === 'slow';
+  const environment = isUnit || suite === 'e2e' ? MORE_CASES : {};
+  const job = { ...row, environment, hasRealTimers: !isUnit && suite !== 'model' };
+  // A property test with more cases gets more time for them.
+  const timeout = configOf(suite).timeout * (isUnit ? CASES_FACTOR : 1);
+  const args = row.name === 'npm test' && IS_EXTENDED ? ` -- --timeout ${timeout}` : '';
+  if (suite === 'unit') return isWhole ? [{ ...job, work: row.name + args }] : [];
+  const jobOf = (spec: string[]) => ({
+    ...job,
+    name: spec.length === row.files.length ? row.name : spec.map(nameOf).join(', '),
+    work: { ...configOf(suite), timeout, spec, parallel: false },
+  });
+  if (!IS_EXTENDED || !job.hasRealTimers) return files.length > 0 ? [jobOf(files)] : [];
+  // The table does not measure the long cases, so each file runs alone.
+  return files.map((file) => ({ ...jobOf([file]), elapsedSeconds: 0 }));
+}
+
+const known = rows.flatMap(({ files }) => files.map(nameOf));
+const unknown = filters.find((t) => !PARTS.includes(t) && !known.some((name) => name.includes(t)));
+if (unknown !== undefined) throw new Error(`"${unknown}" selects no step, area or test file.`);
+const needed = options.since === undefined ? PARTS : partsSince(options.since);
+const jobs = rows.filter(({ part }) => needed.includes(part)).flatMap(jobsOf);
+const parts = PARTS.filter((part) => jobs.some((job) => job.part === part));
+if (parts.length === 0) throw new Error('--since and the other arguments have no test in common.');
+console.log(`Running ${parts.join(', ')}.`);
 
 const scratch = mkdtempSync(join(tmpdir(), 'headgate-ci-'));
-const results: JobResult[] = [];
-
-/** Runs one job at a time, from the first of its queues that is not empty. */
-async function work(worker: number | undefined, ...queues: readonly Job[][]): Promise<void> {
-  for (const queue of queues) {
-    for (let job = queue.shift(); job !== undefined; job = queue.shift()) {
-      const environment = {
-        ...job.environment,
-        ...(worker !== undefined && { TEST_WORKER: `${worker}` }),
-      };
-      const result = await runJob({ ...job, environment }, mkdtempSync(join(scratch, 'job-')));
-      results.push(result);
-      const times = `${Math.round(result.elapsedSeconds)} s, ${Math.round(result.cpuSeconds)} s of CPU`;
-      const progress = `${results.length}/${queued.length} after ${Math.round(process.uptime())} s`;
-      console.log(`=== ${job.name} (${progress}): ${formatCounts(tallyOf(result))} in ${times}`);
-      console.log(result.output);
-    }
-  }
-}
-
 process.on('exit', () => {
   killJobs();
   rmSync(scratch, { recursive: true, force: true });
 });
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 
-await Promise.all([
-  work(3, models),
-  // The unit suites have two workers of their own. After them, at most two jobs use brokers at a time.
-  work(undefined, first).then(() =>
-    Promise.all([
-      work(0, clusters, brokers, servers, models),
-      work(1, brokers, models),
-      work(2, servers, models),
-    ]),
-  ),
-]);
-await work(0, alone);
+const results: JobResult[] = [];
+async function run(job: Job, worker: number): Promise<void> {
+  const result = await runJob(job, worker, mkdtempSync(join(scratch, 'job-')));
+  results.push(result);
+  const times = `${Math.round(result.elapsedSeconds)} s, ${Math.round(result.cpuSeconds)} s of CPU`;
+  const progress = `${results.length}/${jobs.length} after ${Math.round(process.uptime())} s`;
+  console.log(`=== ${job.name} (${progress}): ${formatCounts(tallyOf(result))} in ${times}`);
+  console.log(result.output);
+}
+const jobsIn = (stage: readonly string[]) => jobs.filter(({ part }) => stage.includes(part));
+for (const step of STEPS) await schedule(jobsIn([step]), run);
+await schedule(jobsIn(Object.keys(AREAS)), run);
 
-const isQueued = (suite: string) => queued.some((job) => job.suite === suite);
-const isFiltered = filters.length > 0 && queued.length > 0;
-const { lines, total } = summarize(isFiltered ? SUITES.filter(isQueued) : SUITES, results);
+if (options.measure && !IS_EXTENDED) {
+  const passed = results.filter((result) => tallyOf(result).failed === 0);
+  const measured = rows.map((row) => ({ ...row, ...passed.find(({ name }) => name === row.name) }));
+  writeFileSync(TABLE, formatTable(measured));
+}
+const { lines, total } = summarize(parts, results);
 console.log(`The jobs finished after ${Math.round(process.uptime())} s.\n\n${lines.join('\n')}`);
-// Node.js exits with 1 after a crash, and `.ci/run` then prints the last line itself.
+// Node.js exits with 1 after an error, and `.ci/run` then prints the last line itself.
 process.exitCode = total.failed === 0 ? 0 : 2;

@@ -3,13 +3,12 @@ import { type JobResult, summarize } from './summary.ts';
 
 function job(counts: Partial<JobResult['tally']>, overrides: Partial<JobResult> = {}): JobResult {
   return {
-    suite: 'e2e',
+    part: 'e2e',
     name: 'e2e/a',
     hasTests: true,
     tally: { passed: 0, failed: 0, skipped: 0, errors: [], ...counts },
     problem: undefined,
     output: 'last words',
-    files: [],
     elapsedSeconds: 1,
     cpuSeconds: 1,
     ...overrides,
@@ -22,7 +21,7 @@ describe('the summary of a CI run', () => {
 
   for (const [situation, results, ending] of [
     [
-      'a skipped file in a suite that ran',
+      'a skipped file in an area that ran',
       [passing, job({ skipped: 3 })],
       ['2 passed, 0 failed, 3 skipped'],
     ],
@@ -48,11 +47,11 @@ describe('the summary of a CI run', () => {
       ['Failed: e2e/a reported no test\nlast words', '2 passed, 1 failed, 0 skipped'],
     ],
     [
-      'a suite whose tests are all skipped',
+      'an area whose tests are all skipped',
       [job({ skipped: 3 })],
       ['Failed: e2e ran no test', '0 passed, 1 failed, 3 skipped'],
     ],
-    ['a suite without files', [], ['Failed: e2e ran no test', '0 passed, 1 failed, 0 skipped']],
+    ['an area without files', [], ['Failed: e2e ran no test', '0 passed, 1 failed, 0 skipped']],
   ] as const) {
     it(`counts ${situation}`, () => {
       const { lines } = summarize(['e2e'], results);

@@ -1,4 +1,3 @@
-const SLOWEST_COUNT = 20;
 const ERRORS_PER_JOB_MAX = 5;
 const OUTPUT_TAIL_LENGTH = 2_000;
 
@@ -10,27 +9,17 @@ export type Tally = {
   readonly errors: readonly string[];
 };
 
-export type Times = {
+export type JobResult = {
+  readonly part: string;
   readonly name: string;
   readonly elapsedSeconds: number;
   readonly cpuSeconds: number;
-};
-
-export type JobResult = Times & {
-  readonly suite: string;
   readonly hasTests: boolean;
   readonly tally: Tally | undefined;
   /** Says how the process ended, unless it exited with 0. */
   readonly problem: string | undefined;
   readonly output: string;
-  /** As the reporter measured them, which leaves out brokers. */
-  readonly files: readonly Times[];
 };
-
-/** Shortens the path of a compiled test file, for example to `e2e/relay`. */
-export function nameOf(file: string): string {
-  return file.replace(/^.*dist\/test\/|\.(test|check)\.js$/g, '');
-}
 
 /** A job that fails without a failed test, or that reports no test, counts as one failure. */
 export function tallyOf({ name, hasTests, tally, problem, output }: JobResult): Tally {
@@ -52,34 +41,23 @@ export function formatCounts({ passed, failed, skipped }: Tally): string {
 
 /**
  * Returns the end of the log, which is often all that is kept: the times, the failures again, and
- * the totals. A suite in which no test ran counts as one failure.
+ * the totals. A step or area in which no test ran counts as one failure.
  */
 export function summarize(
-  suites: readonly string[],
+  parts: readonly string[],
   results: readonly JobResult[],
 ): { readonly lines: readonly string[]; readonly total: Tally } {
-  const rows = suites.map((suite) => {
-    const jobs = results.filter((result) => result.suite === suite);
+  const rows = parts.map((part) => {
+    const jobs = results.filter((result) => result.part === part);
     const tally = add(jobs.map(tallyOf));
-    if (tally.passed + tally.failed > 0 || jobs.some(({ hasTests }) => !hasTests)) {
-      return { suite, jobs, tally };
-    }
-    return {
-      suite,
-      jobs,
-      tally: { ...tally, failed: 1, errors: [`Failed: ${suite} ran no test`] },
-    };
+    const isEmpty = tally.passed + tally.failed === 0 && jobs.every(({ hasTests }) => hasTests);
+    const failure = { failed: 1, errors: [`Failed: ${part} ran no test`] };
+    return { part, jobs, tally: { ...tally, ...(isEmpty && failure) } };
   });
   const total = add(rows.map(({ tally }) => tally));
-  const slowest = results
-    .flatMap((job) => (job.files.length > 1 ? job.files : [job]))
-    .sort((a, b) => b.elapsedSeconds - a.elapsedSeconds);
   const lines = [
-    'Elapsed      CPU  Slowest files',
-    ...slowest.slice(0, SLOWEST_COUNT).map((job) => formatTimes([job], job.name)),
-    '',
-    'Elapsed      CPU  Suite (its jobs may overlap)',
-    ...rows.map(({ suite, jobs, tally }) => formatTimes(jobs, `${suite}: ${formatCounts(tally)}`)),
+    'Elapsed      CPU  Step or area (its jobs may overlap)',
+    ...rows.map(({ part, jobs, tally }) => formatTimes(jobs, `${part}: ${formatCounts(tally)}`)),
     formatTimes(results, 'all jobs'),
     '',
     ...total.errors,
@@ -88,7 +66,7 @@ export function summarize(
   return { lines, total };
 }
 
-function formatTimes(jobs: readonly Times[], label: string): string {
+function formatTimes(jobs: readonly JobResult[], label: string): string {
   const column = (key: 'elapsedSeconds' | 'cpuSeconds') =>
     `${Math.round(sum(jobs.map((job) => job[key])))} s`;
   return `${column('elapsedSeconds').padStart(7)}${column('cpuSeconds').padStart(9)}  ${label}`;

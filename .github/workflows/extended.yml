@@ -1,0 +1,60 @@
+# Runs the long tests and the search for new seeds every week.
+name: Extended
+
+on:
+  schedule:
+    - cron: '17 2 * * 0'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  suites:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [unit, processes, applications, direct-mode, models, assignors, java, diagnosis, protocol, cluster, server]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          cache: npm
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 17
+          cache: maven
+      # The script installs the Kubernetes tools with micromamba.
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/run --extended ${{ matrix.part }}
+
+  search:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        search: [--models all --minutes 60, --applications 40, --verdicts 40]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          cache: npm
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 17
+          cache: maven
+      - run: sudo apt-get update -qq && sudo apt-get install -y -qq haproxy
+      - run: npm ci
+      - run: npm run search -- ${{ matrix.search }}

@@ -1,0 +1,48 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+
+/** The core. These steps run one after another, and before the areas. */
+export const STEPS = ['check', 'unit', 'processes', 'applications', 'direct-mode'];
+
+/** Each area with the paths that it tests. `server` also has every source that no area names. */
+export const AREAS: Readonly<Record<string, RegExp>> = {
+  models: /^(machines|actors|src\/ha)\//,
+  assignors: /^(workers\/|bench\/|docs\/(assignors|custom-assignors|cli|examples\/nvme))/,
+  java: /^src\/java\//,
+  diagnosis: /^src\/(admin|console|lag|history)\//,
+  protocol: /^(machines|src\/(wire|server|gateway)|test\/vectors)\//,
+  cluster: /^src\/(store|upstream|ha|security)\//,
+  server: /^docs\/(examples\/|monitoring\/|getting-started)/,
+};
+const USED_BY_EVERY_AREA = /^(package(-lock)?\.json|tsconfig\.json|test\/oracle\/)/;
+
+export const PARTS = [...STEPS, ...Object.keys(AREAS)];
+
+type AreaFiles = { readonly part: string; readonly files: readonly string[] };
+
+export function affectedAreas(rows: readonly AreaFiles[], paths: readonly string[]): string[] {
+  const areasOf = (path: string) => Object.keys(AREAS).filter((area) => AREAS[area]?.test(path));
+  const named = paths.flatMap((path) =>
+    path.startsWith('src/') && areasOf(path).length === 0 ? 'server' : areasOf(path),
+  );
+  return Object.keys(AREAS).filter((area) => {
+    if (named.includes(area) || paths.some((path) => USED_BY_EVERY_AREA.test(path))) return true;
+    const modules = testModulesOf(rows.flatMap(({ part, files }) => (part === area ? files : [])));
+    // A recording or a Java program counts as a part of the modules in the folders above it.
+    const isData = (path: string) => modules.some((file) => path.startsWith(`${dirname(file)}/`));
+    return paths.some((path) => (/\.(ts|md)$/.test(path) ? modules.includes(path) : isData(path)));
+  });
+}
+
+/** Returns the sources of compiled test files, and the helpers that they import or start. */
+function testModulesOf(files: readonly string[]): string[] {
+  const modules = new Set(files.map((file) => file.replace(/^dist\/(.*)\.js$/, '$1.ts')));
+  // Iteration also visits the modules that it adds.
+  for (const module of modules) {
+    for (const [, path] of readFileSync(module, 'utf8').matchAll(/'(\.[^'\s]+)\.[jt]s'/g)) {
+      const file = join(dirname(module), `${path}.ts`);
+      if (/^(test|bench)\//.test(file) && existsSync(file)) modules.add(file);
+    }
+  }
+  return [...modules];
+}

@@ -1,0 +1,40 @@
+import type { Row } from './job-table.ts';
+
+/** On two cores, this leaves room for the bursts that an average hides, such as a JVM's start. */
+const REAL_TIME_CORES_MAX = 1.4;
+/** Each worker has its own range of ports. */
+const WORKERS = [0, 1, 2, 3];
+
+export type Load = Pick<Row, 'name' | 'elapsedSeconds' | 'cpuSeconds'> & {
+  readonly hasRealTimers: boolean;
+};
+
+/** A job without real timers takes one core. Commands and unmeasured jobs run alone. */
+function shareOf({ name, elapsedSeconds, cpuSeconds, hasRealTimers }: Load): number {
+  if (elapsedSeconds === 0 || name.startsWith('npm ')) return 1;
+  return hasRealTimers ? Math.min(1, cpuSeconds / elapsedSeconds / REAL_TIME_CORES_MAX) : 0.5;
+}
+
+/** Starts the longest job that fits beside those that are running, until all have run. */
+export async function schedule<Job extends Load>(
+  jobs: readonly Job[],
+  run: (job: Job, worker: number) => Promise<void>,
+): Promise<void> {
+  const waiting = [...jobs].sort((a, b) => b.elapsedSeconds - a.elapsedSeconds);
+  const running = new Map<number, { readonly job: Job; readonly ended: Promise<unknown> }>();
+  while (waiting.length + running.size > 0) {
+    const others = [...running.values()].map(({ job }) => job);
+    const worker = WORKERS.find((index) => !running.has(index));
+    const job = waiting.find(
+      (next) =>
+        others.every(({ hasRealTimers }) => hasRealTimers === next.hasRealTimers) &&
+        others.reduce((sum, other) => sum + shareOf(other), shareOf(next)) <= 1,
+    );
+    if (job === undefined || worker === undefined) {
+      await Promise.race([...running.values()].map(({ ended }) => ended));
+    } else {
+      waiting.splice(waiting.indexOf(job), 1);
+      running.set(worker, { job, ended: run(job, worker).then(() => running.delete(worker)) });
+    }
+  }
+}

@@ -1,0 +1,90 @@
+import { spawnSync } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import { expect } from 'chai';
+import { parse } from 'yaml';
+import { formatTable, nameOf, parseTable, type Row, TABLE } from './job-table.ts';
+import { AREAS, affectedAreas, PARTS } from './parts.ts';
+
+describe('the selection of tests in CI', () => {
+  const text = readFileSync(TABLE, 'utf8');
+  const parseWith = (...paths: string[]) =>
+    parseTable(text, [
+      ...readdirSync('dist/test', { recursive: true, encoding: 'utf8' }),
+      ...paths,
+    ]);
+  let rows: Row[] = [];
+
+  before('every test file has a job', () => {
+    rows = parseTable();
+  });
+
+  it('has every step and area in a table that a measurement can rewrite', () => {
+    expect(formatTable(rows)).to.equal(text);
+    expect([...new Set(rows.map(({ part }) => part))]).to.deep.equal(PARTS);
+  });
+
+  it('gives a file to the longest pattern that matches it', () => {
+    const names = ['e2e/drain-x', 'e2e/x', 'lag/x.slow', 'workers/x.slow', 'model/x-mutants'];
+    const extended = parseWith(...names.map((name) => `${name}.test.js`));
+    const partOf = (name: string) =>
+      extended.find(({ files }) => files.map(nameOf).includes(name))?.part;
+    expect(names.map(partOf)).to.deep.equal(['processes', 'server', 'unit', 'assignors', 'models']);
+  });
+
+  // The table names the second file, but no suite runs a file of that folder with that suffix.
+  for (const file of ['interop/new.test.js', 'e2e/new.check.js', 'lag/new.check.js']) {
+    it(`fails for ${file}, which would never run`, () => {
+      expect(() => parseWith(file)).to.throw(`${file} is in no step and no area`);
+    });
+  }
+
+  for (const [line, message] of [
+    ['java\t1\t1\tinterop/deleted', 'No test file belongs to interop/deleted'],
+    ['jaba\t1\t1\tinterop/codec', 'Expected a step or an area'],
+    ['java 1 1 interop/codec', 'Expected a step or an area'],
+  ] as const) {
+    it(`rejects the row ${JSON.stringify(line)}`, () => {
+      expect(() => parseTable(text + line)).to.throw(message);
+    });
+  }
+
+  for (const [path, areas] of [
+    ['docs/concepts.md', []],
+    ['test/lag/verdict.test.ts', []],
+    ['test/recorded/README.md', []],
+    ['machines/drain/marks.ts', ['models', 'protocol']],
+    ['src/ha/deleted.ts', ['models', 'cluster']],
+    ['src/java/pom.xml', ['java']],
+    ['src/cli/main.ts', ['server']],
+    ['docs/getting-started.md', ['server']],
+    ['test/e2e/limits.test.ts', ['server']],
+    ['test/model/placement/mutants.ts', ['models']],
+    ['test/recorded/admin/new.json', ['protocol']],
+    ['package.json', Object.keys(AREAS)],
+  ] as const) {
+    it(`adds ${areas.join(', ') || 'no area'} for a change to ${path}`, () => {
+      expect(affectedAreas(rows, [path])).to.deep.equal(areas);
+    });
+  }
+
+  for (const [args, message] of [
+    [['--since', 'no-such-revision'], 'Unknown revision "no-such-revision"'],
+    [['--since'], 'Unknown revision ""'],
+    [['--sinse', 'HEAD'], 'Unknown option "--sinse"'],
+  ] as const) {
+    it(`fails at once for ${args.join(' ')}`, () => {
+      const { status, stdout } = spawnSync('.ci/run', args, { encoding: 'utf8', timeout: 10_000 });
+      const [first, ...rest] = stdout.split('\n');
+      expect(first).to.include(message);
+      expect([status, ...rest]).to.deep.equal([1, '0 passed, 1 failed, 0 skipped', '']);
+    });
+  }
+
+  it('runs every step and area on GitHub', () => {
+    const partsOf = (workflow: string) =>
+      parse(readFileSync(`.github/workflows/${workflow}.yml`, 'utf8')).jobs.suites.strategy.matrix
+        .part;
+    expect(partsOf('test')).to.deep.equal(PARTS);
+    expect(partsOf('extended')).to.deep.equal(PARTS.filter((part) => part !== 'check'));
+  });
+});
