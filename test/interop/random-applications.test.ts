@@ -1,12 +1,11 @@
 import { tmpdir } from 'node:os';
 import { expect } from 'chai';
 import { type CaseResult, CaseRunner } from '../../bench/availability/random/case-runner.ts';
-import { extendedSuite } from '../support/extended.ts';
 import { haproxySkipReason } from '../support/ha/haproxy.ts';
 import { requireKafka, skipOrFail } from '../support/prerequisites.ts';
 import { CASES } from './application-cases.ts';
 
-extendedSuite('real applications behind HAProxy', () => {
+describe('real applications behind HAProxy', () => {
   let runner: CaseRunner | undefined;
   let results: readonly CaseResult[] = [];
 
