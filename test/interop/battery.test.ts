@@ -15,12 +15,15 @@ const SHORT_TIMEOUTS = {
   'group.streams.min.session.timeout.ms': 5000,
 };
 
-/** Each of these cases runs only in front of the release for which it matters most. */
+/**
+ * Each case runs in front of the release for which it matters most. `classic-streams` needs both,
+ * because they differ in the version of TxnOffsetCommit.
+ */
 const DEFAULT_CASES: Readonly<Record<string, readonly string[]>> = {
   '4.4.0': ['internal-topics', 'mixed-groups', 'classic-streams', 'transactions', 'upstream'],
   '3.9.2': [
     ...['missing-source', 'copartition-mismatch', 'shutdown-application', 'interactive-queries'],
-    ...['admin-describe', 'mixed-clients', 'coordinator-restart'],
+    ...['admin-describe', 'mixed-clients', 'classic-streams', 'coordinator-restart'],
   ],
 };
 /** Recorded traces cover the protocol of these cases, which add how a real client reacts to it. */

@@ -3,11 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { MemberView } from '../../../src/admin/views.ts';
-import {
-  type DirectApplication,
-  type Options,
-  SLOW_FEED,
-} from '../../support/direct/direct-application.ts';
+import type { DirectApplication, Options } from '../../support/direct/direct-application.ts';
 import type { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { WireClient } from '../../support/server/wire-client.ts';
 import { waitFor } from '../../support/wait-for.ts';
@@ -179,7 +175,7 @@ export const ABORTED_CANARY = rollback(
   {
     id: 'rollback',
     title: 'returns to the old topology when a canary leaves, so that an old instance can restart',
-    options: { ...EXACT, ...SLOW_FEED },
+    options: EXACT,
   },
   async (rig) => {
     const { app, rollout } = rig;

@@ -6,7 +6,6 @@ import type { TopologyVersionsResponse } from '../../../src/admin/topology-route
 import {
   type DirectApplication,
   type Options,
-  SLOW_FEED,
   withoutLibrary,
 } from '../../support/direct/direct-application.ts';
 import { waitForResponse } from '../../support/kafka/lag-api.ts';
@@ -37,7 +36,7 @@ export async function watchGroup(
 export const GUARDED_UPDATE: Scenario = {
   id: 'update',
   title: 'rejects a renumbered topology, delays one that lacks a topic, and rolls that one out',
-  options: { ...EXACT, ...SLOW_FEED },
+  options: EXACT,
   flags: STANDBYS,
   async run(app, gateway) {
     const rollout = new Rollout(app, gateway);
