@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { HeadgateProcess } from './headgate-process.ts';
 
@@ -23,10 +24,16 @@ export async function startMeasuredServer(flags: readonly string[]) {
     ['--expose-gc', `--import=data:text/javascript,${REPORT_HEAP}`],
   );
   const connection = await ClientConnection.open(await server.ready(), { clientId: 'app' });
-  const liveHeapBytes = async () => {
+  const readHeapBytes = async () => {
     const line = server.waitForLine(server.err, /^heap /, server.err.length);
     process.kill(server.pid, 'SIGUSR2');
     return Number((await line).split(' ')[1]);
+  };
+  // A metadata poll holds its decoded responses for a moment, which is not retained memory.
+  const liveHeapBytes = async () => {
+    const readings = [await readHeapBytes()];
+    while (readings.length < 4) readings.push(await sleep(150).then(readHeapBytes));
+    return Math.min(...readings);
   };
   return { connection, liveHeapBytes };
 }
