@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { extended, IS_EXTENDED } from '../support/extended.ts';
+import { extended } from '../support/extended.ts';
 import { seeds } from '../support/seeds.ts';
 import { BUDGETS, LONG_BUDGETS } from './budgets.ts';
 import { describeExcuses, ExcuseBudget } from './excuse-budget.ts';
@@ -85,9 +85,19 @@ describe('full model check', () => {
 
   it('keeps the promises on random walks with every fault', () => {
     const budget = new ExcuseBudget(WALK_SEEDS, WALK_EXCUSE_BUDGET);
-    for (const seed of seeds(IS_EXTENDED ? 1000 : WALK_SEEDS)) budget.add(seed, searchSeed(seed));
+    for (const seed of seeds(WALK_SEEDS)) budget.add(seed, searchSeed(seed));
     report.push(`random walks: ${describeExcuses(budget.total)}`);
     budget.check();
+  });
+
+  // The budget applies only to the first seeds. These walks throw on a violation.
+  extended(() => {
+    for (const part of [0, 1, 2, 3]) {
+      it(`keeps the promises on further random walks, part ${part + 1}`, () => {
+        const further = seeds(1000).slice(WALK_SEEDS);
+        for (const seed of further) if (seed % 4 === part) searchSeed(seed);
+      });
+    }
   });
 
   for (const [id, seed] of [
