@@ -1,4 +1,4 @@
-import { register } from 'node:module';
+import { importMutant } from './import-mutant.ts';
 
 /** Removes one rule of topology updates by replacing an expression in `machines/topology/`. */
 export type UpdateMutant = {
@@ -85,12 +85,10 @@ export const RETURN_MUTANTS: readonly UpdateMutant[] = [
   },
 ];
 
-register('./placement/mutation-hooks.js', import.meta.url);
-
 /** Imports a private copy of a module, whose coordinator lacks the mutant's rule. */
 export function importMutated<T>(
   path: string,
   { edit: [file, from, to] }: UpdateMutant,
 ): Promise<T> {
-  return import(`${path}?${new URLSearchParams({ mutatedFile: `topology/${file}`, from, to })}`);
+  return importMutant(path, [`topology/${file}`, from, to]);
 }

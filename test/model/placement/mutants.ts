@@ -1,4 +1,4 @@
-import { register } from 'node:module';
+import { importMutant } from '../import-mutant.ts';
 import type { Family, Scenario } from './scenario.ts';
 import type { simulate } from './simulate.ts';
 
@@ -192,13 +192,11 @@ export const MUTANTS: readonly Mutant[] = [
   },
 ];
 
-register('./mutation-hooks.js', import.meta.url);
-
 /** Returns the simulation of a coordinator that lacks the mutant's rule. */
-export async function loadMutant({
-  edit: [mutatedFile, from, to],
-}: Mutant): Promise<typeof simulate> {
-  const query = new URLSearchParams({ mutatedFile, from, to });
-  const mutated: { simulate: typeof simulate } = await import(`./simulate.js?${query}`);
+export async function loadMutant({ edit }: Mutant): Promise<typeof simulate> {
+  const mutated = await importMutant<{ simulate: typeof simulate }>(
+    './placement/simulate.js',
+    edit,
+  );
   return mutated.simulate;
 }
