@@ -3,6 +3,7 @@ import { matchesGlob } from 'node:path';
 import { PARTS } from './parts.ts';
 
 export const TABLE = 'test/mocha/jobs.tsv';
+const ROW = /^(\S+)\t(yes|no)\t(\d+)\t(\d+)\t(.+)$/;
 const SUITES = ['unit', 'slow', 'model', 'recorded', 'install', 'e2e', 'browser', 'interop'];
 
 /** The name of a job is an npm command, or a pattern for the names of test files. */
@@ -16,14 +17,15 @@ export const configOf = (suite: string): MochaConfig =>
 export const nameOf = (file: string): string => file.replace(/^dist\/test\/|\.\w+\.js$/g, '');
 
 function parseRow(line: string) {
-  const [, part = '', elapsed, cpu, name = ''] = /^(\S+)\t(\d+)\t(\d+)\t(.+)$/.exec(line) ?? [];
+  const [, part = '', timers, elapsed, cpu, name = ''] = ROW.exec(line) ?? [];
   if (!PARTS.includes(part))
-    throw new Error(`Expected a step or an area, two times and the tests in ${TABLE}: ${line}`);
+    throw new Error(`Expected a step or an area, yes or no, two times and tests: ${line}`);
   const times = { elapsedSeconds: Number(elapsed), cpuSeconds: Number(cpu) };
-  return { part, name, ...times, suite: 'unit', files: [] as string[] };
+  const hasRealTimers = timers === 'yes';
+  return { part, name, hasRealTimers, ...times, suite: 'unit', files: [] as string[] };
 }
 
-/** Gives each test file outside `npm test` to the row with the longest pattern that matches it. */
+/** Gives each test file to `npm test`, or to the row with the longest pattern that matches it. */
 export function parseTable(
   text: string = readFileSync(TABLE, 'utf8'),
   paths: readonly string[] = readdirSync('dist/test', { recursive: true, encoding: 'utf8' }),
@@ -34,9 +36,11 @@ export function parseTable(
     const file = `dist/test/${path}`;
     const isIn = (patterns: string[] = []) => patterns.some((glob) => matchesGlob(file, glob));
     const suite = SUITES.find((name) => isIn(configOf(name).spec) && !isIn(configOf(name).ignore));
-    if (suite === 'unit') continue;
-    const row = suite && longestFirst.find(({ name }) => matchesGlob(nameOf(file), name));
-    if (!row) throw new Error(`${file} is in no step and no area. See ${TABLE} and its suite.`);
+    const row = longestFirst.find(({ name }) =>
+      suite === 'unit' ? name === 'npm test' : matchesGlob(nameOf(file), name),
+    );
+    if (!suite || !row || (row.files.length > 0 && row.suite !== suite))
+      throw new Error(`${file} is in no step and no area. It needs a suite and a job in ${TABLE}.`);
     Object.assign(row, { suite, files: [...row.files, file] });
   }
   const unused = rows.find(({ name, files }) => files.length === 0 && !name.startsWith('npm '));
@@ -45,8 +49,9 @@ export function parseTable(
 }
 
 export function formatTable(rows: readonly Row[]): string {
-  const lines = rows.map(({ part, elapsedSeconds, cpuSeconds, name }) =>
-    [part, Math.ceil(elapsedSeconds), Math.ceil(cpuSeconds), name].join('\t'),
-  );
-  return `part\telapsed\tcpu\ttests\n${lines.join('\n')}\n`;
+  const lines = rows.map((row) => {
+    const times = [row.elapsedSeconds, row.cpuSeconds].map(Math.ceil);
+    return [row.part, row.hasRealTimers ? 'yes' : 'no', ...times, row.name].join('\t');
+  });
+  return `part\ttimers\telapsed\tcpu\ttests\n${lines.join('\n')}\n`;
 }

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 /** The core. These steps run one after another, and before the areas. */
 export const STEPS = ['check', 'unit', 'processes', 'applications', 'direct-mode'];
 
-/** Each area with the paths that it tests. `server` also has every source that no area names. */
+/** Each area with the paths that it tests. */
 export const AREAS: Readonly<Record<string, RegExp>> = {
   models: /^(machines|actors|src\/ha)\//,
   assignors: /^(workers\/|bench\/|docs\/(assignors|custom-assignors|cli|examples\/nvme))/,
@@ -12,21 +12,17 @@ export const AREAS: Readonly<Record<string, RegExp>> = {
   diagnosis: /^src\/(admin|console|lag|history)\//,
   protocol: /^(machines|src\/(wire|server|gateway)|test\/vectors)\//,
   cluster: /^src\/(store|upstream|ha|security)\//,
-  server: /^docs\/(examples\/|monitoring\/|getting-started)/,
+  server: /^(machines\/|actors\/|src\/(?!java|console)|docs\/(examples|monitoring)\/)/,
+  install: /^(src\/(main|app|build|cli|config|library)|docs\/(examples\/|getting-started))/,
 };
-const USED_BY_EVERY_AREA = /^(package(-lock)?\.json|tsconfig\.json|test\/oracle\/)/;
-
+const USED_BY_EVERY_AREA = /^(package(-lock)?\.json|tsconfig\.json|test\/(oracle\/|mocha\/.*json))/;
 export const PARTS = [...STEPS, ...Object.keys(AREAS)];
 
 type AreaFiles = { readonly part: string; readonly files: readonly string[] };
 
 export function affectedAreas(rows: readonly AreaFiles[], paths: readonly string[]): string[] {
-  const areasOf = (path: string) => Object.keys(AREAS).filter((area) => AREAS[area]?.test(path));
-  const named = paths.flatMap((path) =>
-    path.startsWith('src/') && areasOf(path).length === 0 ? 'server' : areasOf(path),
-  );
   return Object.keys(AREAS).filter((area) => {
-    if (named.includes(area) || paths.some((path) => USED_BY_EVERY_AREA.test(path))) return true;
+    if (paths.some((path) => AREAS[area]?.test(path) || USED_BY_EVERY_AREA.test(path))) return true;
     const modules = testModulesOf(rows.flatMap(({ part, files }) => (part === area ? files : [])));
     // A recording or a Java program counts as a part of the modules in the folders above it.
     const isData = (path: string) => modules.some((file) => path.startsWith(`${dirname(file)}/`));

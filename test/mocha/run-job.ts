@@ -34,11 +34,13 @@ export async function runJob(job: Job, worker: number, folder: string): Promise<
   if (typeof work === 'object') writeFileSync(configFile, JSON.stringify(work));
   const [program = '', ...args] =
     typeof work === 'string' ? work.split(' ') : [process.execPath, MOCHA, '--config', configFile];
+  // The workers of `npm test` have numbers of their own.
+  const ports = typeof work === 'string' ? {} : { TEST_WORKER: `${worker}` };
 
   const startMs = performance.now();
   const log = openSync(logFile, 'a');
   const child = spawn(program, args, {
-    env: { ...process.env, ...job.environment, TEST_WORKER: `${worker}`, TEST_TALLY: tallyFile },
+    env: { ...process.env, ...job.environment, ...ports, TEST_TALLY: tallyFile },
     stdio: ['ignore', log, log],
     detached: true,
   });

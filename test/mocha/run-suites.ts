@@ -9,7 +9,7 @@ import { IS_EXTENDED } from '../support/extended.ts';
 import { configOf, formatTable, nameOf, parseTable, type Row, TABLE } from './job-table.ts';
 import { AREAS, affectedAreas, PARTS, STEPS } from './parts.ts';
 import { type Job, killJobs, runJob } from './run-job.ts';
-import { type Load, schedule } from './schedule.ts';
+import { schedule } from './schedule.ts';
 import { formatCounts, type JobResult, summarize, tallyOf } from './summary.ts';
 
 const CASES_FACTOR = IS_EXTENDED ? 3 : 1;
@@ -28,36 +28,36 @@ function partsSince(revision: string): string[] {
   return [...STEPS, ...affectedAreas(rows, [...changed, ...untracked])];
 }
 
-function jobsOf(row: Row): (Row & Job & Load)[] {
+const texts = filters.filter((text) => !PARTS.includes(text));
+const unknown = texts.find(
+  (t) => !rows.some(({ files }) => files.some((f) => nameOf(f).includes(t))),
+);
+if (unknown !== undefined) throw new Error(`"${unknown}" selects no step, area or test file.`);
+const named = [...filters, ...(options.since === undefined ? [] : partsSince(options.since))];
+const wholeParts = PARTS.filter((part) => named.length === 0 || named.includes(part));
+
+function jobsOf(row: Row): (Row & Job)[] {
   const { part, suite } = row;
-  const isWhole = filters.length === 0 || filters.includes(part);
-  const texts = filters.filter((text) => !PARTS.includes(text));
+  const isWhole = wholeParts.includes(part);
   const files = row.files.filter((file) => isWhole || texts.some((t) => nameOf(file).includes(t)));
   const isUnit = suite === 'unit' || suite === 'slow';
-  const environment = isUnit || suite === 'e2e' ? MORE_CASES : {};
-  const job = { ...row, environment, hasRealTimers: !isUnit && suite !== 'model' };
+  const job = { ...row, environment: isUnit || suite === 'e2e' ? MORE_CASES : {} };
   // A property test with more cases gets more time for them.
   const timeout = configOf(suite).timeout * (isUnit ? CASES_FACTOR : 1);
   const args = row.name === 'npm test' && IS_EXTENDED ? ` -- --timeout ${timeout}` : '';
-  if (suite === 'unit') return isWhole ? [{ ...job, work: row.name + args }] : [];
+  if (suite === 'unit' && isWhole) return [{ ...job, work: row.name + args }];
   const jobOf = (spec: string[]) => ({
     ...job,
     name: spec.length === row.files.length ? row.name : spec.map(nameOf).join(', '),
-    work: { ...configOf(suite), timeout, spec, parallel: false },
+    work: { ...configOf(suite), timeout, spec, parallel: false, 'forbid-only': true },
   });
   if (!IS_EXTENDED || !job.hasRealTimers) return files.length > 0 ? [jobOf(files)] : [];
   // The table does not measure the long cases, so each file runs alone.
   return files.map((file) => ({ ...jobOf([file]), elapsedSeconds: 0 }));
 }
 
-const known = rows.flatMap(({ files }) => files.map(nameOf));
-const unknown = filters.find((t) => !PARTS.includes(t) && !known.some((name) => name.includes(t)));
-if (unknown !== undefined) throw new Error(`"${unknown}" selects no step, area or test file.`);
-const needed = options.since === undefined ? PARTS : partsSince(options.since);
-const jobs = rows.filter(({ part }) => needed.includes(part)).flatMap(jobsOf);
-const parts = PARTS.filter((part) => jobs.some((job) => job.part === part));
-if (parts.length === 0) throw new Error('--since and the other arguments have no test in common.');
-console.log(`Running ${parts.join(', ')}.`);
+const jobs = rows.flatMap(jobsOf);
+console.log(`Running ${[...wholeParts, ...texts].join(', ')}.`);
 
 const scratch = mkdtempSync(join(tmpdir(), 'headgate-ci-'));
 process.on('exit', () => {
@@ -69,7 +69,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => p
 const results: JobResult[] = [];
 async function run(job: Job, worker: number): Promise<void> {
   const result = await runJob(job, worker, mkdtempSync(join(scratch, 'job-')));
-  results.push(result);
+  results.push(wholeParts.includes(job.part) ? result : { ...result, part: 'files' });
   const times = `${Math.round(result.elapsedSeconds)} s, ${Math.round(result.cpuSeconds)} s of CPU`;
   const progress = `${results.length}/${jobs.length} after ${Math.round(process.uptime())} s`;
   console.log(`=== ${job.name} (${progress}): ${formatCounts(tallyOf(result))} in ${times}`);
@@ -79,12 +79,13 @@ const jobsIn = (stage: readonly string[]) => jobs.filter(({ part }) => stage.inc
 for (const step of STEPS) await schedule(jobsIn([step]), run);
 await schedule(jobsIn(Object.keys(AREAS)), run);
 
-if (options.measure && !IS_EXTENDED) {
+if (options.measure) {
   const passed = results.filter((result) => tallyOf(result).failed === 0);
   const measured = rows.map((row) => ({ ...row, ...passed.find(({ name }) => name === row.name) }));
   writeFileSync(TABLE, formatTable(measured));
 }
-const { lines, total } = summarize(parts, results);
+const parts = new Set([...wholeParts, ...results.map(({ part }) => part)]);
+const { lines, total } = summarize([...parts], results);
 console.log(`The jobs finished after ${Math.round(process.uptime())} s.\n\n${lines.join('\n')}`);
 // Node.js exits with 1 after an error, and `.ci/run` then prints the last line itself.
 process.exitCode = total.failed === 0 ? 0 : 2;

@@ -5,9 +5,7 @@ const REAL_TIME_CORES_MAX = 1.4;
 /** Each worker has its own range of ports. */
 const WORKERS = [0, 1, 2, 3];
 
-export type Load = Pick<Row, 'name' | 'elapsedSeconds' | 'cpuSeconds'> & {
-  readonly hasRealTimers: boolean;
-};
+export type Load = Pick<Row, 'name' | 'hasRealTimers' | 'elapsedSeconds' | 'cpuSeconds'>;
 
 /** A job without real timers takes one core. Commands and unmeasured jobs run alone. */
 function shareOf({ name, elapsedSeconds, cpuSeconds, hasRealTimers }: Load): number {

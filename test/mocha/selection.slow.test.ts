@@ -38,10 +38,14 @@ describe('the selection of tests in CI', () => {
     });
   }
 
+  it('fails without the job for npm test', () => {
+    expect(() => parseTable(text.replace(/.*npm test\n/, ''))).to.throw('in no step and no area');
+  });
+
   for (const [line, message] of [
-    ['java\t1\t1\tinterop/deleted', 'No test file belongs to interop/deleted'],
-    ['jaba\t1\t1\tinterop/codec', 'Expected a step or an area'],
-    ['java 1 1 interop/codec', 'Expected a step or an area'],
+    ['java\tyes\t1\t1\tinterop/deleted', 'No test file belongs to interop/deleted'],
+    ['jaba\tyes\t1\t1\tinterop/codec', 'Expected a step or an area'],
+    ['java yes 1 1 interop/codec', 'Expected a step or an area'],
   ] as const) {
     it(`rejects the row ${JSON.stringify(line)}`, () => {
       expect(() => parseTable(text + line)).to.throw(message);
@@ -52,11 +56,11 @@ describe('the selection of tests in CI', () => {
     ['docs/concepts.md', []],
     ['test/lag/verdict.test.ts', []],
     ['test/recorded/README.md', []],
-    ['machines/drain/marks.ts', ['models', 'protocol']],
-    ['src/ha/deleted.ts', ['models', 'cluster']],
+    ['machines/drain/marks.ts', ['models', 'protocol', 'server']],
+    ['src/ha/deleted.ts', ['models', 'cluster', 'server']],
     ['src/java/pom.xml', ['java']],
-    ['src/cli/main.ts', ['server']],
-    ['docs/getting-started.md', ['server']],
+    ['src/cli/main.ts', ['server', 'install']],
+    ['docs/getting-started.md', ['install']],
     ['test/e2e/limits.test.ts', ['server']],
     ['test/model/placement/mutants.ts', ['models']],
     ['test/recorded/admin/new.json', ['protocol']],
@@ -70,6 +74,7 @@ describe('the selection of tests in CI', () => {
   for (const [args, message] of [
     [['--since', 'no-such-revision'], 'Unknown revision "no-such-revision"'],
     [['--since'], 'Unknown revision ""'],
+    [['--extended', '--measure'], 'The table has no times for --extended'],
     [['--sinse', 'HEAD'], 'Unknown option "--sinse"'],
   ] as const) {
     it(`fails at once for ${args.join(' ')}`, () => {

@@ -39,10 +39,7 @@ export function formatCounts({ passed, failed, skipped }: Tally): string {
   return `${passed} passed, ${failed} failed, ${skipped} skipped`;
 }
 
-/**
- * Returns the end of the log, which is often all that is kept: the times, the failures again, and
- * the totals. A step or area in which no test ran counts as one failure.
- */
+/** Returns the end of the log. A step or area in which no test ran counts as one failure. */
 export function summarize(
   parts: readonly string[],
   results: readonly JobResult[],
