@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [unit, processes, applications, direct-mode, models, assignors, java, diagnosis, protocol, cluster, server, install]
+        part: [unit, processes, applications, direct-mode, models, assignors, java, console, diagnosis, protocol, cluster, server, install]
     steps:
       - uses: actions/checkout@v5
         with:

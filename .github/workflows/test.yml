@@ -36,7 +36,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [check, unit, processes, applications, direct-mode, models, assignors, java, diagnosis, protocol, cluster, server, install]
+        part: [check, unit, processes, applications, direct-mode, models, assignors, java, console, diagnosis, protocol, cluster, server, install]
     steps:
       - uses: actions/checkout@v5
         with:
