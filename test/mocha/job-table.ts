@@ -8,6 +8,7 @@ const SUITES = ['unit', 'slow', 'model', 'recorded', 'install', 'e2e', 'browser'
 
 /** The name of a job is an npm command, or a pattern for the names of test files. */
 export type Row = ReturnType<typeof parseRow>;
+type Times = Pick<Row, 'name' | 'elapsedSeconds' | 'cpuSeconds'>;
 type MochaConfig = { spec: string[]; ignore?: string[]; timeout: number };
 
 export const configOf = (suite: string): MochaConfig =>
@@ -48,9 +49,10 @@ export function parseTable(
   return rows;
 }
 
-export function formatTable(rows: readonly Row[]): string {
+export function formatTable(rows: readonly Row[], measured: readonly Times[]): string {
   const lines = rows.map((row) => {
-    const times = [row.elapsedSeconds, row.cpuSeconds].map(Math.ceil);
+    const { elapsedSeconds, cpuSeconds } = measured.find(({ name }) => name === row.name) ?? row;
+    const times = [elapsedSeconds, cpuSeconds].map(Math.ceil);
     return [row.part, row.hasRealTimers ? 'yes' : 'no', ...times, row.name].join('\t');
   });
   return `part\ttimers\telapsed\tcpu\ttests\n${lines.join('\n')}\n`;

@@ -79,11 +79,8 @@ const jobsIn = (stage: readonly string[]) => jobs.filter(({ part }) => stage.inc
 for (const step of STEPS) await schedule(jobsIn([step]), run);
 await schedule(jobsIn(Object.keys(AREAS)), run);
 
-if (options.measure) {
-  const passed = results.filter((result) => tallyOf(result).failed === 0);
-  const measured = rows.map((row) => ({ ...row, ...passed.find(({ name }) => name === row.name) }));
-  writeFileSync(TABLE, formatTable(measured));
-}
+const passed = results.filter((result) => tallyOf(result).failed === 0);
+if (options.measure) writeFileSync(TABLE, formatTable(rows, passed));
 const parts = new Set([...wholeParts, ...results.map(({ part }) => part)]);
 const { lines, total } = summarize([...parts], results);
 console.log(`The jobs finished after ${Math.round(process.uptime())} s.\n\n${lines.join('\n')}`);

@@ -19,8 +19,15 @@ describe('the selection of tests in CI', () => {
   });
 
   it('has every step and area in a table that a measurement can rewrite', () => {
-    expect(formatTable(rows)).to.equal(text);
+    expect(formatTable(rows, [])).to.equal(text);
     expect([...new Set(rows.map(({ part }) => part))]).to.deep.equal(PARTS);
+  });
+
+  it('takes only the times from a measured job', () => {
+    const result = { part: 'files', name: 'npm run check', elapsedSeconds: 7.2, cpuSeconds: 3 };
+    expect(formatTable(rows, [result])).to.equal(
+      text.replace(/.*npm run check/, 'check\tno\t8\t3\tnpm run check'),
+    );
   });
 
   it('gives a file to the longest pattern that matches it', () => {
