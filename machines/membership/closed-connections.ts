@@ -277,12 +277,15 @@ function findCost(
   const { configured } = builder.transient;
   if (configured === undefined || configured.problem !== undefined)
     return { text: 'the topology is not ready' };
-  const stateful = activeTasksOf(members).filter(({ subtopologyId }) =>
+  const active = activeTasksOf(members);
+  // Such a process has nothing to wipe, and its share of the target would hold up other moves.
+  if (active.length === 0) return undefined;
+  const stateful = active.filter(({ subtopologyId }) =>
     configured.subtopologies.some(
       (entry) => entry.subtopologyId === subtopologyId && entry.stateful,
     ),
   );
-  if (stateful.length === 0) return { text: 'it has no stateful active task' };
+  if (stateful.length === 0) return { text: 'its active tasks are all stateless' };
   const [task] = taskKeys(tasksWithoutStandby(builder, configured, stateful, processId), 1);
   return task === undefined ? undefined : { text: `task ${task} has no caught-up standby`, task };
 }

@@ -4,6 +4,7 @@ import { forEachTask, hasTask, selectTasks, taskKey, unionTasks } from '../model
 import type { TaskList } from '../model/tasks.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { subtopologiesWithOtherChangelogs } from '../topology/stale-members.ts';
 import { positionOf } from '../warmup/emptied-changelogs.ts';
 import { sumRestoringLags } from '../warmup/reports.ts';
 import { changelogQuery, isRemeasurementDue, taskEndLookup } from '../warmup/task-sizes.ts';
@@ -20,7 +21,7 @@ export function tasksWithoutStandby(
   processId: string,
 ): TaskList {
   const { group, transient, context } = builder;
-  const { settings, behaviour } = context;
+  const { settings } = context;
   const { acceptableRecoveryLag } = settings;
   const measuredEndOf = taskEndLookup(configured, context);
   const isWanted = (subtopologyId: string, partition: number) =>
@@ -28,11 +29,9 @@ export function tasksWithoutStandby(
   const caughtUp = new Set<string>();
   let needsMeasurement = false;
   for (const member of group.members.values()) {
-    const canTakeOver =
-      member.processId !== processId &&
-      !hasTemporarilyLeft(member) &&
-      (behaviour.assignToStaleMembers || member.topologyEpoch === configured.topologyEpoch);
-    if (!canTakeOver) continue;
+    if (member.processId === processId || hasTemporarilyLeft(member)) continue;
+    // A stale member can promote its replicas too, but their offsets may cover other changelogs.
+    const otherChangelogs = subtopologiesWithOtherChangelogs(group, member);
     const { assigned } = member;
     const { taskOffsets, taskEndOffsets } = builder.transientOf(member.memberId);
     const offsets = offsetsByTask(taskOffsets, isWanted);
@@ -42,7 +41,8 @@ export function tasksWithoutStandby(
     forEachTask(unionTasks(assigned.standby, assigned.warmup), (subtopologyId, partition) => {
       if (!isWanted(subtopologyId, partition)) return;
       const key = taskKey(subtopologyId, partition);
-      const measured = measuredEndOf?.(subtopologyId, partition);
+      const isComparable = otherChangelogs?.has(subtopologyId) !== true;
+      const measured = isComparable ? measuredEndOf?.(subtopologyId, partition) : undefined;
       needsMeasurement ||= measured === 'unmeasured' || isRemeasurementDue(context);
       const lag = replicaLag(offsets.get(key), isPaused ? undefined : ends.get(key), measured);
       if (isLagAcceptable(lag, acceptableRecoveryLag)) caughtUp.add(key);

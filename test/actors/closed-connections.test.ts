@@ -97,6 +97,8 @@ async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Options = {})
     /** The lag that every replica reports, by partition. */
     lagOf: (_partition: number): number => 0,
     reportsEnds: true,
+    /** The topology of the members that are added from now on. */
+    topology,
     add(
       memberId: string,
       clientId = memberId,
@@ -105,7 +107,11 @@ async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Options = {})
       const process = memberId.charAt(0);
       const { hasThreadIds } = options;
       threads.set(memberId, {
-        member: new SimulatedMember(memberId, hasThreadIds ? uuidOf(process) : process, topology),
+        member: new SimulatedMember(
+          memberId,
+          hasThreadIds ? uuidOf(process) : process,
+          group.topology,
+        ),
         clientId: hasThreadIds ? `${process}-StreamThread-${clientId.slice(1)}-consumer` : clientId,
         fields,
         isJava,
@@ -384,6 +390,38 @@ describe('a process that closes its connections', () => {
     expect(group.removals()).to.deep.equal([['b1 disconnected'], ['a1 disconnected']]);
   });
 
+  it('is removed without any standby if it has no active task', async () => {
+    const group = await startGroup(['b1', 'c1'], { settings: { numStandbyReplicas: 0 } });
+    group.lagOf = () => 1_000_000;
+    group.add('a1');
+    await group.run(10_000);
+    expect(group.threadOf('a1').member.assigned.warmup).to.not.deep.equal([]);
+    await group.close('a1');
+    await group.run(10_000);
+    expect(group.removals()).to.deep.equal([['a1 disconnected']]);
+  });
+
+  for (const others of [[], ['d1']]) {
+    it(`hands its tasks to the standbys of an earlier topology, with ${others.length} other new instances`, async () => {
+      const group = await startGroup(['b1', 'c1']);
+      group.topology = { ...STATEFUL, epoch: STATEFUL.epoch + 1 };
+      group.add('a1');
+      await group.run(90_000);
+      const tasks = group.activeTasks('a1');
+      const standbys = ['b1', 'c1'].flatMap((id) =>
+        taskKeys(group.threadOf(id).member.assigned.standby, TASKS),
+      );
+      expect(standbys).to.include.members(tasks);
+      expect(tasks).to.not.deep.equal([]);
+      await group.close('a1');
+      await group.run(9_900);
+      for (const memberId of others) group.add(memberId);
+      await group.run(1_100);
+      expect(group.removals()).to.deep.equal([['a1 disconnected']]);
+      expect(group.activeTasks('b1', 'c1')).to.include.members(tasks);
+    });
+  }
+
   describe('keeps its session', () => {
     it('if it reconnects', async () => {
       const group = await startGroup();
@@ -578,7 +616,7 @@ describe('a process that closes its connections', () => {
       ['the rule is off', { settings: { disconnectTimeoutMs: -1 } }],
       ['its members are static', { isStatic: true }],
       ['it is not a Java client', { isJava: false }],
-      ['its tasks are stateless', { topology: STATELESS }, 'it has no stateful active task'],
+      ['its tasks are stateless', { topology: STATELESS }, 'its active tasks are all stateless'],
     ];
     for (const [condition, options, ...refusals] of cases) {
       it(`if ${condition}`, async () => {

@@ -202,6 +202,21 @@ describe('diagnosis', () => {
     expect(diagnosisOf(group)[0]).to.contain('it is removed in 7 s if standbys can take over');
   });
 
+  it('asks for no standby for a disconnected process without active tasks', async () => {
+    const group = await scalingOut({ numWarmupReplicas: 2 });
+    await group.run(3, { lag: 15_000 });
+    const memberId = group.members.get(2)?.memberId ?? '';
+    group.members.delete(2);
+    group.harness.router.connectionClosed('g', {
+      memberId,
+      connectionId: 2,
+      isClosedByClient: true,
+    });
+    await group.run(3, { lag: 15_000 });
+    expect(diagnosisOf(group)[0]).to.match(/has closed its connections.*; it is removed in 7 s\.$/);
+    expect(overviewOf(group).diagnosis.findings[0]?.advice).to.not.contain('standby');
+  });
+
   it('says why a disconnected process stays', async () => {
     const group = await twoMembers();
     const memberId = group.members.get(2)?.memberId ?? '';

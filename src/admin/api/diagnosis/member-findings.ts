@@ -129,7 +129,11 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
   const { processId, memberId } = members[0];
   const name = names.processes.nameOf(processId);
   const { deadlineMs, heirProcessIds } = suspect;
-  const lacksStandbys = heirProcessIds.size === 0;
+  const needsStandbys = members.some(
+    ({ assigned, pendingRevocation }) =>
+      assigned.active.length + pendingRevocation.active.length > 0,
+  );
+  const lacksStandbys = needsStandbys && heirProcessIds.size === 0;
   const obstacle = suspect.obstacle ?? (lacksStandbys ? 'no standby can take over' : undefined);
   const wouldStandbyHelp =
     lacksStandbys &&
@@ -140,7 +144,7 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
   const remainingMs = obstacle === undefined ? Math.max(0, deadlineMs - nowMs) : expiresInMs;
   const outcome =
     obstacle === undefined
-      ? `it is removed in ${duration(remainingMs)} if standbys can take over`
+      ? `it is removed in ${duration(remainingMs)}${needsStandbys ? ' if standbys can take over' : ''}`
       : `it stays until its session ends in ${duration(remainingMs)}, because ${withNames(obstacle, mentioned)}`;
   return {
     kind: 'disconnectedProcess',
