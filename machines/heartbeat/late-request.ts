@@ -9,7 +9,7 @@
 
 import { isOverdue } from '../handover/receivers.ts';
 import { ownedTasks } from '../membership/owned.ts';
-import { findSupersededMembers } from '../membership/predecessor.ts';
+import { findSupersededMembers, releaseCrashedHolder } from '../membership/predecessor.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import { LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
@@ -99,11 +99,14 @@ function askAgain(builder: DecisionBuilder, member: Member, text: string): Heart
  * A client does not retry a leave that fails, so a failover can lose it. UNRELEASED_INSTANCE_ID would
  * then stop the restarted thread.
  *
+ * If that member has crashed, the repeated join releases its instance id. A single one could be a late
+ * join from an earlier run.
+ *
  * @returns Undefined if the join may be processed.
  */
 export function awaitStaticPredecessor(
   builder: DecisionBuilder,
-  { memberId, instanceId }: HeartbeatRequest,
+  { memberId, instanceId, processId }: HeartbeatRequest,
   { connectionId }: Client,
 ): HeartbeatDecision | undefined {
   const { group, context } = builder;
@@ -113,7 +116,14 @@ export function awaitStaticPredecessor(
   const presence = presenceOf(holder, builder.transientOf(holder.memberId));
   if (holder.classic !== undefined || presence === 'left' || isConnected(presence))
     return undefined;
-  const text = `Instance "${instanceId}" belongs to the disconnected member "${holder.memberId}" until its session ends`;
+  if (presence === 'closed' && context.behaviour.restartRemovesMember) {
+    const { successorConnectionIds: asked = [] } = builder.transientOf(holder.memberId);
+    if (!asked.includes(connectionId)) {
+      const successorConnectionIds = [...asked, connectionId].slice(-SUCCESSORS_MAX);
+      builder.updateMemberTransient(holder.memberId, { successorConnectionIds });
+    } else if (releaseCrashedHolder(builder, holder, processId)) return undefined;
+  }
+  const text = `Instance "${instanceId}" still belongs to the disconnected member "${holder.memberId}"`;
   const value = heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', text);
   return builder.build({ kind: 'response', value });
 }

@@ -1,3 +1,4 @@
+import { vouchForThreads } from '../membership/drain-succession.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
 import { cancelDeferral } from '../membership/forget-member.ts';
 import { handleRemovalEvent } from '../membership/remove-member.ts';
@@ -47,7 +48,11 @@ export function decideLeave(
       `Ignored a leave of ${member.memberId}, which may be late: it came on a closed connection, or on another one than its heartbeats`,
     );
   } else if (request.memberEpoch === STATIC_LEAVE_EPOCH) {
+    vouchForThreads(builder, member);
     leaveTemporarily(builder, member);
+    builder.explain(
+      `${member.memberId} left temporarily: instance ${member.instanceId} keeps its tasks`,
+    );
     cancelDeferral(builder, member.memberId);
   } else {
     handleRemovalEvent(builder, member.memberId, { type: 'LEAVE' }, `${member.memberId} left`);

@@ -15,6 +15,7 @@ import { membersOfProcess } from '../state/process-members.ts';
 import { abandonTransaction } from './abandoned-transaction.ts';
 import { disconnectTimeoutOf } from './closed-connections.ts';
 import { deleteMember } from './remove-member.ts';
+import { leaveTemporarily } from './static-member.ts';
 
 /** Returns the disconnected classic members that have the process id of a streams member. */
 export function findPredecessors(
@@ -77,6 +78,33 @@ function supersedeThread(builder: DecisionBuilder, successor: Member, client: Cl
   abandonTransaction(builder, builder.member(closedId));
   deleteMember(builder, closedId);
   return [`it replaces ${closedId}, whose process has restarted`];
+}
+
+/**
+ * Records the temporary leave that a static member did not send before it closed its connection, so that
+ * its successor can replace it. One with another process id may be a duplicate beside a live holder,
+ * which therefore has the disconnect timeout in which to reconnect.
+ *
+ * @returns Whether the instance id was released.
+ */
+export function releaseCrashedHolder(
+  builder: DecisionBuilder,
+  holder: Member,
+  successorProcessId: string | null,
+): boolean {
+  const { settings, nowMs, ownDelayMs } = builder.context;
+  if (successorProcessId !== holder.processId) {
+    const { endedAtMs = nowMs } = builder.transientOf(holder.memberId).connection ?? {};
+    const timeoutMs = disconnectTimeoutOf(settings);
+    const hasTimedOut = nowMs - endedAtMs >= timeoutMs + (ownDelayMs?.(timeoutMs) ?? 0);
+    if (settings.disconnectTimeoutMs < 0 || !hasTimedOut) return false;
+  }
+  abandonTransaction(builder, holder);
+  leaveTemporarily(builder, holder);
+  builder.explain(
+    `${holder.memberId} closed its connection without leaving, and instance ${holder.instanceId} has restarted`,
+  );
+  return true;
 }
 
 /** Returns the members that the join of a Java thread would supersede. */

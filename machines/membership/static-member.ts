@@ -8,7 +8,6 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentOf, metadataOf } from '../state/member-fields.ts';
 import { extensionTombstones, memberTombstones } from '../state/tombstones.ts';
 import { renameInIntermediate } from '../warmup/intermediate.ts';
-import { vouchForThreads } from './drain-succession.ts';
 import { forgetMember } from './forget-member.ts';
 
 /** Whether a static member has left with epoch -2. It keeps its tasks until its session expires. */
@@ -24,7 +23,6 @@ export function hasTemporarilyLeft(member: Member): boolean {
  */
 export function leaveTemporarily(builder: DecisionBuilder, member: Member): void {
   const { memberId, previousMemberEpoch, state, assigned } = member;
-  vouchForThreads(builder, member);
   builder.write({
     type: 'currentAssignment',
     groupId: builder.group.groupId,
@@ -37,7 +35,6 @@ export function leaveTemporarily(builder: DecisionBuilder, member: Member): void
       pendingRevocation: NO_HELD_TASKS,
     },
   });
-  builder.explain(`${memberId} left temporarily: instance ${member.instanceId} keeps its tasks`);
 }
 
 /** Returns the member with its tasks unchanged and its epochs reset for a join. */

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { ChangelogsPort, JournalEntry } from '../../actors/ports.ts';
 import { NOT_MEASURED } from '../../machines/model/changelog-sizes.ts';
+import { resolveBehaviour } from '../../machines/model/profile.ts';
 import { taskKeys } from '../../machines/model/task-list.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
@@ -120,7 +121,8 @@ async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Options = {})
         heartbeats: 0,
       });
     },
-    async heartbeat(memberId: string): Promise<void> {
+    /** Returns the error in the response. */
+    async heartbeat(memberId: string): Promise<string> {
       const thread = threadOf(memberId);
       const { member, clientId, fields } = thread;
       const { taskEndOffsets = null } = member.offsetReport(0);
@@ -148,6 +150,7 @@ async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Options = {})
       // A client acknowledges new tasks at once.
       const intervalMs = response.activeTasks === null ? response.heartbeatIntervalMs : 0;
       thread.dueMs = clock.monotonicMs() + intervalMs;
+      return response.error;
     },
     async run(durationMs: number): Promise<void> {
       for (let ms = 0; ms < durationMs; ms += STEP_MS) {
@@ -715,6 +718,90 @@ describe('a join with the process id and client id of another member', () => {
       const group = await startGroup(undefined, { ...options, settings });
       await group.close('a1');
       group.add(memberId, clientId);
+      await group.expectNoRemoval();
+    });
+  }
+});
+
+describe('a join with the instance id of a static member that has crashed', () => {
+  const options = { isStatic: true, hasThreadIds: true, settings: { numStandbyReplicas: 0 } };
+  const RETRY = 'COORDINATOR_LOAD_IN_PROGRESS';
+
+  it('replaces that member once it is repeated, without a rebalance', async () => {
+    const group = await startGroup(['a1', 'b1'], options);
+    const epochOf = () => group.harness.router.view(GROUP_ID)?.group.groupEpoch;
+    const [tasks, epoch] = [group.activeTasks('a1'), epochOf()];
+    await group.close('a1');
+    group.add('a2', 'a1', { instanceId: 'a1' });
+    expect([await group.heartbeat('a2'), group.removals()]).to.deep.equal([RETRY, []]);
+    expect(await group.heartbeat('a2')).to.equal('NONE');
+    expect(group.removals()).to.deep.equal([['a1 replaced']]);
+    expect([group.activeTasks('a2'), epochOf()]).to.deep.equal([tasks, epoch]);
+    expect(group.aborts).to.deep.equal([`${GROUP_ID}-${uuidOf('a')}-1`]);
+  });
+
+  it('replaces nobody if it is a late one of an earlier run, however many arrive', async () => {
+    const group = await startGroup(['a1', 'b1'], options);
+    await group.close('a1');
+    for (let run = 0; run < 20; run++) {
+      group.add('a0', 'a1', { instanceId: 'a1' });
+      expect(await group.heartbeat('a0')).to.equal(RETRY);
+      group.silence('a0');
+    }
+    await group.reconnect('a1');
+    await group.expectNoRemoval();
+    expect(group.aborts).to.deep.equal([]);
+  });
+
+  it('waits for the disconnect timeout if it has another process id', async () => {
+    const group = await startGroup(['a1', 'b1'], options);
+    await group.close('a1');
+    group.add('d1', 'd1', { instanceId: 'a1' });
+    await group.run(9_900);
+    expect(group.removals()).to.deep.equal([]);
+    await group.run(100);
+    expect(group.removals()).to.deep.equal([['a1 replaced']]);
+  });
+
+  it('is refused if that member reconnects meanwhile', async () => {
+    const group = await startGroup(['a1', 'b1'], options);
+    await group.close('a1');
+    group.add('a2', 'a1', { instanceId: 'a1' });
+    await group.heartbeat('a2');
+    await group.reconnect('a1');
+    expect(await group.heartbeat('a2')).to.equal('UNRELEASED_INSTANCE_ID');
+  });
+
+  it('ends the drain of its process', async () => {
+    const group = await startGroup(['a1', 'a2', 'b1'], options);
+    const value = { expiresAtMs: Number.MAX_SAFE_INTEGER };
+    for (const memberId of ['a1', 'a2']) {
+      await group.write({ type: 'drainMark', groupId: GROUP_ID, memberId, value });
+      await group.close(memberId);
+    }
+    group.add('a3', 'a1', { instanceId: 'a1' });
+    group.add('a4', 'a2', { instanceId: 'a2' });
+    await group.run(500);
+    expect(group.removals()).to.deep.equal([['a1 replaced'], ['a2 replaced']]);
+    expect(group.harness.router.view(GROUP_ID)?.group.drainMarks.size).to.equal(0);
+  });
+
+  const withoutRestarts = resolveBehaviour('kip', { restartRemovesMember: false });
+  const cases: readonly [string, Options, successor: string, isClosedByClient: boolean][] = [
+    ['Headgate closed the connection', {}, 'a2', false],
+    ['restarts remove no member', { overrides: { behaviour: withoutRestarts } }, 'a2', true],
+    [
+      'it has another process id, and the disconnect timeout is off',
+      { settings: { disconnectTimeoutMs: -1 } },
+      'd1',
+      true,
+    ],
+  ];
+  for (const [condition, changes, successor, isClosedByClient] of cases) {
+    it(`waits for the session if ${condition}`, async () => {
+      const group = await startGroup(['a1', 'b1'], { ...options, ...changes });
+      await group.close('a1', isClosedByClient);
+      group.add(successor, 'a1', { instanceId: 'a1' });
       await group.expectNoRemoval();
     });
   }

@@ -18,7 +18,7 @@ export const protocolSettings = {
   'restart.removes.member': flag(
     { kip: true, kafka: false },
     {},
-    'Whether a Java member is removed before its session timeout when a member with the same process id and client id joins.',
+    'Whether a Java member is removed before its session timeout when a member with the same process id and client id, or the same instance id, joins.',
   ),
   'group.streams.disconnect.timeout.ms': int(
     { kip: 10_000, kafka: -1 },
