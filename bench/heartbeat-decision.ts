@@ -159,6 +159,7 @@ export function idleContext(partitions: number): DecisionContext {
     settings: {
       sessionTimeoutMs: 45_000,
       disconnectTimeoutMs: 10_000,
+      takeoverTimeoutMs: 0,
       loadWindowMs: 0,
       heartbeatIntervalMs: 5_000,
       numStandbyReplicas: 0,

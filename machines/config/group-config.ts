@@ -11,6 +11,9 @@ export type BrokerGroupSettings = {
   readonly sessionTimeoutMsMin: number;
   readonly sessionTimeoutMsMax: number;
   readonly disconnectTimeoutMs: number;
+  readonly takeoverTimeoutMs: number;
+  /** False in the `kafka` profile, which ignores the takeover timeout. */
+  readonly allowsTakeovers: boolean;
   readonly heartbeatIntervalMs: number;
   readonly heartbeatIntervalMsMin: number;
   readonly heartbeatIntervalMsMax: number;

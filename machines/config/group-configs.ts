@@ -14,6 +14,7 @@ import {
   HEARTBEAT_INTERVAL,
   SESSION_TIMEOUT,
   streamsGroupConfigs,
+  TAKEOVER_TIMEOUT,
 } from './streams-group-configs.ts';
 
 /** All group configs by name, including those of consumer and share groups. */
@@ -98,6 +99,7 @@ export function describeGroupConfigs(input: {
 }): readonly DescribedConfig[] {
   const { overrides, broker, brokerSynonyms, names, behaviour } = input;
   const requested = names === null || names.length === 0 ? undefined : new Set(names);
+  const derived = derivedValues(broker, overrides);
   return [...groupConfigs.values()]
     .filter(({ name }) => requested === undefined || requested.has(name))
     .sort((a, b) => byCodeUnits(a.name, b.name))
@@ -112,7 +114,8 @@ export function describeGroupConfigs(input: {
       const source = synonyms[0]?.source ?? 'DEFAULT_CONFIG';
       const isListed =
         behaviour.listAllConfigs || !config.listedOnlyWhenSet || source !== 'DEFAULT_CONFIG';
-      return isListed ? [{ name, value: override ?? brokerValue, type, source, synonyms }] : [];
+      const value = derived.get(name) ?? override ?? brokerValue;
+      return isListed ? [{ name, value, type, source, synonyms }] : [];
     });
 
   function synonymsOrDefault(brokerConfig: string, brokerValue: string): readonly ConfigSynonym[] {
@@ -120,6 +123,23 @@ export function describeGroupConfigs(input: {
     if (inherited.length > 0) return inherited;
     return [{ name: brokerConfig, value: brokerValue, source: 'DEFAULT_CONFIG' }];
   }
+}
+
+/** The takeover timeout and the heartbeat interval depend on each other. */
+function derivedValues(
+  broker: BrokerGroupSettings,
+  overrides: ReadonlyMap<string, string>,
+): ReadonlyMap<string, string> {
+  const { takeoverTimeoutMs, heartbeatIntervalMs } = resolveGroupSettings(
+    broker,
+    overrides,
+    () => {},
+  );
+  if (takeoverTimeoutMs === 0) return new Map();
+  return new Map([
+    [TAKEOVER_TIMEOUT, String(takeoverTimeoutMs)],
+    [HEARTBEAT_INTERVAL, String(heartbeatIntervalMs)],
+  ]);
 }
 
 /** Normalizes an override, except for the configs that Kafka 4.4.0 returns verbatim. */

@@ -1,4 +1,5 @@
 import { type GroupSettings, SILENCEABLE_CAUSES } from '../model/settings.ts';
+import { INTERVALS, TAKEOVER_HEARTBEAT_INTERVAL_MS } from '../model/timing.ts';
 import {
   type Bounds,
   type BrokerGroupSettings,
@@ -11,6 +12,7 @@ import {
   ASSIGNMENT_INTERVAL,
   ASSIGNOR_NAME,
   checkLoadWindow,
+  checkTakeoverTimeout,
   configBounds,
   DISCONNECT_TIMEOUT,
   HEARTBEAT_INTERVAL,
@@ -22,6 +24,7 @@ import {
   RACK_AWARE_TAGS,
   SESSION_TIMEOUT,
   SILENCED_CAUSES,
+  TAKEOVER_TIMEOUT,
   TASK_OFFSET_INTERVAL,
 } from './streams-group-configs.ts';
 
@@ -53,7 +56,17 @@ export function resolveGroupSettings(
   };
 
   const sessionTimeoutMs = Number(resolveNumber(SESSION_TIMEOUT, broker.sessionTimeoutMs));
-  const heartbeatIntervalMs = Number(resolveNumber(HEARTBEAT_INTERVAL, broker.heartbeatIntervalMs));
+  const numStandbyReplicas = Number(resolveNumber(NUM_STANDBY_REPLICAS, broker.numStandbyReplicas));
+  const takeoverTimeoutMs =
+    broker.allowsTakeovers && numStandbyReplicas > 0
+      ? resolveTakeoverTimeout(broker, overrides, warn)
+      : 0;
+  const shortIntervalMs = Math.max(TAKEOVER_HEARTBEAT_INTERVAL_MS, broker.heartbeatIntervalMsMin);
+  const defaultIntervalMs =
+    takeoverTimeoutMs > 0
+      ? Math.min(shortIntervalMs, broker.heartbeatIntervalMs)
+      : broker.heartbeatIntervalMs;
+  const heartbeatIntervalMs = Number(resolveNumber(HEARTBEAT_INTERVAL, defaultIntervalMs));
   if (sessionTimeoutMs <= heartbeatIntervalMs) {
     warn(
       `${SESSION_TIMEOUT} is ${sessionTimeoutMs}, not above ${HEARTBEAT_INTERVAL}, ` +
@@ -65,8 +78,10 @@ export function resolveGroupSettings(
   return {
     sessionTimeoutMs,
     disconnectTimeoutMs: Number(resolveNumber(DISCONNECT_TIMEOUT, broker.disconnectTimeoutMs)),
+    takeoverTimeoutMs:
+      takeoverTimeoutMs && Math.max(takeoverTimeoutMs, INTERVALS.takeover * heartbeatIntervalMs),
     heartbeatIntervalMs,
-    numStandbyReplicas: Number(resolveNumber(NUM_STANDBY_REPLICAS, broker.numStandbyReplicas)),
+    numStandbyReplicas,
     numWarmupReplicas: Number(resolveNumber(NUM_WARMUP_REPLICAS, broker.numWarmupReplicas)),
     acceptableRecoveryLag: resolveNumber(ACCEPTABLE_RECOVERY_LAG, broker.acceptableRecoveryLag),
     taskOffsetIntervalMs: Number(resolveNumber(TASK_OFFSET_INTERVAL, broker.taskOffsetIntervalMs)),
@@ -79,6 +94,18 @@ export function resolveGroupSettings(
     rackAwareAssignmentTags: resolveTags(broker, overrides, warn),
     ...resolveAssignor(broker, overrides, warn),
   };
+}
+
+function resolveTakeoverTimeout(
+  broker: BrokerGroupSettings,
+  overrides: ReadonlyMap<string, string>,
+  warn: (text: string) => void,
+): number {
+  const value = overrides.get(TAKEOVER_TIMEOUT) ?? String(broker.takeoverTimeoutMs);
+  const expected = checkTakeoverTimeout(value);
+  if (expected === undefined) return Number(value);
+  warn(`${TAKEOVER_TIMEOUT} is "${value}", expected ${expected}: 0 is used`);
+  return 0;
 }
 
 function resolveLoadWindow(

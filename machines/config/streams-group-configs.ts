@@ -15,6 +15,7 @@ import {
 
 export const SESSION_TIMEOUT = 'streams.session.timeout.ms';
 export const DISCONNECT_TIMEOUT = 'streams.disconnect.timeout.ms';
+export const TAKEOVER_TIMEOUT = 'streams.takeover.timeout.ms';
 export const HEARTBEAT_INTERVAL = 'streams.heartbeat.interval.ms';
 export const NUM_STANDBY_REPLICAS = 'streams.num.standby.replicas';
 export const INITIAL_REBALANCE_DELAY = 'streams.initial.rebalance.delay.ms';
@@ -30,6 +31,8 @@ export const SILENCED_CAUSES = 'streams.diagnosis.silenced.causes';
 
 /** A shorter window would follow bursts, and is more likely a value in seconds. */
 const LOAD_WINDOW_MS_MIN = 10_000;
+/** A live client can be silent for almost this long, for example while it reconnects. */
+const TAKEOVER_TIMEOUT_MS_MIN = 4_000;
 
 export type NumericGroupConfig =
   | typeof SESSION_TIMEOUT
@@ -71,6 +74,14 @@ export const streamsGroupConfigs: readonly GroupConfig[] = [
   intConfig(SESSION_TIMEOUT, (broker) => broker.sessionTimeoutMs),
   {
     ...intConfig(DISCONNECT_TIMEOUT, (broker) => broker.disconnectTimeoutMs),
+    listedOnlyWhenSet: true,
+  },
+  {
+    name: TAKEOVER_TIMEOUT,
+    type: 'int',
+    brokerConfig: `group.${TAKEOVER_TIMEOUT}`,
+    brokerValue: (broker) => String(broker.takeoverTimeoutMs),
+    check: checkTakeoverTimeout,
     listedOnlyWhenSet: true,
   },
   intConfig(HEARTBEAT_INTERVAL, (broker) => broker.heartbeatIntervalMs),
@@ -143,6 +154,12 @@ export function checkLoadWindow(value: string): string | undefined {
   if (parseInteger(value) === 0n) return undefined;
   const expected = checkInteger(value, 'int', { min: LOAD_WINDOW_MS_MIN });
   return expected && `0 (no balancing by load) or ${expected}`;
+}
+
+export function checkTakeoverTimeout(value: string): string | undefined {
+  if (parseInteger(value) === 0n) return undefined;
+  const expected = checkInteger(value, 'int', { min: TAKEOVER_TIMEOUT_MS_MIN });
+  return expected && `0 (off) or ${expected}`;
 }
 
 function intConfig(

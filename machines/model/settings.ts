@@ -7,6 +7,8 @@ export type GroupSettings = {
   readonly sessionTimeoutMs: number;
   /** How long a process that has closed its connections may take to return. -1 disables it. */
   readonly disconnectTimeoutMs: number;
+  /** How long a process may be silent before its standbys take over. 0 if off, or without standbys. */
+  readonly takeoverTimeoutMs: number;
   readonly heartbeatIntervalMs: number;
   readonly numStandbyReplicas: number;
   readonly numWarmupReplicas: number;

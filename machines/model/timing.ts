@@ -20,6 +20,8 @@ export const HEARTBEAT_SLACK_MS = 1_000;
 /** Waiting tasks are measured again after this time, which also retries a failed measurement. */
 export const REMEASURE_MS = 30_000;
 
+/** The default heartbeat interval of a group with a takeover timeout. */
+export const TAKEOVER_HEARTBEAT_INTERVAL_MS = 1_000;
 /** A disconnected process is checked this often, so that a stall of Headgate shows as a late check. */
 export const SUSPECT_CHECK_INTERVAL_MS = 500;
 /** Its changelogs are measured this long before its removal, which depends on them. */
@@ -54,6 +56,10 @@ export const INTERVALS = {
   report: 3,
   /** A holder hears of a handover and confirms its revocation, and then the receiver hears of it. */
   handover: 3,
+  /** A process from which nothing has been accepted for this long is overdue. */
+  overdue: 2,
+  /** The shortest takeover timeout. */
+  takeover: 4,
 } as const;
 
 /** The default heartbeat interval, for which the multiples leave a client enough time. */

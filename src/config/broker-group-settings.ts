@@ -16,6 +16,8 @@ export function brokerGroupSettings(
     sessionTimeoutMsMin: values['group.streams.min.session.timeout.ms'],
     sessionTimeoutMsMax: values['group.streams.max.session.timeout.ms'],
     disconnectTimeoutMs: values['group.streams.disconnect.timeout.ms'],
+    takeoverTimeoutMs: values['group.streams.takeover.timeout.ms'],
+    allowsTakeovers: values['protocol.profile'] === 'kip',
     heartbeatIntervalMs: values['group.streams.heartbeat.interval.ms'],
     heartbeatIntervalMsMin: values['group.streams.min.heartbeat.interval.ms'],
     heartbeatIntervalMsMax: values['group.streams.max.heartbeat.interval.ms'],

@@ -1,6 +1,8 @@
 import {
   DISCONNECT_TIMEOUT,
+  NUM_STANDBY_REPLICAS,
   SILENCED_CAUSES,
+  TAKEOVER_TIMEOUT,
 } from '../../../machines/config/streams-group-configs.ts';
 import { defaultAssignorFor } from '../../../machines/model/assignors.ts';
 import type { AdminClient } from '../../client/admin.ts';
@@ -74,6 +76,12 @@ export async function configureGroup(
   if (group.isMissing) {
     io.err(
       `Streams group "${escapeLine(groupId)}" does not exist yet. These settings apply when it is created. A classic group with this id follows ${SILENCED_CAUSES} already.\n`,
+    );
+  }
+  const numberOf = (key: string) => Number(configs.find(({ name }) => name === key)?.value);
+  if (numberOf(TAKEOVER_TIMEOUT) > 0 && numberOf(NUM_STANDBY_REPLICAS) === 0) {
+    io.err(
+      `${TAKEOVER_TIMEOUT} has no effect yet, because the group has no standbys. Set ${NUM_STANDBY_REPLICAS} to 1 or more.\n`,
     );
   }
   const entries = withAssignorInUse(configs, group);

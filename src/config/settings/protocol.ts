@@ -1,5 +1,6 @@
+import { checkTakeoverTimeout } from '../../../machines/config/streams-group-configs.ts';
 import { MIGRATION_POLICIES } from '../../../machines/model/migration.ts';
-import { choice, flag, int } from '../setting.ts';
+import { choice, flag, int, required } from '../setting.ts';
 import { ms, msOrZero } from './value-rules.ts';
 
 /** The rules for members and topologies. See docs/protocol.md. */
@@ -24,6 +25,17 @@ export const protocolSettings = {
     { kip: 10_000, kafka: -1 },
     { ...msOrZero, min: -1, listedOnlyWhenSet: true },
     'How long a Java process may take to reconnect after closing its connections, if standbys can take over its tasks. At least two heartbeat intervals are used. Set to -1 to wait for the session timeout.',
+  ),
+  'group.streams.takeover.timeout.ms': required<number>(
+    0,
+    {
+      type: 'int',
+      unit: 'ms',
+      listedOnlyWhenSet: true,
+      parse: (text) => (checkTakeoverTimeout(text) === undefined ? Number(text) : undefined),
+      allowed: String(checkTakeoverTimeout('')),
+    },
+    'How long a Java process may be silent before caught-up standbys take over its tasks. The kafka profile ignores it.',
   ),
   'join.with.stale.topology': flag(
     { kip: false, kafka: true },

@@ -208,6 +208,20 @@ describe('headgate groups against a coordinator', () => {
     expect(io.errors).to.contain('"ordrs" does not exist yet');
   });
 
+  it('config says that a takeover timeout needs standbys, and then shows the effective values', async () => {
+    const set = (setting: string) =>
+      io.run('groups', 'config', 'takeovers', '--set', setting, ...bootstrap());
+    expect(await set('streams.takeover.timeout.ms=3000')).to.equal(1);
+    expect(io.errors).to.contain('expected 0 (off) or a whole number from 4000 to 2147483647');
+    await set('streams.takeover.timeout.ms=4000');
+    expect(io.errors).to.contain('has no effect yet, because the group has no standbys');
+    expect(io.output).to.match(/streams.heartbeat.interval.ms +5000 /);
+    await set('streams.num.standby.replicas=1');
+    expect(io.output).to.match(/streams.heartbeat.interval.ms +1000 /);
+    await set('streams.heartbeat.interval.ms=2000');
+    expect(io.output).to.match(/streams.takeover.timeout.ms +8000 /);
+  });
+
   it('config accepts a heartbeat interval of 1 s, and refuses a shorter one with the allowed range', async () => {
     const set = (ms: number) =>
       io.run(

@@ -17,6 +17,7 @@ describe('describeGroupConfigs()', () => {
     'streams.disconnect.timeout.ms',
     'streams.load.window.ms',
     'streams.num.warmup.replicas',
+    'streams.takeover.timeout.ms',
     'streams.task.offset.interval.ms',
   ];
 
@@ -35,9 +36,9 @@ describe('describeGroupConfigs()', () => {
     });
   }
 
-  it('lists all configs by name, but omits seven unset ones in the kafka profile', () => {
+  it('lists all configs by name, but omits eight unset ones in the kafka profile', () => {
     const all = [...groupConfigs.keys()].sort();
-    expect(all.filter((name) => name.startsWith('streams.'))).to.have.length(14);
+    expect(all.filter((name) => name.startsWith('streams.'))).to.have.length(15);
     const namesOf = (...[overrides, names, behaviour]: Parameters<typeof describeConfigs>) =>
       describeConfigs(overrides, names, behaviour).map((row) => row.name);
     expect(namesOf({}, null)).to.deep.equal(all);

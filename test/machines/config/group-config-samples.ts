@@ -4,6 +4,8 @@ import type { BrokerGroupSettings } from '../../../machines/config/group-config.
 export const BROKER: BrokerGroupSettings = {
   sessionTimeoutMs: 45_000,
   disconnectTimeoutMs: 10_000,
+  takeoverTimeoutMs: 0,
+  allowsTakeovers: true,
   sessionTimeoutMsMin: 45_000,
   sessionTimeoutMsMax: 60_000,
   heartbeatIntervalMs: 5_000,

@@ -15,6 +15,8 @@ describe('validateGroupConfigs()', () => {
     ['streams.session.timeout.ms', '44999', 'a whole number from 45000 to 60000'],
     ['streams.session.timeout.ms', '60001', 'a whole number from 45000 to 60000'],
     ['streams.session.timeout.ms', '', 'a whole number from 45000 to 60000'],
+    ['streams.takeover.timeout.ms', '3999', '0 (off) or a whole number from 4000 to 2147483647'],
+    ['streams.takeover.timeout.ms', '-1', '0 (off) or a whole number from 4000 to 2147483647'],
     ['streams.heartbeat.interval.ms', '4999', 'a whole number from 5000 to 15000'],
     ['streams.heartbeat.interval.ms', '15001', 'a whole number from 5000 to 15000'],
     ['streams.num.standby.replicas', '3', 'a whole number from 0 to 2'],
@@ -170,6 +172,7 @@ describe('resolveGroupSettings()', () => {
   const defaults = {
     sessionTimeoutMs: 45_000,
     disconnectTimeoutMs: 10_000,
+    takeoverTimeoutMs: 0,
     loadWindowMs: 0,
     heartbeatIntervalMs: 5_000,
     numStandbyReplicas: 0,
@@ -187,10 +190,44 @@ describe('resolveGroupSettings()', () => {
     expect(resolve({})).to.deep.equal({ settings: defaults, warnings: [] });
   });
 
+  describe('with a takeover timeout', () => {
+    const configs = { 'streams.takeover.timeout.ms': '4000', 'streams.num.standby.replicas': '1' };
+    const server = { ...BROKER, heartbeatIntervalMsMin: 1_000 };
+    const cases = [
+      ['shortens the heartbeat interval', {}, {}, [4_000, 1_000]],
+      [
+        'keeps the group’s interval',
+        { 'streams.heartbeat.interval.ms': '2000' },
+        {},
+        [8_000, 2_000],
+      ],
+      ['keeps the server’s minimum', {}, { heartbeatIntervalMsMin: 3_000 }, [12_000, 3_000]],
+      ['is off without standbys', { 'streams.num.standby.replicas': '0' }, {}, [0, 5_000]],
+      ['is off in the kafka profile', {}, { allowsTakeovers: false }, [0, 5_000]],
+      [
+        'lets a group opt out of the server’s',
+        { 'streams.takeover.timeout.ms': '0' },
+        { takeoverTimeoutMs: 4_000 },
+        [0, 5_000],
+      ],
+    ] as const;
+    for (const [title, overrides, broker, expected] of cases) {
+      it(title, () => {
+        const { settings, warnings } = resolve(
+          { ...configs, ...overrides },
+          { ...server, ...broker },
+        );
+        expect([settings.takeoverTimeoutMs, settings.heartbeatIntervalMs]).to.deep.equal(expected);
+        expect(warnings).to.deep.equal([]);
+      });
+    }
+  });
+
   it('applies every override', () => {
     const overrides = {
       'streams.session.timeout.ms': '50000',
       'streams.disconnect.timeout.ms': '-1',
+      'streams.takeover.timeout.ms': '25000',
       'streams.load.window.ms': ' +30000',
       'streams.heartbeat.interval.ms': '6000',
       'streams.num.standby.replicas': '2',
@@ -208,6 +245,7 @@ describe('resolveGroupSettings()', () => {
       settings: {
         sessionTimeoutMs: 50_000,
         disconnectTimeoutMs: -1,
+        takeoverTimeoutMs: 25_000,
         loadWindowMs: 30_000,
         heartbeatIntervalMs: 6_000,
         numStandbyReplicas: 2,

@@ -53,6 +53,7 @@ const rows: Readonly<Record<string, Row>> = {
   },
   'session.timeout.ms': { change: { sessionTimeoutMs: 50_000 }, bumps: noBumps },
   'disconnect.timeout.ms': { change: { disconnectTimeoutMs: -1 }, bumps: noBumps },
+  'takeover.timeout.ms': { change: { takeoverTimeoutMs: 20_000 }, bumps: noBumps },
   'load.window.ms': { change: { loadWindowMs: 30_000 }, bumps: noBumps },
   'heartbeat.interval.ms': { change: { heartbeatIntervalMs: 6_000 }, bumps: noBumps },
   'task.offset.interval.ms': { change: { taskOffsetIntervalMs: 15_000 }, bumps: noBumps },

@@ -57,6 +57,7 @@ const unnormalized: readonly string[] = [
   'streams.disconnect.timeout.ms',
   'streams.load.window.ms',
   'streams.num.warmup.replicas',
+  'streams.takeover.timeout.ms',
   'streams.task.offset.interval.ms',
 ];
 
@@ -73,6 +74,17 @@ const EXPECTED_CONFIGS: ReadonlyMap<string, Row> = new Map([
   numericConfig('streams.task.offset.interval.ms', 60_000, ['15000', INT_MAX]),
   numericConfig('streams.num.warmup.replicas', 2, ['0', '20']),
   numericConfig('streams.acceptable.recovery.lag', 10_000, ['0', LONG_MAX], 'long'),
+  [
+    'streams.takeover.timeout.ms',
+    {
+      type: 'int',
+      defaultValue: '0',
+      good: ['0', '4000', INT_MAX],
+      bad: ['-1', '4', '3999', '2147483648', '4s', ''],
+      allowed: `0 (off) or a whole number from 4000 to ${INT_MAX}`,
+      brokerConfig: 'group.streams.takeover.timeout.ms',
+    },
+  ],
   [
     'streams.load.window.ms',
     {

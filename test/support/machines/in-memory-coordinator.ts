@@ -53,6 +53,7 @@ export type TestAssignor = (problem: AssignmentProblem) => AssignmentResult;
 export const GROUP_SETTINGS: GroupSettings = {
   sessionTimeoutMs: 45_000,
   disconnectTimeoutMs: 10_000,
+  takeoverTimeoutMs: 0,
   heartbeatIntervalMs: 5_000,
   numStandbyReplicas: 0,
   numWarmupReplicas: 0,

@@ -1,0 +1,19 @@
+/** The takeover timeout, with which standbys take over from a silent process. See docs/protocol.md#takeovers. */
+
+import type { Group } from './group.ts';
+import type { GroupSettings } from './settings.ts';
+
+/**
+ * Whether a group's takeover timeout applies. It is suspended during a topology update, because an old
+ * instance could not rejoin after its removal, and the restart of a static canary would undo the update.
+ */
+export function isTakeoverInEffect(
+  { membersByTopologyEpoch, topology }: Group,
+  { takeoverTimeoutMs }: GroupSettings,
+): boolean {
+  return (
+    takeoverTimeoutMs > 0 &&
+    membersByTopologyEpoch.size === 1 &&
+    membersByTopologyEpoch.has(String(topology?.epoch))
+  );
+}
