@@ -42,6 +42,10 @@ export type ShardOptions = {
   readonly msSinceLockout?: (() => number) | undefined;
   /** Returns the time since the cluster or one of its brokers was last unreachable, in a gateway. */
   readonly msSinceOutage?: (() => number) | undefined;
+  /** Returns what may have silenced a live member of the group within the period, apart from an outage. */
+  readonly findDisturbance?:
+    | ((groupId: string, periodMs: number) => string | undefined)
+    | undefined;
   readonly grantObstacle?: DecisionContext['grantObstacle'];
   /** The pauses of this process. If absent, they count as silence of the members. */
   readonly pauses?: Pick<Stalls, 'remainingGraceMs' | 'recentMs'> | undefined;

@@ -199,6 +199,7 @@ export type DecisionCause =
   | 'heard'
   | 'session expired'
   | 'connection closed'
+  | 'process silent'
   | 'process restarted'
   | 'rebalance timed out'
   | 'initial delay over'

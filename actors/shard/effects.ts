@@ -10,6 +10,7 @@ import {
   predecessorKey,
   rebalanceKey,
   sessionKey,
+  silenceCheckKey,
   suspectCheckKey,
 } from './shard-timers.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
@@ -87,6 +88,9 @@ export class Effects {
       }
       case 'armSuspectCheck':
         timers.arm(suspectCheckKey(groupId), effect.delayMs, { type: 'suspectCheck', groupId });
+        return;
+      case 'armSilenceCheck':
+        timers.arm(silenceCheckKey(groupId), effect.delayMs, { type: 'silenceCheck', groupId });
         return;
       case 'armInitialDelay':
         timers.arm(initialDelayKey(groupId), effect.delayMs, { type: 'initialDelay', groupId });

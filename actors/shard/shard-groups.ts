@@ -114,6 +114,7 @@ export class ShardGroups {
         run: undefined,
         // The evidence that a suspect is alive may have been undone.
         connectionLoss: undefined,
+        silenceWatch: undefined,
         // Search again: a running search will be ignored, and a topic change may have been undone.
         patterns:
           patterns === NO_PATTERNS ? patterns : { ...patterns, due: true, searching: false },

@@ -39,6 +39,10 @@ export function suspectCheckKey(groupId: string): string {
   return `c${groupId}`;
 }
 
+export function silenceCheckKey(groupId: string): string {
+  return `t${groupId}`;
+}
+
 export function initialDelayKey(groupId: string): string {
   return `d${groupId}`;
 }
@@ -106,11 +110,12 @@ function armGroup(entry: GroupEntry, timers: Timers<TimerPurpose>, context: Deci
 export function reachabilityOf(
   groupId: string,
   timers: Timers<TimerPurpose>,
-  { msSinceOutage }: Pick<ShardOptions, 'msSinceOutage'>,
+  { msSinceOutage, findDisturbance }: Pick<ShardOptions, 'msSinceOutage' | 'findDisturbance'>,
 ): Reachability {
   return {
     silenceMs: (memberId) => timers.elapsedMs(sessionKey(groupId, memberId)) ?? 0,
     msSinceOutage: msSinceOutage?.() ?? Number.POSITIVE_INFINITY,
+    findDisturbance: (periodMs) => findDisturbance?.(groupId, periodMs),
   };
 }
 

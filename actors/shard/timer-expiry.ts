@@ -7,6 +7,7 @@ import {
   decideSuspectCheck,
   type Reachability,
 } from '../../machines/membership/closed-connections.ts';
+import { decideSilenceCheck } from '../../machines/membership/silent-processes.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
 import type { DecisionCause } from '../ports.ts';
@@ -57,6 +58,12 @@ export function commandForTimer(
         cause: 'connection closed',
         memberId: null,
         decide: (entry, context) => decideSuspectCheck(entry, reachability, context),
+      };
+    case 'silenceCheck':
+      return {
+        cause: 'process silent',
+        memberId: null,
+        decide: (entry, context) => decideSilenceCheck(entry, reachability, context),
       };
     case 'initialDelay':
       return { cause: 'initial delay over', memberId: null, decide: decideInitialDelayExpired };

@@ -14,6 +14,7 @@ export type TimerPurpose =
       readonly silenceMs: number;
     }
   | { readonly type: 'suspectCheck'; readonly groupId: string }
+  | { readonly type: 'silenceCheck'; readonly groupId: string }
   | { readonly type: 'initialDelay'; readonly groupId: string }
   | { readonly type: 'deferral'; readonly groupId: string; readonly run: number }
   | { readonly type: 'sweep' };

@@ -202,7 +202,7 @@ groups:
       - alert: HeadgateMembersTimingOut
         expr: |
           sum without (reason) (
-            increase(headgate_member_removals_total{reason=~"sessionTimeout|rebalanceTimeout|disconnected"}[10m])
+            increase(headgate_member_removals_total{reason=~"sessionTimeout|rebalanceTimeout|disconnected|silent"}[10m])
           ) > 0
         for: 15m
         labels:

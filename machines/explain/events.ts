@@ -20,7 +20,8 @@ export type MemberIdentity = MemberRef & {
 
 /**
  * Why a member was removed. `replaced` means that a static member restarted under a new id, and
- * `restarted` that a dynamic one did. `disconnected` means that its process closed its connections.
+ * `restarted` that a dynamic one did. `disconnected` means that its process closed its connections,
+ * and `silent` that it exceeded the takeover timeout.
  */
 export type RemovalReason =
   | 'left'
@@ -29,7 +30,8 @@ export type RemovalReason =
   | 'fenced'
   | 'replaced'
   | 'restarted'
-  | 'disconnected';
+  | 'disconnected'
+  | 'silent';
 
 type ClassicTriggerKind = 'requested' | 'probing' | 'followUp' | 'migration' | 'unknown';
 

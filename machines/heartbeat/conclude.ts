@@ -6,10 +6,11 @@ import { holdsOf } from '../handover/holds.ts';
 import { permittedTasks, repeatPlan } from '../handover/permitted-tasks.ts';
 import { recordHeartbeat } from '../handover/receivers.ts';
 import { changesRole, trackRoleChange } from '../handover/role-changes.ts';
-import { intervalUntilRemovalMs } from '../membership/closed-connections.ts';
 import { isEpochUnconfirmed } from '../membership/epoch.ts';
 import { ownedTasks } from '../membership/owned.ts';
 import { rebalanceTimerEffect } from '../membership/rebalance-timer.ts';
+import { intervalUntilRemovalMs } from '../membership/remove-process.ts';
+import { recordAcceptance } from '../membership/silent-processes.ts';
 import { resumeStaticMember } from '../membership/static-member.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
@@ -67,6 +68,7 @@ export function concludeHeartbeat(
   if (owned !== undefined) trackRoleChange(builder, before, owned);
   const after = reconcileMember(builder, before, owned, heartbeat);
   builder.addEffect(sessionTimerEffect(after, context.settings));
+  recordAcceptance(builder, memberId);
 
   const tasksChanged = !sameTasksByRole(after.assigned, before.assigned);
   const { transient } = builder;
@@ -100,7 +102,8 @@ export function concludeHeartbeat(
   const { handoverHeartbeatIntervalMs } = context.coordinator;
   const heartbeatIntervalMs = Math.min(
     remainingIntervalMs(builder, request, statuses),
-    intervalUntilRemovalMs(builder, after),
+    intervalUntilRemovalMs(builder, after, transient.connectionLoss?.suspect),
+    intervalUntilRemovalMs(builder, after, transient.silenceWatch?.removal),
   );
   const { tracksLag, protectsHandovers, keepsStandbys } = context.behaviour.placement;
   const expectsTasks =

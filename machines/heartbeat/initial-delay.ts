@@ -6,7 +6,11 @@
  */
 
 import { INITIAL_REBALANCE_DELAY } from '../config/streams-group-configs.ts';
-import { FIRST_INTERVAL_MIN_MS, REMAINING_DELAY_MIN_MS } from '../model/timing.ts';
+import {
+  FIRST_INTERVAL_MIN_MS,
+  flooredIntervalMs,
+  REMAINING_DELAY_MIN_MS,
+} from '../model/timing.ts';
 import type { HeartbeatRequest, Status } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 
@@ -38,13 +42,18 @@ export function remainingIntervalMs(
   { waitedMs = 0 }: HeartbeatRequest,
   statuses: readonly Status[],
 ): number {
-  const { heartbeatIntervalMs } = context.settings;
+  const { heartbeatIntervalMs, takeoverTimeoutMs, sessionTimeoutMs } = context.settings;
   const mayShorten =
-    transient.inInitialDelay &&
-    context.coordinator.handoverHeartbeatIntervalMs > 0 &&
-    // Keep the full interval if source topics are missing, because a client gives up on those
-    // topics after two heartbeat intervals.
-    !statuses.some(({ status }) => status === 'MISSING_SOURCE_TOPICS');
+    transient.inInitialDelay && context.coordinator.handoverHeartbeatIntervalMs > 0;
+  if (!mayShorten && takeoverTimeoutMs === 0) return heartbeatIntervalMs;
+  // A client gives up on missing source topics after two heartbeat intervals.
+  if (statuses.some(({ status }) => status === 'MISSING_SOURCE_TOPICS')) {
+    const flooredMs = Math.min(
+      flooredIntervalMs(context.settings),
+      Math.floor(sessionTimeoutMs / 2),
+    );
+    return takeoverTimeoutMs > 0 ? Math.max(heartbeatIntervalMs, flooredMs) : heartbeatIntervalMs;
+  }
   return mayShorten
     ? deduct(heartbeatIntervalMs, waitedMs, FIRST_INTERVAL_MIN_MS)
     : heartbeatIntervalMs;

@@ -10,6 +10,7 @@
 import { isOverdue } from '../handover/receivers.ts';
 import { ownedTasks } from '../membership/owned.ts';
 import { findSupersededMembers, releaseCrashedHolder } from '../membership/predecessor.ts';
+import { recordDisturbance } from '../membership/silent-processes.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import { LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
@@ -63,6 +64,8 @@ export function requestRepetition(
     return undefined;
   }
   builder.updateMemberTransient(memberId, { unconfirmedConnectionId: connectionId });
+  // The others may have lost their connections too, as when a shared proxy restarts.
+  recordDisturbance(builder, 'a member reconnected');
   const cause = connection === undefined ? 'The group was reloaded' : 'The connection has changed';
   const text = `${cause}, so member "${memberId}" must send its heartbeat again`;
   return askAgain(builder, member, text);

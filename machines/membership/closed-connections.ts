@@ -8,16 +8,11 @@
  * has at most one suspect.
  */
 
-import { startRun } from '../assignment/assignment-run.ts';
-import type { Group, GroupEntry } from '../model/group.ts';
+import type { GroupEntry } from '../model/group.ts';
 import { NOTE } from '../model/line-facts.ts';
-import type { Member } from '../model/member.ts';
 import { isClosedByClient } from '../model/presence.ts';
 import type { GroupSettings } from '../model/settings.ts';
-import { forEachTask, taskKey, taskKeys, unionTasks } from '../model/task-list.ts';
-import { NO_TASKS, type TaskList } from '../model/tasks.ts';
 import {
-  ASSIGNMENT_MARGIN_MS,
   hasMissedHeartbeat,
   INTERVALS,
   liveSilenceMaxMs,
@@ -28,12 +23,9 @@ import type { ConnectionLoss, Suspect } from '../model/transient-state.ts';
 import type { Client } from '../state/commands.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
-import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
 import { membersOfProcess } from '../state/process-members.ts';
-import { abandonTransaction } from './abandoned-transaction.ts';
 import { isFrozen } from './migration-phase.ts';
-import { deleteMember } from './remove-member.ts';
-import { tasksWithoutStandby } from './standby-lag.ts';
+import { findCosts, findHeirs, removeProcess } from './remove-process.ts';
 import { hasTemporarilyLeft } from './static-member.ts';
 
 /** The end of a connection on which a member has sent heartbeats. */
@@ -50,6 +42,8 @@ export type Reachability = {
   readonly silenceMs: (memberId: string) => number;
   /** The time since an upstream problem could last have kept a client from reconnecting. */
   readonly msSinceOutage: number;
+  /** Returns anything else that may have silenced a live member lately, as a clause that follows "since". */
+  readonly findDisturbance?: (periodMs: number) => string | undefined;
 };
 
 const NO_RESPONSE = { kind: 'response', value: undefined } as const;
@@ -126,7 +120,7 @@ export function decideSuspectCheck(
   const members = memberIds.map((memberId) => builder.member(memberId));
   // This starts early, so that the changelogs that it needs are measured by the deadline.
   const isNear = deadlineMs - nowMs <= MEASUREMENT_LEAD_MS;
-  const cost = isNear ? findCost(builder, loss.processId, members) : undefined;
+  const [cost] = isNear ? findCosts(builder, [members], (id) => id !== loss.processId) : [];
   if (nowMs < deadlineMs) {
     watch(builder, { ...loss, suspect: { ...suspect, deadlineMs } });
     return builder.build(NO_RESPONSE);
@@ -135,7 +129,8 @@ export function decideSuspectCheck(
   const obstacle = doubt ?? cost?.text;
   if (obstacle === undefined) {
     watch(builder, { ...loss, suspect: undefined });
-    removeProcess(builder, memberIds);
+    const cause = `its process closed its connections and did not reconnect within ${disconnectTimeoutOf(settings)} ms`;
+    removeProcess(builder, memberIds, cause);
   } else {
     if (suspect.obstacle === undefined) {
       builder.explain(
@@ -146,29 +141,6 @@ export function decideSuspectCheck(
     watch(builder, { ...loss, suspect: { ...suspect, deadlineMs, obstacle } });
   }
   return builder.build(NO_RESPONSE);
-}
-
-/**
- * Returns the longest heartbeat interval with which a member learns at once of the tasks that it
- * may inherit from the group's suspect. Infinite if there are none.
- */
-export function intervalUntilRemovalMs(
-  { transient, context }: DecisionBuilder,
-  { processId }: Member,
-): number {
-  const suspect = transient.connectionLoss?.suspect;
-  if (suspect === undefined) return Number.POSITIVE_INFINITY;
-  const { handoverHeartbeatIntervalMs } = context.coordinator;
-  const remainingMs = suspect.deadlineMs - context.nowMs;
-  const isHeir =
-    handoverHeartbeatIntervalMs > 0 &&
-    suspect.heirProcessIds.has(processId) &&
-    remainingMs > -SUSPECT_CHECK_INTERVAL_MS &&
-    // A client gives up on missing source topics after two heartbeat intervals.
-    transient.configured?.problem === undefined;
-  return isHeir
-    ? Math.max(Math.ceil(remainingMs) + ASSIGNMENT_MARGIN_MS, handoverHeartbeatIntervalMs)
-    : Number.POSITIVE_INFINITY;
 }
 
 export function disconnectTimeoutOf({
@@ -222,17 +194,6 @@ function findSuspect(
   };
 }
 
-function findHeirs({ holders }: Group, members: readonly Member[]): ReadonlySet<string> {
-  const heirs = new Set<string>();
-  forEachTask(activeTasksOf(members), (subtopologyId, partition) => {
-    for (const replicas of [holders.standby, holders.warmup]) {
-      const processes = replicas.get(taskKey(subtopologyId, partition));
-      for (const processId of processes?.keys() ?? []) heirs.add(processId);
-    }
-  });
-  return heirs;
-}
-
 /** Returns why the suspect may be alive and merely unable to reconnect, if there is a reason. */
 function findDoubt(
   builder: DecisionBuilder,
@@ -263,53 +224,4 @@ function findDoubt(
       silenceMs(memberId) <= witnessSilenceMaxMs;
   }
   return hasWitness ? undefined : 'no other process has stayed connected';
-}
-
-/**
- * Returns why a false removal would be expensive, or a true one of little use. A fenced exactly-once
- * member wipes the state of all its active tasks, so each of them needs a replica that can take over.
- */
-function findCost(
-  builder: DecisionBuilder,
-  processId: string,
-  members: readonly Member[],
-): { readonly text: string; readonly task?: string } | undefined {
-  const { configured } = builder.transient;
-  if (configured === undefined || configured.problem !== undefined)
-    return { text: 'the topology is not ready' };
-  const active = activeTasksOf(members);
-  // Such a process has nothing to wipe, and its share of the target would hold up other moves.
-  if (active.length === 0) return undefined;
-  const stateful = active.filter(({ subtopologyId }) =>
-    configured.subtopologies.some(
-      (entry) => entry.subtopologyId === subtopologyId && entry.stateful,
-    ),
-  );
-  if (stateful.length === 0) return { text: 'its active tasks are all stateless' };
-  const [task] = taskKeys(tasksWithoutStandby(builder, configured, stateful, processId), 1);
-  return task === undefined ? undefined : { text: `task ${task} has no caught-up standby`, task };
-}
-
-function activeTasksOf(members: readonly Member[]): TaskList {
-  return members
-    .flatMap(({ assigned, pendingRevocation }) => [assigned.active, pendingRevocation.active])
-    .reduce<TaskList>(unionTasks, NO_TASKS);
-}
-
-/** Removes the members in one epoch, and runs the assignor regardless of the assignment interval. */
-function removeProcess(builder: DecisionBuilder, memberIds: readonly string[]): void {
-  const { settings, behaviour } = builder.context;
-  for (const memberId of memberIds) {
-    abandonTransaction(builder, builder.member(memberId));
-    deleteMember(builder, memberId);
-  }
-  const cause = `its process closed its connections and did not reconnect within ${disconnectTimeoutOf(settings)} ms`;
-  bumpGroupEpoch(
-    builder,
-    memberIds.map((memberId) => `${memberId} was removed because ${cause}`),
-  );
-  const { configured, run } = builder.transient;
-  if (configured === undefined || run !== undefined) return;
-  const stored = withStoredConfigs(settings, builder.group.lastAssignmentConfigs, behaviour);
-  startRun(builder, configured, stored, undefined);
 }

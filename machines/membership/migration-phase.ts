@@ -37,6 +37,11 @@ export function hasClassicMembers({ members }: Group): boolean {
   return false;
 }
 
+/** Whether the group has classic members, or is moving to or from the cluster's coordinator. */
+export function isMigrating(group: Group): boolean {
+  return group.migration !== undefined && (isFrozen(group) || hasClassicMembers(group));
+}
+
 type EventDetails = Partial<Pick<Migration, 'placeholder'>> & {
   /** The journal text, which is used if the phase changes. */
   readonly reason: string;

@@ -11,14 +11,14 @@ import { changelogQuery, isRemeasurementDue, taskEndLookup } from '../warmup/tas
 import { hasTemporarilyLeft } from './static-member.ts';
 
 /**
- * Returns those of a disconnected process's tasks that have no caught-up replica on a member that
+ * Returns those of the tasks that have no caught-up replica on a member that
  * could take them over. A gateway requests a measurement of their changelogs, for a later call to use.
  */
 export function tasksWithoutStandby(
   builder: DecisionBuilder,
   configured: ConfiguredTopology,
   tasks: TaskList,
-  processId: string,
+  mayInherit: (processId: string) => boolean,
 ): TaskList {
   const { group, transient, context } = builder;
   const { settings } = context;
@@ -29,7 +29,7 @@ export function tasksWithoutStandby(
   const caughtUp = new Set<string>();
   let needsMeasurement = false;
   for (const member of group.members.values()) {
-    if (member.processId === processId || hasTemporarilyLeft(member)) continue;
+    if (!mayInherit(member.processId) || hasTemporarilyLeft(member)) continue;
     // A stale member can promote its replicas too, but their offsets may cover other changelogs.
     const otherChangelogs = subtopologiesWithOtherChangelogs(group, member);
     const { assigned } = member;

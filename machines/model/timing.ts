@@ -28,6 +28,8 @@ export const SUSPECT_CHECK_INTERVAL_MS = 500;
 export const MEASUREMENT_LEAD_MS = 2_000;
 /** The time that its removal and the assignor get before the next heartbeat of its heirs. */
 export const ASSIGNMENT_MARGIN_MS = 100;
+/** After a longer delay on Headgate's side, a member's silence is no evidence that it has failed. */
+export const DISTURBING_DELAY_MS = 1_000;
 /** A busy client's heartbeat, or the close of a killed JVM's connections, can be this late. */
 const CLIENT_DELAY_MS = 2_500;
 /** A replacement thread joins within this time of the failed thread's leave. A new JVM takes longer. */

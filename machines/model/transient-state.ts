@@ -47,6 +47,8 @@ export type MemberTransientState = {
   /** Whether the last response shortened the heartbeat interval. */
   readonly onShortInterval: boolean;
   readonly heard?: RecordedHeartbeat | undefined;
+  /** The last accepted heartbeat, if the group has a takeover timeout. */
+  readonly accepted?: { readonly atMs: number; readonly period: CalmPeriod } | undefined;
   /** Present once a classic member has sent JoinGroup. */
   readonly offer?: ClassicOffer;
   /** The connection of the last heartbeat, if the server watches it. `lost` is any other end. */
@@ -82,16 +84,36 @@ export type ConnectionLoss = {
   readonly suspect: Suspect | undefined;
 };
 
-/** A process that has closed all its members' connections. Times are wall-clock times. */
-export type Suspect = {
-  readonly memberIds: readonly string[];
+/** The wall-clock time at which a process may be removed. */
+export type DueRemoval = {
+  readonly deadlineMs: number;
   /** The processes with a replica of one of its active tasks. */
   readonly heirProcessIds: ReadonlySet<string>;
+};
+
+/** A process that has closed all its members' connections. Times are wall-clock times. */
+export type Suspect = DueRemoval & {
+  readonly memberIds: readonly string[];
   readonly membersAtClose: PersistentMap<MemberTransientState>;
-  readonly deadlineMs: number;
   readonly checkAtMs: number;
   /** Why the process is still in the group after the deadline, as a clause that follows "because". */
   readonly obstacle: string | undefined;
+};
+
+/** The time since a group's last disturbance. Periods are compared by identity, which no clock can change. */
+export type CalmPeriod = { readonly disturbance: string };
+
+/** The state of the checks for silent processes. Times are wall-clock times. */
+export type SilenceWatch = {
+  readonly timeoutMs: number;
+  readonly intervalMs: number;
+  readonly startedAtMs: number;
+  readonly checkAtMs: number;
+  readonly period: CalmPeriod;
+  /** Why processes stay beyond the timeout, as clauses that follow "because", by process id. */
+  readonly obstacles: ReadonlyMap<string, string>;
+  /** Present while an overdue process may be removed. */
+  readonly removal: DueRemoval | undefined;
 };
 
 /** An assignor run that has started and not yet finished. */
@@ -201,6 +223,8 @@ export type GroupTransientState = {
   /** The first member that requested an application shutdown. */
   readonly shutdownRequestedBy: string | undefined;
   readonly connectionLoss: ConnectionLoss | undefined;
+  /** Present while the takeover timeout is in effect. */
+  readonly silenceWatch: SilenceWatch | undefined;
   /** Whether the initial rebalance delay is running. */
   readonly inInitialDelay: boolean;
   readonly run: RunInFlight | undefined;

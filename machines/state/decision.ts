@@ -119,6 +119,7 @@ export type Effect =
       readonly transactionalId: string;
     }
   | { readonly type: 'armSuspectCheck'; readonly delayMs: number }
+  | { readonly type: 'armSilenceCheck'; readonly delayMs: number }
   | { readonly type: 'armInitialDelay'; readonly delayMs: number }
   | { readonly type: 'cancelInitialDelay' }
   | { readonly type: 'startRun'; readonly run: AssignmentRun }

@@ -94,7 +94,7 @@ function mayRescue(builder: DecisionBuilder, memberId: string): boolean {
 /**
  * Returns the task offset interval for a response. A client acknowledges new tasks before it opens
  * them, so without a short interval their offsets would stay unknown for a whole regular one. While
- * tasks move or their owner is disconnected, replicas are compared with current end offsets, so
+ * tasks move or their owner may have died, replicas are compared with current end offsets, so
  * their offsets must be current too.
  *
  * @param isAwaited Whether the member's progress decides where a task runs.
@@ -109,7 +109,9 @@ export function taskOffsetIntervalOf(
   const isCompared =
     context.changelogSizes !== undefined &&
     group.holders.standby.size > 0 &&
-    (group.offTarget.size > 0 || transient.connectionLoss?.suspect !== undefined);
+    (group.offTarget.size > 0 ||
+      transient.connectionLoss?.suspect !== undefined ||
+      transient.silenceWatch?.removal !== undefined);
   return usesProgress(context) && (isAwaited || hasLaggingReplica || hasNewTasks || isCompared)
     ? Math.min(RESTORING_REPORT_INTERVAL_MS, taskOffsetIntervalMs)
     : taskOffsetIntervalMs;

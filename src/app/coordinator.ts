@@ -18,6 +18,7 @@ import type { HostPort } from '../lib/host-port.ts';
 import { unlessAborted } from '../lib/unless-aborted.ts';
 import { createMetrics } from '../observe/metrics.ts';
 import type { Dispatch } from '../server/dispatch.ts';
+import { Disturbances } from '../server/disturbances.ts';
 import { type Authorizer, allowAll } from '../server/security/authorizer.ts';
 import { createGatewayMode, createStandaloneMode, type DeploymentMode } from './deployment-mode.ts';
 import { EffectiveGroupSettings } from './group-settings.ts';
@@ -171,6 +172,14 @@ async function start(
     { config, topics: mode.topics, authorizer, log },
     closers,
   );
+  const disturbances = new Disturbances(settings, systemClock);
+  const findDisturbance = (groupId: string, periodMs: number): string | undefined => {
+    if (mode.gateway?.logins().isFailing) return 'a login to the cluster failed';
+    if ((mode.msSinceLockout?.() ?? Number.POSITIVE_INFINITY) <= periodMs)
+      return 'no broker was reachable';
+    if (relay?.hasSilentPeer(periodMs)) return 'another Headgate instance fell silent';
+    return disturbances.find(groupId, periodMs);
+  };
   const { shards, router, descriptions, history, pool } = await startShards(
     {
       config,
@@ -184,6 +193,7 @@ async function start(
       patterns: visiblePatterns ?? patterns,
       memory,
       metrics,
+      findDisturbance,
     },
     closers,
   );
@@ -191,7 +201,7 @@ async function start(
   const { gateway } = mode;
   const isApplication = (groupId: string): boolean =>
     router.view(groupId) !== undefined || classic?.subject(groupId) !== undefined;
-  const relay =
+  const relay: Relay | undefined =
     ha &&
     gateway &&
     new Relay({ config, ha, gateway, shards, listeners, security, isApplication, metrics, log });
@@ -258,6 +268,7 @@ async function start(
     catalogue,
     authorizer,
     relay,
+    disturbances,
     refusals,
     isApplication,
     security,

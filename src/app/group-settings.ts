@@ -26,6 +26,7 @@ export class EffectiveGroupSettings implements SettingsPort {
   readonly #nodeId: string;
   readonly #log: Log;
   readonly #byGroup = new Map<string, GroupSettings>();
+  readonly #takeoverGroupIds = new Set<string>();
   #broker: BrokerGroupSettings;
   #defaults: GroupSettings;
 
@@ -51,6 +52,11 @@ export class EffectiveGroupSettings implements SettingsPort {
 
   group(groupId: string): GroupSettings {
     return this.#byGroup.get(groupId) ?? this.#defaults;
+  }
+
+  /** Whether any group has a takeover timeout. */
+  get hasTakeovers(): boolean {
+    return this.#defaults.takeoverTimeoutMs > 0 || this.#takeoverGroupIds.size > 0;
   }
 
   /** Returns the broker's effective settings. */
@@ -105,6 +111,8 @@ export class EffectiveGroupSettings implements SettingsPort {
     const overrides = this.#overrides.of('group', groupId);
     if (overrides.size === 0) this.#byGroup.delete(groupId);
     else this.#byGroup.set(groupId, this.#resolve(overrides, groupId));
+    if (this.#byGroup.get(groupId)?.takeoverTimeoutMs) this.#takeoverGroupIds.add(groupId);
+    else this.#takeoverGroupIds.delete(groupId);
   }
 
   #resolve(overrides: ReadonlyMap<string, string>, groupId?: string): GroupSettings {

@@ -76,6 +76,7 @@ export class Relay {
   readonly #server: PeerServer;
   readonly #peers: Peers;
   readonly #owners: ShardOwners;
+  #remote: RemoteClients | undefined;
   #handoverWaitMs = 0;
   #isLeaving = false;
 
@@ -152,7 +153,8 @@ export class Relay {
     });
     const common = { owners: this.#owners, forwarder: gateway.forwarder };
     const identity = this.#identity;
-    const remote = new RemoteClients({ ...common, dispatch, identity, isApplication, log });
+    const remote = new RemoteClients({ ...common, dispatch, identity, isApplication, clock, log });
+    this.#remote = remote;
     Object.assign(this.#served, remote.handlers());
     metrics.security.watchDifferingPeers(() => remote.differingPeerCount);
     return new RequestRelay({
@@ -164,6 +166,10 @@ export class Relay {
       log,
     }).stage(next, local);
   };
+
+  hasSilentPeer(periodMs: number): boolean {
+    return this.#remote?.hasSilentPeer(periodMs) === true;
+  }
 
   /**
    * Serves the admin API to the other instances, and returns the relay for the local admin port.

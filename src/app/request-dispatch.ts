@@ -12,6 +12,7 @@ import { refusalStage } from '../history/refusal-stage.ts';
 import { systemClock } from '../lib/clock.ts';
 import { brokerConfigResources } from '../server/broker-config-resources.ts';
 import { createDispatch, type Dispatch, type ErrorCounter } from '../server/dispatch.ts';
+import type { Disturbances } from '../server/disturbances.ts';
 import { groupConfigResources } from '../server/group-config-resources.ts';
 import { composePipeline, type Stage } from '../server/pipeline.ts';
 import type { ConfigResources } from '../server/ports.ts';
@@ -38,6 +39,7 @@ export function createRequestDispatch(dependencies: {
   readonly catalogue: Catalogue;
   readonly authorizer: Authorizer;
   readonly relay: Relay | undefined;
+  readonly disturbances: Disturbances;
   readonly refusals: JoinRefusals;
   readonly isApplication: IsApplication;
   readonly security: Pick<ListenerSecurity, 'gate' | 'usersBackend'>;
@@ -70,6 +72,7 @@ export function createRequestDispatch(dependencies: {
       authentication: authenticationStage(security, mode),
       audit: auditStage(dependencies.isApplication, log, systemClock),
       relay: relay?.stage,
+      disturbances: dependencies.disturbances.stage,
       refusals: refusalStage(dependencies.refusals, coordinator),
       ...mode.gateway?.stages,
       local: () => standalone.handlers,

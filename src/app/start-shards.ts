@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import type { ShardOptions } from '../../actors/environment.ts';
 import type { MemoryBudget } from '../../actors/memory-budget.ts';
 import type { AssignorPort, Log, PatternsPort } from '../../actors/ports.ts';
 import { Router } from '../../actors/router.ts';
@@ -45,6 +46,7 @@ export async function startShards(
     patterns: PatternsPort;
     memory: MemoryBudget;
     metrics: Metrics;
+    findDisturbance: ShardOptions['findDisturbance'];
   },
   closers: (() => Promise<void>)[],
 ): Promise<{
@@ -91,6 +93,7 @@ export async function startShards(
     topicCreator: mode.topicCreator,
     msSinceLockout: mode.msSinceLockout,
     msSinceOutage: mode.msSinceOutage,
+    findDisturbance: dependencies.findDisturbance,
     grantObstacle: mode.gateway?.grantObstacle,
     pauses,
     changelogs: mode.changelogs,

@@ -47,6 +47,10 @@ export function describeRemoval(
       const predicate = `closed its connection and did not reconnect within ${timeout}`;
       return { reason: 'disconnected', predicate };
     }
+    case 'process silent': {
+      const timeout = formatDuration(settings.takeoverTimeoutMs);
+      return { reason: 'silent', predicate: `was silent for the takeover timeout (${timeout})` };
+    }
     case 'process restarted':
       return { reason: 'restarted', predicate: 'restarted without leaving the group' };
     case 'leave':

@@ -9,6 +9,7 @@ const REMOVAL_REASONS: readonly RemovalReason[] = [
   'replaced',
   'restarted',
   'disconnected',
+  'silent',
 ];
 const PHASES = ['assignment', 'revocation', 'warmup'] as const;
 /**

@@ -12,6 +12,8 @@ const STAGE_ORDER = [
   'audit',
   // With `store=kafka`: sends a group's request to the owner of its shard, where it enters the next stage.
   'relay',
+  // Notices the requests that may keep a member with a takeover timeout from sending heartbeats.
+  'disturbances',
   // Records the joins that a later stage refuses, for the log and the diagnosis.
   'refusals',
   // In a gateway whose clients, or those of another instance, can use SASL: asks the cluster for the client's rights.

@@ -1,5 +1,6 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock } from '../../../actors/ports.ts';
+import { isMigrating } from '../../../machines/membership/migration-phase.ts';
 import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
 import type { DirectFields } from '../../../machines/model/member.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
@@ -25,7 +26,7 @@ import { responseBody } from '../proxy/local-response.ts';
 import { readMemberFields } from '../proxy/request-prefix.ts';
 import type { CutOffGroups } from './cut-off-groups.ts';
 import type { DrainRequests } from './drain-requests.ts';
-import { type IdentityLoans, isMigrating } from './identity-loans.ts';
+import type { IdentityLoans } from './identity-loans.ts';
 
 export type DirectHeartbeatsDependencies = {
   readonly coordinator: () => Pick<GroupCoordinator, 'view' | 'extendSession'>;

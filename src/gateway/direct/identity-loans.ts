@@ -1,6 +1,6 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock, GroupWatcher } from '../../../actors/ports.ts';
-import { hasClassicMembers, isFrozen } from '../../../machines/membership/migration-phase.ts';
+import { isMigrating } from '../../../machines/membership/migration-phase.ts';
 import { hasTemporarilyLeft } from '../../../machines/membership/static-member.ts';
 import type { Group, GroupState } from '../../../machines/model/group.ts';
 import type { DirectFields, Member } from '../../../machines/model/member.ts';
@@ -222,11 +222,6 @@ export class IdentityLoans implements GroupWatcher {
     });
     return loan;
   }
-}
-
-/** Whether the group has classic members, or is moving to or from the cluster's coordinator. */
-export function isMigrating(group: Group): boolean {
-  return group.migration !== undefined && (isFrozen(group) || hasClassicMembers(group));
 }
 
 /** A task can be released and assigned again in one step, so every finished revocation counts. */

@@ -73,6 +73,7 @@ export class PeerChannel {
   #callsBeingServed = 0;
   #silentTicks = 0;
   #tickedAtMs: number;
+  #receivedAtMs: number;
   #cancelTick: () => void;
   #resolveClosed: (reason: string) => void = () => undefined;
   #resolveClosing: () => void = () => undefined;
@@ -88,10 +89,16 @@ export class PeerChannel {
       this.#resolveClosing = resolve;
     });
     this.#tickedAtMs = options.clock.monotonicMs();
+    this.#receivedAtMs = this.#tickedAtMs;
     this.#cancelTick = options.clock.after(TICK_MS, () => this.#tick());
     socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('error', (error) => this.close(error.message));
     socket.on('close', () => this.close('The peer closed the connection'));
+  }
+
+  /** The monotonic time at which the peer last sent anything. */
+  get receivedAtMs(): number {
+    return this.#receivedAtMs;
   }
 
   /** Calls a method of the peer. Rejects with {@link PeerError}. */
@@ -173,6 +180,7 @@ export class PeerChannel {
   #receive(chunk: Buffer): void {
     if (this.#closesAfterPause()) return;
     this.#silentTicks = 0;
+    this.#receivedAtMs = this.#options.clock.monotonicMs();
     try {
       for (const bytes of this.#splitter.push(chunk)) {
         const frame = decodeFrame(bytes);

@@ -1,4 +1,4 @@
-import type { Log } from '../../../actors/ports.ts';
+import type { Clock, Log } from '../../../actors/ports.ts';
 import type { Forwarder } from '../../gateway/proxy/forward.ts';
 import { type IsApplication, isOffsetReset } from '../../history/audit-stage.ts';
 import { formatHostPort } from '../../lib/host-port.ts';
@@ -19,10 +19,13 @@ export type RemoteClientsDependencies = {
   /** The default is `anonymous`. */
   readonly identity?: UpstreamIdentity;
   readonly isApplication?: IsApplication;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly log?: Pick<Log, 'warn'>;
 };
 
 const NOT_SERVED = { isServed: false, response: null };
+/** Three pings are missing after this time. */
+const PEER_SILENCE_MS = 1_500;
 const CLIENTS_PER_CHANNEL_MAX = 1_000_000;
 
 /** Serves the Kafka requests that other instances relay to this one. */
@@ -30,6 +33,7 @@ export class RemoteClients {
   readonly #deps: RemoteClientsDependencies;
   readonly #connections = new Map<PeerChannel, Map<number, RemoteConnection>>();
   readonly #differing = new Set<PeerChannel>();
+  #lastCloseMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: RemoteClientsDependencies) {
     this.#deps = deps;
@@ -38,6 +42,14 @@ export class RemoteClients {
   /** Counts the connected instances that have relayed a client with another kind of identity. */
   get differingPeerCount(): number {
     return this.#differing.size;
+  }
+
+  /** Whether an instance that relays requests to this one is silent, or has gone within the period. */
+  hasSilentPeer(periodMs: number): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
+    for (const { receivedAtMs } of this.#connections.keys())
+      if (nowMs - receivedAtMs >= PEER_SILENCE_MS) return true;
+    return nowMs - this.#lastCloseMs <= periodMs;
   }
 
   handlers(): PeerHandlers {
@@ -100,6 +112,7 @@ export class RemoteClients {
     const connections = new Map<number, RemoteConnection>();
     this.#connections.set(channel, connections);
     void channel.closed.then(() => {
+      this.#lastCloseMs = this.#deps.clock.monotonicMs();
       this.#connections.delete(channel);
       this.#differing.delete(channel);
       for (const connection of connections.values()) connection.markClosed();

@@ -63,6 +63,7 @@ function open(handler = succeed) {
   const dispatch = createDispatch({ handlers, versions: () => versions, log });
   const clients = new RelayedClients();
   const remote = new RemoteClients({
+    clock,
     dispatch,
     forwarder,
     owners: { servesAll: () => state.isOwnerServing },
@@ -122,6 +123,7 @@ function open(handler = succeed) {
   const remoteConnection = () => handled[0]?.connection ?? expect.fail('No request was handled');
   return {
     ...pair,
+    remote,
     clock,
     connection,
     state,
@@ -134,6 +136,31 @@ function open(handler = succeed) {
     remoteConnection,
   };
 }
+
+describe('RemoteClients', () => {
+  it('reports a relaying instance that has been silent for 1.5 s, until its pings return', async () => {
+    const { clock, near, remote, outcome } = open();
+    await outcome('StreamsGroupHeartbeat', { groupId });
+    await clock.advance(5_000);
+    expect(remote.hasSilentPeer(1_500)).to.equal(false);
+    near.socket.cork();
+    await clock.advance(1_500);
+    expect(remote.hasSilentPeer(1_500)).to.equal(true);
+    near.socket.uncork();
+    await clock.advance(500);
+    expect(remote.hasSilentPeer(1_500)).to.equal(false);
+  });
+
+  it('reports a relaying instance that has disconnected, for the given period', async () => {
+    const { clock, near, remote, outcome } = open();
+    await outcome('StreamsGroupHeartbeat', { groupId });
+    near.channel.close('The instance has stopped');
+    await clock.advance(1_000);
+    expect(remote.hasSilentPeer(1_500)).to.equal(true);
+    await clock.advance(2_000);
+    expect(remote.hasSilentPeer(1_500)).to.equal(false);
+  });
+});
 
 describe('RequestRelay', () => {
   it('gives every API a result that its clients retry while a shard has no owner', async () => {

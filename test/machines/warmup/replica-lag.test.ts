@@ -90,7 +90,8 @@ class TwoProcesses extends PlacementFixture {
       const builder = new DecisionBuilder(coordinator.entry, coordinator.context());
       const { configured } = builder.transient;
       const tasks =
-        configured && tasksWithoutStandby(builder, configured, readTasks('0:[0]'), 'pA');
+        configured &&
+        tasksWithoutStandby(builder, configured, readTasks('0:[0]'), (id) => id !== 'pA');
       coordinator.execute(builder.build({ kind: 'response', value: undefined }));
       return writeTasks(tasks ?? []) === '[]';
     };

@@ -16,6 +16,7 @@ import { JoinRefusals } from '../../../src/history/join-refusals.ts';
 import type { HostPort } from '../../../src/lib/host-port.ts';
 import type { ClientSecurity } from '../../../src/security/client/client-security.ts';
 import type { Dispatch, ListenerInfo } from '../../../src/server/dispatch.ts';
+import { Disturbances } from '../../../src/server/disturbances.ts';
 import { type Listener, openListener } from '../../../src/server/listener.ts';
 import { allowAll } from '../../../src/server/security/authorizer.ts';
 import { ConfigOverrides } from '../../../src/store/config-overrides.ts';
@@ -262,6 +263,7 @@ export async function openGateway(
     catalogue: await Catalogue.open({ keyValues, random: randomBytes, defaultPartitionCount: 1 }),
     authorizer: mode.authorizer ?? allowAll,
     relay: undefined,
+    disturbances: new Disturbances(settings, clock),
     refusals: new JoinRefusals({ coordinator, isClassicGroup: () => false, clock, log }),
     isApplication: () => false,
     security: { gate: undefined, usersBackend: undefined },

@@ -63,7 +63,7 @@ export class SimulatedRelay {
     const common = { owners: this.owners, forwarder };
     const relay = new RequestRelay({ ...common, clients, counts, clock, log });
     const relayStage: Stage = (next, local) => {
-      const remote = new RemoteClients({ ...common, dispatch: dispatchTo(next) });
+      const remote = new RemoteClients({ ...common, dispatch: dispatchTo(next), clock });
       Object.assign(this.#served, remote.handlers());
       return relay.stage(next, local);
     };

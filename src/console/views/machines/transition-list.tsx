@@ -111,7 +111,7 @@ export function eventType({ event, trigger }: DefinedTransition): string {
 function withoutEvent({ machine, to, removal }: MachineStep): string {
   if (machine !== 'member') return 'the phase changed with the deletion or creation of the group';
   if (to !== 'removed') return 'the member starts in this state';
-  return removal === 'disconnected'
-    ? 'the coordinator deletes the members of a disconnected process directly'
+  return removal === 'disconnected' || removal === 'silent'
+    ? `the coordinator deletes the members of a ${removal} process directly`
     : 'the coordinator deletes the member directly';
 }

@@ -1,0 +1,117 @@
+/**
+ * Removes a process that seems to have died, so that its standbys take over before its session ends.
+ * `closed-connections.ts` and `silent-processes.ts` supply the evidence.
+ */
+
+import { startRun } from '../assignment/assignment-run.ts';
+import type { Group } from '../model/group.ts';
+import type { Member } from '../model/member.ts';
+import { forEachTask, intersectTasks, taskKey, taskKeys, unionTasks } from '../model/task-list.ts';
+import { NO_TASKS, type TaskList } from '../model/tasks.ts';
+import { ASSIGNMENT_MARGIN_MS, SUSPECT_CHECK_INTERVAL_MS } from '../model/timing.ts';
+import type { DueRemoval } from '../model/transient-state.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
+import { abandonTransaction } from './abandoned-transaction.ts';
+import { deleteMember } from './remove-member.ts';
+import { tasksWithoutStandby } from './standby-lag.ts';
+
+/** `text` is a clause that follows "because". */
+export type Cost = { readonly text: string; readonly task?: string };
+
+/** Returns the processes with a replica of one of the members' active tasks. */
+export function findHeirs({ holders }: Group, members: readonly Member[]): ReadonlySet<string> {
+  const heirs = new Set<string>();
+  forEachTask(activeTasksOf(members), (subtopologyId, partition) => {
+    for (const replicas of [holders.standby, holders.warmup]) {
+      const processes = replicas.get(taskKey(subtopologyId, partition));
+      for (const processId of processes?.keys() ?? []) heirs.add(processId);
+    }
+  });
+  return heirs;
+}
+
+/**
+ * Returns, for each process, why a false removal would be expensive or a true one of little use. A fenced
+ * exactly-once member wipes the state of all its active tasks, so each needs a replica that can take over.
+ *
+ * @param processes The members of each process.
+ */
+export function findCosts(
+  builder: DecisionBuilder,
+  processes: readonly (readonly Member[])[],
+  mayInherit: (processId: string) => boolean,
+): (Cost | undefined)[] {
+  const { configured } = builder.transient;
+  if (configured === undefined || configured.problem !== undefined)
+    return processes.map(() => ({ text: 'the topology is not ready' }));
+  const statefulOf = (tasks: TaskList): TaskList =>
+    tasks.filter(({ subtopologyId }) =>
+      configured.subtopologies.some(
+        (entry) => entry.subtopologyId === subtopologyId && entry.stateful,
+      ),
+    );
+  const stateful = statefulOf(activeTasksOf(processes.flat()));
+  const unprotected =
+    stateful.length === 0
+      ? NO_TASKS
+      : tasksWithoutStandby(builder, configured, stateful, mayInherit);
+  return processes.map((members) => {
+    const active = activeTasksOf(members);
+    // Such a process has nothing to wipe, and its share of the target would hold up other moves.
+    if (active.length === 0) return undefined;
+    if (statefulOf(active).length === 0) return { text: 'its active tasks are all stateless' };
+    const [task] = taskKeys(intersectTasks(active, unprotected), 1);
+    return task === undefined ? undefined : { text: `task ${task} has no caught-up standby`, task };
+  });
+}
+
+/**
+ * Returns the longest heartbeat interval with which a member learns at once of the tasks that it
+ * may inherit. Infinite if there are none.
+ */
+export function intervalUntilRemovalMs(
+  { transient, context }: DecisionBuilder,
+  { processId }: Member,
+  removal: DueRemoval | undefined,
+): number {
+  if (removal === undefined) return Number.POSITIVE_INFINITY;
+  const { handoverHeartbeatIntervalMs } = context.coordinator;
+  const remainingMs = removal.deadlineMs - context.nowMs;
+  const isHeir =
+    handoverHeartbeatIntervalMs > 0 &&
+    removal.heirProcessIds.has(processId) &&
+    remainingMs > -SUSPECT_CHECK_INTERVAL_MS &&
+    // A client gives up on missing source topics after two heartbeat intervals.
+    transient.configured?.problem === undefined;
+  return isHeir
+    ? Math.max(Math.ceil(remainingMs) + ASSIGNMENT_MARGIN_MS, handoverHeartbeatIntervalMs)
+    : Number.POSITIVE_INFINITY;
+}
+
+/** Removes the members in one epoch, and runs the assignor regardless of the assignment interval. */
+export function removeProcess(
+  builder: DecisionBuilder,
+  memberIds: readonly string[],
+  cause: string,
+): void {
+  const { settings, behaviour } = builder.context;
+  for (const memberId of memberIds) {
+    abandonTransaction(builder, builder.member(memberId));
+    deleteMember(builder, memberId);
+  }
+  bumpGroupEpoch(
+    builder,
+    memberIds.map((memberId) => `${memberId} was removed because ${cause}`),
+  );
+  const { configured, run } = builder.transient;
+  if (configured === undefined || run !== undefined) return;
+  const stored = withStoredConfigs(settings, builder.group.lastAssignmentConfigs, behaviour);
+  startRun(builder, configured, stored, undefined);
+}
+
+function activeTasksOf(members: readonly Member[]): TaskList {
+  return members
+    .flatMap(({ assigned, pendingRevocation }) => [assigned.active, pendingRevocation.active])
+    .reduce<TaskList>(unionTasks, NO_TASKS);
+}

@@ -1,0 +1,236 @@
+/**
+ * Removes a process that has been silent for the takeover timeout, if caught-up standbys can take over
+ * its tasks. A failed host closes no connection, so silence is the only evidence. See docs/protocol.md#takeovers.
+ *
+ * A false removal is an outage. A process that was silent across a disturbance may still be
+ * reconnecting, and clients return many seconds apart, so only its session counts until it is heard again.
+ */
+
+import type { GroupEntry } from '../model/group.ts';
+import { NOTE } from '../model/line-facts.ts';
+import type { Member } from '../model/member.ts';
+import { isJavaClient } from '../model/presence.ts';
+import { isTakeoverInEffect } from '../model/takeover.ts';
+import {
+  DISTURBING_DELAY_MS,
+  flooredIntervalMs,
+  INTERVALS,
+  isWithin,
+  SUSPECT_CHECK_INTERVAL_MS,
+} from '../model/timing.ts';
+import type { DueRemoval, SilenceWatch } from '../model/transient-state.ts';
+import type { DecisionContext, GroupDecision } from '../state/decision.ts';
+import { DecisionBuilder } from '../state/decision-builder.ts';
+import { membersOfProcess } from '../state/process-members.ts';
+import type { Reachability } from './closed-connections.ts';
+import { isMigrating } from './migration-phase.ts';
+import { type Cost, findCosts, findHeirs, removeProcess } from './remove-process.ts';
+
+type OverdueProcess = {
+  readonly processId: string;
+  readonly members: readonly Member[];
+  /** The time until no session of its members has been extended for the timeout. */
+  readonly remainingMs: number;
+  /** Whether its last accepted heartbeat is as old as the timeout. */
+  readonly isDue: boolean;
+  readonly doubt: Cost | undefined;
+};
+
+const NO_RESPONSE = { kind: 'response', value: undefined } as const;
+const NO_OBSTACLES: SilenceWatch['obstacles'] = new Map();
+/** The longest time between two checks that are on schedule. */
+const CHECK_GAP_MAX_MS = SUSPECT_CHECK_INTERVAL_MS + DISTURBING_DELAY_MS;
+
+/** Records an accepted heartbeat, and starts the checks if they are not running. */
+export function recordAcceptance(builder: DecisionBuilder, memberId: string): void {
+  const watch = currentWatch(builder);
+  if (watch === undefined) return;
+  const accepted = { atMs: builder.context.nowMs, period: watch.period };
+  builder.updateMemberTransient(memberId, { accepted });
+}
+
+/** Exempts every process until its next heartbeat. `disturbance` is a clause that follows "since". */
+export function recordDisturbance(builder: DecisionBuilder, disturbance: string): void {
+  const watch = builder.transient.silenceWatch;
+  if (watch !== undefined)
+    builder.updateTransient({ silenceWatch: { ...watch, period: { disturbance } } });
+}
+
+/** Removes the processes whose deadline has passed, explains the others, and schedules the next check. */
+export function decideSilenceCheck(
+  entry: GroupEntry | undefined,
+  reachability: Reachability,
+  context: DecisionContext,
+): GroupDecision<undefined> | undefined {
+  if (entry?.group === undefined || entry.transient.silenceWatch === undefined) return undefined;
+  const builder = new DecisionBuilder(entry, context);
+  const current = currentWatch(builder);
+  if (current !== entry.transient.silenceWatch) return builder.build(NO_RESPONSE);
+  // The heartbeats of classic members follow their own interval, and are not recorded.
+  const migration = isMigrating(entry.group) ? 'the group was migrating' : undefined;
+  const overdueIds = migration ? new Set<string>() : findOverdue(builder, current);
+  const disturbance = migration ?? findDisturbance(builder, overdueIds.size, reachability);
+  const watch = disturbance === undefined ? current : { ...current, period: { disturbance } };
+  if (overdueIds.size === 0) {
+    schedule(builder, { ...watch, obstacles: NO_OBSTACLES, removal: undefined });
+    return builder.build(NO_RESPONSE);
+  }
+  const overdue = [...overdueIds].map((id) => examine(builder, id, watch, reachability));
+  const suspects = overdue.filter(({ doubt }) => doubt === undefined);
+  // This starts before the deadline, so that the changelogs are measured by then.
+  const costs = findCosts(
+    builder,
+    suspects.map(({ members }) => members),
+    (processId) => !overdueIds.has(processId),
+  );
+  const costOf = new Map(suspects.map((suspect, index) => [suspect, costs[index]]));
+  const staying = new Map<string, Cost>();
+  const removedIds: string[] = [];
+  for (const process of overdue) {
+    const { processId, members, remainingMs, isDue, doubt } = process;
+    if (doubt === undefined ? remainingMs > 0 : !isDue) continue;
+    const obstacle = doubt ?? costOf.get(process);
+    if (obstacle !== undefined) staying.set(processId, obstacle);
+    else removedIds.push(...members.map(({ memberId }) => memberId));
+  }
+  explainObstacles(builder, staying, watch.obstacles);
+  const obstacles = new Map(Array.from(staying, ([processId, { text }]) => [processId, text]));
+  schedule(builder, { ...watch, obstacles, removal: nextRemoval(builder, suspects) });
+  if (removedIds.length > 0)
+    removeProcess(builder, removedIds, `its process was silent for ${watch.timeoutMs} ms`);
+  return builder.build(NO_RESPONSE);
+}
+
+/** Returns the group's watch, after starting, restarting or ending it as necessary. */
+function currentWatch(builder: DecisionBuilder): SilenceWatch | undefined {
+  const { group, transient, context } = builder;
+  const { settings, nowMs } = context;
+  const watch = transient.silenceWatch;
+  const isWatched =
+    isTakeoverInEffect(group, settings) &&
+    transient.configured !== undefined &&
+    transient.configured.problem === undefined;
+  if (!isWatched) {
+    if (watch !== undefined) builder.updateTransient({ silenceWatch: undefined });
+    return undefined;
+  }
+  const { takeoverTimeoutMs: timeoutMs, heartbeatIntervalMs: intervalMs } = settings;
+  const isUnchanged = watch?.timeoutMs === timeoutMs && watch.intervalMs === intervalMs;
+  if (isUnchanged && Math.abs(nowMs - watch.checkAtMs) <= DISTURBING_DELAY_MS) return watch;
+  const disturbance = isUnchanged
+    ? 'Headgate stalled or its clock was set'
+    : 'the takeover timeout took effect';
+  schedule(builder, {
+    timeoutMs,
+    intervalMs,
+    startedAtMs: nowMs,
+    period: { disturbance },
+    obstacles: NO_OBSTACLES,
+    removal: undefined,
+  });
+  return builder.transient.silenceWatch;
+}
+
+/** Regular checks fall on the same instants in all groups, so that they share one wake-up. */
+function schedule(builder: DecisionBuilder, watch: Omit<SilenceWatch, 'checkAtMs'>): void {
+  const { nowMs } = builder.context;
+  const regularMs = SUSPECT_CHECK_INTERVAL_MS - (nowMs % SUSPECT_CHECK_INTERVAL_MS);
+  const remainingMs = (watch.removal?.deadlineMs ?? nowMs) - nowMs;
+  const delayMs = remainingMs > 0 ? Math.min(remainingMs, regularMs) : regularMs;
+  builder.addEffect({ type: 'armSilenceCheck', delayMs });
+  builder.updateTransient({ silenceWatch: { ...watch, checkAtMs: nowMs + delayMs } });
+}
+
+/** Returns the ids of the processes from which no heartbeat has been accepted lately. */
+function findOverdue(builder: DecisionBuilder, { intervalMs }: SilenceWatch): Set<string> {
+  const { nowMs } = builder.context;
+  const isHeard = (memberId: string): boolean =>
+    isWithin(INTERVALS.overdue * intervalMs, builder.transientOf(memberId).accepted?.atMs, nowMs);
+  const overdueIds = new Set<string>();
+  for (const [processId, memberIds] of builder.group.processMembers.entries())
+    if (!memberIds.some(isHeard)) overdueIds.add(processId);
+  return overdueIds;
+}
+
+function findDisturbance(
+  { group, context }: DecisionBuilder,
+  overdueCount: number,
+  reachability: Reachability,
+): string | undefined {
+  if (reachability.msSinceOutage <= CHECK_GAP_MAX_MS) return 'a broker was unreachable';
+  if ((context.ownDelayMs?.(CHECK_GAP_MAX_MS) ?? 0) > DISTURBING_DELAY_MS)
+    return 'Headgate kept its clients waiting';
+  const isMajority = 2 * overdueCount > group.processMembers.size;
+  return (
+    reachability.findDisturbance?.(CHECK_GAP_MAX_MS) ??
+    (isMajority ? 'most processes were overdue' : undefined)
+  );
+}
+
+function examine(
+  builder: DecisionBuilder,
+  processId: string,
+  { timeoutMs, startedAtMs, period }: SilenceWatch,
+  { silenceMs }: Reachability,
+): OverdueProcess {
+  const { nowMs, settings } = builder.context;
+  const members = membersOfProcess(builder.group, processId);
+  const states = members.map(({ memberId }) => builder.transientOf(memberId));
+  const sessionSilenceMs = Math.min(...members.map(({ memberId }) => silenceMs(memberId)));
+  const remainingMs = timeoutMs - Math.ceil(sessionSilenceMs);
+  const acceptedAtMs = Math.max(...states.map(({ accepted }) => accepted?.atMs ?? 0));
+  // A process that has not been heard yet may still be on a longer heartbeat interval.
+  const heardAtMs =
+    acceptedAtMs >= startedAtMs ? acceptedAtMs : startedAtMs + flooredIntervalMs(settings);
+  const isDue = nowMs - heardAtMs >= timeoutMs;
+  const findDoubt = (): string | undefined => {
+    if (!states.some(({ accepted }) => accepted?.period === period))
+      return `it has not been heard since ${period.disturbance}`;
+    if (!states.every(isJavaClient)) return 'it has a member that is not a Java client';
+    if (states.some(({ connection }) => connection?.state === 'lost'))
+      return 'it has lost a connection and may be reconnecting';
+    // A rejected heartbeat extends the session, as does the outage of a group in direct mode.
+    if (isDue && remainingMs > SUSPECT_CHECK_INTERVAL_MS) return 'its session has been extended';
+    return undefined;
+  };
+  const text = findDoubt();
+  return { processId, members, remainingMs, isDue, doubt: text ? { text } : undefined };
+}
+
+/** A deadline that has just passed still counts, because a late report may complete the evidence. */
+function nextRemoval(
+  { group, context }: DecisionBuilder,
+  suspects: readonly OverdueProcess[],
+): DueRemoval | undefined {
+  if (suspects.length === 0) return undefined;
+  const upcoming = suspects.filter(({ remainingMs }) => remainingMs > 0);
+  const remainingMs =
+    upcoming.length > 0
+      ? Math.min(...upcoming.map((process) => process.remainingMs))
+      : Math.max(...suspects.map((process) => process.remainingMs));
+  const members = suspects.flatMap((process) => process.members);
+  return { deadlineMs: context.nowMs + remainingMs, heirProcessIds: findHeirs(group, members) };
+}
+
+/** Journals each process once. Those that stay for the same reason share a line. */
+function explainObstacles(
+  builder: DecisionBuilder,
+  staying: ReadonlyMap<string, Cost>,
+  explained: SilenceWatch['obstacles'],
+): void {
+  const lines = new Map<string, Cost & { readonly processIds: string[] }>();
+  for (const [processId, cost] of staying) {
+    if (explained.has(processId)) continue;
+    const line = lines.get(cost.text) ?? { ...cost, processIds: [] };
+    lines.set(cost.text, line);
+    line.processIds.push(processId);
+  }
+  for (const { text, task, processIds } of lines.values()) {
+    const others =
+      processIds.length > 1 ? `; the same holds for ${processIds.length - 1} more` : '';
+    builder.explain(
+      `Process ${processIds[0]} is overdue but stays, because ${text}${others}`,
+      task === undefined ? NOTE : { kind: 'note', tasks: [task] },
+    );
+  }
+}

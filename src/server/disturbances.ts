@@ -1,0 +1,134 @@
+/**
+ * Notices when a member's request may have kept it from sending heartbeats, so that its silence is not
+ * taken for a failure. A client's heartbeats share a connection with its commits and offset fetches.
+ */
+
+import type { Clock } from '../../actors/ports.ts';
+import { DISTURBING_DELAY_MS } from '../../machines/model/timing.ts';
+import { responseBody } from '../gateway/proxy/local-response.ts';
+import { readGroupId, readPrefix } from '../gateway/proxy/request-prefix.ts';
+import { apis, type ResponseOf } from '../wire/apis.ts';
+import { ERROR_CODES } from '../wire/errors.ts';
+import { OFFSET_FETCH_GROUPS_SINCE } from '../wire/messages/offset-fetch.ts';
+import type { Handler, HandlerResult, IncomingRequest } from './dispatch.ts';
+import type { HandlerEntry } from './handler-table.ts';
+import type { Stage } from './pipeline.ts';
+
+const MEMBER_APIS = [
+  'StreamsGroupHeartbeat',
+  'StreamsGroupTopologyDescriptionUpdate',
+  'OffsetCommit',
+  'TxnOffsetCommit',
+  'OffsetFetch',
+] as const;
+
+type MemberApi = (typeof MEMBER_APIS)[number];
+
+type TakeoverSettings = {
+  /** Whether any group has a takeover timeout. */
+  readonly hasTakeovers: boolean;
+  group(groupId: string): { readonly takeoverTimeoutMs: number };
+};
+
+const UNANSWERED = 'Headgate was slow to answer a request of the group';
+/** No check asks for a disturbance that ended longer ago. */
+const KEPT_MS = 10_000;
+
+export class Disturbances {
+  readonly #settings: TakeoverSettings;
+  readonly #clock: Clock;
+  /** Each group's unanswered requests, oldest first. */
+  readonly #pending = new Map<string, Set<{ readonly startMs: number }>>();
+  /** Each group's latest disturbance, in the order of recording. */
+  readonly #latest = new Map<string, { readonly endMs: number; readonly text: string }>();
+
+  constructor(settings: TakeoverSettings, clock: Clock) {
+    this.#settings = settings;
+    this.#clock = clock;
+  }
+
+  /** Returns a disturbance of the group within the period, as a clause that follows "since". */
+  find(groupId: string, periodMs: number): string | undefined {
+    const nowMs = this.#clock.monotonicMs();
+    const [oldest] = this.#pending.get(groupId) ?? [];
+    if (oldest !== undefined && nowMs - oldest.startMs >= DISTURBING_DELAY_MS) return UNANSWERED;
+    const latest = this.#latest.get(groupId);
+    return latest !== undefined && nowMs - latest.endMs <= periodMs ? latest.text : undefined;
+  }
+
+  readonly stage: Stage = (next) =>
+    MEMBER_APIS.flatMap((api): HandlerEntry[] => {
+      const handler = next.get(apis[api].key);
+      if (handler === undefined) return [];
+      const watching: Handler = (request) => {
+        const groupId = this.#settings.hasTakeovers ? groupIdOf(api, request) : undefined;
+        return groupId !== undefined && this.#settings.group(groupId).takeoverTimeoutMs > 0
+          ? this.#watch(groupId, api, request, handler)
+          : handler(request);
+      };
+      return [[apis[api].key, watching]];
+    });
+
+  async #watch(
+    groupId: string,
+    api: MemberApi,
+    request: IncomingRequest,
+    handler: Handler,
+  ): Promise<HandlerResult> {
+    const entry = { startMs: this.#clock.monotonicMs() };
+    const pending = this.#pending.get(groupId) ?? new Set();
+    this.#pending.set(groupId, pending.add(entry));
+    try {
+      const result = await handler(request);
+      if (typeof result !== 'string') this.#inspect(groupId, responseBody(api, request, result));
+      return result;
+    } finally {
+      pending.delete(entry);
+      if (pending.size === 0) this.#pending.delete(groupId);
+      if (this.#clock.monotonicMs() - entry.startMs >= DISTURBING_DELAY_MS)
+        this.#record(groupId, UNANSWERED);
+    }
+  }
+
+  /** A client sends nothing on a throttled connection, and no heartbeat while it looks for its coordinator. */
+  #inspect(groupId: string, response: ResponseOf<MemberApi>): void {
+    const { throttleTimeMs } = response;
+    if (throttleTimeMs > 0) this.#record(groupId, 'a broker throttled the group', throttleTimeMs);
+    else if (errorCodesOf(response).some(startsLookup))
+      this.#record(groupId, 'a member had to look up its coordinator');
+  }
+
+  #record(groupId: string, text: string, remainingMs = 0): void {
+    const nowMs = this.#clock.monotonicMs();
+    const endMs = nowMs + remainingMs;
+    if (endMs < (this.#latest.get(groupId)?.endMs ?? endMs)) return;
+    this.#latest.delete(groupId);
+    for (const [id, earlier] of this.#latest) {
+      if (nowMs - earlier.endMs < KEPT_MS) break;
+      this.#latest.delete(id);
+    }
+    this.#latest.set(groupId, { endMs, text });
+  }
+}
+
+/** A member fetches the offsets of only one group. Versions that cannot be decoded are not a member's. */
+function groupIdOf(api: MemberApi, request: IncomingRequest): string | undefined {
+  if (request.apiVersion < apis[api].minVersion || request.apiVersion > apis[api].maxVersion)
+    return undefined;
+  if (api !== 'OffsetFetch' || request.apiVersion < OFFSET_FETCH_GROUPS_SINCE)
+    return readGroupId(request);
+  return readPrefix(request, (reader) =>
+    reader.uvarint() === 2 ? reader.compactStr() : undefined,
+  );
+}
+
+function errorCodesOf(response: ResponseOf<MemberApi>): number[] {
+  if ('groups' in response)
+    return [response.errorCode, ...response.groups.map(({ errorCode }) => errorCode)];
+  if ('errorCode' in response) return [response.errorCode];
+  return response.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode));
+}
+
+function startsLookup(code: number): boolean {
+  return code === ERROR_CODES.NOT_COORDINATOR || code === ERROR_CODES.COORDINATOR_NOT_AVAILABLE;
+}
