@@ -73,6 +73,8 @@ export class Application implements Steps {
   readonly #run: Run;
   readonly #measurement: Measurement;
   #gateway: Gateway | undefined;
+  /** The instance that still runs in the JVM of the batch's victims. */
+  #victim: string | undefined;
   #error: string | undefined;
   #isFinished = false;
   #step: string | undefined;
@@ -83,6 +85,7 @@ export class Application implements Steps {
   constructor(spec: Case, index: number, batch: Batch, run: Run) {
     this.id = `g${index}`;
     this.case = spec;
+    this.#victim = spec.plan.victim;
     this.#index = index;
     this.#batch = batch;
     this.#run = run;
@@ -235,7 +238,7 @@ export class Application implements Steps {
 
   /** Frees the CPU for the cases that are still running. */
   async tearDown(): Promise<void> {
-    const live = [...this.#measurement.live].filter((name) => name !== this.case.plan.victim);
+    const live = [...this.#measurement.live].filter((name) => name !== this.#victim);
     await Promise.allSettled(live.map((instance) => this.#call('close', instance)));
     if (this.case.plan.victim !== undefined) this.#gateway?.stop();
   }
@@ -264,15 +267,27 @@ export class Application implements Steps {
     await Promise.race([host.call('holdCommits', { timeoutMs: HOLD_TIMEOUT_MS }), host.exited]);
   }
 
-  /** The victims of a batch share a JVM, so the first call kills all of them. */
   killVictim(): void {
-    const { plan } = this.case;
-    if (plan.victim === undefined || this.#victimHost.isKilled) return;
-    this.#victimHost.kill();
+    this.#failVictims('kill');
+  }
+
+  freezeVictim(): void {
+    this.#failVictims('freeze');
+  }
+
+  /**
+   * The victims of a batch share a JVM, so the first call strikes all of them. A victim that starts
+   * again runs beside the other instances.
+   */
+  #failVictims(failure: 'kill' | 'freeze'): void {
+    const victim = this.#victim;
+    if (victim === undefined) return;
+    this.#victimHost[failure]();
     for (const other of this.#batch.applications) {
-      other.#measurement.note(`${plan.victim} KILL`);
-      other.#measurement.interrupt(plan.victim);
-      other.#measurement.remove(plan.victim);
+      other.#victim = undefined;
+      other.#measurement.note(`${victim} ${failure.toUpperCase()}`);
+      other.#measurement.interrupt(victim);
+      other.#measurement.remove(victim);
     }
   }
 
@@ -331,7 +346,7 @@ export class Application implements Steps {
 
   /** `Headgate.drain` covers all of a group's instances in a JVM, so such a batch separates them. */
   #hostOf(instance: string): Host {
-    if (instance === this.case.plan.victim) return this.#victimHost;
+    if (instance === this.#victim) return this.#victimHost;
     const isSeparate = this.#batch.applications.some((other) => other.case.drain === 'call');
     return isSeparate ? this.#testbed.host(`instance-${instance}`) : this.#testbed.host();
   }

@@ -150,6 +150,8 @@ async function measureBatch(
       await measure(application);
     }),
   );
+  // A frozen JVM must keep its connections open until the last group of the batch has finished.
+  if (applications[0]?.case.plan.victim !== undefined) testbed.host(id).kill();
   if (!testbed.isInterrupted) await testbed.host().call('stopTrickle', { name: id });
 }
 

@@ -26,11 +26,20 @@ const MODIFIERS: Readonly<Record<string, RegExp>> = {
 /** The client settings that docs/deployment.md recommends for short handovers. */
 export const SHORT_HANDOVERS = ['poll.ms=20', 'fetch.max.wait.ms=100', 'linger.ms=10'];
 
-/** The group configs that docs/deployment.md recommends for a group with standbys. */
+/** The group config that docs/applications.md recommends for a group with standbys. */
+export const TAKEOVER_TIMEOUT = { 'streams.takeover.timeout.ms': 4000 } as const;
+
+/** The group configs for faster takeovers on a release that has no takeover timeout. */
 export const SHORT_HEARTBEATS = {
   'streams.heartbeat.interval.ms': 1000,
   'streams.disconnect.timeout.ms': 3000,
 } as const;
+
+const headgateTuning = (groupConfig: Readonly<Record<string, number>>): string[] => [
+  'standbys=1',
+  ...Object.entries(groupConfig).map((entry) => entry.join('=')),
+  ...SHORT_HANDOVERS,
+];
 
 /** What `tuned=true` stands for. A group can set all of this on a server with default settings. */
 const TUNING: Readonly<Record<Coordinator, readonly string[]>> = {
@@ -39,12 +48,10 @@ const TUNING: Readonly<Record<Coordinator, readonly string[]>> = {
     ...['standbys=1', 'leave=true', 'heartbeat.interval.ms=1000', 'session.timeout.ms=6000'],
     ...['probing.rebalance.interval.ms=60000', ...SHORT_HANDOVERS],
   ],
-  headgate: [
-    'standbys=1',
-    ...Object.entries(SHORT_HEARTBEATS).map((entry) => entry.join('=')),
-    ...SHORT_HANDOVERS,
-  ],
+  headgate: headgateTuning(TAKEOVER_TIMEOUT),
 };
+/** No release that an arm can name has the takeover timeout. */
+const RELEASE_TUNING = headgateTuning(SHORT_HEARTBEATS);
 
 /** Input records per second and task. */
 export const DEFAULT_RATE = 2;
@@ -104,7 +111,9 @@ export function parseCase(title: string): Case {
   const headgateSettings: Record<string, string> = {};
   const properties: Record<string, string> = {};
   const isTuned = modifiers.includes('tuned=true');
-  for (const modifier of [...(isTuned ? TUNING[coordinator] : []), ...modifiers]) {
+  const isRelease = modifiers.some((modifier) => modifier.startsWith('release='));
+  const tuning = isRelease ? RELEASE_TUNING : TUNING[coordinator];
+  for (const modifier of [...(isTuned ? tuning : []), ...modifiers]) {
     const [key = '', value] = modifier.split(/=(.*)/);
     if (value === undefined) throw invalid(`expected KEY=VALUE instead of "${modifier}"`);
     if (key.startsWith('streams.')) groupConfig[key] = value;

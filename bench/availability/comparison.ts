@@ -1,7 +1,7 @@
 // Sets the arms of each operation side by side, and compares Headgate with the best of Kafka's.
 
 import { formatNumber } from '../lib/output.ts';
-import { type Case, COORDINATORS, type Coordinator, parseCase, workloadOf } from './case.ts';
+import { type Case, COORDINATORS, type Coordinator, workloadOf } from './case.ts';
 import {
   applicationOf,
   type Cell,
@@ -15,6 +15,7 @@ import {
   type Outcome,
   rankOf,
   settingsOf,
+  tuningOf,
   UNBALANCED_NOTE,
 } from './table.ts';
 
@@ -38,15 +39,14 @@ const COORDINATOR_NAMES: Readonly<Record<Coordinator, string>> = {
 
 /** Names the coordinator and every setting in which an arm differs from the defaults. */
 export function nameOf(spec: Case): string {
-  const { scenario, coordinator, isTuned, standbys, drain } = spec;
-  const tuned = isTuned ? parseCase(`${scenario}:${coordinator}+tuned=true`) : undefined;
-  const implied = tuned === undefined ? [] : settingsOf(tuned);
+  const { coordinator, isTuned, standbys, drain } = spec;
+  const tuned = tuningOf(spec);
   const settings = [
     isTuned && 'tuned',
     standbys !== (tuned?.standbys ?? 0) && (standbys === 1 ? 'a standby' : `${standbys} standbys`),
     spec.leaves && !tuned?.leaves && 'a leave on close',
     spec.isStatic && 'static members',
-    ...settingsOf(spec).filter((setting) => !implied.includes(setting)),
+    ...settingsOf(spec),
   ].filter(Boolean);
   return [
     COORDINATOR_NAMES[coordinator] + (spec.release ? ` ${spec.release}` : ''),
@@ -67,7 +67,8 @@ export function comparisonsOf(runs: readonly (readonly Outcome[])[]): Comparison
         applicationOf(a.spec).localeCompare(applicationOf(b.spec), 'en') ||
         rankOf(a.spec) - rankOf(b.spec),
     )
-    .map((entries) => {
+    .flatMap(separateStaticMembers)
+    .map(({ entries, suffix }) => {
       const [{ spec }] = entries;
       const arms = groupBy(entries, nameOf)
         .map((own) => ({ ...cellOf(own), name: nameOf(own[0].spec), spec: own[0].spec }))
@@ -75,9 +76,21 @@ export function comparisonsOf(runs: readonly (readonly Outcome[])[]): Comparison
       const [baseline] = arms
         .filter((arm) => arm.spec.coordinator !== 'headgate' && arm.pauseTaskS !== undefined)
         .sort((a, b) => (a.pauseTaskS ?? 0) - (b.pauseTaskS ?? 0));
-      const operation = OPERATIONS[spec.scenario] ?? spec.scenario;
+      const operation = (OPERATIONS[spec.scenario] ?? spec.scenario) + suffix;
       return { operation, variant: applicationOf(spec), arms, baseline };
     });
+}
+
+/** If Headgate ran with both kinds of members, each kind is compared with the same kind on Kafka. */
+function separateStaticMembers(
+  entries: [Entry, ...Entry[]],
+): { entries: [Entry, ...Entry[]]; suffix: string }[] {
+  const suffixOf = ({ isStatic }: Case) => (isStatic ? ', static members' : '');
+  const own = entries.filter(({ spec }) => spec.coordinator === 'headgate');
+  if (groupBy(own, suffixOf).length < 2) return [{ entries, suffix: '' }];
+  return groupBy(entries, suffixOf)
+    .map((kind) => ({ entries: kind, suffix: suffixOf(kind[0].spec) }))
+    .sort((a, b) => a.suffix.length - b.suffix.length);
 }
 
 function groupBy(entries: readonly Entry[], keyOf: (spec: Case) => string): [Entry, ...Entry[]][] {
@@ -102,10 +115,17 @@ function compareArms(a: Arm, b: Arm): number {
   return differences.find((difference) => difference !== 0) ?? a.name.localeCompare(b.name, 'en');
 }
 
-/** Returns the paused task-seconds of a Headgate arm relative to the baseline, if that paused at all. */
-export function ratioOf({ spec, pauseTaskS }: Arm, { baseline }: Comparison): number | undefined {
-  if (spec.coordinator !== 'headgate' || pauseTaskS === undefined) return undefined;
-  return baseline?.pauseTaskS ? pauseTaskS / baseline.pauseTaskS : undefined;
+type Figure = 'pauseTaskS' | 'replicaRecords';
+
+/** Returns a figure of a Headgate arm relative to that of the baseline, unless the latter is 0. */
+export function ratioOf(
+  arm: Arm,
+  { baseline }: Comparison,
+  figure: Figure = 'pauseTaskS',
+): number | undefined {
+  const [own, reference] = [arm[figure], baseline?.[figure]];
+  if (arm.spec.coordinator !== 'headgate' || own === undefined) return undefined;
+  return reference ? own / reference : undefined;
 }
 
 export function formatSeconds(value: number | undefined, decimals = 0): string {
@@ -120,16 +140,21 @@ function formatRange({ range }: Cell): string {
 /** Formats one Markdown table for each comparison. */
 export function formatComparisons(comparisons: readonly Comparison[]): string {
   const tables = comparisons.map((comparison) => {
+    const hasReplicas = comparison.arms.some(({ replicaRecords }) => replicaRecords);
+    const ratio = (arm: Arm, figure: Figure) =>
+      arm === comparison.baseline ? 'baseline' : formatNumber(ratioOf(arm, comparison, figure), 2);
     const header = [
       ...[formatTitle(comparison), 'Task-seconds', 'Ratio'],
       ...['Median pause', 'Longest pause', 'Duration', 'Balanced after'],
+      ...(hasReplicas ? ['Replica records', 'Ratio'] : []),
     ];
     const lines = comparison.arms.map((arm) => [
       arm.name,
       formatCell(arm) + formatRange(arm),
-      arm === comparison.baseline ? 'baseline' : formatNumber(ratioOf(arm, comparison), 2),
+      ratio(arm, 'pauseTaskS'),
       ...[arm.moves?.medianS, arm.moves?.longestS].map((value) => formatSeconds(value, 2)),
       ...[arm.operationS, arm.balancedS].map((value) => formatSeconds(value)),
+      ...(hasReplicas ? [formatNumber(arm.replicaRecords), ratio(arm, 'replicaRecords')] : []),
     ]);
     return markdownTable(header, lines);
   });

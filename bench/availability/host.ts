@@ -13,12 +13,13 @@ export class Host {
   readonly exited: Promise<unknown>;
   readonly #child: ChildProcess;
   readonly #replies: ((reply: Reply) => void)[] = [];
+  #isKilled = false;
 
   constructor(name: string, child: ChildProcess, onEvent: (event: HostEvent) => void) {
     this.#child = child;
     this.exited = new Promise((resolve) => child.once('exit', resolve));
     child.on('exit', (code, signal) => {
-      if (child.killed || EXIT_CODES_OF_INTERRUPTION.includes(code ?? 0)) return;
+      if (this.#isKilled || EXIT_CODES_OF_INTERRUPTION.includes(code ?? 0)) return;
       throw new Error(`The JVM "${name}" exited with ${signal ?? code}. Use --keep for its log.`);
     });
     child.stdin?.on('error', () => {});
@@ -32,10 +33,6 @@ export class Host {
     });
   }
 
-  get isKilled(): boolean {
-    return this.#child.killed;
-  }
-
   call(op: string, args: object): Promise<void> {
     return new Promise((resolve, reject) => {
       const id = this.#replies.length;
@@ -44,7 +41,17 @@ export class Host {
     });
   }
 
+  freeze(): void {
+    this.#child.kill('SIGSTOP');
+  }
+
+  resume(): void {
+    this.#child.kill('SIGCONT');
+  }
+
+  /** This also ends a frozen JVM. */
   kill(): void {
+    this.#isKilled = true;
     this.#child.kill('SIGKILL');
   }
 }

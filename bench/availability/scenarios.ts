@@ -6,6 +6,8 @@ export type Steps = {
   /** Stops the victim between its offset commit and the end of its transaction. */
   holdVictimInTransaction(): Promise<void>;
   killVictim(): void;
+  /** Stops the victim for good. Like a failed host, it falls silent and closes no connection. */
+  freezeVictim(): void;
   wait(seconds: number): Promise<unknown>;
   running(instance: string): Promise<unknown>;
   /** Waits until the tasks are evenly spread, and each has a caught-up standby if the arm has standbys. */
@@ -18,7 +20,7 @@ export type Scenario = {
   readonly instances: readonly string[];
   readonly standbys?: number;
   readonly isExactlyOnce?: true;
-  /** This instance runs in a separate JVM, so that it can be killed. */
+  /** This instance runs in a separate JVM, so that it can be killed or frozen. */
   readonly victim?: string;
   /** These of the 12 tasks get ten times the input once the measurement starts. */
   readonly hotTasks?: readonly number[];
@@ -28,6 +30,7 @@ export type Scenario = {
 };
 
 const DOWN_S = 10;
+const RESTART_S = 5;
 const READY_S = 15;
 /** With a 30 s load window, there is time for two swaps and then two windows without a move. */
 const SKEW_S = 180;
@@ -76,6 +79,16 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     },
   },
   kill: { instances: THREE, standbys: 1, victim: 'a', act: (steps) => steps.killVictim() },
+  freeze: { instances: THREE, standbys: 1, victim: 'a', act: (steps) => steps.freezeVictim() },
+  'kill-and-restart': {
+    instances: THREE,
+    victim: 'a',
+    async act(steps) {
+      steps.killVictim();
+      await steps.wait(RESTART_S);
+      await steps.start('a');
+    },
+  },
   'kill-in-transaction': {
     instances: THREE,
     standbys: 1,

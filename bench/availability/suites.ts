@@ -56,24 +56,53 @@ const HEADGATE = { standby: 'headgate+standbys=1', tuned: 'headgate+tuned=true' 
 /** An instance that returns with its disk needs no replacement for its standbys. */
 const RESTART_DRAIN = '+drain=active-only';
 
+const TUNED = [CLASSIC.tuned, HEADGATE.tuned];
+/** The tuned classic arm still leaves on close, because a restart outlasts its session. */
+const TUNED_STATIC = TUNED.map((arm) => `${arm}+static=true`);
+const DEFAULT_STATIC = ['kafka-classic+static=true', 'headgate+static=true'];
+
+/** The arms that run a scenario at the same time. */
+type Operation = readonly [scenario: string, arms: readonly string[]];
+
 /** The longest operations come first, so that the others fill the room that they leave. */
-const TUNED_ARMS: Readonly<Record<string, readonly string[]>> = {
+const TUNED_OPERATIONS: readonly Operation[] = [
   // With the default probing interval, the classic protocol would take hours.
-  'patient-surge': [CLASSIC.tuned, HEADGATE.tuned, `${HEADGATE.tuned}+drain=true`],
-  surge: [CLASSIC.tuned, 'kafka-streams+tuned=true', HEADGATE.tuned, 'headgate+drain=true'],
-  kill: [...Object.values(CLASSIC), ...Object.values(HEADGATE)],
-  'rolling-restart': [
-    ...Object.values(CLASSIC),
-    ...Object.values(HEADGATE).flatMap((arm) => [arm, arm + RESTART_DRAIN]),
+  ['patient-surge', [...TUNED, `${HEADGATE.tuned}+drain=true`]],
+  ['surge', [CLASSIC.tuned, 'kafka-streams+tuned=true', HEADGATE.tuned, 'headgate+drain=true']],
+  ['kill', [...Object.values(CLASSIC), ...Object.values(HEADGATE)]],
+  [
+    'rolling-restart',
+    [
+      ...Object.values(CLASSIC),
+      ...Object.values(HEADGATE).flatMap((arm) => [arm, arm + RESTART_DRAIN]),
+    ],
   ],
-};
+  ['freeze', TUNED],
+  ['kill', TUNED_STATIC],
+  ['rolling-restart', TUNED_STATIC],
+  ['kill-and-restart', DEFAULT_STATIC],
+];
+
+const TAKEOVER_OPERATIONS: readonly Operation[] = [
+  ['freeze', TUNED],
+  ['kill', TUNED_STATIC],
+  ['kill', TUNED],
+  ['rolling-restart', TUNED_STATIC],
+  ['rolling-restart', TUNED],
+  ['kill-and-restart', DEFAULT_STATIC],
+];
 
 /** Frequent input shows the pause of each moved task. */
 const timed = (scenario: string, arm: string) => `${scenario}:${arm}+rate=10`;
 
-const tunedCases = Object.entries(TUNED_ARMS).flatMap(([scenario, arms]) =>
-  [1, 2, 3].flatMap((round) => arms.map((arm) => `${timed(scenario, arm)}#${round}`)),
-);
+/** Returns three groups of each arm. The labels give static members batches of their own. */
+function threeRounds(operations: readonly Operation[]): string[] {
+  return operations.flatMap(([scenario, arms]) =>
+    [1, 2, 3].flatMap((round) =>
+      arms.map((arm) => `${timed(scenario, arm)}#${arm.includes('static') ? 's' : ''}${round}`),
+    ),
+  );
+}
 
 const quickCases = [
   ...['kafka-streams', CLASSIC.defaults, CLASSIC.tuned],
@@ -126,7 +155,8 @@ const crashCases = [
 
 export const SUITES: Readonly<Record<string, readonly string[]>> = {
   quick: quickCases,
-  tuned: tunedCases,
+  tuned: threeRounds(TUNED_OPERATIONS),
+  takeovers: threeRounds(TAKEOVER_OPERATIONS),
   headline: [
     ...casesOf(ROWS, '', HEADGATE_GROUPS),
     ...casesOf(ROWS, '+direct=true', 1).filter((title) => title.includes(':headgate')),

@@ -12,6 +12,7 @@ export type Outcome = Pick<CaseResult, 'scenario' | 'arm' | 'pauseTaskS' | 'bala
   readonly handovers?: readonly { readonly seconds: number }[];
   readonly movedPauses?: readonly { readonly seconds: number }[];
   readonly operationS?: number | null;
+  readonly restored?: { readonly replica: number };
 };
 
 export type Pauses = {
@@ -34,6 +35,8 @@ export type Cell = {
   readonly operationS: number | undefined;
   /** Undefined unless all those groups ended balanced. */
   readonly balancedS: number | undefined;
+  /** The records restored for standbys and warm-ups. */
+  readonly replicaRecords: number | undefined;
   readonly counted: number;
   readonly groups: number;
 };
@@ -63,6 +66,8 @@ export const OPERATIONS: Readonly<Record<string, string>> = {
   'patient-surge': 'Patient surge',
   'rolling-restart': 'Rolling restart',
   kill: 'Crash',
+  freeze: 'Frozen process',
+  'kill-and-restart': 'Crash and restart',
   'kill-in-transaction': 'Crash inside a transaction',
   'kill-during-scale-out': 'Crash during a scale-out',
   skew: 'Skewed input',
@@ -116,8 +121,20 @@ export function rowsOf(runs: readonly (readonly Outcome[])[]): Row[] {
 
 const titleOf = (spec: Case) => `${operationOf(spec)}; ${variantOf(spec)}`;
 
-/** Returns the settings of an arm that have no shorthand, as `KEY=VALUE`. */
-export function settingsOf({ groupConfig, properties, headgateSettings }: Case): string[] {
+/** Returns the case with no other setting than `tuned=true`, or undefined if it is not tuned. */
+export function tuningOf({ scenario, coordinator, isTuned, release }: Case): Case | undefined {
+  const build = release ? `+release=${release}` : '';
+  return isTuned ? parseCase(`${scenario}:${coordinator}${build}+tuned=true`) : undefined;
+}
+
+/** Returns the settings of an arm that have no shorthand and are not part of its tuning, as `KEY=VALUE`. */
+export function settingsOf(spec: Case): string[] {
+  const tuned = tuningOf(spec);
+  const implied = tuned === undefined ? [] : allSettingsOf(tuned);
+  return allSettingsOf(spec).filter((setting) => !implied.includes(setting));
+}
+
+function allSettingsOf({ groupConfig, properties, headgateSettings }: Case): string[] {
   return [groupConfig, properties, headgateSettings].flatMap((settings) =>
     Object.entries(settings).map((entry) => entry.join('=')),
   );
@@ -148,7 +165,11 @@ export function applicationOf(spec: Case): string {
 }
 
 function variantOf(spec: Case): string {
-  const arm = [spec.isStatic && 'static members', spec.leaves && 'leave=true'];
+  const arm = [
+    spec.isTuned && 'tuned',
+    spec.isStatic && 'static members',
+    spec.leaves && 'leave=true',
+  ];
   return [applicationOf(spec), ...arm, ...settingsOf(spec)].filter(Boolean).join(', ');
 }
 
@@ -167,6 +188,7 @@ export function cellOf(entries: readonly Entry[]): Cell {
     moves: pausesOf(counted, 'movedPauses'),
     operationS: medianOfAll(counted.map(({ operationS }) => operationS)),
     balancedS: medianOfAll(counted.map(({ balancedS }) => balancedS)),
+    replicaRecords: medianOfAll(counted.map(({ restored }) => restored?.replica)),
     counted: counted.length,
     groups: entries.length,
   };

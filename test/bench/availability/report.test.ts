@@ -94,7 +94,7 @@ describe('the availability report', () => {
           .filter((arm) => arm.spec.coordinator === 'headgate' && !ratioOf(arm, comparison))
           .map(() => comparison.operation),
       );
-    for (const suite of ['quick', 'tuned', 'headline', 'parallel'])
+    for (const suite of ['quick', 'tuned', 'takeovers', 'headline', 'parallel'])
       expect(without(suite), suite).to.deep.equal([]);
     for (const suite of ['exactly-once', 'static', 'memory'])
       expect(without(suite), suite).to.deep.equal(['Scale-in', 'Surge deployment']);
@@ -108,6 +108,52 @@ describe('the availability report', () => {
         expect(isFair, `${suite}: ${operation}`).to.equal(classic.length > 0);
       }
     }
+  });
+
+  it('compares static members with static members, if Headgate ran with both kinds', () => {
+    const comparisons = comparisonsOf([
+      [
+        outcome('kill:headgate+static=true', 10),
+        outcome('kill:kafka-classic+static=true', 20),
+        outcome('kill:headgate', 10),
+        outcome('kill:kafka-classic', 40),
+      ],
+    ]);
+    const ratios = comparisons.map((comparison) => [
+      comparison.operation,
+      ...comparison.arms.flatMap((arm) => ratioOf(arm, comparison) ?? []),
+    ]);
+    expect(ratios).to.deep.equal([
+      ['Crash', 0.25],
+      ['Crash, static members', 0.5],
+    ]);
+  });
+
+  it("divides the median of the restored replica records by the baseline's", () => {
+    const restoring = (arm: string, replica: number) =>
+      outcome(`rolling-restart:${arm}`, 10, { restored: { replica } });
+    const own = [100, 200, 900].map((records) => restoring(`headgate#${records}`, records));
+    expect(linesOf([...own, restoring('kafka-classic', 800)]).slice(0, 4)).to.deep.equal([
+      '| Rolling restart | Task-seconds | Ratio | Median pause | Longest pause | Duration | Balanced after | Replica records | Ratio |',
+      '|---|--:|--:|--:|--:|--:|--:|--:|--:|',
+      '| Kafka, classic protocol, defaults | 10 | baseline | - | - | - | 60 s | 800 | baseline |',
+      '| Headgate, defaults | 10 | 1.00 | - | - | - | 60 s | 200 | 0.25 |',
+    ]);
+  });
+
+  it('has three groups of both coordinators for each operation of the takeovers suite', () => {
+    const groups = comparisonsIn('takeovers').map(({ operation, arms }) => [
+      operation,
+      ...arms.map((arm) => arm.groups),
+    ]);
+    expect(groups).to.deep.equal([
+      ['Rolling restart', 3, 3],
+      ['Rolling restart, static members', 3, 3],
+      ['Crash', 3, 3],
+      ['Crash, static members', 3, 3],
+      ['Frozen process', 3, 3],
+      ['Crash and restart', 3, 3],
+    ]);
   });
 
   it('pools the moves of all groups of an arm, if their input is fast enough', () => {
@@ -217,10 +263,7 @@ describe('an availability case', () => {
     const client = { 'poll.ms': '20', 'fetch.max.wait.ms': '100', 'linger.ms': '10' };
     expect(parseCase('surge:headgate+tuned=true')).to.deep.include({
       ...{ standbys: 1, properties: client, headgateSettings: {} },
-      groupConfig: {
-        'streams.heartbeat.interval.ms': '1000',
-        'streams.disconnect.timeout.ms': '3000',
-      },
+      groupConfig: { 'streams.takeover.timeout.ms': '4000' },
     });
     expect(parseCase('surge:kafka-classic+tuned=true')).to.deep.include({
       ...{ standbys: 1, leaves: true },
@@ -229,6 +272,20 @@ describe('an availability case', () => {
         'probing.rebalance.interval.ms': '60000',
       },
     });
+  });
+
+  it('tunes a release with the configs that it has, and compares it with this build', () => {
+    const [own, released] = [
+      'kill:headgate+tuned=true',
+      'kill:headgate+tuned=true+release=5cdea609',
+    ];
+    expect(parseCase(released).groupConfig).to.deep.equal({
+      'streams.heartbeat.interval.ms': '1000',
+      'streams.disconnect.timeout.ms': '3000',
+    });
+    expect(
+      compareWithReleases(rowsOf([[outcome(own, 14), outcome(released, 15)]])).text,
+    ).to.include('| Crash, one standby (tuned) | 14 | 15 |');
   });
 
   for (const [title, message] of [
