@@ -211,6 +211,7 @@ const WAIT_TEXT: Readonly<Record<WarmupStatus, Phrase>> = {
       : `until the standby on the process of ${move.owner} catches up (${lagText(move, limits)})`,
   noRoom: ({ owner }, { settings }) =>
     `until a warm-up slot is free for ${owner} (num.warmup.replicas is ${settings.numWarmupReplicas})`,
+  deferred: ({ owner }) => `until ${owner} has had a warm-up, which is deferred`,
   measuring: ({ owner }) => `until the changelog size shows whether ${owner} needs a warm-up`,
   unheard: ({ owner }) => `until ${owner} sends its first heartbeat since the group was loaded`,
   ownerGone: () => 'until the next target is computed: the target owner has left the group',

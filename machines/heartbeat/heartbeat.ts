@@ -48,6 +48,7 @@ import { awaitPatterns, refreshPatterns } from '../topology/patterns.ts';
 import { dropInheritedTasks } from '../topology/stale-members.ts';
 import { adoptTopology, refreshTopology, validatedEpoch } from '../topology/topology-refresh.ts';
 import { returnIfDue } from '../topology/topology-return.ts';
+import { endReturnWait } from '../warmup/defer-replicas.ts';
 import { maybeAdvanceWarmups } from '../warmup/intermediate.ts';
 import { recordReport } from '../warmup/record-report.ts';
 import { concludeHeartbeat } from './conclude.ts';
@@ -218,7 +219,10 @@ export function processHeartbeat(
   validateMemberSize(isNew ? undefined : stored, member, context.limits);
   const reasons = registerMember(builder, stored, member, request, isNew);
   if (undone !== undefined) reasons.unshift(undone);
-  if (isNew) reasons.push(...removePredecessor(builder, member, request, client));
+  if (isNew) {
+    reasons.push(...removePredecessor(builder, member, request, client));
+    endReturnWait(builder);
+  }
   if (joined && !isNew && member.processId !== stored.processId)
     dropDuplicateReplicas(builder, memberId);
   const metadataHash = updateTopology(builder, request, client, wasEmpty, reasons);

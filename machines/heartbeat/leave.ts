@@ -7,6 +7,7 @@ import { ApiError } from '../model/errors.ts';
 import type { GroupEntry } from '../model/group.ts';
 import { STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
+import { isTakeoverInEffect } from '../model/takeover.ts';
 import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
@@ -15,6 +16,7 @@ import { leaveResponse } from './response.ts';
 
 /**
  * Decides a leave, which is permanent (epoch -1) or, for a static member, temporary (epoch -2).
+ * With a takeover timeout both remove the member, so that its tasks do not pause until it returns.
  * Unless `shutdownNeedsAcceptedLeave` is set, a shutdown request takes effect even if the leave is
  * rejected, as in Apache Kafka.
  *
@@ -47,15 +49,18 @@ export function decideLeave(
     builder.explain(
       `Ignored a leave of ${member.memberId}, which may be late: it came on a closed connection, or on another one than its heartbeats`,
     );
-  } else if (request.memberEpoch === STATIC_LEAVE_EPOCH) {
+  } else if (request.memberEpoch !== STATIC_LEAVE_EPOCH) {
+    handleRemovalEvent(builder, member.memberId, { type: 'LEAVE' }, `${member.memberId} left`);
+  } else if (isTakeoverInEffect(builder.group, context.settings)) {
+    const reason = `${member.memberId} left temporarily, and was removed because the group has a takeover timeout`;
+    handleRemovalEvent(builder, member.memberId, { type: 'LEAVE' }, reason);
+  } else {
     vouchForThreads(builder, member);
     leaveTemporarily(builder, member);
     builder.explain(
       `${member.memberId} left temporarily: instance ${member.instanceId} keeps its tasks`,
     );
     cancelDeferral(builder, member.memberId);
-  } else {
-    handleRemovalEvent(builder, member.memberId, { type: 'LEAVE' }, `${member.memberId} left`);
   }
   return builder.build({ kind: 'response', value: leaveResponse(request) });
 }

@@ -2,6 +2,7 @@ import { memberActions, type RemovalEvent } from '../charts/member-machine.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
 import { extensionTombstones, memberTombstones } from '../state/tombstones.ts';
+import { awaitReturn } from '../warmup/defer-replicas.ts';
 import { abandonTransaction } from './abandoned-transaction.ts';
 import { recordDeparture, vouchForThreads } from './drain-succession.ts';
 import { forgetMember } from './forget-member.ts';
@@ -26,7 +27,7 @@ export function handleRemovalEvent(
   // A member that leaves or is fenced has just sent a request, so it can end its own transaction.
   else if (event.type !== 'FENCED') abandonTransaction(builder, member);
   const mark = builder.group.drainMarks.get(memberId);
-  removeMember(builder, memberId, reason);
+  removeMember(builder, memberId, reason, event.type !== 'SESSION_EXPIRED');
   if (mark !== undefined) recordDeparture(builder, member, mark, hasLeft);
   return true;
 }
@@ -35,9 +36,14 @@ export function handleRemovalEvent(
  * Deletes the member and bumps the group epoch. The assignor runs on a later heartbeat. An empty
  * group has nothing to assign, so its assignment epoch advances immediately.
  */
-function removeMember(builder: DecisionBuilder, memberId: string, reason: string): void {
+function removeMember(
+  builder: DecisionBuilder,
+  memberId: string,
+  reason: string,
+  mayReturn: boolean,
+): void {
   const { groupId } = builder.group;
-  deleteMember(builder, memberId);
+  deleteMember(builder, memberId, mayReturn);
   bumpGroupEpoch(builder, [reason]);
   const { group } = builder;
   if (group.members.size === 0) {
@@ -51,11 +57,16 @@ function removeMember(builder: DecisionBuilder, memberId: string, reason: string
   }
 }
 
-/** Deletes the member's records and transient state. The caller must bump the group epoch. */
-export function deleteMember(builder: DecisionBuilder, memberId: string): void {
+/**
+ * Deletes the member's records and transient state. The caller must bump the group epoch.
+ *
+ * @param mayReturn False if the group has already waited for the member's whole session.
+ */
+export function deleteMember(builder: DecisionBuilder, memberId: string, mayReturn = true): void {
   const { behaviour } = builder.context;
   const member = builder.member(memberId);
   const { groupId } = builder.group;
+  if (mayReturn) awaitReturn(builder, member);
   for (const record of extensionTombstones(builder.group, memberId)) builder.write(record);
   for (const record of memberTombstones(groupId, memberId)) builder.write(record);
   forgetMember(builder, memberId);

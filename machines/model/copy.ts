@@ -100,6 +100,7 @@ export function copyTransient(
     shutdownRequestedBy: state.shutdownRequestedBy,
     connectionLoss: state.connectionLoss,
     silenceWatch: state.silenceWatch,
+    returnAwaitedSinceMs: state.returnAwaitedSinceMs,
     inInitialDelay: state.inInitialDelay,
     run: state.run,
     nextRun: state.nextRun,

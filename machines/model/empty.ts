@@ -115,6 +115,7 @@ export function newTransientState(incarnation: number): GroupTransientState {
     shutdownRequestedBy: undefined,
     connectionLoss: undefined,
     silenceWatch: undefined,
+    returnAwaitedSinceMs: undefined,
     inInitialDelay: false,
     run: undefined,
     nextRun: 1,

@@ -16,6 +16,8 @@ export type WarmupStatus =
   | 'standby'
   /** No warm-up slot is free. */
   | 'noRoom'
+  /** No new replica is built for now, because a process that has gone may return. */
+  | 'deferred'
   /** The task's changelogs are being measured, because it may not need a warm-up. */
   | 'measuring'
   /**
@@ -31,6 +33,9 @@ export type WarmupStatus =
   | 'replanning'
   /** The target owner is another thread of the holder's process, and the state may be in memory. */
   | 'sameThread';
+
+/** Why replicas are deferred, as a clause that follows "because". */
+export const DEFERRAL_CAUSE = 'a process that has gone may return with its state';
 
 /** Why a member other than the holder runs a staged task. */
 export type InterimReason =
@@ -204,6 +209,8 @@ export type Refinement = {
   readonly moves: readonly TaskMove[];
   /** Sorted by task. */
   readonly keptStandbys: readonly KeptStandby[];
+  /** The tasks of which a slice omits a standby, because a process that has gone may return. */
+  readonly deferredStandbys?: TaskList | undefined;
   readonly waits: WarmupWaits;
   /** The progress of the replicas that kept standbys wait for, by task key. */
   readonly standbyWaits: ReadonlyMap<string, WarmupWait>;
@@ -236,6 +243,8 @@ export type RefinerLimits = {
   readonly rules: PlacementRules;
   /** The keys of the tasks whose restoration must not be interrupted for a better copy. */
   readonly pinnedTasks?: ReadonlySet<string>;
+  /** Whether a process gets no replica of a task of which it has no copy. */
+  readonly defersReplicas?: boolean;
 };
 
 /** How often a task was taken from a member that was restoring it, and the last wall-clock time. */

@@ -167,7 +167,10 @@ export type IntermediateAssignment = {
   readonly firstEpoch: number;
   /** Wall-clock time at which the assignment was derived. */
   readonly frozenAtMs: number;
-  readonly refinement: Pick<Refinement, 'slices' | 'moves' | 'keptStandbys' | 'nextInLine'>;
+  readonly refinement: Pick<
+    Refinement,
+    'slices' | 'moves' | 'keptStandbys' | 'nextInLine' | 'deferredStandbys'
+  >;
   /** By member id. Omits the members that have no part in a move. */
   readonly parts: ReadonlyMap<string, ReadonlySet<MovePart>>;
   /** The number of members that have each part. */
@@ -225,6 +228,8 @@ export type GroupTransientState = {
   readonly connectionLoss: ConnectionLoss | undefined;
   /** Present while the takeover timeout is in effect. */
   readonly silenceWatch: SilenceWatch | undefined;
+  /** Wall-clock time of the latest departure whose process may return, until a new member joins. */
+  readonly returnAwaitedSinceMs: number | undefined;
   /** Whether the initial rebalance delay is running. */
   readonly inInitialDelay: boolean;
   readonly run: RunInFlight | undefined;

@@ -23,6 +23,7 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { drainingProcesses } from '../state/draining.ts';
 import { subtopologiesWithOtherChangelogs } from '../topology/stale-members.ts';
 import { findAffectedMembers } from './affected-members.ts';
+import { deferralRemainingMs, deferStandbys } from './defer-replicas.ts';
 import { movementOf } from './find-movements.ts';
 import { pinnedTasks } from './interruptions.ts';
 import { NOTHING_MOVES, type RefinerResult, refine } from './refine.ts';
@@ -47,7 +48,10 @@ const TASKS_PER_MS_OF_DELAY = 20;
 /** Notes that something other than a record has changed the input of the cached refinement. */
 export function invalidateRefinement(builder: DecisionBuilder): void {
   const { cachedRefinement, restoringMembers, hasNewReports } = builder.transient;
-  const dependsOnReports = cachedRefinement?.index !== undefined || restoringMembers.size > 0;
+  const dependsOnReports =
+    cachedRefinement?.index !== undefined ||
+    cachedRefinement?.refinement.deferredStandbys !== undefined ||
+    restoringMembers.size > 0;
   if (dependsOnReports && !hasNewReports) builder.updateTransient({ hasNewReports: true });
 }
 
@@ -69,7 +73,7 @@ export function currentRefinement(builder: DecisionBuilder): Refinement {
 export function latestRefinement(
   { targets, assignmentEpoch }: Group,
   { cachedRefinement, intermediate }: GroupTransientState,
-): Pick<Refinement, 'slices' | 'moves' | 'keptStandbys'> {
+): Pick<Refinement, 'slices' | 'moves' | 'keptStandbys' | 'deferredStandbys'> {
   if (cachedRefinement?.targets === targets) return cachedRefinement.refinement;
   return intermediate?.assignmentEpoch === assignmentEpoch ? intermediate.refinement : UNREFINED;
 }
@@ -94,8 +98,9 @@ function updateCache(builder: DecisionBuilder): CachedRefinement {
     const member = group.members.get(holder?.memberId ?? '');
     return member && transactionalIdOf(group.groupId, member);
   };
+  const refinement = result?.refinement ?? UNREFINED;
   const cachedRefinement: CachedRefinement = {
-    refinement: result?.refinement ?? UNREFINED,
+    refinement: limits.defersReplicas ? deferStandbys(builder, refinement) : refinement,
     index: result?.index,
     draining,
     members: group.members,
@@ -128,6 +133,7 @@ function limitsOf(builder: DecisionBuilder): RefinerLimits {
     flooredIntervalMs: flooredIntervalMs(settings),
     rules: context.behaviour.placement,
     pinnedTasks: pinnedTasks(builder),
+    defersReplicas: deferralRemainingMs(builder, context) > 0,
   };
 }
 
@@ -145,13 +151,11 @@ export function mayBeSwapping(
 }
 
 /**
- * Whether the members, targets, topology, changelog sizes and settings are unchanged since the
+ * Whether the members, targets, topology, changelog sizes, settings and deferral are unchanged since the
  * refinement was cached, and the clock has not moved backward.
  */
-function hasSameInputs(
-  { group, transient, context }: DecisionBuilder,
-  cached: CachedRefinement,
-): boolean {
+function hasSameInputs(builder: DecisionBuilder, cached: CachedRefinement): boolean {
+  const { group, transient, context } = builder;
   const { settings } = context;
   const { limits } = cached;
   return (
@@ -164,6 +168,7 @@ function hasSameInputs(
     limits.acceptableRecoveryLag === settings.acceptableRecoveryLag &&
     limits.waitMaxMs === waitMaxMsOf(transient, context) &&
     limits.reportIntervalMs === settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs &&
+    limits.defersReplicas === deferralRemainingMs(builder, context) > 0 &&
     limits.nowMs <= context.nowMs
   );
 }

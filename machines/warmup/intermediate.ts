@@ -7,6 +7,7 @@
  *   that all members act on the same plan. Replacing it requires a new epoch.
  */
 
+import { explainDeferral } from '../explain/explain-deferral.ts';
 import { explainKeptStandbys } from '../explain/explain-kept-standbys.ts';
 import { explainRefinement } from '../explain/explain-refinement.ts';
 import { type Refinement, type TaskMove, UNREFINED } from '../model/refinement.ts';
@@ -16,6 +17,7 @@ import { hasPart, type IntermediateAssignment } from '../model/transient-state.t
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
 import { currentRefinement } from './cached-refinement.ts';
+import { deferralRemainingMs, deferredTasks } from './defer-replicas.ts';
 import { countInterruptions } from './interruptions.ts';
 import { findParts } from './move-parts.ts';
 
@@ -80,7 +82,10 @@ function reasonToAdvance(builder: DecisionBuilder, memberId: string): string | u
   if (haveSizesArrived(builder)) return 'The changelogs of the moving tasks were measured';
   if (builder.group.state === 'Stable') {
     const hasChanged = hasSliceChanged(builder, memberId) || hasReleasedStandby(builder);
-    return hasChanged ? 'The warm-up plan changed' : undefined;
+    if (!hasChanged) return undefined;
+    return hasDeferralEnded(builder)
+      ? 'New replicas no longer wait for a process to return'
+      : 'The warm-up plan changed';
   }
   // The intermediate assignment is not persisted, so it is recomputed after the group is loaded.
   // Without a new epoch, members that have already reconciled would ignore the result, and might
@@ -101,6 +106,11 @@ function haveSizesArrived(builder: DecisionBuilder): boolean {
   const frozen = frozenAssignment(builder);
   if (frozen?.partCounts.awaitingSizes === undefined) return false;
   return frozen.changelogSizes !== builder.context.changelogSizes;
+}
+
+function hasDeferralEnded(builder: DecisionBuilder): boolean {
+  const frozen = frozenAssignment(builder)?.refinement ?? UNREFINED;
+  return deferredTasks(frozen).length > 0 && deferralRemainingMs(builder, builder.context) === 0;
 }
 
 function hasSliceChanged(builder: DecisionBuilder, memberId: string): boolean {
@@ -200,7 +210,7 @@ function freeze(
     ? refinement.moves
     : refinement.moves.filter(isStaged);
   const { assignmentEpoch } = builder.group;
-  const { slices, keptStandbys, nextInLine } = refinement;
+  const { slices, keptStandbys, nextInLine, deferredStandbys } = refinement;
   const { changelogSizes, nowMs } = builder.context;
   let needsNewTarget = isTargetOutdated;
   for (const move of moves) {
@@ -213,7 +223,7 @@ function freeze(
       assignmentEpoch,
       firstEpoch: assignmentEpoch,
       frozenAtMs: nowMs,
-      refinement: { slices, moves, keptStandbys, nextInLine },
+      refinement: { slices, moves, keptStandbys, nextInLine, deferredStandbys },
       ...findParts(builder, refinement.moves),
       needsNewTarget,
       interruptions: countInterruptions(builder, refinement.moves),
@@ -222,5 +232,10 @@ function freeze(
   });
   explainRefinement(builder, before.moves, refinement.moves);
   explainKeptStandbys(builder, before.keptStandbys, keptStandbys);
+  const deferralMs = deferralRemainingMs(builder, builder.context);
+  if (deferralMs > 0) {
+    const tasks = subtractTasks(deferredTasks(refinement), deferredTasks(before));
+    explainDeferral(builder, tasks, deferralMs);
+  }
   return refinement;
 }

@@ -74,7 +74,8 @@ export function keepStandbys(
     const lag = replica === NONE ? undefined : reports.lagOf(movement, replica);
     const replacement = index.members[member];
     let hasTimedOut = false;
-    if (replacement !== undefined) {
+    // A replacement that is deferred has not begun, so it cannot stall.
+    if (replacement !== undefined && !(limits.defersReplicas && replica === NONE)) {
       const key = taskKey(subtopologyId, partition);
       const { acceptableRecoveryLag, nowMs } = limits;
       const restoringLag = reports.restoringLagOf(member);

@@ -19,6 +19,7 @@ import type {
 } from '../model/refinement.ts';
 import { hasTask, taskKey } from '../model/task-list.ts';
 import { INTERVALS } from '../model/timing.ts';
+import { isStateOffset } from './defer-replicas.ts';
 import { membersIn, processOf, replicasOn, siblingWith, taskOf } from './find-movements.ts';
 import { pickRunner, type Runner } from './pick-runner.ts';
 import type { Reports } from './reports.ts';
@@ -153,6 +154,20 @@ export function awaitTransaction(
   const standbyHost = index.replicas.members[replica] ?? NONE;
   const warming = transaction === undefined ? 'measuring' : 'handover';
   return plan('staged', { lag: moving.lag, wait: moving.wait, warming, standbyHost, transaction });
+}
+
+/** Postpones a warm-up on a process without a copy. It claims no slot, which leaves those to the others. */
+export function deferWarmup(
+  { index, reports, limits }: Planner,
+  movement: number,
+  original: MovementPlan,
+): MovementPlan {
+  if (!limits.defersReplicas || original.claim !== 'new' || original.standbyHost !== NONE)
+    return original;
+  const process = processOf(index, index.targetOwners[movement] ?? NONE);
+  return isStateOffset(reports.diskOffsetOn(movement, process))
+    ? original
+    : plan('staged', { ...original, warming: 'deferred', claim: 'none' });
 }
 
 function interimOf(runner: Runner): Interim | undefined {

@@ -72,6 +72,7 @@ import { type KeptStandbys, keepStandbys, NONE_KEPT } from './keep-standbys.ts';
 import {
   adjustForSize,
   awaitTransaction,
+  deferWarmup,
   dependsOnSize,
   movesRunningTask,
   type Planner,
@@ -180,7 +181,8 @@ function planMovements(
     const transaction = isChecked ? transactionOf(subtopologyId, partition) : undefined;
     if (isChecked) reports.withEnd.add(movement);
     lacksSize ||= transaction === 'unmeasured';
-    plans[movement] = isChecked ? awaitTransaction(planner, movement, sized, transaction) : sized;
+    const checked = isChecked ? awaitTransaction(planner, movement, sized, transaction) : sized;
+    plans[movement] = deferWarmup(planner, movement, checked);
   });
   return { planner, plans, lacksSize };
 }

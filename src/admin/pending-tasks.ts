@@ -16,6 +16,7 @@ import {
 } from '../../machines/model/tasks.ts';
 import type { GroupTransientState } from '../../machines/model/transient-state.ts';
 import { latestRefinement } from '../../machines/warmup/cached-refinement.ts';
+import { deferredTasks } from '../../machines/warmup/defer-replicas.ts';
 import type { HoldView } from './holds.ts';
 
 /**
@@ -33,6 +34,8 @@ export type WaitingFor = {
   readonly heldBy: readonly { readonly memberId: string; readonly processId: string }[];
   /** Present if a hold delays the move of the active task. */
   readonly hold?: HoldView;
+  /** Present if a `staged` task waits because a process that has gone may return with its state. */
+  readonly isDeferred?: true;
 };
 
 /** Why a member runs a task in place of its holder. Each follows the name of that member. */
@@ -54,7 +57,9 @@ type Ownership = { readonly member: Member; readonly role: Role; readonly isRevo
  */
 export class PendingTasks {
   readonly #group: Group;
-  readonly #refinement: Pick<Refinement, 'slices' | 'moves' | 'keptStandbys'>;
+  readonly #refinement: Pick<Refinement, 'slices' | 'moves' | 'keptStandbys' | 'deferredStandbys'>;
+  /** The tasks that get no new replica for now, because a process that has gone may return. */
+  readonly deferred: ReadonlySet<string>;
   readonly #owners = new Map<string, Ownership[]>();
 
   /** @param owners The members to index now. Add the others before asking what blocks a task. */
@@ -65,6 +70,7 @@ export class PendingTasks {
   ) {
     this.#group = group;
     this.#refinement = latestRefinement(group, transient);
+    this.deferred = new Set(taskIds(deferredTasks(this.#refinement)));
     for (const member of owners) this.addOwner(member);
   }
 
@@ -105,6 +111,8 @@ export class PendingTasks {
           const step = heldBy.length > 0 ? 'held' : 'heartbeat';
           const until = isStaged ? 'staged' : step;
           const hold = role === 'active' ? holds?.get(task) : undefined;
+          if (isStaged && !hold && this.deferred.has(task))
+            return { task, role, until, heldBy, isDeferred: true };
           return hold ? { task, role, until, heldBy, hold } : { task, role, until, heldBy };
         });
     });

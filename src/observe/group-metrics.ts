@@ -33,6 +33,7 @@ const WARMUP_STATUSES: readonly WarmupStatus[] = [
   'warmup',
   'standby',
   'noRoom',
+  'deferred',
   'measuring',
   'unheard',
   'ownerGone',

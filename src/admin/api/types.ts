@@ -65,6 +65,7 @@ export type FindingKind =
   | 'directThroughGateway'
   | 'interimOwner'
   | 'keptStandby'
+  | 'deferredReplica'
   | 'skewedLoad'
   | 'loadBalancingBlocked'
   | 'emptyGroup'
@@ -228,6 +229,8 @@ export type TaskRow = {
   readonly hold?: HoldView;
   /** Present while a standby is kept until its replacement, which has this lag, has caught up. */
   readonly keptStandby?: { readonly lag: number | null };
+  /** Present while the task gets no new replica, because a process that has gone may return. */
+  readonly isDeferred?: true;
 };
 
 /** A task whose verdict is a warning. */

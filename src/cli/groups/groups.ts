@@ -2,6 +2,7 @@
 
 import { fallbackText } from '../../../machines/model/assignors.ts';
 import { unreachable } from '../../../machines/model/errors.ts';
+import { DEFERRAL_CAUSE } from '../../../machines/model/refinement.ts';
 import { taskKeys } from '../../../machines/model/task-list.ts';
 import { missingTagText } from '../../../machines/state/client-tags.ts';
 import type { ClassicGroupResponse } from '../../admin/api/types.ts';
@@ -284,6 +285,7 @@ function formatStagedTasks({
           warmup: `the warm-up task on ${owner} ${progress}`,
           standby: `the standby task on the process of ${owner} ${progress}`,
           noRoom: `no warm-up slot is available for ${owner}`,
+          deferred: `the warm-up task on ${owner} is deferred, because ${DEFERRAL_CAUSE}`,
           measuring: 'its changelogs are being measured',
           unheard: `${owner} has not sent a heartbeat since the group was loaded`,
           ownerGone: 'its target owner has left the group',
@@ -319,7 +321,11 @@ function formatWaitingFor({ memberId, waitingFor }: MemberView): string {
   return descriptions.join(', ');
 }
 
-function formatWaitReason({ task, role, until, heldBy }: WaitingFor, memberId: string): string {
+function formatWaitReason(
+  { task, role, until, heldBy, isDeferred }: WaitingFor,
+  memberId: string,
+): string {
+  if (isDeferred) return `because ${DEFERRAL_CAUSE}`;
   switch (until) {
     case 'staged':
       return role === 'active' ? 'until a replica has caught up' : `until ${task} has moved`;

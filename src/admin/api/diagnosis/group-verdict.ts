@@ -36,6 +36,7 @@ const NOTES: Verdicts = {
   emptyGroup: 'Stopped',
   disconnectedProcess: 'Unknown',
   lagUnknown: 'Unknown',
+  deferredReplica: 'Rebalancing',
   drain: 'Rebalancing',
   hold: 'Rebalancing',
   interimOwner: 'Rebalancing',

@@ -7,6 +7,7 @@ import type { Member } from '../../../../machines/model/member.ts';
 import { presenceOf } from '../../../../machines/model/presence.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
+import { deferralRemainingMs } from '../../../../machines/warmup/defer-replicas.ts';
 import { generatedIdsIn, withNames } from '../../../history/member-names.ts';
 import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
@@ -137,6 +138,7 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
   const obstacle = suspect.obstacle ?? (lacksStandbys ? 'no standby can take over' : undefined);
   const wouldStandbyHelp =
     lacksStandbys &&
+    deferralRemainingMs(context, context) === 0 &&
     members.every(({ instanceId }) => instanceId === null) &&
     transient.configured?.subtopologies.some(({ stateful }) => stateful);
   const mentioned = generatedIdsIn(obstacle ?? '').map((id) => names.refOf(id));

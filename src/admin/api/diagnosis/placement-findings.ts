@@ -1,7 +1,8 @@
 /** Findings about tasks and standbys that are placed off their target to avoid a pause. */
 
-import type { InterimReason } from '../../../../machines/model/refinement.ts';
+import { DEFERRAL_CAUSE, type InterimReason } from '../../../../machines/model/refinement.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
+import { deferralRemainingMs } from '../../../../machines/warmup/defer-replicas.ts';
 import { formatCount } from '../../../lib/format.ts';
 import { INTERIM_REASONS, PendingTasks } from '../../pending-tasks.ts';
 import { type Context, type Draft, duration, who } from './finding.ts';
@@ -12,9 +13,24 @@ export function placementFindings(context: Context): readonly (Draft | undefined
   const reasons = Object.keys(INTERIM_REASONS) as InterimReason[];
   const { staged } = pending;
   return [
+    deferredReplicas([...pending.deferred], context),
     ...reasons.map((reason) => interimOwners(staged, reason, context)),
     keptStandbys(pending.keptStandbys, context),
   ];
+}
+
+function deferredReplicas(tasks: readonly string[], context: Context): Draft | undefined {
+  const remainingMs = deferralRemainingMs(context, context);
+  if (tasks.length === 0 || remainingMs === 0) return undefined;
+  return {
+    kind: 'deferredReplica',
+    severity: 'info',
+    text: `${formatCount(tasks.length, 'task')} ${tasks.length === 1 ? 'gets' : 'get'} no new standby or warm-up for another ${duration(remainingMs)}, because ${DEFERRAL_CAUSE}`,
+    advice:
+      'The replicas start sooner if a member joins. To remove an instance for good, drain it first.',
+    tasks,
+    remainingMs,
+  };
 }
 
 function interimOwners(

@@ -6,6 +6,7 @@ import { lagBetween, offsetsByTask } from '../../../../machines/model/lag.ts';
 import type { GroupSettings } from '../../../../machines/model/settings.ts';
 import { forEachTask, taskKey, unionTasks } from '../../../../machines/model/task-list.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
+import { PendingTasks } from '../../pending-tasks.ts';
 
 /** A task's best replica. It is `unopened` until its member has reported on it. */
 export type StandbyGap = { readonly lag: number; readonly memberId: string } | 'unopened' | 'none';
@@ -68,8 +69,11 @@ export function* standbyWaits(
   nowMs: number,
 ): Work<ReadonlyMap<string, StandbyWait> | undefined> {
   let waits: Map<string, StandbyWait> | undefined;
+  let deferred: ReadonlySet<string> | undefined;
   for (const [task, gap] of yield* standbyGaps(view, settings)) {
-    if (gap === 'unopened') continue;
+    deferred ??= new PendingTasks(view.group, view.transient, []).deferred;
+    // The wait for a deferred standby counts from its start.
+    if (gap === 'unopened' || (gap === 'none' && deferred.has(task))) continue;
     const [lag, memberId] = gap === 'none' ? [] : ([gap.lag, gap.memberId] as const);
     const {
       sinceMs = nowMs,

@@ -21,14 +21,15 @@ const WAITING_FOR: readonly (readonly [WarmupStatus, string])[] = [
 
 /** Describes the stateful tasks that stay on their old owner until a replica has caught up. */
 export function* warmupFinding(context: Context): Work<Draft | undefined> {
-  // The findings of a drain and of a hold describe their tasks.
+  // The findings of a drain, a hold and a deferral describe their tasks.
   const draining = new Set(
     context.drains.processes.flatMap(({ state, memberIds }) =>
       state === 'draining' ? memberIds : [],
     ),
   );
   const staged = new PendingTasks(context.group, context.transient, []).staged.filter(
-    ({ runner, transaction }) => !draining.has(runner) && transaction === undefined,
+    ({ runner, transaction, warming }) =>
+      !draining.has(runner) && transaction === undefined && warming !== 'deferred',
   );
   if (staged.length === 0) return undefined;
   yield;

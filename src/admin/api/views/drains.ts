@@ -100,6 +100,7 @@ function reasonOf({ status, destination, lag }: DrainTask, names: MemberNames): 
     case 'unheard':
     case 'awaitingOwner':
       return `waiting for a heartbeat from ${owner}`;
+    case 'deferred':
     case 'ownerGone':
     case 'sameThread':
     case 'unplanned':

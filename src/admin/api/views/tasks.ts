@@ -47,23 +47,25 @@ export function* tasksView(
       : yield* findOwnership(view);
   ownershipCache.set(view.group, { configured, ownership });
   const warmups = yield* findWarmups(view);
+  const { keptStandbys, deferred } = new PendingTasks(view.group, view.transient, []);
   const kept = new Map(
-    new PendingTasks(view.group, view.transient, []).keptStandbys.map(
-      ({ subtopologyId, partition, lag }) => [
-        taskKey(subtopologyId, partition),
-        { lag: lag === undefined ? null : Math.max(0, Number(lag)) },
-      ],
-    ),
+    keptStandbys.map(({ subtopologyId, partition, lag }) => [
+      taskKey(subtopologyId, partition),
+      { lag: lag === undefined ? null : Math.max(0, Number(lag)) },
+    ]),
   );
   const withWaits = (row: TaskRow): TaskRow => {
     const [warmup, keptStandby] = [warmups.get(row.task), kept.get(row.task)];
     const hold = holds.get(row.task);
-    if (warmup === undefined && keptStandby === undefined && hold === undefined) return row;
+    const isDeferred = deferred.has(row.task);
+    if (warmup === undefined && keptStandby === undefined && hold === undefined && !isDeferred)
+      return row;
     return {
       ...row,
       ...(hold && { hold }),
       ...(warmup && { warmup }),
       ...(keptStandby && { keptStandby }),
+      ...(isDeferred && { isDeferred }),
     };
   };
   const silent: number[] = [];
@@ -77,7 +79,7 @@ export function* tasksView(
     ...(silent.length > 0 && { silent }),
     acceptableRecoveryLag: Number(settings.acceptableRecoveryLag),
     tasks:
-      warmups.size + kept.size + holds.size === 0
+      warmups.size + kept.size + holds.size + deferred.size === 0
         ? ownership.tasks
         : yield* mapInSteps(ownership.tasks, withWaits),
   };

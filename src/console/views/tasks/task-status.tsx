@@ -50,6 +50,14 @@ function PlacementStatus({ row, members }: Props) {
       </div>
     );
   }
+  if (row.isDeferred) {
+    return (
+      <div class="row">
+        <span class="badge info">Replica deferred</span>
+        <span class="detail">because a process that has gone may return with its state</span>
+      </div>
+    );
+  }
   if (keptStandby !== undefined) {
     return (
       <div class="row">

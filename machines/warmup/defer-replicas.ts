@@ -1,0 +1,121 @@
+/**
+ * Builds no new replica while a process that has gone may return with its state. The replica would be
+ * dropped again, and its restoration would compete with the tasks that were taken over. Only a group
+ * with a takeover timeout waits. `refine.ts` defines the terms.
+ *
+ * The wait is an input of the refinement and changes no target, so its end needs no timer.
+ */
+
+import type { Group } from '../model/group.ts';
+import { indexedOffsets, NOT_STARTED } from '../model/lag.ts';
+import type { Member } from '../model/member.ts';
+import type { Refinement, Slices } from '../model/refinement.ts';
+import { findRivals } from '../model/stream-thread.ts';
+import { isTakeoverInEffect } from '../model/takeover.ts';
+import {
+  appendTask,
+  type MutableTaskList,
+  selectTasks,
+  subtractTasks,
+  taskKey,
+  unionTasks,
+} from '../model/task-list.ts';
+import { NO_TASKS, NO_TASKS_BY_ROLE, type TaskList, type TasksByRole } from '../model/tasks.ts';
+import { isWithin } from '../model/timing.ts';
+import type { GroupTransientState } from '../model/transient-state.ts';
+import type { DecisionContext } from '../state/decision.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { drainingProcesses } from '../state/draining.ts';
+import { membersOfProcess } from '../state/process-members.ts';
+
+type Snapshot = { readonly group: Group; readonly transient: GroupTransientState };
+
+/** Starts the wait for a member that is about to be deleted before its session has ended. */
+export function awaitReturn(builder: DecisionBuilder, { memberId, processId }: Member): void {
+  const { group, context } = builder;
+  if (!isTakeoverInEffect(group, context.settings) || group.drainMarks.has(memberId)) return;
+  // The next run of the process has already joined.
+  if (findRivals(membersOfProcess(group, processId)) !== undefined) return;
+  builder.updateTransient({ returnAwaitedSinceMs: context.nowMs });
+}
+
+/** Any new member ends the wait, because a process that returns without its disk has another id. */
+export function endReturnWait(builder: DecisionBuilder): void {
+  if (builder.transient.returnAwaitedSinceMs !== undefined)
+    builder.updateTransient({ returnAwaitedSinceMs: undefined });
+}
+
+/** Returns for how much longer new replicas are deferred, or 0. A drain needs its replicas at once. */
+export function deferralRemainingMs(
+  { group, transient: { returnAwaitedSinceMs: sinceMs } }: Snapshot,
+  { settings, behaviour, nowMs }: Pick<DecisionContext, 'settings' | 'behaviour' | 'nowMs'>,
+): number {
+  const isDeferring =
+    sinceMs !== undefined &&
+    isWithin(settings.sessionTimeoutMs, sinceMs, nowMs) &&
+    isTakeoverInEffect(group, settings) &&
+    drainingProcesses(group, behaviour).size === 0;
+  return isDeferring ? sinceMs + settings.sessionTimeoutMs - nowMs : 0;
+}
+
+/** Removes from each slice the standbys of which its process has no copy. */
+export function deferStandbys(snapshot: Snapshot, refinement: Refinement): Refinement {
+  const { offTarget, members, targets } = snapshot.group;
+  const reduced = new Map<string, TasksByRole>();
+  let deferredStandbys: TaskList = NO_TASKS;
+  for (const memberId of offTarget.keys()) {
+    const member = members.get(memberId);
+    if (member === undefined) continue;
+    const slice = refinement.slices.get(memberId) ?? targets.get(memberId) ?? NO_TASKS_BY_ROLE;
+    const deferred = selectTasks(
+      subtractTasks(slice.standby, member.assigned.standby),
+      (id, partition) => !hasCopy(snapshot, member.processId, taskKey(id, partition)),
+    );
+    if (deferred.length === 0) continue;
+    const { active, standby, warmup } = slice;
+    reduced.set(memberId, { active, standby: subtractTasks(standby, deferred), warmup });
+    deferredStandbys = unionTasks(deferredStandbys, deferred);
+  }
+  if (reduced.size === 0) return refinement;
+  return { ...refinement, slices: overlay(refinement.slices, reduced), deferredStandbys };
+}
+
+/** Returns the tasks of which a standby or a warm-up is deferred. */
+export function deferredTasks({
+  deferredStandbys = NO_TASKS,
+  moves,
+}: Pick<Refinement, 'deferredStandbys' | 'moves'>): TaskList {
+  const warmups: MutableTaskList = [];
+  for (const move of moves) {
+    if (move.kind === 'staged' && move.warming === 'deferred')
+      appendTask(warmups, move.subtopologyId, move.partition);
+  }
+  return unionTasks(deferredStandbys, warmups);
+}
+
+/** Whether the process has the task in any role, or has reported state of it on disk. */
+function hasCopy({ group, transient }: Snapshot, processId: string, task: string): boolean {
+  const { active, standby, warmup } = group.holders;
+  return (
+    active.get(task) === processId ||
+    [standby, warmup].some((replicas) => replicas.get(task)?.has(processId)) ||
+    membersOfProcess(group, processId).some(({ memberId }) => {
+      const offsets = transient.members.get(memberId)?.taskOffsets;
+      return isStateOffset(offsets && indexedOffsets(offsets).get(task));
+    })
+  );
+}
+
+/** Whether a reported offset shows that some state exists. */
+export function isStateOffset(offset: bigint | undefined): boolean {
+  return offset !== undefined && offset > 0n && offset !== NOT_STARTED;
+}
+
+/** Leaves the other slices unbuilt until they are read. */
+function overlay(slices: Slices, replaced: ReadonlyMap<string, TasksByRole>): Slices {
+  return {
+    has: (memberId) => replaced.has(memberId) || slices.has(memberId),
+    get: (memberId) => replaced.get(memberId) ?? slices.get(memberId),
+    [Symbol.iterator]: () => new Map([...slices, ...replaced]).entries(),
+  };
+}
