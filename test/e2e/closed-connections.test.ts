@@ -153,6 +153,34 @@ describe('closed connections', function () {
         ...['bad-frame', 'library', 'off'].map((groupId) => expectNoRemoval(get, groupId)),
       ]);
     });
+
+    it('are not needed with a takeover timeout, unless the group says why the process stays', async () => {
+      const { address } = server.running;
+      const configs = [{ name: 'streams.takeover.timeout.ms', value: '6000' }];
+      await server.connection.request('IncrementalAlterConfigs', {
+        resources: ['frozen', 'frozen-library'].map((resourceName) => ({
+          resourceType: RESOURCE_TYPES.group,
+          resourceName,
+          configs,
+        })),
+      });
+      const frozen = await Promise.all([
+        startGroup('frozen', address),
+        startGroup('frozen-library', address, address, { software: 'headgate' }),
+      ]);
+      for (const { socket } of frozen) socket.pause();
+      const finding = (groupId: string, text: RegExp) =>
+        waitFor(`${text} in ${groupId}`, async () =>
+          (await server.get(`/api/group?group=${groupId}`)).match(text)?.at(0),
+        );
+      await finding('frozen', /is removed in [^"]+ if standbys can take over/);
+      await expectRemoval(get, 'frozen', 'silent');
+      await finding(
+        'frozen-library',
+        /beyond the takeover timeout because it has a member that is not a Java/,
+      );
+      expect(await removalsOf(get, 'frozen-library')).to.deep.equal([]);
+    });
   });
 
   describe('of several instances', () => {
@@ -197,10 +225,14 @@ describe('closed connections', function () {
       await cluster?.stop();
     });
 
-    async function startGroupOn(owner: string, receiver: string, prefix: string) {
+    async function startGroupOn(
+      owner: string,
+      receiver: string,
+      prefix: string,
+      configs = [{ name: 'streams.disconnect.timeout.ms', value: String(TIMEOUT_MS) }],
+    ) {
       const groupId = await groupOn(owner, prefix);
       const client = await startGroup(groupId, at(receiver), at(owner));
-      const configs = [{ name: 'streams.disconnect.timeout.ms', value: String(TIMEOUT_MS) }];
       const resources = [{ resourceType: RESOURCE_TYPES.group, resourceName: groupId, configs }];
       const admin = new WireClient(connect(at(owner)));
       clients.push(admin);
@@ -238,6 +270,18 @@ describe('closed connections', function () {
       );
       await broker.restart();
       await expectRemoval(get, groupId);
+    });
+
+    it('stay open while the instance that holds them is frozen, which starts no takeover', async () => {
+      const configs = [{ name: 'streams.takeover.timeout.ms', value: '4000' }];
+      const { groupId } = await startGroupOn(OWNER, RECEIVER, 'frozen-relay', configs);
+      await sleep(2_000);
+      instances.freeze(RECEIVER);
+      await sleep(5_500);
+      instances.resume(RECEIVER);
+      expect(await removalsOf(get, groupId)).to.deep.equal([]);
+      const lines = (await entriesOf(get, groupId)).flatMap(({ because }) => because);
+      expect(lines.join('\n')).to.contain('since another Headgate instance fell silent');
     });
 
     it('do not count if the instance that held them has died', async () => {

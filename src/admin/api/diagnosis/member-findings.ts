@@ -7,6 +7,7 @@ import type { Member } from '../../../../machines/model/member.ts';
 import { presenceOf } from '../../../../machines/model/presence.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
+import { flooredIntervalMs } from '../../../../machines/model/timing.ts';
 import { deferralRemainingMs } from '../../../../machines/warmup/defer-replicas.ts';
 import { generatedIdsIn, withNames } from '../../../history/member-names.ts';
 import { formatCount } from '../../../lib/format.ts';
@@ -16,6 +17,7 @@ import { PendingTasks } from '../../pending-tasks.ts';
 import { countAllRoles, countHeld } from '../views/members.ts';
 import { type Context, type Draft, duration, LISTED_MAX, reportDelayMs, who } from './finding.ts';
 import { holdFindings, THREAD_OVERDUE_MS, threadAdvice } from './hold-findings.ts';
+import { takeoverOutlook } from './takeover-outlook.ts';
 
 const HEARTBEAT_GRACE_MIN_MS = 2_000;
 
@@ -77,7 +79,11 @@ function waitFor(
     timers.remainingMs(predecessorKey(group.groupId, member.memberId)) ?? Number.POSITIVE_INFINITY,
   );
   const state = transient.members.get(member.memberId);
-  const presence = presenceOf(member, state, elapsedMs > silenceThresholdMs(settings));
+  const presence = presenceOf(
+    member,
+    state,
+    elapsedMs > silenceThresholdMs({ settings, transient }),
+  );
   if (presence === 'left') return { reason: 'away', member, elapsedMs, remainingMs: expiresInMs };
   // The timer is absent only while the end of the revocation is being committed.
   const fencedInMs =
@@ -106,9 +112,15 @@ function waitFor(
  * normally two heartbeat intervals, but less if the session timeout is short.
  */
 export function silenceThresholdMs({
-  heartbeatIntervalMs,
-  sessionTimeoutMs,
-}: Context['settings']): number {
+  settings,
+  transient,
+}: Pick<Context, 'settings' | 'transient'>): number {
+  const { sessionTimeoutMs, takeoverTimeoutMs } = settings;
+  // With a takeover timeout, members that wait for their topics have a longer interval.
+  const heartbeatIntervalMs =
+    takeoverTimeoutMs > 0 && transient.configured?.problem !== undefined
+      ? flooredIntervalMs(settings)
+      : settings.heartbeatIntervalMs;
   const graceMs = Math.max(heartbeatIntervalMs, HEARTBEAT_GRACE_MIN_MS);
   return heartbeatIntervalMs + Math.min(graceMs, (sessionTimeoutMs - heartbeatIntervalMs) / 2);
 }
@@ -129,13 +141,23 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
   if (members[0] === undefined || suspect === undefined) return undefined;
   const { processId, memberId } = members[0];
   const name = names.processes.nameOf(processId);
-  const { deadlineMs, heirProcessIds } = suspect;
+  const { heirProcessIds } = suspect;
+  const takeover = takeoverOutlook(processId, context);
   const needsStandbys = members.some(
     ({ assigned, pendingRevocation }) =>
       assigned.active.length + pendingRevocation.active.length > 0,
   );
   const lacksStandbys = needsStandbys && heirProcessIds.size === 0;
-  const obstacle = suspect.obstacle ?? (lacksStandbys ? 'no standby can take over' : undefined);
+  // Either rule can remove the process, and the takeover timeout also applies to static members.
+  const isTakenOver = takeover !== undefined && takeover.obstacle === undefined;
+  const refusal = isTakenOver
+    ? undefined
+    : suspect.obstacle && (takeover?.obstacle ?? suspect.obstacle);
+  const obstacle = refusal ?? (lacksStandbys ? 'no standby can take over' : undefined);
+  const deadlineMs = Math.min(
+    suspect.deadlineMs,
+    isTakenOver ? nowMs + takeover.remainingMs : Infinity,
+  );
   const wouldStandbyHelp =
     lacksStandbys &&
     deferralRemainingMs(context, context) === 0 &&
@@ -168,14 +190,21 @@ function silence(waits: readonly Wait[], context: Context): Draft | undefined {
     (least, { elapsedMs }) => Math.min(least, elapsedMs),
     first.elapsedMs,
   );
+  const takeover = takeoverOutlook(first.member.processId, context);
+  const isTakenOver = takeover !== undefined && takeover.obstacle === undefined;
+  const remainingMs = Math.min(first.remainingMs, isTakenOver ? takeover.remainingMs : Infinity);
+  let condition = '';
+  if (remainingMs < first.remainingMs) condition = ' if standbys can take over';
+  else if (takeover?.obstacle !== undefined)
+    condition = `, and stays beyond the takeover timeout because ${takeover.obstacle}`;
   return {
     kind: 'silentMember',
     severity: 'warning',
-    text: `${who(members, context)} ${has} sent no heartbeat for ${duration(silentMs)} and ${holds} ${activeCount(members)}; ${firstOf(waits)} is removed in ${duration(first.remainingMs)}`,
+    text: `${who(members, context)} ${has} sent no heartbeat for ${duration(silentMs)} and ${holds} ${activeCount(members)}; ${firstOf(waits)} is removed in ${duration(remainingMs)}${condition}`,
     advice: 'Check whether the instance has crashed, is paused or cannot reach the coordinator.',
     members,
     tasks: activeTasks(members),
-    remainingMs: first.remainingMs,
+    remainingMs,
   };
 }
 

@@ -69,9 +69,10 @@ export function* tasksView(
     };
   };
   const silent: number[] = [];
+  const thresholdMs = silenceThresholdMs({ settings, transient: view.transient });
   for (const [index, { memberId, state }] of ownership.members.entries()) {
     const elapsedMs = timers?.elapsedMs(sessionKey(view.group.groupId, memberId)) ?? 0;
-    if (state !== 'away' && elapsedMs > silenceThresholdMs(settings)) silent.push(index);
+    if (state !== 'away' && elapsedMs > thresholdMs) silent.push(index);
     yield;
   }
   return {
