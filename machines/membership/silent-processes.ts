@@ -18,13 +18,13 @@ import {
   isWithin,
   SUSPECT_CHECK_INTERVAL_MS,
 } from '../model/timing.ts';
-import type { DueRemoval, SilenceWatch } from '../model/transient-state.ts';
+import type { DueRemoval, SilenceWatch, TakeoverObstacle } from '../model/transient-state.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import type { Reachability } from './closed-connections.ts';
 import { isMigrating } from './migration-phase.ts';
-import { type Cost, findCosts, findHeirs, removeProcess } from './remove-process.ts';
+import { findCosts, findHeirs, removeProcess } from './remove-process.ts';
 
 type OverdueProcess = {
   readonly processId: string;
@@ -33,7 +33,8 @@ type OverdueProcess = {
   readonly remainingMs: number;
   /** Whether its last accepted heartbeat is as old as the timeout. */
   readonly isDue: boolean;
-  readonly doubt: Cost | undefined;
+  /** Why the process may be alive. */
+  readonly doubt: string | undefined;
 };
 
 const NO_RESPONSE = { kind: 'response', value: undefined } as const;
@@ -84,17 +85,17 @@ export function decideSilenceCheck(
     (processId) => !overdueIds.has(processId),
   );
   const costOf = new Map(suspects.map((suspect, index) => [suspect, costs[index]]));
-  const staying = new Map<string, Cost>();
+  const obstacles = new Map<string, TakeoverObstacle>();
   const removedIds: string[] = [];
   for (const process of overdue) {
     const { processId, members, remainingMs, isDue, doubt } = process;
-    if (doubt === undefined ? remainingMs > 0 : !isDue) continue;
-    const obstacle = doubt ?? costOf.get(process);
-    if (obstacle !== undefined) staying.set(processId, obstacle);
+    const cost = costOf.get(process);
+    if (doubt !== undefined) obstacles.set(processId, { text: doubt, isDue });
+    else if (remainingMs > 0) continue;
+    else if (cost !== undefined) obstacles.set(processId, { ...cost, isDue: true });
     else removedIds.push(...members.map(({ memberId }) => memberId));
   }
-  explainObstacles(builder, staying, watch.obstacles);
-  const obstacles = new Map(Array.from(staying, ([processId, { text }]) => [processId, text]));
+  explainObstacles(builder, obstacles, watch.obstacles);
   schedule(builder, { ...watch, obstacles, removal: nextRemoval(builder, suspects) });
   if (removedIds.length > 0)
     removeProcess(builder, removedIds, `its process was silent for ${watch.timeoutMs} ms`);
@@ -193,8 +194,7 @@ function examine(
     if (isDue && remainingMs > SUSPECT_CHECK_INTERVAL_MS) return 'its session has been extended';
     return undefined;
   };
-  const text = findDoubt();
-  return { processId, members, remainingMs, isDue, doubt: text ? { text } : undefined };
+  return { processId, members, remainingMs, isDue, doubt: findDoubt() };
 }
 
 /** A deadline that has just passed still counts, because a late report may complete the evidence. */
@@ -215,14 +215,14 @@ function nextRemoval(
 /** Journals each process once. Those that stay for the same reason share a line. */
 function explainObstacles(
   builder: DecisionBuilder,
-  staying: ReadonlyMap<string, Cost>,
-  explained: SilenceWatch['obstacles'],
+  obstacles: SilenceWatch['obstacles'],
+  previous: SilenceWatch['obstacles'],
 ): void {
-  const lines = new Map<string, Cost & { readonly processIds: string[] }>();
-  for (const [processId, cost] of staying) {
-    if (explained.has(processId)) continue;
-    const line = lines.get(cost.text) ?? { ...cost, processIds: [] };
-    lines.set(cost.text, line);
+  const lines = new Map<string, TakeoverObstacle & { readonly processIds: string[] }>();
+  for (const [processId, obstacle] of obstacles) {
+    if (!obstacle.isDue || previous.get(processId)?.isDue) continue;
+    const line = lines.get(obstacle.text) ?? { ...obstacle, processIds: [] };
+    lines.set(obstacle.text, line);
     line.processIds.push(processId);
   }
   for (const { text, task, processIds } of lines.values()) {

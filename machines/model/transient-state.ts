@@ -103,6 +103,15 @@ export type Suspect = DueRemoval & {
 /** The time since a group's last disturbance. Periods are compared by identity, which no clock can change. */
 export type CalmPeriod = { readonly disturbance: string };
 
+/** Why a process stays beyond the takeover timeout. */
+export type TakeoverObstacle = {
+  /** A clause that follows "because". */
+  readonly text: string;
+  readonly task?: string;
+  /** Whether the timeout has passed, at which the obstacle is journaled. */
+  readonly isDue: boolean;
+};
+
 /** The state of the checks for silent processes. Times are wall-clock times. */
 export type SilenceWatch = {
   readonly timeoutMs: number;
@@ -110,8 +119,8 @@ export type SilenceWatch = {
   readonly startedAtMs: number;
   readonly checkAtMs: number;
   readonly period: CalmPeriod;
-  /** Why processes stay beyond the timeout, as clauses that follow "because", by process id. */
-  readonly obstacles: ReadonlyMap<string, string>;
+  /** By the id of an overdue process. */
+  readonly obstacles: ReadonlyMap<string, TakeoverObstacle>;
   /** Present while an overdue process may be removed. */
   readonly removal: DueRemoval | undefined;
 };

@@ -1,4 +1,4 @@
-// The costs of the group configs in docs/applications.md#faster-takeovers, each beside the defaults.
+// The effects of a short heartbeat interval and disconnect timeout, each beside the defaults.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
@@ -12,7 +12,7 @@ import { defineScenarios, EOS, type Scenario } from './direct/scenarios.ts';
 import { useCluster } from './direct/use-cluster.ts';
 
 const COUNTING_MS = 20_000;
-/** This lies between the recommended disconnect timeout and the default one. */
+/** This lies between the short disconnect timeout and the default one. */
 const SLOW_RESTART_MS = 6_000;
 
 async function shorten({ id }: DirectApplication, { bootstrap }: MeteredGateway): Promise<void> {

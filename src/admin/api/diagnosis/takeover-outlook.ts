@@ -32,7 +32,7 @@ export function takeoverOutlook(
   // The threads of a dead process fall silent within one interval of each other.
   const isPartial = Math.max(...silencesMs) - silenceMs > 1.5 * heartbeatIntervalMs;
   const obstacle =
-    watch.obstacles.get(processId) ??
+    watch.obstacles.get(processId)?.text ??
     (isPartial ? 'another thread of its process has been heard' : undefined);
   return { remainingMs, obstacle };
 }
