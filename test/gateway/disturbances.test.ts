@@ -1,8 +1,8 @@
 import { expect } from 'chai';
+import { Disturbances } from '../../src/gateway/disturbances.ts';
 import { withBody } from '../../src/gateway/proxy/local-response.ts';
 import { sleep } from '../../src/lib/clock.ts';
 import type { Handler } from '../../src/server/dispatch.ts';
-import { Disturbances } from '../../src/server/disturbances.ts';
 import { composePipeline } from '../../src/server/pipeline.ts';
 import { type ApiName, apis } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';

@@ -5,14 +5,14 @@
 
 import type { Clock } from '../../actors/ports.ts';
 import { DISTURBING_DELAY_MS } from '../../machines/model/timing.ts';
-import { responseBody } from '../gateway/proxy/local-response.ts';
-import { readGroupId, readPrefix } from '../gateway/proxy/request-prefix.ts';
+import type { Handler, HandlerResult, IncomingRequest } from '../server/dispatch.ts';
+import type { HandlerEntry } from '../server/handler-table.ts';
+import type { Stage } from '../server/pipeline.ts';
 import { apis, type ResponseOf } from '../wire/apis.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
 import { OFFSET_FETCH_GROUPS_SINCE } from '../wire/messages/offset-fetch.ts';
-import type { Handler, HandlerResult, IncomingRequest } from './dispatch.ts';
-import type { HandlerEntry } from './handler-table.ts';
-import type { Stage } from './pipeline.ts';
+import { responseBody } from './proxy/local-response.ts';
+import { readGroupId, readPrefix } from './proxy/request-prefix.ts';
 
 const MEMBER_APIS = [
   'StreamsGroupHeartbeat',
