@@ -39,9 +39,10 @@ export class TrafficMeter {
   #cutOffPrefix: string | undefined;
   #cutOffPid: number | undefined;
   #refusesConnections = false;
-  #hidesBroker = false;
+  readonly #brokerAddresses: Replacement[] = [];
   #replacedTexts: readonly Replacement[] = [];
   #heldApi: string | undefined;
+  #heldPrefix = '';
   #heartbeatError: number | undefined;
   readonly #held: Socket[] = [];
 
@@ -56,7 +57,7 @@ export class TrafficMeter {
 
   /** Maps a port to a broker, and replaces the broker's address in every response. */
   async listenForBroker(from: number, to: number): Promise<void> {
-    this.#hidesBroker = true;
+    this.#brokerAddresses.push(portReplacement(to, from));
     await this.listen(from, to, 1);
   }
 
@@ -95,9 +96,10 @@ export class TrafficMeter {
     this.#refusesConnections = true;
   }
 
-  /** Delays each request of this API, and those behind it, until {@link release}. */
-  holdAt(api: string): void {
+  /** Delays the matching clients' requests of this API, and those behind them, until {@link release}. */
+  holdAt(api: string, clientIdPrefix = ''): void {
     this.#heldApi = api;
+    this.#heldPrefix = clientIdPrefix;
   }
 
   /** Replaces the error code in the next response to a streams heartbeat. */
@@ -158,7 +160,7 @@ export class TrafficMeter {
         connection.clientId = clientId ?? '';
         const api = apiByKey(apiKey)?.name ?? String(apiKey);
         connection.apis.add(api);
-        if (api === this.#heldApi) {
+        if (api === this.#heldApi && connection.clientId.startsWith(this.#heldPrefix)) {
           server.cork();
           this.#held.push(server);
         }
@@ -178,11 +180,10 @@ export class TrafficMeter {
       connection.answeredHeartbeatAtMs = connection.heartbeatAtMs;
     });
     socket.pipe(server);
-    const responses = this.#hidesBroker
-      ? server.pipe(
-          replacing([portReplacement(port, socket.localPort ?? 0), ...this.#replacedTexts]),
-        )
-      : server;
+    const responses =
+      this.#brokerAddresses.length > 0
+        ? server.pipe(replacing([...this.#brokerAddresses, ...this.#replacedTexts]))
+        : server;
     responses.pipe(socket);
   }
 }

@@ -72,6 +72,10 @@ export class JavaProgram<Line> {
     });
   }
 
+  get pid(): number {
+    return this.#child.pid ?? -1;
+  }
+
   send(command: string): void {
     this.#child.stdin.write(`${command}\n`);
   }

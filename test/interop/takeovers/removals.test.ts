@@ -1,0 +1,220 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'chai';
+import { transactionalIdOf } from '../../../machines/model/stream-thread.ts';
+import { type Cluster, EXACTLY_ONCE } from '../../support/direct/direct-application.ts';
+import { extendedSuite } from '../../support/extended.ts';
+import { LONG_TRANSACTIONS } from '../../support/ha/failover-rig.ts';
+import { INSTANCE_HOSTS } from '../../support/ha/instance-set.ts';
+import { requireKafka, requireTools } from '../../support/prerequisites.ts';
+import {
+  RETURNS_RELEASE,
+  releasedBuild,
+  skipWithoutRelease,
+} from '../../support/released-build.ts';
+import { waitFor } from '../../support/wait-for.ts';
+import { type Mode, Site } from './site.ts';
+import {
+  inEach,
+  prepareTakeovers,
+  TAKEOVER_CONFIGS,
+  WatchedGroup,
+  withoutRemoval,
+} from './watched-group.ts';
+
+const HOSTS = INSTANCE_HOSTS.slice(0, 2);
+const MODES: readonly Mode[] = ['gateway', 'direct'];
+const FREEZE_MS = 14_000;
+/** This exceeds the takeover timeout, but not the default transaction timeout. */
+const SHORT_FREEZE_MS = 6_000;
+/** A transaction stays open for long enough to be seen. */
+const COMMIT_INTERVAL_MS = 3_000;
+const COMMIT_MARGIN_MS = 300;
+const SESSION_TIMEOUT_MS = 45_000;
+const LATE_TOPIC_MS = 8_000;
+
+extendedSuite('takeovers from real applications', function () {
+  this.timeout(600_000);
+  const site = new Site();
+  let groups: readonly WatchedGroup[] = [];
+  /** Runs process `a` of each group. */
+  let jvm: Cluster;
+  let startedAtMs = 0;
+
+  before(async function () {
+    requireKafka(this);
+    requireTools(this, 'haproxy');
+    await site.start({ brokerCount: 1, hosts: HOSTS });
+  });
+
+  beforeEach(() => {
+    startedAtMs = Date.now();
+  });
+
+  afterEach(async function () {
+    if (!this.currentTest?.isFailed()) return;
+    console.log(site.instances.log.slice(-40).join('\n'));
+    await inEach(groups, (group) => group.printHistory(startedAtMs));
+  });
+
+  after(() => site.stop());
+
+  /** An exactly-once group of two processes, with the transaction timeout that the manual advises. */
+  function groupOf(mode: Mode, name: string, isStatic: boolean, config: object = {}): WatchedGroup {
+    const timeout = mode === 'gateway' && LONG_TRANSACTIONS;
+    const options = { config: { ...EXACTLY_ONCE, ...timeout, ...config } };
+    return new WatchedGroup(site, { mode, name, isStatic, survivors: ['b'], options });
+  }
+
+  async function stopGroups(): Promise<void> {
+    await jvm.client.kill();
+    await inEach(groups, ({ app }) => app.stop());
+  }
+
+  describe('with the config', () => {
+    before(async () => {
+      jvm = site.startJvm('bob');
+      const config = { 'commit.interval.ms': COMMIT_INTERVAL_MS };
+      groups = MODES.flatMap((mode) => [
+        groupOf(mode, 'static', true, config),
+        groupOf(mode, 'dynamic', false, config),
+      ]);
+      await inEach(groups, async (group) => {
+        await group.configure(TAKEOVER_CONFIGS);
+        await group.run(jvm);
+        await group.caughtUp();
+        await group.app.progresses();
+      });
+    });
+
+    after(stopGroups);
+
+    /** Stops the JVM at a moment at which `a` has an open transaction in every group. */
+    async function freezeInTransactions(): Promise<number> {
+      const transactionalIds = await inEach(groups, async (group) => {
+        const member = group.memberOfVictim(await group.caughtUp());
+        return (member && transactionalIdOf(group.id, member)) ?? expect.fail('No member of a');
+      });
+      const broker = await site.kafka.connect('admin');
+      async function areOpen(ageMaxMs: number): Promise<boolean> {
+        const response = await broker.call('DescribeTransactions', 0, { transactionalIds });
+        return response.transactionStates.every(
+          ({ transactionState, transactionStartTimeMs }) =>
+            transactionState === 'Ongoing' &&
+            Date.now() - Number(transactionStartTimeMs) < ageMaxMs,
+        );
+      }
+      try {
+        await waitFor('open transactions', () => areOpen(COMMIT_INTERVAL_MS - COMMIT_MARGIN_MS), {
+          timeoutMs: 120_000,
+          pause: () => sleep(50),
+        });
+        jvm.client.signal('SIGSTOP');
+        return Date.now();
+      } finally {
+        broker.destroy();
+      }
+    }
+
+    /** Freezes `a`, and expects a takeover during the freeze, its return and exact output. */
+    async function freezeAndResume(): Promise<void> {
+      const expectTakeovers = await prepareTakeovers(groups);
+      const frozenAtMs = await freezeInTransactions();
+      await sleep(FREEZE_MS);
+      jvm.client.signal('SIGCONT');
+      await expectTakeovers(frozenAtMs);
+      await inEach(groups, async (group) => {
+        const { id, app } = group;
+        await group.caughtUp();
+        await app.progresses();
+        const aborts = await group.journal(frozenAtMs, /^The open transaction .* aborted/);
+        expect(aborts, `the aborts of ${id}`).to.have.length(1);
+        const pausesMs = (await app.gaps(frozenAtMs - 2 * COMMIT_INTERVAL_MS)).map(({ ms }) => ms);
+        expect(Math.max(...pausesMs), `the pause of ${id}`).to.be.below(FREEZE_MS);
+        await app.expectExactOutput();
+        group.expectNoThreadDeath();
+        await group.feed();
+      });
+    }
+
+    it('replace a process that freezes for 14 s inside a transaction, and let it rejoin', () =>
+      freezeAndResume());
+
+    it('stop after a rollback to 0.5.0, and resume after the next upgrade', async function () {
+      skipWithoutRelease(this, RETURNS_RELEASE);
+      await releasedBuild(RETURNS_RELEASE);
+      const { instances } = site;
+      async function replaceInstances(start: (host: string) => Promise<void>): Promise<void> {
+        for (const host of HOSTS) {
+          expect(await instances.stop(host, 'SIGTERM')).to.equal(0);
+          await start(host);
+          await instances.settled();
+        }
+      }
+      await withoutRemoval(groups, async () => {
+        await replaceInstances((host) => instances.startReleased(RETURNS_RELEASE, host));
+        await inEach(groups, ({ app }) => app.progresses());
+        jvm.client.signal('SIGSTOP');
+        await sleep(SHORT_FREEZE_MS);
+        jvm.client.signal('SIGCONT');
+        await replaceInstances((host) => instances.start(host));
+      });
+      await freezeAndResume();
+    });
+  });
+
+  describe('of other groups', () => {
+    beforeEach(() => {
+      jvm = site.startJvm('bob');
+    });
+
+    afterEach(stopGroups);
+
+    it('replace a crashed static member at its restart, without a standby or any config', async () => {
+      groups = MODES.map((mode) => groupOf(mode, 'restarted', true));
+      const predecessors = await inEach(groups, async (group) => {
+        await group.run(jvm);
+        await group.balanced(0);
+        await group.app.progresses();
+        return group.memberOfVictim(await group.balanced(0));
+      });
+      await jvm.client.kill();
+      const killedAtMs = Date.now();
+      jvm = site.startJvm('bob');
+      await inEach(groups, async (group) => {
+        const { id, app } = group;
+        const predecessor = predecessors[groups.indexOf(group)];
+        await group.startVictim(jvm);
+        await app.progresses();
+        const successor = group.memberOfVictim(await group.balanced(0));
+        expect(successor?.memberId).to.not.equal(predecessor?.memberId);
+        expect(successor?.assigned).to.deep.equal(predecessor?.assigned);
+        const gaps = await app.gaps(killedAtMs - COMMIT_INTERVAL_MS);
+        const pauseMs = Math.max(...gaps.map(({ ms }) => ms));
+        console.log(`      ${id} paused for ${pauseMs} ms`);
+        expect(pauseMs, `the pause of ${id}`).to.be.below(SESSION_TIMEOUT_MS / 2);
+        await app.expectExactOutput();
+        group.expectNoThreadDeath();
+      });
+    });
+
+    it('let a thread wait 8 s for its source topic, although it heartbeats every second', async () => {
+      groups = MODES.map((mode) => groupOf(mode, 'late', false));
+      await inEach(groups, async (group) => {
+        const { app } = group;
+        await group.configure(TAKEOVER_CONFIGS);
+        await group.startVictim(jvm);
+        await app.group('a member', ({ members }) => members.length > 0);
+        const [join = expect.fail('The journal is empty')] = await group.journal(0, /joined/);
+        await sleep(join.atMs + LATE_TOPIC_MS - Date.now());
+        await app.createTopics();
+        await group.feed();
+        const isDecided = async () =>
+          group.victim.events('uncaught').length > 0 || (await app.partitionsOf('a')).length > 0;
+        await waitFor('the tasks', isDecided, { timeoutMs: 60_000, pause: () => sleep(500) });
+        group.expectNoThreadDeath();
+        await app.progresses();
+        await app.expectExactOutput();
+      });
+    });
+  });
+});

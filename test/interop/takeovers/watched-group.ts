@@ -1,0 +1,230 @@
+import { mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'chai';
+import type { GroupStateResponse, MemberView } from '../../../src/admin/views.ts';
+import {
+  type Cluster,
+  DirectApplication,
+  type Options,
+  withoutLibrary,
+} from '../../support/direct/direct-application.ts';
+import { readJournal } from '../../support/kafka/lag-api.ts';
+import { waitFor } from '../../support/wait-for.ts';
+import { groupIdOf, type Mode, type Site } from './site.ts';
+
+export const TAKEOVER_TIMEOUT_MS = 4_000;
+export const TAKEOVER_CONFIGS = {
+  'streams.num.standby.replicas': 1,
+  'streams.takeover.timeout.ms': TAKEOVER_TIMEOUT_MS,
+};
+/** A removal can wait for a measurement of the changelogs, and for the standbys' next reports. */
+const REMOVAL_DELAY_MAX_MS = 3_000;
+/** The last heartbeat can precede a freeze by one interval. */
+const HEARTBEAT_INTERVAL_MS = 1_000;
+/** The default of `streams.acceptable.recovery.lag`. */
+const ACCEPTABLE_LAG = 10_000;
+const WAIT = { timeoutMs: 120_000, pause: () => sleep(500) };
+
+export type GroupKind = {
+  readonly mode: Mode;
+  readonly name: string;
+  readonly isStatic: boolean;
+  /** The processes beside `a`. */
+  readonly survivors: readonly string[];
+  readonly options: Options;
+};
+type Line = { readonly atMs: number; readonly text: string };
+
+/** A counting application with one task for each process. Process `a` runs in a JVM that can fail. */
+export class WatchedGroup {
+  readonly id: string;
+  readonly kind: GroupKind;
+  /** Runs the input and the survivors. */
+  readonly app: DirectApplication;
+  readonly names: readonly string[];
+  readonly #site: Site;
+  readonly #options: Options;
+  readonly #stateDir: string;
+  #victim: DirectApplication | undefined;
+
+  constructor(site: Site, kind: GroupKind) {
+    this.id = groupIdOf(kind.mode, kind.name);
+    this.kind = kind;
+    this.names = ['a', ...kind.survivors];
+    this.#site = site;
+    const config = {
+      ...kind.options.config,
+      ...(kind.mode === 'gateway' && withoutLibrary(site.bootstrap)),
+    };
+    this.#options = { ...kind.options, tasks: this.names.length, config };
+    this.#stateDir = mkdtempSync(join(site.driver.folder, 'victim-'));
+    this.app = new DirectApplication(this.id, site.driver, site, this.#options);
+  }
+
+  get victim(): DirectApplication {
+    return this.#victim ?? expect.fail(`${this.id}-a has not started`);
+  }
+
+  async configure(set: object): Promise<void> {
+    const { driver, bootstrap } = this.#site;
+    await driver.client.call('setGroupConfig', { bootstrap, group: this.id, set });
+  }
+
+  /** Creates the topics, and starts the input and all processes. */
+  async run(jvm: Cluster): Promise<void> {
+    await this.app.createTopics();
+    await this.feed();
+    await Promise.all([this.startVictim(jvm), this.startSurvivors()]);
+  }
+
+  feed(): Promise<void> {
+    return this.app.feed(2 * this.names.length);
+  }
+
+  /** Starts process `a`, always with the same state directory. */
+  startVictim(jvm: Cluster): Promise<void> {
+    this.#victim = new DirectApplication(this.id, jvm, this.#site, this.#options);
+    return this.#victim.start('a', { ...this.#identityOf('a'), stateDir: this.#stateDir });
+  }
+
+  async startSurvivors(): Promise<void> {
+    const { survivors } = this.kind;
+    await Promise.all(survivors.map((name) => this.app.start(name, this.#identityOf(name))));
+  }
+
+  async update(options: Options): Promise<void> {
+    for (const name of this.names)
+      await (name === 'a' ? this.victim : this.app).update(name, options);
+  }
+
+  /** Waits until each process has one active task and this many standbys in all. */
+  balanced(standbyCount: number): Promise<GroupStateResponse> {
+    return this.app.group(
+      'one task on each process',
+      ({ state, members, pending }) =>
+        state === 'Stable' &&
+        pending.staged.length === 0 &&
+        members.length === this.names.length &&
+        members.every(
+          ({ assigned, isDirect }) => assigned.active.length === 1 && isDirect !== null,
+        ) &&
+        members.flatMap(({ assigned }) => assigned.standby).length === standbyCount,
+    );
+  }
+
+  /** Waits until each task has a standby that has reported an acceptable lag, and so could take over. */
+  caughtUp(): Promise<GroupStateResponse> {
+    let details = '';
+    const poll = async () => {
+      const group = await this.balanced(this.names.length);
+      const topic = `${this.id}-counts-changelog`;
+      const ends = (await this.app.cluster.client.call('endOffsets', { topic })) as number[];
+      const lags = ends.map((end, partition) => {
+        const task = `0_${partition}`;
+        const standby = group.members.find(({ assigned }) => assigned.standby.includes(task));
+        return end - Number(standby?.taskOffsets[task]);
+      });
+      details = `Their lags are ${lags.join(', ')}`;
+      return lags.every((lag) => lag <= ACCEPTABLE_LAG) && group;
+    };
+    return waitFor(`the standbys of ${this.id}`, poll, { ...WAIT, details: () => details });
+  }
+
+  memberOfVictim({ members }: GroupStateResponse): MemberView | undefined {
+    return members.find(({ clientId }) => clientId.startsWith(`${this.id}-a-`));
+  }
+
+  async journal(sinceMs: number, pattern = /./): Promise<readonly Line[]> {
+    return (await readJournal(this.#site.admin, this.id))
+      .filter(({ atMs }) => atMs >= sinceMs)
+      .flatMap(({ atMs, because }) => because.map((text) => ({ atMs, text })))
+      .filter(({ text }) => pattern.test(text));
+  }
+
+  /** Expects that only `a` is removed, for its silence and in about the timeout. Returns the delay. */
+  async expectTakeover(before: GroupStateResponse, frozenAtMs: number): Promise<number> {
+    const poll = async () => {
+      const lines = await this.journal(frozenAtMs, /was removed/);
+      return lines.length > 0 && lines;
+    };
+    const lines = await waitFor(`a removal from ${this.id}`, poll, WAIT);
+    const memberId = this.memberOfVictim(before)?.memberId;
+    expect(lines.map(({ text }) => text.split(';')[0])).to.deep.equal([
+      `${memberId} was removed because its process was silent for ${TAKEOVER_TIMEOUT_MS} ms`,
+    ]);
+    const delayMs = (lines[0]?.atMs ?? 0) - frozenAtMs;
+    expect(delayMs, `the removal from ${this.id}`).to.be.within(
+      TAKEOVER_TIMEOUT_MS - 2 * HEARTBEAT_INTERVAL_MS,
+      TAKEOVER_TIMEOUT_MS + REMOVAL_DELAY_MAX_MS,
+    );
+    return delayMs;
+  }
+
+  /** Expects that the group processes with the members that it had before, in the same epoch. */
+  async expectNoRemoval(before: GroupStateResponse, sinceMs: number): Promise<void> {
+    await this.app.progresses();
+    const after = await this.app.settled(this.names.length);
+    expect(await this.journal(sinceMs, /was removed/), this.id).to.deep.equal([]);
+    const summary = ({ groupEpoch, members }: GroupStateResponse) => ({
+      groupEpoch,
+      members: members.map(({ memberId, assigned }) => ({ memberId, assigned })),
+    });
+    expect(summary(after), this.id).to.deep.equal(summary(before));
+    this.expectNoThreadDeath();
+  }
+
+  expectNoThreadDeath(): void {
+    expect([this.app, this.victim].flatMap((app) => app.events('uncaught'))).to.deep.equal([]);
+  }
+
+  /** Prints what explains a failure. */
+  async printHistory(sinceMs: number): Promise<void> {
+    const lines = (await this.journal(sinceMs)).map(
+      ({ atMs, text }) => `${new Date(atMs).toISOString()} ${text}`,
+    );
+    const problems = [...this.app.problems(), ...(this.#victim?.problems() ?? [])];
+    console.log([`The journal of ${this.id}:`, ...lines, ...problems].join('\n'));
+  }
+
+  #identityOf(name: string): Options {
+    return this.kind.isStatic ? { instanceId: name } : {};
+  }
+}
+
+/** Runs a step for all groups at once. */
+export function inEach<T>(
+  groups: readonly WatchedGroup[],
+  step: (group: WatchedGroup) => Promise<T>,
+): Promise<T[]> {
+  return Promise.all(groups.map(step));
+}
+
+/** Waits for caught-up standbys. The result expects the takeovers after `a` was frozen at a time. */
+export async function prepareTakeovers(
+  groups: readonly WatchedGroup[],
+): Promise<(frozenAtMs: number) => Promise<void>> {
+  const checks = await inEach(groups, async (group) => {
+    const before = await group.caughtUp();
+    return (frozenAtMs: number) => group.expectTakeover(before, frozenAtMs);
+  });
+  return async (frozenAtMs) => {
+    const delaysMs = await Promise.all(checks.map((check) => check(frozenAtMs)));
+    console.log(`      removed after ${delaysMs.join(', ')} ms`);
+  };
+}
+
+/** Waits for caught-up standbys, runs the event, and expects that it costs no member its place. */
+export async function withoutRemoval<T>(
+  groups: readonly WatchedGroup[],
+  event: () => Promise<T>,
+): Promise<T> {
+  const sinceMs = Date.now();
+  const checks = await inEach(groups, async (group) => {
+    const before = await group.caughtUp();
+    return () => group.expectNoRemoval(before, sinceMs);
+  });
+  const result = await event();
+  await Promise.all(checks.map((check) => check()));
+  return result;
+}
