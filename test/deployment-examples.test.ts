@@ -74,12 +74,14 @@ describe('the deployment examples', () => {
     ]);
   });
 
-  it('give the application through the gateway the settings that the manual advises for a lost node', () => {
+  it('give the applications through the gateway the settings that the manual advises for a lost node', () => {
     const page = readFileSync(join(projectRoot, 'docs/applications.md'), 'utf8');
     const advised = /^```properties\n(.*?)\n```$/ms.exec(page)?.[1]?.match(/^.*timeout.*$/gm);
-    const lines = read('application.yaml').split('\n');
     expect(advised).not.to.be.empty;
-    expect(lines.map((line) => line.trim())).to.include.members(advised ?? []);
+    for (const file of ['application.yaml', 'static-application.yaml']) {
+      const lines = read(file).split('\n');
+      expect(lines.map((line) => line.trim())).to.include.members(advised ?? []);
+    }
   });
 
   it('give the chart the type of every setting', () => {

@@ -20,7 +20,7 @@ import org.apache.kafka.streams.processor.api.Record;
 import org.apache.kafka.streams.state.KeyValueStore;
 import org.apache.kafka.streams.state.Stores;
 
-/** The program in both example manifests. It counts each partition's records exactly once, and prints events as JSON lines. */
+/** The program in the example manifests. It counts each partition's records exactly once, and prints events as JSON lines. */
 public class PodApplication {
     /** The active tasks that are running or being restored. */
     static final AtomicInteger activeTasks = new AtomicInteger();

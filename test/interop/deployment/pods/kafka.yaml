@@ -64,6 +64,6 @@ spec:
   containers:
     - name: traffic
       image: registry.example.com/orders:1.0.0
-      command: [java, PodTraffic, orders, payments]
+      command: [java, PodTraffic, APPLICATIONS]
       resources: { requests: { cpu: 100m } }
       securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }

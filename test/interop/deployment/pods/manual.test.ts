@@ -3,26 +3,15 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { extendedSuite } from '../../../support/extended.ts';
-import { Cluster, clusterSkipReason } from '../../../support/kubernetes/cluster.ts';
-import { projectRoot } from '../../../support/oracle.ts';
-import { requireKafka } from '../../../support/prerequisites.ts';
+import { Cluster } from '../../../support/kubernetes/cluster.ts';
 import { createAuthority, writeIdentity } from '../../../support/security/certificates.ts';
 import { waitFor } from '../../../support/wait-for.ts';
-import { loadImages, PODS_FOLDER } from './images.ts';
 import { APPLICATIONS, Progress } from './progress.ts';
+import { commandsOf, requireCluster, startWithBroker } from './set-up.ts';
 
 const UPGRADE = 'helm upgrade headgate docs/examples/deployment/chart --reset-then-reuse-values';
 /** Kubernetes' default node-monitor-grace-period, for which a lost node's pods stay in their Services. */
 const NODE_GRACE_MS = 50_000;
-
-/** Returns the one block of commands on this page of the manual that contains the text. */
-function commandsOf(page: string, text: string): string {
-  const content = readFileSync(join(projectRoot, `docs/${page}.md`), 'utf8');
-  const blocks = [...content.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block = '']) => block);
-  const matches = blocks.filter((block) => block.includes(text));
-  expect(matches, `blocks of ${page} with "${text}"`).to.have.length(1);
-  return matches.join('');
-}
 
 extendedSuite("the manual's commands on a Kubernetes cluster", function () {
   this.timeout(900_000);
@@ -33,24 +22,10 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
   let progress: Progress;
 
   before(async function () {
-    requireKafka(this);
-    // Few machines have cgroup v1, so this is no failure even under TEST_STRICT.
-    const reason = clusterSkipReason();
-    if (reason !== undefined) {
-      console.log(`      skipped: ${reason}`);
-      this.skip();
-    }
+    requireCluster(this);
     cluster = new Cluster();
     progress = new Progress(cluster.logs);
-    await cluster.start();
-    await loadImages(cluster);
-    const broker = authority.issue('broker', { hosts: ['broker1', 'broker2'] });
-    writeFileSync(join(cluster.folder, 'broker.pem'), broker.key + broker.cert);
-    await cluster.shell(`
-      kubectl label namespace default pod-security.kubernetes.io/enforce=restricted
-      kubectl create secret generic broker --from-file=broker.pem
-      kubectl apply -f '${PODS_FOLDER}/kafka.yaml'`);
-    await waitFor('the topics', () => progress.events('ready').length > 0, progress.waiting(''));
+    await startWithBroker(cluster, progress, authority, APPLICATIONS);
   });
 
   after(() => cluster?.stop());

@@ -1,0 +1,46 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { type Cluster, clusterSkipReason } from '../../../support/kubernetes/cluster.ts';
+import { projectRoot } from '../../../support/oracle.ts';
+import { requireKafka } from '../../../support/prerequisites.ts';
+import type { createAuthority } from '../../../support/security/certificates.ts';
+import { waitFor } from '../../../support/wait-for.ts';
+import { loadImages, PODS_FOLDER } from './images.ts';
+import type { Progress } from './progress.ts';
+
+/** Returns the one block of commands on this page of the manual that contains the text. */
+export function commandsOf(page: string, text: string): string {
+  const content = readFileSync(join(projectRoot, `docs/${page}.md`), 'utf8');
+  const blocks = [...content.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block = '']) => block);
+  const matches = blocks.filter((block) => block.includes(text));
+  expect(matches, `blocks of ${page} with "${text}"`).to.have.length(1);
+  return matches.join('');
+}
+
+export function requireCluster(test: Mocha.Context): void {
+  requireKafka(test);
+  // Few machines have cgroup v1, so this is no failure even under TEST_STRICT.
+  const reason = clusterSkipReason();
+  if (reason === undefined) return;
+  console.log(`      skipped: ${reason}`);
+  test.skip();
+}
+
+/** Starts the cluster, a broker, and the traffic of these applications. */
+export async function startWithBroker(
+  cluster: Cluster,
+  progress: Progress,
+  authority: ReturnType<typeof createAuthority>,
+  applications: readonly string[],
+): Promise<void> {
+  await cluster.start();
+  await loadImages(cluster);
+  const broker = authority.issue('broker', { hosts: ['broker1', 'broker2'] });
+  writeFileSync(join(cluster.folder, 'broker.pem'), broker.key + broker.cert);
+  await cluster.shell(`
+    kubectl label namespace default pod-security.kubernetes.io/enforce=restricted
+    kubectl create secret generic broker --from-file=broker.pem
+    sed 's/APPLICATIONS/${applications.join(', ')}/' '${PODS_FOLDER}/kafka.yaml' | kubectl apply -f -`);
+  await waitFor('the topics', () => progress.events('ready').length > 0, progress.waiting(''));
+}
