@@ -3,7 +3,14 @@ import type { ExceptionId, Excuses } from '../support/exceptions.ts';
 import { IS_EXTENDED } from '../support/extended.ts';
 import { isReplay, seeds } from '../support/seeds.ts';
 import { describeExcuses, ExcuseBudget } from './excuse-budget.ts';
-import { type Family, generateScenario } from './placement/scenario.ts';
+import {
+  DISTURBANCES,
+  type EventKind,
+  type Family,
+  generateScenario,
+  generateSimpleScenario,
+  takeoverAfter,
+} from './placement/scenario.ts';
 import { type Result, simulate, simulateOrThrow } from './placement/simulate.ts';
 
 /** For each family, the number of scenarios and what they must put to the test. */
@@ -16,6 +23,8 @@ const RUNS: readonly (readonly [Family, number, readonly (keyof Result['coverage
   ['lies', 10, ['safeProcesses']],
   ['threads', 20, ['handovers', 'threadMoves']],
   ['outages', 14, ['handovers', 'drainHandovers', 'safeProcesses']],
+  ['takeovers', 6, ['exemptions']],
+  ['departures', 3, ['handovers']],
 ];
 
 /** Each budget is the count that the test printed when it was set, plus a quarter. */
@@ -35,6 +44,15 @@ const EXCUSE_BUDGETS: Record<Family, Excuses> = {
     standalone: 3,
     warmupTimeout: 2,
   },
+  takeovers: {
+    memberDown: 10,
+    overtakenStandby: 5,
+    removedMemberRuns: 5,
+    sessionTimeout: 3,
+    standbyMadeWay: 2,
+    takeoverTimeout: 3,
+  },
+  departures: {},
 };
 
 /** The budgets for missing standbys, which are set in the same way. */
@@ -45,6 +63,8 @@ const STANDBY_BUDGETS: Partial<Record<Family, Excuses>> = {
   faults: { memberDown: 87 },
   threads: { memberDown: 25, warmupTimeout: 2 },
   outages: { memberDown: 89 },
+  takeovers: { memberDown: 32 },
+  departures: { memberDown: 15 },
 };
 
 describe('placement model', () => {
@@ -98,6 +118,32 @@ describe('placement model', () => {
   it('counts stalledStandby once for a copy that falls behind on a stalled process', () => {
     const { standbyExcuses } = simulateOrThrow(generateScenario('stalls', 1));
     expect(standbyExcuses).to.deep.equal({ stalledStandby: 1 });
+  });
+
+  describe('with a takeover timeout', () => {
+    function outcomeOf(kind: EventKind, downtimeMs: number): object {
+      const { coverage, excuses } = simulateOrThrow({
+        ...generateSimpleScenario('takeovers', 1),
+        ...takeoverAfter(kind, downtimeMs),
+      });
+      return { takeovers: coverage.takeovers, exemptions: coverage.exemptions, excuses };
+    }
+
+    it('counts takeoverTimeout for a frozen process, which then rejoins', () => {
+      const excuses = { takeoverTimeout: 1, removedMemberRuns: 1 };
+      expect(outcomeOf('freeze', 14_000)).to.deep.equal({ takeovers: 1, exemptions: 0, excuses });
+    });
+
+    it('counts standbyWait for each task that lacks a standby after a host has failed', () => {
+      const excuses = { standbyWait: 3 };
+      expect(outcomeOf('hostFailure', 0)).to.deep.equal({ takeovers: 1, exemptions: 0, excuses });
+    });
+
+    for (const kind of DISTURBANCES) {
+      it(`keeps a process that returns late from the disturbance "${kind}"`, () => {
+        expect(outcomeOf(kind, 500)).to.deep.equal({ takeovers: 0, exemptions: 1, excuses: {} });
+      });
+    }
   });
 
   // The checker does not excuse these pauses of docs/guarantees.md, so a search reports them.

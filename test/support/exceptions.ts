@@ -33,6 +33,7 @@ const threadDeath = (quote: string): Exception => ({
 export const EXCEPTIONS = {
   sessionTimeout: ofPromise(1, 'no heartbeat arrives within the session'),
   disconnectTimeout: ofPromise(1, 'disconnect timeout'),
+  takeoverTimeout: ofPromise(1, 'takeover timeout'),
   revocationTimeout: ofPromise(1, 'a revocation'),
   missedHandBack: ofPromise(1, "a classic member's join in a hand-back"),
   lateLeave: knownGap(1, 'a late leave that cannot be recognized'),
@@ -101,6 +102,7 @@ export const EXCEPTIONS = {
 
   // The goals of placement that go beyond the promises
   memberDown: placementGap('a member is down'),
+  standbyWait: placementGap('a group with a takeover timeout waits for a process to return'),
   redirectedHandover: placementGap('a new target redirects a handover'),
   earlyHandover: placementGap("a busy changelog's end is measured again"),
   slowReplicaSeemsIdle: placementGap('a slow replica seems idle'),

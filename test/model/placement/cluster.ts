@@ -10,6 +10,7 @@ import {
   decideSuspectCheck,
   type Reachability,
 } from '../../../machines/membership/closed-connections.ts';
+import { decideSilenceCheck } from '../../../machines/membership/silent-processes.ts';
 import { NOT_MEASURED } from '../../../machines/model/changelog-sizes.ts';
 import type { DrainProgress, DrainState } from '../../../machines/model/drain.ts';
 import type { Group } from '../../../machines/model/group.ts';
@@ -35,12 +36,16 @@ import {
   type Outcome,
 } from '../../support/machines/in-memory-coordinator.ts';
 import { Changelogs, topicOf } from './changelogs.ts';
-import type { Scenario } from './scenario.ts';
+import type { Disturbance, Scenario } from './scenario.ts';
 import { type Process, StreamThread, TICK_MS } from './stream-thread.ts';
 import { syntheticAssignor } from './synthetic-assignor.ts';
 
 /** Shorter than the default, so that a stalled warm-up times out within a short scenario. */
 export const WARMUP_WAIT_MAX_MS = 90_000;
+/** The heartbeat interval of a group with a takeover timeout. */
+export const TAKEOVER_INTERVAL_MS = 1000;
+/** How much later than the others one process returns from a disturbance. */
+const STRAGGLER_DELAY_MS = 7000;
 const FATES = [
   'delivered',
   'delivered',
@@ -93,6 +98,10 @@ export class Cluster {
   /** When a task's replica was last taken for caught up without an end offset. */
   readonly idleAtMs = new Map<number, number>();
   loadedAtMs = 0;
+  /** The last time at which a disturbance showed, other than the silence of most processes. */
+  disturbedAtMs = 0;
+  /** Is called with the threads that a check for silent processes has just removed. */
+  onTakeover: ((threads: readonly StreamThread[]) => void) | undefined;
   /** The events, decisions and assignments so far, for the report of a failure. */
   readonly history: string[] = [];
   readonly #random: Chance;
@@ -104,12 +113,20 @@ export class Cluster {
       this.nowMs - Math.max(this.loadedAtMs, this.threads.get(memberId)?.arrivedAtMs ?? 0),
     msSinceOutage: Number.POSITIVE_INFINITY,
   };
+  /** The disturbances that are not over, from the time at which the server can notice them. */
+  #disturbances: {
+    readonly kind: Disturbance;
+    readonly fromMs: number;
+    readonly untilMs: number;
+  }[] = [];
+  readonly #noticedAtMs = new Map<Disturbance, number>();
   #drains: (DrainProgress & { readonly group: Group; readonly atMs: number }) | undefined;
   #sizesExpireAtMs = 0;
   #ids = 0;
 
   constructor(scenario: Scenario) {
-    const { assignor, seed, changelogs, standbys, hasSlowRuns, isGateway } = scenario;
+    const { assignor, seed, changelogs, standbys, hasSlowRuns, isGateway, takeoverTimeoutMs } =
+      scenario;
     this.scenario = scenario;
     this.#random = new Chance(seed);
     this.changelogs = new Changelogs(scenario);
@@ -127,6 +144,7 @@ export class Cluster {
       loadWindowMs: scenario.family === 'threads' ? 600_000 : 0,
       assignorName: assignor === 'random' ? 'balanced' : assignor,
       assignorSelected: true,
+      ...(takeoverTimeoutMs && { takeoverTimeoutMs, heartbeatIntervalMs: TAKEOVER_INTERVAL_MS }),
     };
     coordinator.coordinatorSettings = {
       ...COORDINATOR_SETTINGS,
@@ -214,6 +232,7 @@ export class Cluster {
       frozenUntilMs: 0,
       isolatedUntilMs: 0,
       flakyUntilMs: 0,
+      slowUntilMs: 0,
       stalledUntilMs: 0,
       liesUntilMs: 0,
     };
@@ -274,6 +293,8 @@ export class Cluster {
     const { memberId, connectionId } = thread;
     const closed = { memberId, connectionId, isClosedByClient };
     const { entry } = this.coordinator;
+    thread.hasLostConnection ||=
+      !isClosedByClient || this.nowMs - thread.arrivedAtMs > 2 * TAKEOVER_INTERVAL_MS;
     this.#execute(
       decideConnectionClosed(entry, closed, this.#reachability, this.coordinator.context()),
     );
@@ -304,11 +325,33 @@ export class Cluster {
     this.#sizesExpireAtMs = 0;
     this.#predecessors.clear();
     this.loadedAtMs = this.nowMs;
+    this.disturbedAtMs = this.nowMs;
     const marks = { groupId: GROUP_ID, orphanIds: [] };
     this.#execute(decideLoadedMarks(coordinator.existingEntry, marks, coordinator.context()));
     if (isSilent) return;
     for (const { threads } of this.processes)
       for (const thread of threads) thread.fail(thread.heartbeatAtMs);
+  }
+
+  /** Starts a disturbance, from which `straggler` returns later than the other processes. */
+  disturb(kind: Disturbance, straggler: Process, downtimeMs: number): void {
+    const { nowMs, processes } = this;
+    // The model has no grace for sessions after a stall, and a client retries a request after 30 s.
+    const durationMs = Math.min(14_000, Math.max(kind === 'proxyRestart' ? 0 : 3000, downtimeMs));
+    const untilMs = kind === 'load' ? nowMs : nowMs + durationMs;
+    const isShared = ['networkOutage', 'proxyRestart', 'coordinatorStall'].includes(kind);
+    for (const process of processes) {
+      if (kind === 'proxyRestart') this.closeConnections(process);
+      const delayMs = process === straggler ? STRAGGLER_DELAY_MS : 0;
+      if (isShared || process === straggler)
+        process.isolatedUntilMs = Math.max(process.isolatedUntilMs, untilMs + delayMs);
+    }
+    if (kind === 'load') this.failOver({ isSilent: false });
+    else if (kind !== 'networkOutage' && kind !== 'proxyRestart') {
+      // A request counts as slow once it has waited for a second.
+      const fromMs = kind === 'slowRequest' ? nowMs + 1000 : nowMs;
+      this.#disturbances.push({ kind, fromMs, untilMs });
+    }
   }
 
   /** Starts or undoes a drain, and returns whether the request was accepted. */
@@ -341,12 +384,12 @@ export class Cluster {
     this.#record(coordinator.advance(TICK_MS));
     if (coordinator.heldRuns.length > 0) this.#record(coordinator.release());
     if (this.scenario.isGateway) this.#measureChangelogs();
-    const { entry, nowMs } = coordinator;
-    if (nowMs >= (entry.transient.connectionLoss?.suspect?.checkAtMs ?? Number.POSITIVE_INFINITY))
-      this.#execute(decideSuspectCheck(entry, this.#reachability, coordinator.context()));
-    this.#expirePredecessors();
+    const { nowMs } = coordinator;
+    this.#noticeDisturbances();
+    const isStalled = this.#noticedAtMs.get('coordinatorStall') === nowMs;
+    if (!isStalled) this.#runChecks();
     for (const late of this.#lateRequests) {
-      if (nowMs < late.atMs) continue;
+      if (nowMs < late.atMs || isStalled) continue;
       this.#lateRequests.delete(late);
       this.note(`A late request of ${late.thread.memberId} arrives`);
       this.#send(late.thread, late.request, late.client);
@@ -362,9 +405,52 @@ export class Cluster {
         if (thread.owned !== owned) this.note(describeTasks(thread));
         this.#process(thread);
         thread.restore(this.changelogs, nowMs);
-        if (nowMs >= thread.heartbeatAtMs && !isDown) this.#heartbeat(thread);
+        if (nowMs >= thread.heartbeatAtMs && !isDown && !isStalled) this.#heartbeat(thread);
       }
     }
+  }
+
+  #noticeDisturbances(): void {
+    const { nowMs } = this;
+    this.#disturbances = this.#disturbances.filter(({ untilMs }) => nowMs < untilMs);
+    for (const { kind, fromMs } of this.#disturbances) {
+      if (nowMs < fromMs) continue;
+      this.#noticedAtMs.set(kind, nowMs);
+      this.disturbedAtMs = nowMs;
+    }
+  }
+
+  #runChecks(): void {
+    const { coordinator, nowMs } = this;
+    const isDue = (check: { readonly checkAtMs: number } | undefined): boolean =>
+      check !== undefined && nowMs >= check.checkAtMs;
+    if (isDue(coordinator.entry.transient.connectionLoss?.suspect))
+      this.#execute(decideSuspectCheck(coordinator.entry, this.#observe(), coordinator.context()));
+    this.#expirePredecessors();
+    if (!isDue(coordinator.entry.transient.silenceWatch)) return;
+    const before = this.group?.members;
+    this.#execute(decideSilenceCheck(coordinator.entry, this.#observe(), coordinator.context()));
+    const after = this.group?.members;
+    if (before === after) return;
+    this.onTakeover?.(
+      [...this.threads.values()].filter(
+        ({ memberId }) => before?.has(memberId) && !after?.has(memberId),
+      ),
+    );
+  }
+
+  /** Returns what the server has noticed outside of the group's decisions. */
+  #observe(): Reachability {
+    const msSince = (kind: Disturbance): number =>
+      this.nowMs - (this.#noticedAtMs.get(kind) ?? Number.NEGATIVE_INFINITY);
+    return {
+      ...this.#reachability,
+      msSinceOutage: msSince('brokerOutage'),
+      findDisturbance: (periodMs) =>
+        Math.min(msSince('slowRequest'), msSince('throttledRequest')) <= periodMs
+          ? 'a request was delayed'
+          : undefined,
+    };
   }
 
   #expirePredecessors(): void {
@@ -415,12 +501,19 @@ export class Cluster {
       this.#close(thread, false);
       thread.faultyAtMs = nowMs;
       thread.fail(nowMs + TICK_MS);
-    } else if (response?.error === 'NONE') thread.receive(response, nowMs);
-    else if (response?.error === 'COORDINATOR_LOAD_IN_PROGRESS') thread.fail(nowMs + TICK_MS);
+    } else if (response?.error === 'NONE') {
+      thread.receive(response, nowMs);
+      if (nowMs < thread.process.slowUntilMs) this.#delayHeartbeat(thread);
+    } else if (response?.error === 'COORDINATOR_LOAD_IN_PROGRESS') thread.fail(nowMs + TICK_MS);
     // The process is restarted until the session of its killed predecessor has expired.
     else if (response?.error === 'UNRELEASED_INSTANCE_ID') thread.fail(nowMs + 5000);
     else if (response?.error === 'UNKNOWN_MEMBER_ID' && !wasMember) thread.loseTasks(nowMs);
     else throw new Error(`Promise 1: a live member was rejected: ${response?.errorMessage}`);
+  }
+
+  #delayHeartbeat(thread: StreamThread): void {
+    const ticks = this.#random.between(1, (this.scenario.takeoverTimeoutMs ?? 0) / TICK_MS - 1);
+    thread.heartbeatAtMs = Math.max(thread.heartbeatAtMs, this.nowMs + ticks * TICK_MS);
   }
 
   #absurdOffsets(): ReadonlyMap<number, bigint> {
@@ -435,6 +528,12 @@ export class Cluster {
     const before = this.group?.members.get(memberId)?.assigned.active;
     const outcome = this.#record(this.coordinator.heartbeat(request, client));
     const after = this.group?.members.get(memberId)?.assigned.active;
+    const { connectionId = 0 } = client;
+    if (outcome.response?.error === 'NONE') {
+      thread.accepted = { atMs: this.nowMs, connectionId };
+      thread.hasLostConnection = connectionId !== thread.connectionId;
+    } else if (after !== undefined && connectionId !== thread.accepted.connectionId)
+      this.disturbedAtMs = this.nowMs;
     if (before !== undefined && after !== undefined && before !== after && request.memberEpoch > 0)
       forEachTask(subtractTasks(before, after), (id, partition) =>
         this.#noteRevocation(thread, id, partition),

@@ -1,5 +1,5 @@
 import { importMutant } from '../import-mutant.ts';
-import type { Family, Scenario } from './scenario.ts';
+import { type Family, type Scenario, takeoverAfter } from './scenario.ts';
 import type { simulate } from './simulate.ts';
 
 /** Removes one placement rule by replacing an expression in a file under `machines/`. */
@@ -189,6 +189,26 @@ export const MUTANTS: readonly Mutant[] = [
     start: ['planned', 540_900_075],
     needsStores: true,
     expectedFailure: /lost a caught-up standby/,
+  },
+  {
+    rule: 'the exemption of silent processes after a member has reconnected',
+    edit: ['heartbeat/late-request', "recordDisturbance(builder, 'a member reconnected')", '0'],
+    start: ['takeovers', 1],
+    overrides: takeoverAfter('proxyRestart', 500),
+    expectedFailure: /was removed although it has not been heard since a disturbance/,
+  },
+  {
+    rule: 'the need for caught-up standbys in a takeover',
+    edit: ['membership/silent-processes', 'costOf.get(process)', 'undefined'],
+    start: ['takeovers', 1],
+    expectedFailure: /was removed although task .* has no caught-up standby/,
+  },
+  {
+    rule: 'the end of the wait for a process to return',
+    edit: ['warmup/defer-replicas', 'SinceMs: context.nowMs', 'SinceMs: context.nowMs + 40_000'],
+    start: ['takeovers', 1],
+    overrides: takeoverAfter('hostFailure', 0),
+    expectedFailure: /lacks a standby although no process is awaited/,
   },
 ];
 

@@ -4,8 +4,18 @@ import { NO_TASKS_BY_ROLE, type TaskList } from '../../../machines/model/tasks.t
 import { drainingProcesses } from '../../../machines/state/draining.ts';
 import { type ExceptionId, type Excuses, excuse } from '../../support/exceptions.ts';
 import type { Cluster } from './cluster.ts';
-import { HANDOVER_MS, PromiseChecker, STALE_LAG } from './promise-checker.ts';
-import { ACCEPTABLE_LAG, type OpenTask, type Process, statefulTasks } from './stream-thread.ts';
+import { HANDOVER_MS, PromiseChecker } from './promise-checker.ts';
+import {
+  ACCEPTABLE_LAG,
+  type OpenTask,
+  type Process,
+  STALE_LAG,
+  statefulTasks,
+  TICK_MS,
+} from './stream-thread.ts';
+
+/** With a takeover timeout, the plan from before a departure is followed for at most this long. */
+const REPLANNING_MS = 4000;
 
 type Copy = { readonly process: Process; readonly memberId: string; readonly open: OpenTask };
 
@@ -17,6 +27,10 @@ type Watch = {
   warmedUpOn?: Process;
   /** The returning process for which a detour of the task has been counted. */
   detouredOn?: Process;
+  /** The end of the last wait in which a missing standby of the task has been counted. */
+  deferredUntilMs?: number;
+  /** The ids of the processes that have ever opened the task. */
+  readonly copiedTo: Set<string>;
   /** When the task was last running. */
   ranAtMs: number;
   /** The number of its standbys in the target. */
@@ -51,6 +65,11 @@ export class PlacementChecker {
   /** The last time at which the group had a member that was not running, or lost one. */
   #lossAtMs = 0;
   #stops = 0;
+  #memberIds: ReadonlySet<string> = new Set();
+  /** Until when new replicas may wait for a process to return. */
+  #waitEndMs = 0;
+  /** Since when they must wait. */
+  #waitStartMs = Number.POSITIVE_INFINITY;
   #targets: Group['targets'] | undefined;
   #processes: readonly Process[] = [];
 
@@ -61,6 +80,7 @@ export class PlacementChecker {
       ranAtMs: 0,
       targeted: 0,
       protection: 0,
+      copiedTo: new Set(),
       hosts: new Map(),
       replacedAtMs: new Map(),
       passedAtMs: new Map(),
@@ -73,8 +93,10 @@ export class PlacementChecker {
     const { group, coordinator, processes, scenario, nowMs } = this.#cluster;
     if (group === undefined) return;
     this.promises.check();
+    const wasDraining = this.#draining;
     this.#draining = drainingProcesses(group, coordinator.behaviour);
     this.#noteLosses();
+    if (scenario.takeoverTimeoutMs !== undefined) this.#noteWait(group, wasDraining);
     this.#checkSafeProcesses();
     this.#noteTargets();
     // The goals tolerate a whole handover, so they need no check in every tick.
@@ -96,6 +118,7 @@ export class PlacementChecker {
       }
       this.#checkProtection(task, watch, held);
       this.#checkBestCopy(task, watch, owner);
+      if (scenario.takeoverTimeoutMs !== undefined) this.#checkStandbys(task, watch, held);
       if (scenario.family === 'restarts') this.#checkReturn(task, watch, held);
     });
   }
@@ -153,6 +176,54 @@ export class PlacementChecker {
     if (hasLost) this.#stops++;
     if (hasLost || isFaulty || live !== group?.members.size || live === 0) this.#lossAtMs = nowMs;
     if (hasLost || processes.length !== this.#processes.length) this.#processes = [...processes];
+  }
+
+  /**
+   * An undrained member that goes before its session ends starts the wait, and a new member or a load
+   * ends it.
+   */
+  #noteWait({ members }: Group, wasDraining: ReadonlySet<string>): void {
+    const { threads, coordinator, loadedAtMs, nowMs } = this.#cluster;
+    const { sessionTimeoutMs } = coordinator.settings;
+    const [before, after] = [this.#memberIds, new Set(members.keys())];
+    this.#memberIds = after;
+    const isEnded =
+      [...after].some((memberId) => !before.has(memberId)) || loadedAtMs >= nowMs - TICK_MS;
+    const hasGone = [...before].some((memberId) => {
+      const thread = after.has(memberId) ? undefined : threads.get(memberId);
+      if (thread === undefined || wasDraining.has(thread.process.processId)) return false;
+      return nowMs - thread.arrivedAtMs < sessionTimeoutMs;
+    });
+    if (hasGone) this.#waitEndMs = nowMs + sessionTimeoutMs;
+    else if (isEnded) this.#waitEndMs = Math.min(this.#waitEndMs, nowMs);
+    // The order of the events within a tick is unknown.
+    if (isEnded || this.#draining.size > 0 || nowMs >= this.#waitEndMs)
+      this.#waitStartMs = Number.POSITIVE_INFINITY;
+    else if (hasGone) this.#waitStartMs = Math.min(this.#waitStartMs, nowMs);
+  }
+
+  /** No new replica is built while a process is awaited, and every standby is built afterwards. */
+  #checkStandbys(task: number, watch: Watch, held: readonly Copy[]): void {
+    const { group, processes, nowMs } = this.#cluster;
+    for (const { process, open } of held) {
+      const isNew = open.role !== 'active' && !watch.copiedTo.has(process.processId);
+      if (isNew && open.opensAtMs > this.#waitStartMs + REPLANNING_MS)
+        fail(task, `gets a new replica on ${process.processId} although a process is awaited`);
+    }
+    for (const { processId, disk } of processes) if (disk.has(task)) watch.copiedTo.add(processId);
+    const isMissing = processes.some(
+      (process) =>
+        held.every((copy) => copy.process !== process) &&
+        process.threads.some(({ memberId }) =>
+          statefulTasks(group?.targets.get(memberId)?.standby ?? []).includes(task),
+        ),
+    );
+    const isWaiting = nowMs < this.#waitEndMs && this.#draining.size === 0;
+    if (this.#persists(watch, 'unbuilt', isMissing && !isWaiting))
+      fail(task, 'lacks a standby although no process is awaited');
+    if (!this.#persists(watch, 'deferred', isMissing && isWaiting)) return;
+    if (watch.deferredUntilMs !== this.#waitEndMs) this.promises.excuse('standbyWait');
+    watch.deferredUntilMs = this.#waitEndMs;
   }
 
   /** Notes the loss of copies that the end of no process shows. */

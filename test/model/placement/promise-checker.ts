@@ -2,10 +2,15 @@ import { taskKey } from '../../../machines/model/task-list.ts';
 import { type ExceptionId, type Excuses, excuse } from '../../support/exceptions.ts';
 import type { Cluster, Revocation } from './cluster.ts';
 import { WARMUP_WAIT_MAX_MS } from './cluster.ts';
-import { ACCEPTABLE_LAG, type Process, type StreamThread, TICK_MS } from './stream-thread.ts';
+import {
+  ACCEPTABLE_LAG,
+  type Process,
+  STALE_LAG,
+  type StreamThread,
+  TICK_MS,
+} from './stream-thread.ts';
+import { TakeoverChecker } from './takeover-checker.ts';
 
-/** A copy that was caught up when it was last reported can have fallen this far behind. */
-export const STALE_LAG = 2 * ACCEPTABLE_LAG;
 /** The longest handover: the assignor, the old owner and the new owner each take one heartbeat. */
 export const HANDOVER_MS = 17_000;
 /** The longest pause of a task in a scale-out or a drain. It consists of heartbeats on the short interval. */
@@ -31,7 +36,13 @@ type Move = Revocation & {
  */
 export class PromiseChecker {
   /** Shows that the promises were put to the test. */
-  readonly coverage = { handovers: 0, drainHandovers: 0, threadMoves: 0 };
+  readonly coverage = {
+    handovers: 0,
+    drainHandovers: 0,
+    threadMoves: 0,
+    takeovers: 0,
+    exemptions: 0,
+  };
   readonly excuses: Excuses = {};
   /** When each task last went to a copy that a standalone coordinator took for caught up. */
   readonly misjudgedAtMs = new Map<number, number>();
@@ -41,15 +52,19 @@ export class PromiseChecker {
   readonly #moves = new Map<number, Move>();
   readonly #members = new Set<StreamThread>();
   readonly #rivals = new Set<StreamThread>();
+  readonly #takeovers: TakeoverChecker | undefined;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
+    if (cluster.scenario.takeoverTimeoutMs !== undefined)
+      this.#takeovers = new TakeoverChecker(cluster, this);
   }
 
   /** @throws If a promise is broken. */
   check(): void {
     this.#sampleLags();
     this.#checkMembers();
+    this.#takeovers?.check();
     this.#checkOwners();
     for (const revocation of this.#cluster.revocations.splice(0)) this.#checkReceiver(revocation);
     for (const [task, move] of this.#moves) this.#checkMove(task, move);
@@ -90,7 +105,8 @@ export class PromiseChecker {
           throw new Error(`Promise 1: ${memberId} was not removed after its session timeout`);
       } else if (this.#members.delete(thread) && !hasStopped) {
         const silenceMs = nowMs - heardAtMs;
-        if (silenceMs >= sessionTimeoutMs || thread.lastSilenceMs >= sessionTimeoutMs)
+        if (this.#takeovers?.removed.delete(thread)) this.excuse('takeoverTimeout');
+        else if (silenceMs >= sessionTimeoutMs || thread.lastSilenceMs >= sessionTimeoutMs)
           this.excuse('sessionTimeout');
         else if (hasClosedConnection && silenceMs >= disconnectTimeoutMs)
           this.excuse('disconnectTimeout');

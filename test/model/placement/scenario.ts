@@ -11,6 +11,8 @@ import { Chance } from '../../differential/chance.ts';
  * - `lies`: as `faults`, and processes report absurd offsets.
  * - `threads`: threads are added, removed and replaced, and tasks are swapped by load.
  * - `outages`: hosts fail, processes freeze and messages are lost or late, also during drains.
+ * - `takeovers`: with a takeover timeout, processes fall silent or are slow, also across disturbances.
+ * - `departures`: as `faults` and `threads`, with a takeover timeout.
  * - `rules`: as `faults`, with placement rules turned off. Only convergence and refinements are checked.
  */
 export const FAMILIES = [
@@ -22,11 +24,28 @@ export const FAMILIES = [
   'lies',
   'threads',
   'outages',
+  'takeovers',
+  'departures',
   'rules',
 ] as const;
 export type Family = (typeof FAMILIES)[number];
 
+/** Each keeps a live process from sending heartbeats until 7 s after it has ended. */
+export const DISTURBANCES = [
+  /** No process reaches the coordinator, but the connections survive. */
+  'networkOutage',
+  /** As `networkOutage`, but all connections are closed, and it can be too short to be noticed. */
+  'proxyRestart',
+  'coordinatorStall',
+  'brokerOutage',
+  'slowRequest',
+  'throttledRequest',
+  'load',
+] as const;
+export type Disturbance = (typeof DISTURBANCES)[number];
+
 export type EventKind =
+  | Disturbance
   | 'add'
   | 'drain'
   | 'undo'
@@ -43,6 +62,8 @@ export type EventKind =
   | 'hostFailureAndRestart'
   /** A process neither works nor sends heartbeats for the downtime. */
   | 'freeze'
+  /** For a minute, the heartbeats of a process are late, but within the takeover timeout. */
+  | 'slowHeartbeats'
   /** A process keeps working, but does not reach the coordinator for the downtime. */
   | 'isolate'
   /** For a minute, some requests of a process are lost or late, and some responses are lost. */
@@ -89,6 +110,7 @@ export type Scenario = {
   readonly isStatic: boolean;
   readonly hasSlowRuns: boolean;
   readonly standbys: number;
+  readonly takeoverTimeoutMs?: number;
   readonly processes: number;
   readonly threads: number;
   /** The stores of each stateful task. */
@@ -128,6 +150,13 @@ const EVENT_KINDS: Readonly<Record<Family, readonly EventKind[]>> = {
       'flakyNetwork',
     ] as const),
   ],
+  takeovers: [
+    ...DISTURBANCES,
+    ...(['freeze', 'freeze', 'freeze', 'freeze', 'isolate', 'slowHeartbeats'] as const),
+    ...(['hostFailure', 'hostFailureAndRestart', 'crashAndRestart', 'flakyNetwork'] as const),
+    ...(['add', 'retire', 'restart'] as const),
+  ],
+  departures: [...FAULTS, 'restart', 'stop', 'freeze', 'removeThread', 'replaceThread'],
 };
 
 export const ONE_PERSISTENT_STORE: readonly Store[] = [{ isPersistent: true, changelog: 'plain' }];
@@ -163,17 +192,22 @@ export function generateScenario(family: Family, seed: number): Scenario {
 export function generateSimpleScenario(family: Family, seed: number): Scenario {
   const random = new Chance(seed);
   const isCalm = family === 'planned' || family === 'restarts' || family === 'threads';
+  const hasTakeovers = family === 'takeovers' || family === 'departures';
+  const downtimesMs = hasTakeovers
+    ? [500, 2500, 5000, 14_000, 70_000]
+    : [500, 8000, 30_000, 70_000];
   const isIdle = random.between(0, 3) === 0;
   const changelog = (): Changelog => {
     const isSmall = family !== 'restarts' && random.between(0, 7) === 0;
     if (isSmall) return { records: random.pick([0, 500]), recordsPerSecond: 0 };
     const recordsPerSecond = isIdle ? 0 : random.pick([0, 4, 20, 20]);
-    return { records: random.between(150, 300) * 1000, recordsPerSecond };
+    // Shorter restorations make up for the cost of five times as many heartbeats.
+    return { records: random.between(150, 300) * (hasTakeovers ? 300 : 1000), recordsPerSecond };
   };
   const event = (): Event => ({
     kind: random.pick(EVENT_KINDS[family]),
     choice: random.between(0, 59),
-    downtimeMs: random.pick(isCalm ? [2000, 8000] : [500, 8000, 30_000, 70_000]),
+    downtimeMs: random.pick(isCalm ? [2000, 8000] : downtimesMs),
     gapMs: isCalm
       ? 'untilSettled'
       : random.pick([0, 500, 2000, 6000, 20_000, 40_000, 'untilSettled']),
@@ -194,6 +228,23 @@ export function generateSimpleScenario(family: Family, seed: number): Scenario {
     changelogs: Array.from({ length: random.between(3, 8) }, changelog),
     events: Array.from({ length: isCalm ? 3 : 8 }, event),
     ...(family === 'rules' && { rules: incompleteRules(seed), checksRefinements: true }),
+    ...(hasTakeovers && {
+      takeoverTimeoutMs: random.pick([4000, 4000, 6000]),
+      standbys: random.pick([1, 1, 2]),
+      isStatic: random.percent(50),
+    }),
+  };
+}
+
+/** Replaces parts of a `takeovers` scenario, so that one event meets four processes with standbys. */
+export function takeoverAfter(kind: EventKind, downtimeMs: number): Partial<Scenario> {
+  return {
+    processes: 4,
+    threads: 1,
+    standbys: 1,
+    isGateway: true,
+    changelogs: Array.from({ length: 4 }, () => ({ records: 60_000, recordsPerSecond: 20 })),
+    events: [{ kind, choice: 0, downtimeMs, gapMs: 'untilSettled' }],
   };
 }
 

@@ -149,6 +149,9 @@ class Operator {
       case 'flakyNetwork':
         process.flakyUntilMs = nowMs + 60_000;
         return;
+      case 'slowHeartbeats':
+        process.slowUntilMs = nowMs + 60_000;
+        return;
       case 'retention':
         cluster.changelogs.expire();
         return;
@@ -169,6 +172,9 @@ class Operator {
       case 'failover':
       case 'silentFailover':
         cluster.failOver({ isSilent: kind === 'silentFailover' });
+        return;
+      default:
+        cluster.disturb(kind, process, downtimeMs);
     }
   }
 
@@ -244,9 +250,9 @@ class Operator {
       return 'a member has stopped';
     for (const process of processes) {
       const { processId, threads, stalledUntilMs, liesUntilMs } = process;
-      const { frozenUntilMs, isolatedUntilMs, flakyUntilMs } = process;
+      const { frozenUntilMs, isolatedUntilMs, flakyUntilMs, slowUntilMs } = process;
       const outageEndMs = Math.max(frozenUntilMs, isolatedUntilMs, flakyUntilMs + LATE_MS_MAX);
-      if (nowMs < Math.max(outageEndMs, stalledUntilMs, liesUntilMs + IDLE_MS))
+      if (nowMs < Math.max(outageEndMs, slowUntilMs, stalledUntilMs, liesUntilMs + IDLE_MS))
         return `${processId} is faulty`;
       if (cluster.drainState(process) === 'draining') return `${processId} is still draining`;
       for (const { memberId, owned, epoch } of threads) {

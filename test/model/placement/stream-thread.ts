@@ -19,6 +19,8 @@ import type { Scenario } from './scenario.ts';
 
 export const TICK_MS = 250;
 export const ACCEPTABLE_LAG = 10_000;
+/** A copy that was caught up when it was last reported can have fallen this far behind. */
+export const STALE_LAG = 2 * ACCEPTABLE_LAG;
 /** A thread restores 5,000 records per second, shared among its tasks. */
 const RESTORED_PER_TICK = 1250;
 const OPEN_MS = 750;
@@ -53,6 +55,7 @@ export type Process = {
   frozenUntilMs: number;
   isolatedUntilMs: number;
   flakyUntilMs: number;
+  slowUntilMs: number;
   stalledUntilMs: number;
   liesUntilMs: number;
 };
@@ -93,6 +96,12 @@ export class StreamThread {
   lastSilenceMs = 0;
   /** When any request last arrived, even a late one. */
   arrivedAtMs = 0;
+  /** When the coordinator last accepted a heartbeat, and on which connection. */
+  accepted = { atMs: 0, connectionId: 0 };
+  /** Whether a connection has ended since then, other than by a prompt close of the client. */
+  hasLostConnection = false;
+  /** The tasks that the thread had, and those that it was to have, at its last response. */
+  lastExchange = { owned: NO_TASKS_BY_ROLE, received: NO_TASKS_BY_ROLE };
   /** Since when the thread has been unable to send heartbeats, if it is. */
   downAtMs: number | undefined;
   /** The last time at which the thread was down or a message of it was lost. */
@@ -185,9 +194,11 @@ export class StreamThread {
     this.#taskOffsetIntervalMs = response.taskOffsetIntervalMs;
     this.isDelayed = response.statuses.some(({ status }) => status === 'ASSIGNMENT_DELAYED');
     const { activeTasks: active, standbyTasks: standby, warmupTasks: warmup } = response;
-    if (active === null || standby === null || warmup === null) return;
-    const received = { active, standby, warmup };
-    this.#received = sameTasksByRole(received, this.owned) ? this.owned : received;
+    if (active !== null && standby !== null && warmup !== null) {
+      const received = { active, standby, warmup };
+      this.#received = sameTasksByRole(received, this.owned) ? this.owned : received;
+    }
+    this.lastExchange = { owned: this.owned, received: this.#received };
   }
 
   /** Closes and creates tasks as the last response says, and acknowledges that at once. */
