@@ -2,7 +2,7 @@
 
 import { randomInt } from 'node:crypto';
 import { FAULT_KINDS } from '../../bench/availability/random/application-case.ts';
-import { CYCLE_SIZE } from '../../bench/availability/random/generate-case.ts';
+import { CYCLE_SIZE, FIRST_TAKEOVER_SEED } from '../../bench/availability/random/generate-case.ts';
 import { PLAINTEXT_FAULTS } from '../../bench/availability/random/headgate-faults.ts';
 import {
   type BenchOption,
@@ -52,12 +52,14 @@ const options = {
 
 const notes = `Without --models, --seeds and --applications, the models and the applications get half of the time each.
 The time is ${DEFAULT_MINUTES} minutes, unless a number of seeds or cases is given. The first seed is random.
+The applications from seed ${FIRST_TAKEOVER_SEED} on have a takeover timeout.
 The exit code is 1 if a seed violates a promise.
 `;
 
 await runBench('search', { options, notes }, async (values) => {
-  // A search that starts with a cycle of the applications has only full batches.
-  const firstSeed = values.seed ?? CYCLE_SIZE * randomInt(1, 2 ** 24);
+  // A search that starts with a cycle of the applications has only full batches. One in three has the takeover timeout.
+  const firstSeed =
+    values.seed ?? CYCLE_SIZE * randomInt(1, (1.5 * FIRST_TAKEOVER_SEED) / CYCLE_SIZE);
   const tally = new Tally();
   const report = (): void => {
     console.log(tally.format());

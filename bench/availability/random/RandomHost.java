@@ -22,7 +22,7 @@ class RandomHost {
     static final int KEYS = 8;
     static final String INJECTED_FAILURE = "This failure replaces a thread";
     static final Pattern FENCED = Pattern.compile("clientId=(\\S+-StreamThread-\\d+)-consumer.*Request failed .*member \\S+ (because epoch .* is fenced|is unknown).*");
-    static final Pattern MEMBERSHIP = Pattern.compile("clientId=(\\S+-StreamThread-\\d+)-consumer.*Member \\S+ with epoch \\S+ transitioned from \\w+ to (\\w+)");
+    static final Pattern MEMBERSHIP = Pattern.compile("clientId=(\\S+-StreamThread-\\d+)-consumer.*Member (\\S+) with epoch \\S+ transitioned from \\w+ to (\\w+)");
     static final Pattern ASSIGNMENT = Pattern.compile("Processing new assignment .*activeTasks=\\[(.*)], standbyTasks=(.*), isGroupReady=(\\w+)");
     static final Pattern REVOCATION = Pattern.compile("clientId=(\\S+-StreamThread-\\d+)-consumer.*Revoking previously assigned active tasks (.*)");
     static final Pattern WIPED = Pattern.compile("State store (\\S+) did not find checkpoint offsets while stores are not empty.* state of task (\\S+)");
@@ -88,7 +88,7 @@ class RandomHost {
         Matcher fenced = FENCED.matcher(line);
         if (fenced.find()) report(threadEvent("fenced", fenced.group(1)).put("message", line.substring(line.indexOf("Request failed"))));
         Matcher membership = MEMBERSHIP.matcher(line);
-        if (membership.find()) report(threadEvent("membership", membership.group(1)).put("state", membership.group(2)));
+        if (membership.find()) report(threadEvent("membership", membership.group(1)).put("memberId", membership.group(2)).put("state", membership.group(3)));
         Matcher revocation = REVOCATION.matcher(line);
         if (revocation.find()) report(threadEvent("revocation", revocation.group(1)).set("tasks", tasks(revocation.group(2))));
         Matcher wiped = WIPED.matcher(line);

@@ -69,6 +69,7 @@ export type OperationKind =
   | 'restart'
   | 'kill'
   | 'killAndRestart'
+  | 'freeze'
   | 'replaceThread'
   | 'addThread'
   | 'removeThread'
@@ -79,6 +80,8 @@ export type Operation = {
   readonly kind: OperationKind;
   readonly instance: string;
   readonly afterS: number;
+  /** The time from the SIGSTOP of a freeze until its SIGCONT. */
+  readonly lengthMs?: number;
 };
 
 /** These faults strike one Headgate instance, and the others take over. */
@@ -164,8 +167,10 @@ export type ApplicationCase = {
   readonly killsInTransaction?: boolean;
   /** After the rounds, each instance is drained and restarted with a topology that has another input. */
   readonly updatesTopology?: boolean;
-  /** The group has the heartbeat interval and the disconnect timeout that the manual recommends. */
+  /** The group has a heartbeat interval of 1 s and a disconnect timeout of 3 s. */
   readonly hasShortHeartbeats?: boolean;
+  /** The group has the takeover timeout that the manual recommends. */
+  readonly hasTakeoverTimeout?: boolean;
   /** The group must settle after each round. */
   readonly rounds: readonly (readonly Operation[])[];
 };

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { GroupStateResponse } from '../../../src/admin/views.ts';
 import { directProperties } from '../../../test/support/direct/java-library.ts';
 import { KAFKA_VERSION } from '../../../test/support/kafka/java-program.ts';
-import { SHORT_HEARTBEATS } from '../case.ts';
+import { SHORT_HEARTBEATS, TAKEOVER_TIMEOUT } from '../case.ts';
 import type { Host } from '../host.ts';
 import type { Testbed } from '../testbed.ts';
 import {
@@ -66,9 +66,9 @@ export class CaseRun {
   readonly #backlog: number;
   /** The timestamp of the first input record. */
   readonly #startedAt: number;
-  /** An instance that will be killed has a JVM of its own until then. */
+  /** An instance that will be killed or frozen has a JVM of its own until it is killed. */
   readonly #victims = new Map<string, Host>();
-  /** The instance of each kill that is still to come. */
+  /** The instance of each kill or freeze that is still to come. */
   readonly #kills: string[];
   /** The highest input offset in each output stream of each task. */
   readonly #offsets = new Map<string, number>();
@@ -84,7 +84,9 @@ export class CaseRun {
     this.#view = new GroupView(spec);
     this.#backlog = this.#hasDeferredOperators ? GRACE_TICKS : 0;
     this.#startedAt = Date.now() - this.#backlog * TICK_MS;
-    const kills = spec.rounds.flat().filter(({ kind }) => kind.startsWith('kill'));
+    const kills = spec.rounds
+      .flat()
+      .filter(({ kind }) => kind.startsWith('kill') || kind === 'freeze');
     this.#kills = kills.map(({ instance }) => instance);
     this.log(JSON.stringify(spec));
   }
@@ -115,6 +117,7 @@ export class CaseRun {
     const config = {
       'streams.num.standby.replicas': standbys,
       ...(this.spec.hasShortHeartbeats && SHORT_HEARTBEATS),
+      ...(this.spec.hasTakeoverTimeout && TAKEOVER_TIMEOUT),
     };
     await Promise.all([
       ...topics.map((name) => host.call('topic', { name, partitions })),
@@ -200,7 +203,7 @@ export class CaseRun {
   }
 
   /** Returns as soon as the next operation may begin. */
-  async #apply({ kind, instance }: Operation): Promise<void> {
+  async #apply({ kind, instance, lengthMs = 0 }: Operation): Promise<void> {
     const startLater = async () => {
       await sleep(DOWNTIME_MS);
       await this.#start(instance);
@@ -225,6 +228,20 @@ export class CaseRun {
         await this.#isolate(instance).call('throttle', { name: this.spec.id, rate });
       }
       if (kind === 'killAndRestart') this.#continueWith(`the restart of ${instance}`, startLater);
+    } else if (kind === 'freeze') {
+      const victim = this.#victims.get(instance);
+      victim?.freeze();
+      this.record({
+        type: 'freeze',
+        at: Date.now(),
+        name: `${this.spec.id}-${instance}`,
+        lengthMs,
+      });
+      this.#kills.shift();
+      this.#continueWith(`the freeze of ${instance}`, async () => {
+        await sleep(lengthMs);
+        victim?.resume();
+      });
     } else if (kind === 'stop') await this.#stop(instance);
     else if (kind === 'restart') {
       await this.#stop(instance);

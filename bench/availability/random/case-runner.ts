@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { JournalResponse } from '../../../src/admin/views.ts';
 import { formatJournal } from '../../../src/cli/output/journal.ts';
+import { formatCursor, JOURNAL_START } from '../../../src/history/journal-cursor.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../../test/support/ha/instance-set.ts';
 import { mainFile } from '../../../test/support/headgate-process.ts';
 import { type Release, releasedMainFile } from '../../../test/support/released-build.ts';
@@ -15,6 +16,7 @@ import { CaseRun } from './case-run.ts';
 import { injectFault } from './headgate-faults.ts';
 import { judge, type Verdict } from './judge.ts';
 import type { FaultStep, Observation } from './observation.ts';
+import { readSilentRemovals } from './silent-removals.ts';
 import { writeCase } from './stored-case.ts';
 
 const BATCH_SIZE_MAX = 14;
@@ -95,9 +97,9 @@ export class CaseRunner {
       mainFile: this.#release === undefined ? mainFile : await releasedMainFile(this.#release),
       security: this.#brokers.security,
     };
-    // The earlier releases are compared in the mode that they were built for.
+    // The earlier releases are compared in the mode that they were built for, and have no takeover timeout.
     const specs = batch.map((spec) =>
-      this.#release ? { ...spec, mode: 'gateway' as const } : spec,
+      this.#release ? { ...spec, mode: 'gateway' as const, hasTakeoverTimeout: false } : spec,
     );
     for (const version of new Set(specs.map(({ clientVersion }) => clientVersion)))
       await this.#testbed.fetchKafka(version);
@@ -141,8 +143,12 @@ export class CaseRunner {
 
   async #finish(run: CaseRun, error: string | undefined): Promise<CaseResult> {
     const { spec, observations } = run;
+    const journalError = await this.#recordSilentRemovals(run).catch(errorMessage);
     const verdict = judge(spec, observations);
-    const violations = [...verdict.violations, ...(error === undefined ? [] : [error])];
+    const violations = [
+      ...verdict.violations,
+      ...[error, journalError].flatMap((text) => text ?? []),
+    ];
     for (const violation of violations) run.log(violation);
     if (violations.length > 0) {
       this.#hasFailures = true;
@@ -152,6 +158,20 @@ export class CaseRunner {
     }
     await run.tearDown();
     return { ...verdict, violations, spec, observations };
+  }
+
+  /** No client can tell why it was removed, and a survival case may be removed for other reasons. */
+  async #recordSilentRemovals(run: CaseRun): Promise<undefined> {
+    if (!run.spec.hasTakeoverTimeout) return;
+    let after: string | undefined = formatCursor(JOURNAL_START);
+    while (after !== undefined) {
+      const query = new URLSearchParams({ after, limit: `${JOURNAL_ENTRIES_MAX}` });
+      const page: JournalResponse = await this.#instances.get(
+        `/groups/${run.spec.id}/journal?${query}`,
+      );
+      for (const removal of readSilentRemovals(page.entries)) run.record(removal);
+      after = page.hasMore && page.cursor;
+    }
   }
 
   async #readJournal(groupId: string): Promise<string> {

@@ -30,6 +30,14 @@ export const BATCH_SIZE = 5;
 /** A cycle has a batch for each kind of fault, and one more for an outage. */
 const BATCHES_PER_CYCLE = FAULT_KINDS.length + 1;
 export const CYCLE_SIZE = BATCH_SIZE * BATCHES_PER_CYCLE;
+/** The cases from this seed on have a takeover timeout and a standby, and every other one has static members. */
+export const FIRST_TAKEOVER_SEED = 1_400_000_000;
+/** A freeze is either too short for a removal or longer than the takeover timeout. */
+const FREEZE_RANGES_MS = [
+  [500, 1900],
+  [5000, 14_000],
+  [5000, 14_000],
+] as const;
 /** The inner bounds are default timeouts of the clients, the library and the broker. */
 const LENGTH_RANGES_MS = [
   [100, 3000],
@@ -53,6 +61,7 @@ const WEIGHTS: Readonly<Record<ApplicationCase['checks'], Partial<Record<Operati
       restart: 2,
       kill: 3,
       killAndRestart: 1,
+      freeze: 10,
       replaceThread: 3,
       addThread: 2,
       removeThread: 2,
@@ -99,7 +108,9 @@ export function generateCase(seed: number): ApplicationCase {
   const isOutage = OUTAGES.some((kind) => kind === headgateFault.kind);
   const isSurvival = isOutage || (headgateFault.kind !== 'none' && chance.percent(30));
   const checks = isSurvival ? 'survival' : 'placement';
-  const clientVersion = isSurvival ? chance.pick(CLIENT_VERSIONS) : '4.4.0';
+  const hasTakeoverTimeout = seed >= FIRST_TAKEOVER_SEED;
+  const mustBeStatic = hasTakeoverTimeout && seed % 2 === 0;
+  const clientVersion = isSurvival && !mustBeStatic ? chance.pick(CLIENT_VERSIONS) : '4.4.0';
   const memoryPercent = chance.pick([0, 0, 40, 100]);
   const store = (kind: ImmediateKind, history?: Store['history']): Store => ({
     kind,
@@ -141,8 +152,9 @@ export function generateCase(seed: number): ApplicationCase {
     partitions: subtopologies.length === 1 ? chance.between(4, 7) : chance.between(3, 4),
     threads: chance.between(1, 3),
     exactlyOnce: chance.percent(50),
-    isStatic: clientVersion === '4.4.0' && chance.percent(25),
-    standbys: chance.between(0, 1),
+    isStatic: hasTakeoverTimeout ? mustBeStatic : clientVersion === '4.4.0' && chance.percent(25),
+    standbys: hasTakeoverTimeout ? 1 : chance.between(0, 1),
+    ...(hasTakeoverTimeout && { hasTakeoverTimeout }),
     // The fewer instances there are, the more tasks return to the disk on which they were lost.
     instances: NAMES.slice(0, losesTasks ? chance.between(1, 2) : chance.between(2, 3)),
   } as const;
@@ -212,7 +224,8 @@ function generateRounds(
     instances,
     threads,
     isStatic,
-  }: Pick<ApplicationCase, 'checks' | 'instances' | 'threads' | 'isStatic'>,
+    hasTakeoverTimeout,
+  }: Pick<ApplicationCase, 'checks' | 'instances' | 'threads' | 'isStatic' | 'hasTakeoverTimeout'>,
 ): Operation[][] {
   const running = new Set(instances);
   const unused = NAMES.slice(instances.length);
@@ -227,8 +240,9 @@ function generateRounds(
         return [survivor, ...available, ...draining];
       if (kind === 'removeThread') return threads > 1 ? [survivor, ...available, ...draining] : [];
       if (kind === 'replaceThread') return [...available, ...draining];
-      // A static member cannot return until the session of its killed predecessor has expired.
-      if (kind === 'killAndRestart' && isStatic) return [];
+      // The earlier seeds lack these operations, so that they keep their cases.
+      if (!hasTakeoverTimeout && (kind === 'freeze' || (kind === 'killAndRestart' && isStatic)))
+        return [];
       // An instance that was added in this round may not have joined, so it cannot be drained yet.
       return [...available].filter((name) => !kind.startsWith('drain') || !added.has(name));
     };
@@ -247,7 +261,10 @@ function generateRounds(
       } else if (!kind.endsWith('Thread') && kind !== 'pollTimeout') available.delete(instance);
       if (kind.startsWith('drain')) draining.push(instance);
       if (kind === 'drainAndStop' || kind === 'stop' || kind === 'kill') running.delete(instance);
-      return { kind, instance, afterS: chance.pick([1, 2, 2, 4, 8]) };
+      const operation = { kind, instance, afterS: chance.pick([1, 2, 2, 4, 8]) };
+      if (kind !== 'freeze') return operation;
+      const [minMs, maxMs] = chance.pick(FREEZE_RANGES_MS);
+      return { ...operation, lengthMs: chance.between(minMs, maxMs) };
     });
   });
 }

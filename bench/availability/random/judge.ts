@@ -17,8 +17,10 @@ import {
   formatTime,
   type Observation,
   type Output,
+  type SilentRemoval,
   type ThreadFailure,
 } from './observation.ts';
+import { findCauseOfSilence, findRemovalInFreeze, frozenMs } from './silent-removals.ts';
 import { excuseOfDeath } from './thread-deaths.ts';
 
 const TRANSACTION_TIMEOUT_MS = PLACEMENT_TIMEOUTS['producer.transaction.timeout.ms'];
@@ -54,6 +56,8 @@ class Judge {
   readonly #history: History;
   readonly #violations: string[] = [];
   readonly #excused: Excuses = {};
+  /** When each task was first taken from a frozen instance that still had it open. */
+  readonly #takenAt = new Map<string, number>();
   #moves = 0;
 
   constructor(spec: ApplicationCase, observations: readonly Observation[]) {
@@ -69,6 +73,7 @@ class Judge {
     const checksPlacement = this.#spec.checks === 'placement';
     for (const [index, event] of this.#events.entries()) {
       if (event.type === 'exception') this.#checkDeath(event);
+      else if (event.type === 'silentRemoval') this.#checkSilence(event, view);
       else if (checksPlacement) this.#check(event, view, () => this.#events.slice(index + 1));
       view.apply(event);
     }
@@ -100,27 +105,56 @@ class Judge {
   #check(event: Observation, view: GroupView, later: () => readonly Observation[]): void {
     if (event.type === 'fenced' && this.#isLeaving(event, view))
       excuse(this.#excused, 'repeatedLeave');
-    else if (event.type === 'fenced')
-      this.#violate(event, `Promise 1: ${event.thread} was fenced. ${event.message}`);
-    else if (event.type === 'drain') this.#checkDrain(event, later());
+    else if (event.type === 'fenced') {
+      const text = `Promise 1: ${event.thread} was fenced. ${event.message}`;
+      this.#violate(event, text, findRemovalInFreeze(event, this.#events) && 'takeoverTimeout');
+    } else if (event.type === 'drain') this.#checkDrain(event, later());
     else if (event.type === 'kill') {
       for (const task of view.tasksOn(event.name)) this.#checkRemoval(event, task, later());
     } else if (event.type === 'open') {
-      for (const { thread } of view.ownersOf(event.task))
-        this.#violate(event, `Promise 2: ${thread} and ${event.thread} run task ${event.task}.`);
+      for (const owner of view.ownersOf(event.task)) {
+        const text = `Promise 2: ${owner.thread} and ${event.thread} run task ${event.task}.`;
+        const isRemoved = [owner, event].some((each) => this.#isRemoved(each, event.at));
+        this.#violate(event, text, isRemoved ? 'removedMemberRuns' : undefined);
+      }
     } else if (event.type === 'assignment' && !event.isReady) {
       const kept = view.tasksOn(event.thread).filter((task) => event.active.includes(task));
       if (kept.length > 0)
         this.#violate(event, `Promise 3: a status stops the tasks ${kept} of ${event.thread}.`);
     } else if (event.type === 'drained' && view.tasksOn(event.name).length > 0) {
       this.#violate(event, `The drain ended while ${event.name} ran ${view.tasksOn(event.name)}.`);
-    } else if (event.type === 'close' && event.cause === 'revoked') this.#checkMove(event);
+    } else if (event.type === 'close' && this.#isRemoved(event, event.at))
+      excuse(this.#excused, 'takeoverTimeout');
+    else if (event.type === 'close' && event.cause === 'revoked') this.#checkMove(event);
     else if (event.type === 'close' && event.cause !== 'shutdown') {
       // A commit that a failed gateway holds up makes the client give up its tasks.
       const text = `Promise 3: task ${event.task} was ${event.cause} on ${event.thread}.`;
       const failure = findDisruption(this.#events, event.at - TRANSACTION_TIMEOUT_MS, event.at);
       this.#violate(event, text, failure && 'gatewayFailure');
     }
+  }
+
+  #checkSilence(removal: SilentRemoval, view: GroupView): void {
+    const { name, at } = removal;
+    const cause = findCauseOfSilence(removal, this.#events);
+    const text = `Promise 1: ${name} was removed for a silence that no kill or freeze explains.`;
+    this.#violate(removal, text, cause && 'takeoverTimeout');
+    if (cause?.type !== 'freeze') return;
+    for (const task of view.tasksOn(name)) this.#takenAt.set(task, this.#takenAt.get(task) ?? at);
+  }
+
+  /** Whether a thread was removed during a freeze, and has not begun to rejoin. */
+  #isRemoved({ name, thread }: Pick<Close, 'name' | 'thread'>, at: number): boolean {
+    const removal = findRemovalInFreeze({ name, at }, this.#events);
+    if (removal === undefined) return false;
+    return !this.#events.some(
+      (event) =>
+        event.type === 'membership' &&
+        event.thread === thread &&
+        event.state === 'JOINING' &&
+        event.at > removal.at &&
+        event.at < at,
+    );
   }
 
   #checkDeath(death: ThreadFailure): void {
@@ -164,7 +198,8 @@ class Judge {
       const previous = steps[index - 1];
       if (previous === undefined || previous.type === 'close') continue;
       if (step.type !== 'output' && !(step.type === 'close' && step.cause === 'revoked')) continue;
-      const pauseMs = step.at - previous.at;
+      const pauseMs =
+        step.at - previous.at - frozenMs(step.name, previous.at, step.at, this.#events);
       if (previous.at < this.#history.setUpAt || pauseMs <= PAUSE_MS_MAX) continue;
       const failure = findDisruption(this.#events, previous.at, step.at);
       const isExplained =
@@ -178,10 +213,17 @@ class Judge {
   /** Reports the first wrong record. At-least-once processing may repeat records and count them twice. */
   #checkOutput(outputs: readonly Output[], isLogged: boolean): void {
     let next = 0;
+    let isOverwritten = false;
     for (const output of outputs) {
       const { task, stream, offset, count } = output;
       const surplus = isLogged && count !== undefined ? count - (offset + 1) : 0;
-      const isLost = offset > next || surplus < 0;
+      // Without transactions, a removed instance that continues can overwrite a newer count in the changelog.
+      const wasTaken = output.at > (this.#takenAt.get(task) ?? Infinity);
+      if (surplus < 0 && wasTaken && !this.#spec.exactlyOnce && !isOverwritten) {
+        isOverwritten = true;
+        excuse(this.#excused, 'takeoverTimeout');
+      }
+      const isLost = offset > next || (surplus < 0 && !isOverwritten);
       if (isLost || (this.#spec.exactlyOnce && (offset < next || surplus > 0))) {
         const found = `offset ${offset} and count ${count}, where offset ${next} was due`;
         this.#violate(output, `The output "${stream}" of task ${task} has ${found}.`);

@@ -13,5 +13,9 @@ export const SETUP_STEP_MS_MAX = 30_000;
 export const REMOVAL_MS_MAX = SESSION_TIMEOUT_MS + 2 * HANDOVER_MS_MAX;
 /** An open task gets a record every second, and a pause that a heartbeat ends lasts for its interval. */
 export const PAUSE_MS_MAX = HEARTBEAT_INTERVAL_MS;
+/** A live process was heard at most two intervals of 1 s ago, so a shorter failure cannot fill a takeover timeout of 4 s. */
+export const SILENCE_MS_MIN = 2000;
+/** A process that continues after a freeze sends its overdue heartbeats within this time. */
+export const WAKE_UP_MS_MAX = 1500;
 /** No timeout of the clients or of Headgate explains such a long wait without any activity. */
 export const STALL_MS = 120_000;

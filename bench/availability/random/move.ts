@@ -22,7 +22,7 @@ import {
 const COMMIT_INTERVAL_MS = 30_000;
 /** A restoring member reports every second, and a busy client reads the response a little later. */
 const REPORT_AGE_MS_MAX = 2000;
-const STOPS = ['kill', 'stop', 'stopped', 'threadReplaced', 'removeThread'];
+const STOPS = ['kill', 'freeze', 'stop', 'stopped', 'threadReplaced', 'removeThread'];
 
 type OfInstance = Extract<Observation, { readonly name: string }>;
 
@@ -203,7 +203,8 @@ export class Move {
     let deadline = from + this.#limitMs;
     for (const stop of stops) {
       if (stop.at > deadline) break;
-      const delayMs = this.#keepsMember(stop) ? REMOVAL_MS_MAX : HANDOVER_MS_MAX;
+      const frozenMs = stop.type === 'freeze' ? stop.lengthMs : 0;
+      const delayMs = this.#keepsMember(stop) ? REMOVAL_MS_MAX : frozenMs + HANDOVER_MS_MAX;
       // A shard that moves restarts the session timers.
       const outage = findDisruption(this.#history.events, stop.at, to);
       deadline = Math.max(deadline, Math.max(stop.at, outage?.to ?? 0) + delayMs);

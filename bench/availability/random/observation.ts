@@ -42,12 +42,22 @@ export type WindowsClosed = {
   readonly offset: number;
 };
 
-/** What an application has observed, or what was done to it. Nothing comes from Headgate's reports. */
+export type Freeze = OfInstance & { readonly type: 'freeze'; readonly lengthMs: number };
+
+/** Headgate has removed the members of an instance at the takeover timeout. */
+export type SilentRemoval = OfInstance & {
+  readonly type: 'silentRemoval';
+  readonly memberIds: readonly string[];
+};
+
+/** What an application has observed, or what was done to it. Only a `SilentRemoval` comes from Headgate's reports. */
 export type Observation =
   | Close
   | Output
   | Restoration
   | WindowsClosed
+  | Freeze
+  | SilentRemoval
   /** A record has begun to keep the thread from polling. */
   | (OfThread & { readonly type: 'blocked' })
   | (OfThread & { readonly type: 'open'; readonly task: string })
@@ -64,7 +74,7 @@ export type Observation =
     })
   | ThreadFailure
   /** The client's state as a member of the group, such as JOINING, STABLE or FENCED. */
-  | (OfThread & { readonly type: 'membership'; readonly state: string })
+  | (OfThread & { readonly type: 'membership'; readonly state: string; readonly memberId?: string })
   | (OfInstance & { readonly type: 'start'; readonly isDirect: boolean })
   | (OfInstance & { readonly type: 'state'; readonly state: string })
   | (OfInstance & { readonly type: 'threads'; readonly change: number })

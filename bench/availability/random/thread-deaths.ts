@@ -1,6 +1,7 @@
 import type { ExceptionId } from '../../../test/support/exceptions.ts';
 import type { ApplicationCase } from './application-case.ts';
 import { findDisruption, type Observation, type ThreadFailure } from './observation.ts';
+import { findRemovalInFreeze } from './silent-removals.ts';
 
 /** The default of Kafka Streams. */
 const TRANSACTION_TIMEOUT_MS = 10_000;
@@ -10,9 +11,12 @@ const MAX_BLOCK_MS = 60_000;
 const ABORT_INTERVAL_MS = 10_000;
 /** A member that a fault has kept away learns of its removal within a session timeout. */
 const REMOVAL_NOTICE_MS_MAX = 45_000;
+/** The errors of a thread whose member has been removed, and whose transaction has been aborted. */
+const AFTER_REMOVAL =
+  /InvalidTxnStateException|EndTxnResponse: The server experienced an unexpected error|Failed to initialize offsets.*UnknownMemberIdException|Consumer is not subscribed to any topics/;
 
 /**
- * Returns the documented reason for which a thread of a survival case may die, if there is one.
+ * Returns the documented reason for which a thread of a survival case or of a removed instance may die.
  * docs/deployment.md describes these faults of Kafka. None of them is excused in direct mode.
  *
  * @param events The case's observations, in order.
@@ -22,7 +26,6 @@ export function excuseOfDeath(
   { name, thread, message, at }: ThreadFailure,
   events: readonly Observation[],
 ): ExceptionId | undefined {
-  if (checks !== 'survival') return undefined;
   const followsFault = (withinMs: number) =>
     findDisruption(events, at - withinMs, at) !== undefined;
   const timeoutMs = timeouts['producer.transaction.timeout.ms'] ?? TRANSACTION_TIMEOUT_MS;
@@ -32,6 +35,10 @@ export function excuseOfDeath(
   const start = earlier
     .filter((event) => event.type === 'start')
     .findLast((event) => event.name === name);
+  const wasSilent = findRemovalInFreeze({ name, at }, events) !== undefined;
+  if (wasSilent && start?.isDirect === false && AFTER_REMOVAL.test(message))
+    return 'takeoverTimeout';
+  if (checks !== 'survival') return undefined;
   if (headgateFault.kind === 'standalone' && message.includes('MissingSourceTopicException')) {
     const first = earlier.find(
       (event) =>

@@ -13,11 +13,13 @@ import {
 import {
   batchOf,
   CYCLE_SIZE,
+  FIRST_TAKEOVER_SEED,
   generateCase,
 } from '../../../bench/availability/random/generate-case.ts';
 import { GroupView } from '../../../bench/availability/random/group-view.ts';
 import { judge } from '../../../bench/availability/random/judge.ts';
 import type { Close, Observation } from '../../../bench/availability/random/observation.ts';
+import { readSilentRemovals } from '../../../bench/availability/random/silent-removals.ts';
 import { readCase } from '../../../bench/availability/random/stored-case.ts';
 import { batchesOf } from '../../search/search-applications.ts';
 import { projectRoot } from '../../support/oracle.ts';
@@ -100,6 +102,18 @@ describe('generated applications', () => {
         drains: [],
       });
     }
+  });
+
+  it('have a takeover timeout from one seed on, with static members in half of the cases', () => {
+    const later = seeds(20).map((index) => generateCase(FIRST_TAKEOVER_SEED + index - 1));
+    expect(manyCases.filter(({ hasTakeoverTimeout }) => hasTakeoverTimeout)).to.deep.equal([]);
+    expect(later.filter((spec) => spec.hasTakeoverTimeout && spec.standbys > 0)).to.have.length(20);
+    expect(later.filter(({ isStatic }) => isStatic)).to.have.length(10);
+    const lengthsMs = later.flatMap(({ rounds }) =>
+      rounds.flat().flatMap(({ lengthMs }) => lengthMs ?? []),
+    );
+    expect(Math.min(...lengthsMs)).to.be.below(2000);
+    expect(Math.max(...lengthsMs)).to.be.above(4000);
   });
 
   it('run in batches that have each seed once, one broker and one fault of Headgate', () => {
@@ -679,6 +693,123 @@ describe('the judge of applications', () => {
       expect(
         excusedDeaths({ changes: { exactlyOnce: false, clientVersion: '4.3.1' } }),
       ).to.deep.equal([OFFSETS, UNSUBSCRIBED]);
+    });
+  });
+
+  describe('with a takeover timeout', () => {
+    const freeze = (name: string, seconds: number, lengthS: number): Observation => ({
+      ...{ type: 'freeze', name },
+      ...{ at: seconds * 1000, lengthMs: lengthS * 1000 },
+    });
+    const removal = (name: string, seconds: number): Observation => ({
+      ...{ type: 'silentRemoval', name },
+      ...{ at: seconds * 1000, memberIds: ['1', '2'] },
+    });
+    const fenced = (seconds: number): Observation => ({
+      type: 'fenced',
+      message: '',
+      ...on('a', seconds),
+    });
+    const joins = (memberId: string, seconds: number): Observation => ({
+      type: 'membership',
+      state: 'JOINING',
+      memberId,
+      ...on('a', seconds),
+    });
+    const takeover = [freeze('a', 1, 10), removal('a', 5), assign('b', 5), open('b', 6)];
+    const textOf = (events: readonly Observation[], exactlyOnce = true) =>
+      verdictOf(events, exactlyOnce).violations.join('\n');
+
+    for (const [title, events] of [
+      ['nothing', []],
+      ['a failure of Headgate', outage],
+      ['the freeze of another instance', [freeze('b', 16, 10)]],
+      ['a short freeze', [freeze('a', 17.5, 1.9)]],
+      ['a freeze that has just begun', [freeze('a', 19, 10)]],
+      ['a freeze that has ended', [freeze('a', 5, 10)]],
+      ['the kill of an earlier run', [act('kill', 'a', 5), act('start', 'a', 8), joins('1', 9)]],
+    ] as const) {
+      it(`finds a removal that follows ${title}, also in a survival case`, () => {
+        const { violations } = judge({ ...spec, checks: 'survival' }, [
+          ...events,
+          removal('a', 20),
+        ]);
+        expect(violations.join()).to.include(
+          'a was removed for a silence that no kill or freeze explains',
+        );
+      });
+    }
+
+    it('counts the removal of a killed instance that has restarted meanwhile', () => {
+      const restart = [act('kill', 'a', 1), act('start', 'a', 4), joins('3', 5)];
+      const events = [joins('1', 0), ...restart, removal('a', 10), assign('b', 10)];
+      expect(verdictOf(events)).to.deep.equal({
+        violations: [],
+        excused: { takeoverTimeout: 1 },
+        moves: 0,
+      });
+    });
+
+    it('counts the removal of a frozen instance and its consequences', () => {
+      expect(verdictOf([...takeover, fenced(11), close('a', 12, 'lost')])).to.deep.equal({
+        violations: [],
+        excused: { takeoverTimeout: 3, removedMemberRuns: 1 },
+        moves: 0,
+      });
+    });
+
+    it('excuses nothing without the removal, or after the instance has rejoined', () => {
+      expect(textOf([freeze('a', 1, 10), fenced(11)])).to.include('was fenced');
+      expect(textOf([...takeover, fenced(30)])).to.include('was fenced');
+      expect(
+        textOf([...takeover, close('a', 11, 'lost'), joins('1', 12), open('a', 13)]),
+      ).to.include('Promise 2');
+    });
+
+    it('counts only the part of a pause in which the instance was not frozen', () => {
+      const resuming = (seconds: number) =>
+        textOf([output(1, 0, 1, 'input'), freeze('a', 1, 10), output(seconds, 1, 2, 'input')]);
+      expect(resuming(12)).to.equal('');
+      expect(resuming(18)).to.include('paused for 7000 ms');
+    });
+
+    it('allows a low count after the removal only under at-least-once, and never a missing record', () => {
+      const low = [...takeover, output(0, 0), output(20, 1, 1)];
+      expect(textOf(low, false)).to.equal('');
+      expect(textOf(low)).to.include('offset 1 and count 1');
+      expect(textOf([...low, output(21, 3)], false)).to.include('where offset 2 was due');
+    });
+
+    it('allows only the documented deaths of a removed thread, and none in direct mode', () => {
+      const dies = (message: string, isDirect: boolean) =>
+        verdictOf([
+          { type: 'start', isDirect, ...on('a', 0) },
+          ...takeover,
+          { type: 'exception', message, ...on('a', 12) },
+        ]).violations.length;
+      const aborted = 'InvalidTxnStateException';
+      expect([dies(aborted, false), dies(aborted, true), dies('other', false)]).to.deep.equal([
+        0, 1, 1,
+      ]);
+    });
+
+    it('reads one removal for all members of a process from the journal', () => {
+      const members = ['1', '2'].map((memberId) => ({
+        ...{ memberId, name: '', instanceId: null, clientHost: '', processId: 'p' },
+        clientId: `a-StreamThread-${memberId}-consumer`,
+      }));
+      const reasons = members.map(
+        ({ memberId }) => `${memberId} was removed because its process was silent for 4000 ms`,
+      );
+      const entry = {
+        atMs: 5000,
+        because: [`${reasons.join('; ')}; group epoch 2 -> 3`],
+        events: members.map(
+          (member) =>
+            ({ type: 'memberRemoved', member, reason: 'disconnected', text: '' }) as const,
+        ),
+      };
+      expect(readSilentRemovals([entry])).to.deep.equal([removal('a', 5)]);
     });
   });
 

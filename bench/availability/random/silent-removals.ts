@@ -1,0 +1,83 @@
+import type { JournalEntry } from '../../../actors/ports.ts';
+import { HANDOVER_MS_MAX, SILENCE_MS_MIN, WAKE_UP_MS_MAX } from './limits.ts';
+import {
+  type Freeze,
+  findDisruption,
+  type Observation,
+  type SilentRemoval,
+} from './observation.ts';
+
+const REMOVAL_REASON = /^(\S+) was removed because its process was silent for /;
+
+/** Returns the journal's removals for silence, once for all members of a process. */
+export function readSilentRemovals(
+  entries: readonly Pick<JournalEntry, 'atMs' | 'because' | 'events'>[],
+): SilentRemoval[] {
+  return entries.flatMap(({ atMs, because, events = [] }) => {
+    const removals = new Map<string, SilentRemoval>();
+    // One line lists all reasons for an epoch.
+    for (const reason of because.flatMap((line) => line.split('; '))) {
+      const [, memberId] = REMOVAL_REASON.exec(reason) ?? [];
+      if (memberId === undefined) continue;
+      const member = events
+        .filter((event) => event.type === 'memberRemoved')
+        .find((event) => event.member.memberId === memberId)?.member;
+      const name = member?.clientId.replace(/-StreamThread.*/, '') ?? memberId;
+      const memberIds = [...(removals.get(name)?.memberIds ?? []), memberId];
+      removals.set(name, { type: 'silentRemoval', at: atMs, name, memberIds });
+    }
+    return [...removals.values()];
+  });
+}
+
+/** Returns the kill or freeze of the removed process that explains its silence. The events must be in order. */
+export function findCauseOfSilence(
+  { name, at, memberIds }: SilentRemoval,
+  events: readonly Observation[],
+): Observation | undefined {
+  const own = events.filter((event) => 'name' in event && event.name === name);
+  const joinedAt =
+    own.find((event) => event.type === 'membership' && memberIds.includes(event.memberId ?? ''))
+      ?.at ?? Infinity;
+  return own.findLast((event) => {
+    if (at - event.at < SILENCE_MS_MIN) return false;
+    if (event.type === 'freeze')
+      return event.lengthMs >= SILENCE_MS_MIN && at <= endOf(event) + WAKE_UP_MS_MAX;
+    // A kill does not explain the removal of a later run of its instance.
+    return event.type === 'kill' && joinedAt <= event.at;
+  });
+}
+
+/** Returns the removal of a frozen instance, if the instance may still be finding out about it at this time. */
+export function findRemovalInFreeze(
+  { name, at }: { readonly name: string; readonly at: number },
+  events: readonly Observation[],
+): SilentRemoval | undefined {
+  return events
+    .filter((event) => event.type === 'silentRemoval')
+    .findLast((removal) => {
+      if (removal.name !== name || removal.at > at) return false;
+      const cause = findCauseOfSilence(removal, events);
+      if (cause?.type !== 'freeze') return false;
+      const outage = findDisruption(events, endOf(cause), endOf(cause) + HANDOVER_MS_MAX);
+      return at <= Math.max(endOf(cause), outage?.to ?? 0) + HANDOVER_MS_MAX;
+    });
+}
+
+/** Returns for how much of a period an instance was frozen. */
+export function frozenMs(
+  name: string,
+  from: number,
+  to: number,
+  events: readonly Observation[],
+): number {
+  return events
+    .filter((event) => event.type === 'freeze')
+    .filter((freeze) => freeze.name === name)
+    .map((freeze) => Math.max(0, Math.min(to, endOf(freeze)) - Math.max(from, freeze.at)))
+    .reduce((sum, ms) => sum + ms, 0);
+}
+
+function endOf({ at, lengthMs }: Freeze): number {
+  return at + lengthMs;
+}
