@@ -13,6 +13,7 @@ import type { DueRemoval } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
 import { abandonTransaction } from './abandoned-transaction.ts';
+import { recordDeparture } from './drain-succession.ts';
 import { deleteMember } from './remove-member.ts';
 import { tasksWithoutStandby } from './standby-lag.ts';
 
@@ -97,8 +98,12 @@ export function removeProcess(
 ): void {
   const { settings, behaviour } = builder.context;
   for (const memberId of memberIds) {
-    abandonTransaction(builder, builder.member(memberId));
+    const member = builder.member(memberId);
+    const mark = builder.group.drainMarks.get(memberId);
+    abandonTransaction(builder, member);
     deleteMember(builder, memberId);
+    // The process may be alive, and must then get no tasks when it rejoins.
+    if (mark !== undefined) recordDeparture(builder, member, mark, false);
   }
   bumpGroupEpoch(
     builder,

@@ -86,6 +86,24 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
     expect(group.removals()).to.deep.equal([['d1 silent']]);
   });
 
+  for (const [event, memberIds, taskCount] of [
+    ['is still draining when it rejoins', ['a1', 'a2'], 0],
+    ['is no longer draining when it restarts', ['a3', 'a4'], TASKS / 3],
+  ] as const) {
+    it(`while it drains ${event}`, async () => {
+      const group = await start(['a1', 'a2', 'b1', 'b2', 'c1', 'c2'], { hasThreadIds: true });
+      const value = { expiresAtMs: Number.MAX_SAFE_INTEGER };
+      for (const memberId of ['a1', 'a2'])
+        await group.write({ type: 'drainMark', groupId: GROUP_ID, memberId, value });
+      await freeze(group, 'a1', 'a2');
+      await group.run(5_000);
+      expect(group.removals()).to.deep.equal([['a1 silent', 'a2 silent']]);
+      for (const [index, memberId] of memberIds.entries()) group.add(memberId, `a${index + 1}`);
+      await group.run(20_000);
+      expect(group.activeTasks(...memberIds)).to.have.length(taskCount);
+    });
+  }
+
   it('has its changelogs measured and its standbys report before the deadline', async () => {
     const clock = new StallingClock();
     let sizes = NOT_MEASURED;
