@@ -221,7 +221,7 @@ export function processHeartbeat(
   if (undone !== undefined) reasons.unshift(undone);
   if (isNew) {
     reasons.push(...removePredecessor(builder, member, request, client));
-    endReturnWait(builder);
+    endReturnWait(builder, member);
   }
   if (joined && !isNew && member.processId !== stored.processId)
     dropDuplicateReplicas(builder, memberId);

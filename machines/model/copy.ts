@@ -101,6 +101,7 @@ export function copyTransient(
     connectionLoss: state.connectionLoss,
     silenceWatch: state.silenceWatch,
     returnAwaitedSinceMs: state.returnAwaitedSinceMs,
+    lastReturn: state.lastReturn,
     inInitialDelay: state.inInitialDelay,
     run: state.run,
     nextRun: state.nextRun,

@@ -116,6 +116,7 @@ export function newTransientState(incarnation: number): GroupTransientState {
     connectionLoss: undefined,
     silenceWatch: undefined,
     returnAwaitedSinceMs: undefined,
+    lastReturn: undefined,
     inInitialDelay: false,
     run: undefined,
     nextRun: 1,

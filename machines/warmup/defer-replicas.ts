@@ -36,13 +36,19 @@ export function awaitReturn(builder: DecisionBuilder, { memberId, processId }: M
   if (!isTakeoverInEffect(group, context.settings) || group.drainMarks.has(memberId)) return;
   // The next run of the process has already joined.
   if (findRivals(membersOfProcess(group, processId)) !== undefined) return;
-  builder.updateTransient({ returnAwaitedSinceMs: context.nowMs });
+  // A process that keeps failing would otherwise leave the group without standbys for good.
+  const { lastReturn } = builder.transient;
+  const hasJustReturned =
+    lastReturn?.processId === processId &&
+    isWithin(context.settings.sessionTimeoutMs, lastReturn.atMs, context.nowMs);
+  if (!hasJustReturned) builder.updateTransient({ returnAwaitedSinceMs: context.nowMs });
 }
 
 /** Any new member ends the wait, because a process that returns without its disk has another id. */
-export function endReturnWait(builder: DecisionBuilder): void {
-  if (builder.transient.returnAwaitedSinceMs !== undefined)
-    builder.updateTransient({ returnAwaitedSinceMs: undefined });
+export function endReturnWait(builder: DecisionBuilder, { processId }: Member): void {
+  if (builder.transient.returnAwaitedSinceMs === undefined) return;
+  const lastReturn = { processId, atMs: builder.context.nowMs };
+  builder.updateTransient({ returnAwaitedSinceMs: undefined, lastReturn });
 }
 
 /** Returns for how much longer new replicas are deferred, or 0. A drain needs its replicas at once. */

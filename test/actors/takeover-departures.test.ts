@@ -48,6 +48,20 @@ async function drain(group: RecordedGroup, n: number): Promise<void> {
   );
 }
 
+describe('an instance that keeps failing in a group with a takeover timeout', () => {
+  it('does not keep the others from building their standbys', async () => {
+    const group = await startGroup();
+    for (let round = 0; round < 2; round++) {
+      await shutDown(group, 3);
+      await group.run(round === 0 ? 3 : 6, CAUGHT_UP);
+      const standbys = copiesOf(group, ['standby']).length;
+      if (round === 0) expect(standbys).to.be.below(TASKS);
+      else expect(standbys).to.equal(TASKS);
+      await group.join(3, { instanceId: 'i3' });
+    }
+  });
+});
+
 describe('a temporary leave in a group with a takeover timeout', () => {
   it('removes the member, whose tasks go to their standbys', async () => {
     const group = await startGroup();
