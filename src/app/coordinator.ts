@@ -177,7 +177,9 @@ async function start(
     if (mode.gateway?.logins().isFailing) return 'a login to the cluster failed';
     if ((mode.msSinceLockout?.() ?? Number.POSITIVE_INFINITY) <= periodMs)
       return 'no broker was reachable';
-    if (relay?.hasSilentPeer(periodMs)) return 'another Headgate instance fell silent';
+    if (relay?.remote?.hasSilentPeer(periodMs)) return 'another Headgate instance fell silent';
+    if (security.gate?.slowLogins.within(periodMs) || relay?.remote?.hasSlowLogin(periodMs))
+      return 'a client waited for its re-authentication';
     return disturbances.find(groupId, periodMs);
   };
   const { shards, router, descriptions, history, pool } = await startShards(

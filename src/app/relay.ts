@@ -96,6 +96,7 @@ export class Relay {
     };
     this.#connectOptions = {
       ...common,
+      hasSlowLogin: (periodMs) => security.gate?.slowLogins.within(periodMs) === true,
       usesTls: security.tlsContext !== undefined,
       handlers: this.#clients.handlers(gateway.forwarder),
     };
@@ -167,8 +168,9 @@ export class Relay {
     }).stage(next, local);
   };
 
-  hasSilentPeer(periodMs: number): boolean {
-    return this.#remote?.hasSilentPeer(periodMs) === true;
+  /** The requests of other instances. Undefined until the pipeline has been composed. */
+  get remote(): Pick<RemoteClients, 'hasSilentPeer' | 'hasSlowLogin'> | undefined {
+    return this.#remote;
   }
 
   /**

@@ -10,6 +10,7 @@ export function channelPair(
   nearHandlers: PeerHandlers,
   farHandlers: PeerHandlers,
   callsMax?: number,
+  hasSlowLogin?: () => boolean,
 ) {
   const createEnd = (handlers: PeerHandlers, other: () => Duplex) => {
     const writes: Buffer[] = [];
@@ -26,7 +27,13 @@ export function channelPair(
     return {
       socket,
       writes,
-      channel: new PeerChannel(socket, { handlers, clock, callsMax, silenceMaxMs: SILENCE_MAX_MS }),
+      channel: new PeerChannel(socket, {
+        handlers,
+        clock,
+        callsMax,
+        hasSlowLogin,
+        silenceMaxMs: SILENCE_MAX_MS,
+      }),
     };
   };
   const near = createEnd(nearHandlers, (): Duplex => far.socket);

@@ -29,6 +29,8 @@ export type ChannelOptions = {
   readonly silenceMaxMs: number;
   /** The limit on calls in flight, in each direction. */
   readonly callsMax?: number | undefined;
+  /** Whether a client's re-authentication was slow within the period. Each ping passes that on. */
+  readonly hasSlowLogin?: ((periodMs: number) => boolean) | undefined;
   readonly clock: Clock;
 };
 
@@ -185,7 +187,7 @@ export class PeerChannel {
       for (const bytes of this.#splitter.push(chunk)) {
         const frame = decodeFrame(bytes);
         if (frame.type === 'result' || frame.type === 'failure') this.#complete(frame);
-        else if (frame.method !== 'ping' && this.#socket.writable) void this.#serve(frame);
+        else if (this.#socket.writable) void this.#serve(frame);
       }
     } catch (error) {
       this.close(`The peer sent an invalid message: ${errorMessage(error)}`);
@@ -206,6 +208,7 @@ export class PeerChannel {
     this.#callsBeingServed += 1;
     try {
       const handler = method && this.#options.handlers[method];
+      if (handler === undefined && method === 'ping') return;
       if (handler === undefined) throw new Error(UNSUPPORTED_METHOD);
       if (type === 'call' && this.#callsBeingServed > this.#callsMax)
         throw new Error('The peer is overloaded');
@@ -242,7 +245,7 @@ export class PeerChannel {
     }
     this.#silentTicks += 1;
     this.#cancelTick = clock.after(TICK_MS, () => this.#tick());
-    this.notify('ping', {});
+    this.notify('ping', { hasSlowLogin: this.#options.hasSlowLogin?.(TICK_MS) ?? false });
     const nowMs = clock.monotonicMs();
     this.#tickedAtMs = nowMs;
     for (const [callId, { deadlineMs, reject }] of this.#pending) {

@@ -34,7 +34,12 @@ const connectionId = f64;
 const upstreamError = struct({ fault: str, message: str }).nullable();
 
 const METHODS = {
-  ping: { key: 0, params: {}, result: {} },
+  ping: {
+    key: 0,
+    /** Whether one of the sender's clients waits for its re-authentication. Earlier releases omit it. */
+    params: { hasSlowLogin: bool.tagged(0) },
+    result: {},
+  },
   /** Returns the address at which clients reach each broker through the called instance. */
   addresses: {
     key: 1,

@@ -34,6 +34,7 @@ export class RemoteClients {
   readonly #connections = new Map<PeerChannel, Map<number, RemoteConnection>>();
   readonly #differing = new Set<PeerChannel>();
   #lastCloseMs = Number.NEGATIVE_INFINITY;
+  #lastSlowLoginMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: RemoteClientsDependencies) {
     this.#deps = deps;
@@ -52,8 +53,17 @@ export class RemoteClients {
     return nowMs - this.#lastCloseMs <= periodMs;
   }
 
+  /** Whether another instance has reported a slow re-authentication within the period. */
+  hasSlowLogin(periodMs: number): boolean {
+    return this.#deps.clock.monotonicMs() - this.#lastSlowLoginMs <= periodMs;
+  }
+
   handlers(): PeerHandlers {
     return {
+      ping: ({ hasSlowLogin }) => {
+        if (hasSlowLogin) this.#lastSlowLoginMs = this.#deps.clock.monotonicMs();
+        return {};
+      },
       relay: (params, channel) => {
         const connection =
           this.#connectionsOf(channel).get(params.connectionId) ?? this.#add(params, channel);

@@ -41,7 +41,11 @@ function open(handler = succeed) {
   const clock = new ManualClock();
   const log = new RecordingLogger();
   const connection = new FakeConnection();
-  const state = { isOwnerServing: true, upstreamError: ERROR_CODES.UNKNOWN_MEMBER_ID as number };
+  const state = {
+    hasSlowLogin: false,
+    isOwnerServing: true,
+    upstreamError: ERROR_CODES.UNKNOWN_MEMBER_ID as number,
+  };
   const counts = { relayed: 0, lost: 0, unavailable: 0 };
   const link: ClientLink = {
     forward: async ({ apiVersion }) =>
@@ -68,7 +72,13 @@ function open(handler = succeed) {
     forwarder,
     owners: { servesAll: () => state.isOwnerServing },
   });
-  const pair = channelPair(clock, clients.handlers(forwarder), remote.handlers());
+  const pair = channelPair(
+    clock,
+    clients.handlers(forwarder),
+    remote.handlers(),
+    undefined,
+    () => state.hasSlowLogin,
+  );
   const instance = { id: 'owner', peer: connection.listener, advertised: connection.listener };
   const owners = new ShardOwners({
     shardCount: 3,
@@ -149,6 +159,17 @@ describe('RemoteClients', () => {
     near.socket.uncork();
     await clock.advance(500);
     expect(remote.hasSilentPeer(1_500)).to.equal(false);
+  });
+
+  it('learns from the pings that a client of another instance waits for its re-authentication', async () => {
+    const { clock, state, remote } = open();
+    const found = [];
+    for (const hasSlowLogin of [false, true, false, false]) {
+      state.hasSlowLogin = hasSlowLogin;
+      await clock.advance(1_000);
+      found.push(remote.hasSlowLogin(1_500));
+    }
+    expect(found).to.deep.equal([false, true, true, false]);
   });
 
   it('reports a relaying instance that has disconnected, for the given period', async () => {

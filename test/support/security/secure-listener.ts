@@ -70,5 +70,5 @@ export async function openSecureListener(options: {
     log,
   });
   const stop = () => Promise.all([listener.stop(0), clock.advance(0)]);
-  return { port: listener.port, clock, log, capacity, served, failures, stop };
+  return { port: listener.port, clock, gate, log, capacity, served, failures, stop };
 }

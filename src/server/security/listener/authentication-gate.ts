@@ -1,7 +1,9 @@
 import type { Clock } from '../../../../actors/ports.ts';
 import { errorMessage } from '../../../../machines/lib/error-message.ts';
 import { invariant } from '../../../../machines/model/errors.ts';
+import { DISTURBING_DELAY_MS } from '../../../../machines/model/timing.ts';
 import { sleep } from '../../../lib/clock.ts';
+import { SlowCalls } from '../../../lib/slow-calls.ts';
 import type { FailureReason, SecurityRecorder } from '../../../security/security-recorder.ts';
 import { apiByKey, apis } from '../../../wire/apis.ts';
 import { errorCode } from '../../../wire/errors.ts';
@@ -48,16 +50,22 @@ const FAILURE_DELAY_MS = 100;
 
 /** Keeps requests away from their handlers until their connection has authenticated with SASL. */
 export class AuthenticationGate {
+  /** The backend's part in re-authentications, during which a member can send no heartbeat. */
+  readonly slowLogins: SlowCalls;
   readonly #options: GateOptions;
   readonly #connections = new WeakMap<IncomingConnection, ConnectionGate>();
 
   constructor(options: GateOptions) {
+    this.slowLogins = new SlowCalls(options.clock, DISTURBING_DELAY_MS);
     this.#options = options;
   }
 
   /** Registers a new connection and starts its deadline. */
   register(connection: IncomingConnection): void {
-    this.#connections.set(connection, new ConnectionGate(connection, this.#options));
+    this.#connections.set(
+      connection,
+      new ConnectionGate(connection, this.#options, this.slowLogins),
+    );
   }
 
   /** Guards every handler, and adds the handlers of SaslHandshake and SaslAuthenticate. */
@@ -87,6 +95,7 @@ export class AuthenticationGate {
 class ConnectionGate {
   readonly #connection: IncomingConnection;
   readonly #options: GateOptions;
+  readonly #slowLogins: SlowCalls;
   #state: State = { name: 'connected' };
   #cancelDeadline: () => void;
   #pendingRequests = 0;
@@ -96,7 +105,8 @@ class ConnectionGate {
     if (this.#pendingRequests === 0) this.#onDrained?.();
   };
 
-  constructor(connection: IncomingConnection, options: GateOptions) {
+  constructor(connection: IncomingConnection, options: GateOptions, slowLogins: SlowCalls) {
+    this.#slowLogins = slowLogins;
     this.#connection = connection;
     this.#options = options;
     this.#cancelDeadline = this.#startDeadline();
@@ -153,7 +163,7 @@ class ConnectionGate {
     }
     const enabled = this.#options.mechanisms;
     if (!enabled.includes(mechanism)) return this.#rejectMechanism(request, enabled);
-    const begin = () => backend.handshake(mechanism, request);
+    const begin = () => this.#timed(backend.handshake(mechanism, request));
     const verdict =
       state.name === 'authenticated' ? this.#prepareReauthentication().then(begin) : begin();
     return this.#consult(verdict, (result) => {
@@ -174,7 +184,7 @@ class ConnectionGate {
       return this.#respondAndClose(reply('SaslAuthenticate', request, body));
     }
     const authBytes = Buffer.from(decodeBody('SaslAuthenticate', request).authBytes);
-    return this.#consult(state.exchange.step(authBytes, request), (step) =>
+    return this.#consult(this.#timed(state.exchange.step(authBytes, request)), (step) =>
       this.#advance(step, state.mechanism, request),
     );
   }
@@ -194,6 +204,10 @@ class ConnectionGate {
     }
     if (this.#connection.isClosed) throw new Error('the client has disconnected');
     this.#cancelDeadline = this.#startDeadline();
+  }
+
+  #timed<T>(call: Promise<T>): Promise<T> {
+    return this.#connection.session.generation > 0 ? this.#slowLogins.watch(call) : call;
   }
 
   #advance(step: SaslStep, mechanism: string, request: IncomingRequest): ReturnType<Handler> {

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { sleep } from '../../../../src/lib/clock.ts';
 import type {
   SaslBackend,
   SaslStep,
@@ -77,6 +78,32 @@ describe('AuthenticationGate', () => {
     await pipeline(client.request('ApiVersions', 0, {}), ...login(), largeList());
     const expiresAtMs = server.clock.nowMs() + LIFETIME_MS;
     expect(server.served).to.deep.equal([{ principal: 'User:alice', generation: 1, expiresAtMs }]);
+  });
+
+  it('reports a slow re-authentication, but not a slow first login', async () => {
+    let steps = 0;
+    useStep(async () => {
+      steps += 1;
+      await sleep(server.clock, 5_000);
+      const authBytes = Buffer.alloc(0);
+      return {
+        kind: 'authenticated',
+        authBytes,
+        principal: 'User:a',
+        sessionLifetimeMs: LIFETIME_MS,
+      };
+    });
+    const found = [];
+    for (const round of [1, 2]) {
+      const responses = pipeline(...login());
+      await waitFor('the exchange', () => steps === round);
+      for (const ms of [999, 1, 4_000, 1_501]) {
+        await server.clock.advance(ms);
+        found.push(server.gate.slowLogins.within(1_500));
+      }
+      expect(await responses).to.deep.equal(['NONE', 'NONE']);
+    }
+    expect(found).to.deep.equal([false, false, false, false, false, true, true, false]);
   });
 
   const rejections: [title: string, requests: () => Buffer[], reason: string, errors: string[]][] =
