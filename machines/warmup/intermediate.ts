@@ -10,8 +10,9 @@
 import { explainDeferral } from '../explain/explain-deferral.ts';
 import { explainKeptStandbys } from '../explain/explain-kept-standbys.ts';
 import { explainRefinement } from '../explain/explain-refinement.ts';
+import { JOIN_EPOCH } from '../model/ids.ts';
 import { type Refinement, type TaskMove, UNREFINED } from '../model/refinement.ts';
-import { intersectTasks, sameTasksByRole, subtractTasks } from '../model/task-list.ts';
+import { intersectTasks, isSubset, sameTasksByRole, subtractTasks } from '../model/task-list.ts';
 import { NO_TASKS, NO_TASKS_BY_ROLE, type TaskList, type TasksByRole } from '../model/tasks.ts';
 import { hasPart, type IntermediateAssignment } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
@@ -95,6 +96,8 @@ function reasonToAdvance(builder: DecisionBuilder, memberId: string): string | u
     if (moves.length + keptStandbys.length > 0)
       return 'Warm-ups were replanned after the group was loaded';
   }
+  if (hasReceiverRestarted(builder, memberId))
+    return `${memberId} restarted and may have lost the state of a task that was about to move to it`;
   if (isMoveOutdated(builder, memberId))
     return `${memberId} made progress in restoring a task that was about to move`;
   return canStartWarmup(builder, memberId)
@@ -127,6 +130,19 @@ function hasSliceChanged(builder: DecisionBuilder, memberId: string): boolean {
 function hasReleasedStandby(builder: DecisionBuilder): boolean {
   const kept = frozenAssignment(builder)?.refinement.keptStandbys.length ?? 0;
   return kept > 0 && currentRefinement(builder).keptStandbys.length < kept;
+}
+
+/** A static member inherits the slice of its previous run, but not the stores that were in memory. */
+function hasReceiverRestarted(builder: DecisionBuilder, memberId: string): boolean {
+  const { memberEpoch, assigned } = builder.member(memberId);
+  if (memberEpoch > JOIN_EPOCH || !builder.context.behaviour.placement.protectsHandovers)
+    return false;
+  const [frozen, target] = [frozenAssignment(builder), builder.group.targets.get(memberId)];
+  if (frozen === undefined || target === undefined) return false;
+  const activeIn = ({ slices }: Pick<Refinement, 'slices'>) =>
+    (slices.get(memberId) ?? target).active;
+  const incoming = subtractTasks(activeIn(frozen.refinement), assigned.active);
+  return incoming.length > 0 && !isSubset(incoming, activeIn(currentRefinement(builder)));
 }
 
 /** Whether a new plan would let a restoring member keep a task that the frozen plan takes away. */

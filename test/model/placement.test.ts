@@ -1,8 +1,11 @@
 import { expect } from 'chai';
+import { receiverOf } from '../../machines/handover/receivers.ts';
 import type { ExceptionId, Excuses } from '../support/exceptions.ts';
 import { IS_EXTENDED } from '../support/extended.ts';
 import { isReplay, seeds } from '../support/seeds.ts';
 import { describeExcuses, ExcuseBudget } from './excuse-budget.ts';
+import { Cluster } from './placement/cluster.ts';
+import { PlacementChecker } from './placement/placement-checker.ts';
 import {
   DISTURBANCES,
   type EventKind,
@@ -118,6 +121,47 @@ describe('placement model', () => {
   it('counts stalledStandby once for a copy that falls behind on a stalled process', () => {
     const { standbyExcuses } = simulateOrThrow(generateScenario('stalls', 1));
     expect(standbyExcuses).to.deep.equal({ stalledStandby: 1 });
+  });
+
+  for (const how of ['kill', 'leave'] as const) {
+    it(`warms up again if a static receiver restarts without its in-memory state (${how})`, () => {
+      const cluster = new Cluster({
+        ...generateSimpleScenario('planned', 1),
+        assignor: 'sticky',
+        isGateway: true,
+        isStatic: true,
+        standbys: 0,
+        threads: 1,
+        stores: [{ isPersistent: false, changelog: 'plain' }],
+        changelogs: [0, 1].map(() => ({ records: 60_000, recordsPerSecond: 0 })),
+      });
+      const checker = new PlacementChecker(cluster);
+      const runUntil = (isDone: () => boolean): void => {
+        for (let ticks = 0; !isDone(); ticks++) {
+          expect(ticks).to.be.below(1000);
+          cluster.tick();
+          checker.check();
+        }
+      };
+      cluster.start();
+      runUntil(() => cluster.nowMs >= 60_000);
+      const receiver = cluster.start();
+      runUntil(() => {
+        const { group, transient } = cluster.coordinator.entry;
+        const receives = (task: string) => group && receiverOf({ group, transient }, task);
+        return ['0_0', '0_1'].some(receives);
+      });
+      cluster.stop(receiver, how);
+      const [successor] = cluster.start(receiver).threads;
+      runUntil(() => [0, 1].some((task) => cluster.ownerOf(task) === successor));
+      expect(checker.promises.excuses).to.deep.equal({});
+    });
+  }
+
+  it('shows the known gap standalone, in which an expired changelog hides the best copy', () => {
+    expect(simulate(generateScenario('departures', 234)).failure).to.equal(
+      'Task 0_3 is being restored although a caught-up copy exists',
+    );
   });
 
   describe('with a takeover timeout', () => {
