@@ -120,7 +120,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     rule: 'the keeping of standbys on their threads',
     edit: ['assignment/keep-on-threads', 'if (!isOnDisk)', 'if (false)'],
-    start: ['planned', 25],
+    start: ['planned', 43],
     needsStores: true,
     expectedFailure: /lost a caught-up standby/,
   },
@@ -202,6 +202,13 @@ export const MUTANTS: readonly Mutant[] = [
     edit: ['membership/silent-processes', 'costOf.get(process)', 'undefined'],
     start: ['takeovers', 1],
     expectedFailure: /was removed although task .* has no caught-up standby/,
+  },
+  {
+    rule: 'the deferral of new standbys while a process may return',
+    edit: ['warmup/defer-replicas', 'reduced.size === 0', 'true'],
+    start: ['takeovers', 1],
+    overrides: takeoverAfter('hostFailure', 0),
+    expectedFailure: /gets a new replica .* although a process is awaited/,
   },
   {
     rule: 'the end of the wait for a process to return',

@@ -14,9 +14,6 @@ import {
   TICK_MS,
 } from './stream-thread.ts';
 
-/** With a takeover timeout, the plan from before a departure is followed for at most this long. */
-const REPLANNING_MS = 4000;
-
 type Copy = { readonly process: Process; readonly memberId: string; readonly open: OpenTask };
 
 /** What the checker remembers about a task. */
@@ -29,8 +26,6 @@ type Watch = {
   detouredOn?: Process;
   /** The end of the last wait in which a missing standby of the task has been counted. */
   deferredUntilMs?: number;
-  /** The ids of the processes that have ever opened the task. */
-  readonly copiedTo: Set<string>;
   /** When the task was last running. */
   ranAtMs: number;
   /** The number of its standbys in the target. */
@@ -68,8 +63,8 @@ export class PlacementChecker {
   #memberIds: ReadonlySet<string> = new Set();
   /** Until when new replicas may wait for a process to return. */
   #waitEndMs = 0;
-  /** Since when they must wait. */
-  #waitStartMs = Number.POSITIVE_INFINITY;
+  /** The epoch from which they must wait. */
+  #waitEpoch = Number.POSITIVE_INFINITY;
   #targets: Group['targets'] | undefined;
   #processes: readonly Process[] = [];
 
@@ -80,7 +75,6 @@ export class PlacementChecker {
       ranAtMs: 0,
       targeted: 0,
       protection: 0,
-      copiedTo: new Set(),
       hosts: new Map(),
       replacedAtMs: new Map(),
       passedAtMs: new Map(),
@@ -179,10 +173,10 @@ export class PlacementChecker {
   }
 
   /**
-   * An undrained member that goes before its session ends starts the wait, and a new member or a load
-   * ends it.
+   * An undrained member that goes before its session ends starts the wait, unless its process has
+   * already returned. A new member or a load ends it.
    */
-  #noteWait({ members }: Group, wasDraining: ReadonlySet<string>): void {
+  #noteWait({ members, groupEpoch }: Group, wasDraining: ReadonlySet<string>): void {
     const { threads, coordinator, loadedAtMs, nowMs } = this.#cluster;
     const { sessionTimeoutMs } = coordinator.settings;
     const [before, after] = [this.#memberIds, new Set(members.keys())];
@@ -192,25 +186,27 @@ export class PlacementChecker {
     const hasGone = [...before].some((memberId) => {
       const thread = after.has(memberId) ? undefined : threads.get(memberId);
       if (thread === undefined || wasDraining.has(thread.process.processId)) return false;
-      return nowMs - thread.arrivedAtMs < sessionTimeoutMs;
+      const hasReturned = [...after].some((id) => {
+        const { process } = threads.get(id) ?? thread;
+        return process !== thread.process && process.processId === thread.process.processId;
+      });
+      return !hasReturned && nowMs - thread.arrivedAtMs < sessionTimeoutMs;
     });
     if (hasGone) this.#waitEndMs = nowMs + sessionTimeoutMs;
     else if (isEnded) this.#waitEndMs = Math.min(this.#waitEndMs, nowMs);
     // The order of the events within a tick is unknown.
     if (isEnded || this.#draining.size > 0 || nowMs >= this.#waitEndMs)
-      this.#waitStartMs = Number.POSITIVE_INFINITY;
-    else if (hasGone) this.#waitStartMs = Math.min(this.#waitStartMs, nowMs);
+      this.#waitEpoch = Number.POSITIVE_INFINITY;
+    else if (hasGone) this.#waitEpoch = Math.min(this.#waitEpoch, groupEpoch);
   }
 
   /** No new replica is built while a process is awaited, and every standby is built afterwards. */
   #checkStandbys(task: number, watch: Watch, held: readonly Copy[]): void {
     const { group, processes, nowMs } = this.#cluster;
     for (const { process, open } of held) {
-      const isNew = open.role !== 'active' && !watch.copiedTo.has(process.processId);
-      if (isNew && open.opensAtMs > this.#waitStartMs + REPLANNING_MS)
+      if (open.role !== 'active' && (open.newInEpoch ?? 0) >= this.#waitEpoch)
         fail(task, `gets a new replica on ${process.processId} although a process is awaited`);
     }
-    for (const { processId, disk } of processes) if (disk.has(task)) watch.copiedTo.add(processId);
     const isMissing = processes.some(
       (process) =>
         held.every((copy) => copy.process !== process) &&

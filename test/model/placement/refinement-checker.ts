@@ -5,6 +5,12 @@ import type { GroupEntry } from '../../../machines/model/group.ts';
 import { STATIC_LEAVE_EPOCH } from '../../../machines/model/ids.ts';
 import { NONE, type RefinerMember } from '../../../machines/model/movement-index.ts';
 import { type Refinement, UNREFINED } from '../../../machines/model/refinement.ts';
+import {
+  isSubset,
+  sameTasksByRole,
+  subtractTasks,
+  unionTasks,
+} from '../../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE } from '../../../machines/model/tasks.ts';
 import type { CachedRefinement } from '../../../machines/model/transient-state.ts';
 import type { DecisionContext } from '../../../machines/state/decision.ts';
@@ -37,18 +43,44 @@ export class RefinementChecker {
     const { limits, configured } = cached;
     if (limits.warmupsMax === 0 || configured === undefined || configured.problem) return;
     const input = inputOf(cached, transient.members, before?.refinement ?? UNREFINED, context);
-    if (cached.refinement === UNREFINED) {
+    const { deferredStandbys, moves } = cached.refinement;
+    if (cached.refinement === UNREFINED || (deferredStandbys && moves === UNREFINED.moves)) {
       // A group in which no member holds a task is not refined, so it lacks the list of its moves.
       expect(refineOrThrow(input).slices, 'a skipped refinement must stage nothing').to.be.empty;
       return;
     }
-    checkRefinement(input, cached.refinement);
-    const [actual, expected] = [materialize(cached.refinement), materialize(refineOrThrow(input))];
+    const full = refineOrThrow(input);
+    const refinement = withDeferredStandbys(cached, full);
+    checkRefinement(input, refinement);
+    const [actual, expected] = [materialize(refinement), materialize(full)];
     // Chai's comparison is slow, so use it only to print the diff.
     if (!isDeepStrictEqual(actual, expected))
       expect(actual, 'the cached refinement must equal a full refinement').to.deep.equal(expected);
     this.checked++;
   }
+}
+
+/** Standbys are deferred after the refiner has run. Checks that nothing else was omitted, and undoes that. */
+function withDeferredStandbys(
+  { refinement: cached, members, targets }: CachedRefinement,
+  full: Refinement,
+): Refinement {
+  const { deferredStandbys, ...refinement } = cached;
+  if (deferredStandbys === undefined) return cached;
+  for (const { memberId, assigned } of members.values()) {
+    const target = targets.get(memberId) ?? NO_TASKS_BY_ROLE;
+    const actual = refinement.slices.get(memberId) ?? target;
+    const expected = full.slices.get(memberId) ?? target;
+    const omitted = subtractTasks(expected.standby, actual.standby);
+    const mayBeOmitted = subtractTasks(deferredStandbys, assigned.standby);
+    expect(isSubset(omitted, mayBeOmitted), 'only a new standby may be deferred').to.equal(true);
+    const { active, standby, warmup } = actual;
+    const restored = { active, standby: unionTasks(standby, omitted), warmup };
+    expect(sameTasksByRole(restored, expected), 'a deferral must change nothing else').to.equal(
+      true,
+    );
+  }
+  return { ...refinement, slices: full.slices };
 }
 
 /** Rebuilds the refiner's input with all members and with their offset lists reversed. */

@@ -64,6 +64,8 @@ export type OpenTask = {
   role: Role;
   /** A client acknowledges a task before it has opened the store. */
   readonly opensAtMs: number;
+  /** The member epoch in which the thread got the task, if it is the first copy on its disk. */
+  readonly newInEpoch: number | undefined;
   /** Undefined unless the task is active and restored. */
   runningSinceMs: number | undefined;
   readonly positions: Positions;
@@ -220,11 +222,13 @@ export class StreamThread {
         const isKept = open !== undefined && (open.role === 'active') === (role === 'active');
         if (open !== undefined && !isKept) this.#recycled.tasks.add(task);
         const positions = disk.get(task) ?? stores.map(() => 0);
+        const newInEpoch = disk.has(task) ? undefined : this.epoch;
         disk.set(task, positions);
         // A task that changes its role on one thread keeps its stores open.
         const created = {
           role,
           opensAtMs: open?.opensAtMs ?? nowMs + OPEN_MS,
+          newInEpoch,
           runningSinceMs: undefined,
           positions,
           knownEnds: stores.map(() => undefined),
