@@ -38,6 +38,7 @@ const BALANCER_DOWN_MS = 5_000;
 /** HAProxy closes the connections of a frozen instance after about 8 s. */
 const FROZEN_INSTANCE_MS = 10_000;
 const RELAY_ROUNDS_MAX = 4;
+const QUOTA_PROPAGATION_MS = 1_000;
 const QUOTA_MS = 20_000;
 const BACKLOG_RECORDS = 50_000;
 /** At this cost, one poll's records keep a thread busy for longer than the takeover timeout. */
@@ -65,7 +66,7 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
       await group.configure(TAKEOVER_CONFIGS);
       await group.run(jvm);
       await group.caughtUp();
-      await group.app.progresses();
+      await group.processes();
     });
   });
 
@@ -220,7 +221,14 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
       expect(code, output).to.equal(0);
     }
     const [silent] = await survive(async () => {
+      // A throttled fetch returns nothing, so each thread holds a record to write and commit.
+      await inEach(groups, async ({ victim }) => {
+        await victim.update('a', { blocked: 'processor' });
+        await jvm.client.waitFor('a record', () => victim.events('blocked').length > 0);
+      });
       await alterQuota('--add-config', 'request_percentage=0.0001');
+      await sleep(QUOTA_PROPAGATION_MS);
+      await inEach(groups, ({ victim }) => victim.update('a', { blocked: '' }));
       await sleep(QUOTA_MS);
       await alterQuota('--delete-config', 'request_percentage');
     }).finally(() => tools.close());
@@ -253,9 +261,9 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
     const expectTakeovers = await prepareTakeovers(groups);
     jvm.client.signal('SIGSTOP');
     await expectTakeovers(Date.now());
-    await inEach(groups, async ({ app, kind }) => {
-      await app.progresses();
-      if (kind.name === 'eos') await app.expectExactOutput();
+    await inEach(groups, async (group) => {
+      await group.processes();
+      if (group.kind.name === 'eos') await group.app.expectExactOutput();
     });
   });
 });

@@ -82,7 +82,7 @@ extendedSuite('takeovers from real applications', function () {
         await group.configure(TAKEOVER_CONFIGS);
         await group.run(jvm);
         await group.caughtUp();
-        await group.app.progresses();
+        await group.processes();
       });
     });
 
@@ -119,17 +119,19 @@ extendedSuite('takeovers from real applications', function () {
     async function freezeAndResume(): Promise<void> {
       const expectTakeovers = await prepareTakeovers(groups);
       const frozenAtMs = await freezeInTransactions();
-      await sleep(FREEZE_MS);
-      jvm.client.signal('SIGCONT');
+      const [pausesMs] = await Promise.all([
+        inEach(groups, (group) => group.processes().then(() => Date.now() - frozenAtMs)),
+        sleep(FREEZE_MS).then(() => jvm.client.signal('SIGCONT')),
+      ]);
       await expectTakeovers(frozenAtMs);
+      console.log(`      committed again after ${pausesMs.join(', ')} ms`);
+      expect(Math.max(...pausesMs), 'the longest pause').to.be.below(FREEZE_MS);
       await inEach(groups, async (group) => {
         const { id, app } = group;
         await group.caughtUp();
-        await app.progresses();
+        await group.processes();
         const aborts = await group.journal(frozenAtMs, /^The open transaction .* aborted/);
         expect(aborts, `the aborts of ${id}`).to.have.length(1);
-        const pausesMs = (await app.gaps(frozenAtMs - 2 * COMMIT_INTERVAL_MS)).map(({ ms }) => ms);
-        expect(Math.max(...pausesMs), `the pause of ${id}`).to.be.below(FREEZE_MS);
         await app.expectExactOutput();
         group.expectNoThreadDeath();
         await group.feed();
@@ -152,7 +154,7 @@ extendedSuite('takeovers from real applications', function () {
       }
       await withoutRemoval(groups, async () => {
         await replaceInstances((host) => instances.startReleased(RETURNS_RELEASE, host));
-        await inEach(groups, ({ app }) => app.progresses());
+        await inEach(groups, (group) => group.processes());
         jvm.client.signal('SIGSTOP');
         await sleep(SHORT_FREEZE_MS);
         jvm.client.signal('SIGCONT');
@@ -174,7 +176,7 @@ extendedSuite('takeovers from real applications', function () {
       const predecessors = await inEach(groups, async (group) => {
         await group.run(jvm);
         await group.balanced(0);
-        await group.app.progresses();
+        await group.processes();
         return group.memberOfVictim(await group.balanced(0));
       });
       await jvm.client.kill();
@@ -184,12 +186,11 @@ extendedSuite('takeovers from real applications', function () {
         const { id, app } = group;
         const predecessor = predecessors[groups.indexOf(group)];
         await group.startVictim(jvm);
-        await app.progresses();
+        await group.processes();
+        const pauseMs = Date.now() - killedAtMs;
         const successor = group.memberOfVictim(await group.balanced(0));
         expect(successor?.memberId).to.not.equal(predecessor?.memberId);
         expect(successor?.assigned).to.deep.equal(predecessor?.assigned);
-        const gaps = await app.gaps(killedAtMs - COMMIT_INTERVAL_MS);
-        const pauseMs = Math.max(...gaps.map(({ ms }) => ms));
         console.log(`      ${id} paused for ${pauseMs} ms`);
         expect(pauseMs, `the pause of ${id}`).to.be.below(SESSION_TIMEOUT_MS / 2);
         await app.expectExactOutput();
@@ -212,7 +213,7 @@ extendedSuite('takeovers from real applications', function () {
           group.victim.events('uncaught').length > 0 || (await app.partitionsOf('a')).length > 0;
         await waitFor('the tasks', isDecided, { timeoutMs: 60_000, pause: () => sleep(500) });
         group.expectNoThreadDeath();
-        await app.progresses();
+        await group.processes();
         await app.expectExactOutput();
       });
     });

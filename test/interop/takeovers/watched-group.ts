@@ -131,6 +131,21 @@ export class WatchedGroup {
     return waitFor(`the standbys of ${this.id}`, poll, { ...WAIT, details: () => details });
   }
 
+  /**
+   * Waits until every task has committed a record that is written from now on, and no open
+   * transaction hides the output. Each output partition has records of all tasks, and so cannot tell.
+   */
+  async processes(): Promise<void> {
+    const { input, cluster } = this.app;
+    const ends = (await cluster.client.call('endOffsets', { topic: input })) as number[];
+    const poll = async () => {
+      const fields = { group: this.id, kind: 'consumer' };
+      const offsets = (await cluster.client.call('offsets', fields)) as Record<string, number>;
+      return ends.every((end, partition) => (offsets[`${input}-${partition}`] ?? 0) > end);
+    };
+    await Promise.all([waitFor(`the commits of ${this.id}`, poll, WAIT), this.app.progresses()]);
+  }
+
   memberOfVictim({ members }: GroupStateResponse): MemberView | undefined {
     return members.find(({ clientId }) => clientId.startsWith(`${this.id}-a-`));
   }
@@ -163,7 +178,7 @@ export class WatchedGroup {
 
   /** Expects that the group processes with the members that it had before, in the same epoch. */
   async expectNoRemoval(before: GroupStateResponse, sinceMs: number): Promise<void> {
-    await this.app.progresses();
+    await this.processes();
     const after = await this.app.settled(this.names.length);
     expect(await this.journal(sinceMs, /was removed/), this.id).to.deep.equal([]);
     const summary = ({ groupEpoch, members }: GroupStateResponse) => ({

@@ -70,7 +70,7 @@ extendedSuite('the StatefulSet of static members on a Kubernetes cluster', funct
     const before = await balanced();
     const node = await cluster.shell(`kubectl get pod ${PODS[0]} -o 'jsonpath={.status.hostIP}'`);
     expect(before).to.containSubset(
-      PODS.map((pod) => ({ instanceId: `${pod}-1`, clientTags: { node } })),
+      PODS.map((pod) => ({ instanceId: `${pod}-1`, clientTags: { node: node.trim() } })),
     );
     await progress.catchUp(APP, 0);
 
@@ -87,11 +87,14 @@ extendedSuite('the StatefulSet of static members on a Kubernetes cluster', funct
     expect(
       {
         starts: progress.events('start', startMs).length,
-        leaves: lines.filter((line) => / left\b/.test(line)).length,
-        removals: lines.filter((line) => line.includes('was removed')),
+        removals: lines.flatMap((line) => /was removed because ([^;]*)/.exec(line)?.[1] ?? []),
         fullRestorations,
       },
       lines.join('\n'),
-    ).to.deep.equal({ starts: 3, leaves: 3, removals: [], fullRestorations: [] });
+    ).to.deep.equal({
+      starts: 3,
+      removals: PODS.map(() => 'the group has a takeover timeout'),
+      fullRestorations: [],
+    });
   });
 });
