@@ -106,6 +106,7 @@ export const EXCEPTIONS = {
   redirectedHandover: placementGap('a new target redirects a handover'),
   earlyHandover: placementGap("a busy changelog's end is measured again"),
   slowReplicaSeemsIdle: placementGap('a slow replica seems idle'),
+  expiredChangelog: placementGap('a changelog has expired'),
   restoringReceiver: placementGap('the receiver is restoring another task'),
   standbyMadeWay: placementGap('a standby makes way for another thread'),
   overtakenStandby: placementGap('a new target overtakes a standby'),
