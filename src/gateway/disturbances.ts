@@ -33,6 +33,8 @@ type TakeoverSettings = {
 const UNANSWERED = 'Headgate was slow to answer a request of the group';
 /** No check asks for a disturbance that ended longer ago. */
 const KEPT_MS = 10_000;
+/** The error code follows the length, the correlation id, the header's tags and the throttle time. */
+const HEARTBEAT_ERROR_OFFSET = 13;
 
 export class Disturbances {
   readonly #settings: TakeoverSettings;
@@ -80,7 +82,8 @@ export class Disturbances {
     this.#pending.set(groupId, pending.add(entry));
     try {
       const result = await handler(request);
-      if (typeof result !== 'string') this.#inspect(groupId, responseBody(api, request, result));
+      if (typeof result !== 'string' && !isAcceptedHeartbeat(api, result))
+        this.#inspect(groupId, responseBody(api, request, result));
       return result;
     } finally {
       pending.delete(entry);
@@ -119,6 +122,15 @@ function groupIdOf(api: MemberApi, request: IncomingRequest): string | undefined
     return readGroupId(request);
   return readPrefix(request, (reader) =>
     reader.uvarint() === 2 ? reader.compactStr() : undefined,
+  );
+}
+
+/** A heartbeat is never throttled, so only a rejected one is worth decoding. */
+function isAcceptedHeartbeat(api: MemberApi, result: Buffer | readonly Buffer[]): boolean {
+  return (
+    api === 'StreamsGroupHeartbeat' &&
+    Buffer.isBuffer(result) &&
+    result.readInt16BE(HEARTBEAT_ERROR_OFFSET) === ERROR_CODES.NONE
   );
 }
 

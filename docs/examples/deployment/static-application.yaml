@@ -34,7 +34,7 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
-            # Kafka Streams refuses a tag of more than 30 characters, which many node names exceed.
+            # Kafka Streams refuses a tag of more than 30 characters, which many node names and some IPv6 addresses exceed.
             - name: NODE_IP
               valueFrom:
                 fieldRef: { fieldPath: status.hostIP }

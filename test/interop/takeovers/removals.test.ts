@@ -58,10 +58,11 @@ extendedSuite('takeovers from real applications', function () {
 
   after(() => site.stop());
 
-  /** An exactly-once group of two processes, with the transaction timeout that the manual advises. */
+  /** An exactly-once group of two processes, with the transaction timeout and the exception handler that the manual advises. */
   function groupOf(mode: Mode, name: string, isStatic: boolean, config: object = {}): WatchedGroup {
     const timeout = mode === 'gateway' && LONG_TRANSACTIONS;
-    const options = { config: { ...EXACTLY_ONCE, ...timeout, ...config } };
+    const handler = mode === 'gateway' && { onError: 'thread' };
+    const options = { config: { ...EXACTLY_ONCE, ...timeout, ...config }, ...handler };
     return new WatchedGroup(site, { mode, name, isStatic, survivors: ['b'], options });
   }
 
@@ -133,7 +134,7 @@ extendedSuite('takeovers from real applications', function () {
         const aborts = await group.journal(frozenAtMs, /^The open transaction .* aborted/);
         expect(aborts, `the aborts of ${id}`).to.have.length(1);
         await app.expectExactOutput();
-        group.expectNoThreadDeath();
+        group.expectOnlyDeathsOfRemovedThreads();
         await group.feed();
       });
     }

@@ -9,6 +9,7 @@ import {
   type Options,
   withoutLibrary,
 } from '../../support/direct/direct-application.ts';
+import { EXCEPTIONS } from '../../support/exceptions.ts';
 import { readJournal } from '../../support/kafka/lag-api.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { groupIdOf, type Mode, type Site } from './site.ts';
@@ -47,6 +48,7 @@ export class WatchedGroup {
   readonly #options: Options;
   readonly #stateDir: string;
   #victim: DirectApplication | undefined;
+  #excusedDeaths = 0;
 
   constructor(site: Site, kind: GroupKind) {
     this.id = groupIdOf(kind.mode, kind.name);
@@ -190,7 +192,19 @@ export class WatchedGroup {
   }
 
   expectNoThreadDeath(): void {
-    expect([this.app, this.victim].flatMap((app) => app.events('uncaught'))).to.deep.equal([]);
+    const deaths = this.victim.events('uncaught').slice(this.#excusedDeaths);
+    expect([...this.app.events('uncaught'), ...deaths]).to.deep.equal([]);
+  }
+
+  /** Through the gateway, Kafka's client can stop the thread of `a` once after each removal. */
+  expectOnlyDeathsOfRemovedThreads(): void {
+    const death = this.victim.events('uncaught')[this.#excusedDeaths];
+    const { quote } = EXCEPTIONS.pollWithoutSubscription;
+    if (this.kind.mode === 'gateway' && JSON.stringify(death ?? '').includes(quote)) {
+      this.#excusedDeaths += 1;
+      console.log(`      ${this.id}: pollWithoutSubscription, ${this.#excusedDeaths} so far`);
+    }
+    this.expectNoThreadDeath();
   }
 
   /** Prints what explains a failure. */
