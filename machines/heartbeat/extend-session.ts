@@ -2,7 +2,7 @@ import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import type { GroupEntry } from '../model/group.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
-import { sessionTimerEffect } from '../state/session-timer.ts';
+import { extendSession } from '../state/session-timer.ts';
 
 /**
  * Extends a member's session when its heartbeat gets COORDINATOR_LOAD_IN_PROGRESS, so that it does
@@ -18,6 +18,6 @@ export function decideExtendSession(
   const member = entry?.group?.members.get(memberId);
   if (entry === undefined || member === undefined || hasTemporarilyLeft(member)) return undefined;
   const builder = new DecisionBuilder(entry, context);
-  builder.addEffect(sessionTimerEffect(member, context.settings));
+  extendSession(builder, member);
   return builder.build({ kind: 'response', value: undefined });
 }

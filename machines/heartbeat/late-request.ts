@@ -19,7 +19,7 @@ import { isSubset } from '../model/task-list.ts';
 import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
 import type { HeartbeatDecision } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
-import { sessionTimerEffect } from '../state/session-timer.ts';
+import { extendSession } from '../state/session-timer.ts';
 import { isReportLost } from './lost-report.ts';
 
 /** Processes with copies of one state directory may join at once. Any further ones are not asked. */
@@ -91,8 +91,7 @@ function omitsOverdueLists(
 }
 
 function askAgain(builder: DecisionBuilder, member: Member, text: string): HeartbeatDecision {
-  if (!hasTemporarilyLeft(member))
-    builder.addEffect(sessionTimerEffect(member, builder.context.settings));
+  if (!hasTemporarilyLeft(member)) extendSession(builder, member);
   const value = heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', text);
   return builder.build({ kind: 'response', value });
 }

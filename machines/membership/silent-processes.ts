@@ -15,7 +15,6 @@ import {
   DISTURBING_DELAY_MS,
   flooredIntervalMs,
   INTERVALS,
-  isWithin,
   SUSPECT_CHECK_INTERVAL_MS,
 } from '../model/timing.ts';
 import type { DueRemoval, SilenceWatch, TakeoverObstacle } from '../model/transient-state.ts';
@@ -31,23 +30,31 @@ type OverdueProcess = {
   readonly members: readonly Member[];
   /** The time until no session of its members has been extended for the timeout. */
   readonly remainingMs: number;
-  /** Whether its last accepted heartbeat is as old as the timeout. */
+  /** Whether it would have been removed by now without a doubt or a cost. */
   readonly isDue: boolean;
   /** Why the process may be alive. */
   readonly doubt: string | undefined;
 };
 
 const NO_RESPONSE = { kind: 'response', value: undefined } as const;
+const NONE_OVERDUE = { overdueIds: new Set<string>(), calmMs: 0 };
+const LAPSE = 'Headgate stalled or its clock was set';
 const NO_OBSTACLES: SilenceWatch['obstacles'] = new Map();
-/** The longest time between two checks that are on schedule. */
-const CHECK_GAP_MAX_MS = SUSPECT_CHECK_INTERVAL_MS + DISTURBING_DELAY_MS;
+/** While no process is about to be overdue, checks are skipped for up to this long. */
+const IDLE_CHECK_INTERVAL_MS = 2_000;
+/** The periods of two checks overlap by this much, because they are measured on another clock. */
+const OVERLAP_MS = 100;
 
-/** Records an accepted heartbeat, and starts the checks if they are not running. */
+/**
+ * Records an accepted heartbeat, and starts the checks if they are not running. The session timer
+ * keeps its time, so an idle heartbeat changes no state.
+ */
 export function recordAcceptance(builder: DecisionBuilder, memberId: string): void {
-  const watch = currentWatch(builder);
-  if (watch === undefined) return;
-  const accepted = { atMs: builder.context.nowMs, period: watch.period };
-  builder.updateMemberTransient(memberId, { accepted });
+  const period = currentWatch(builder)?.period;
+  if (period === undefined) return;
+  const { heardIn, extendedAtMs } = builder.transientOf(memberId);
+  if (heardIn !== period || extendedAtMs !== undefined)
+    builder.updateMemberTransient(memberId, { heardIn: period, extendedAtMs: undefined });
 }
 
 /** Exempts every process until its next heartbeat. `disturbance` is a clause that follows "since". */
@@ -69,11 +76,12 @@ export function decideSilenceCheck(
   if (current !== entry.transient.silenceWatch) return builder.build(NO_RESPONSE);
   // The heartbeats of classic members follow their own interval, and are not recorded.
   const migration = isMigrating(entry.group) ? 'the group was migrating' : undefined;
-  const overdueIds = migration ? new Set<string>() : findOverdue(builder, current);
-  const disturbance = migration ?? findDisturbance(builder, overdueIds.size, reachability);
+  const { overdueIds, calmMs } = migration ? NONE_OVERDUE : findOverdue(builder, reachability);
+  const disturbance = migration ?? findDisturbance(builder, current, overdueIds.size, reachability);
   const watch = disturbance === undefined ? current : { ...current, period: { disturbance } };
   if (overdueIds.size === 0) {
-    schedule(builder, { ...watch, obstacles: NO_OBSTACLES, removal: undefined });
+    const skippedMs = disturbance === undefined ? calmMs : 0;
+    schedule(builder, { ...watch, obstacles: NO_OBSTACLES, removal: undefined }, skippedMs);
     return builder.build(NO_RESPONSE);
   }
   const overdue = [...overdueIds].map((id) => examine(builder, id, watch, reachability));
@@ -117,10 +125,8 @@ function currentWatch(builder: DecisionBuilder): SilenceWatch | undefined {
   }
   const { takeoverTimeoutMs: timeoutMs, heartbeatIntervalMs: intervalMs } = settings;
   const isUnchanged = watch?.timeoutMs === timeoutMs && watch.intervalMs === intervalMs;
-  if (isUnchanged && Math.abs(nowMs - watch.checkAtMs) <= DISTURBING_DELAY_MS) return watch;
-  const disturbance = isUnchanged
-    ? 'Headgate stalled or its clock was set'
-    : 'the takeover timeout took effect';
+  if (isUnchanged && nowMs - watch.checkAtMs <= DISTURBING_DELAY_MS) return watch;
+  const disturbance = isUnchanged ? LAPSE : 'the takeover timeout took effect';
   schedule(builder, {
     timeoutMs,
     intervalMs,
@@ -132,38 +138,81 @@ function currentWatch(builder: DecisionBuilder): SilenceWatch | undefined {
   return builder.transient.silenceWatch;
 }
 
-/** Regular checks fall on the same instants in all groups, so that they share one wake-up. */
-function schedule(builder: DecisionBuilder, watch: Omit<SilenceWatch, 'checkAtMs'>): void {
+/**
+ * Regular checks fall on the same instants in all groups, so that they share one wake-up.
+ *
+ * @param skippedMs The time for which no check is needed.
+ */
+function schedule(
+  builder: DecisionBuilder,
+  watch: Omit<SilenceWatch, 'checkedAtMs' | 'checkAtMs'>,
+  skippedMs = 0,
+): void {
   const { nowMs } = builder.context;
-  const regularMs = SUSPECT_CHECK_INTERVAL_MS - (nowMs % SUSPECT_CHECK_INTERVAL_MS);
+  const earliestMs = Math.min(
+    Math.floor(skippedMs),
+    IDLE_CHECK_INTERVAL_MS - SUSPECT_CHECK_INTERVAL_MS,
+  );
+  const regularMs =
+    earliestMs + SUSPECT_CHECK_INTERVAL_MS - ((nowMs + earliestMs) % SUSPECT_CHECK_INTERVAL_MS);
   const remainingMs = (watch.removal?.deadlineMs ?? nowMs) - nowMs;
   const delayMs = remainingMs > 0 ? Math.min(remainingMs, regularMs) : regularMs;
   builder.addEffect({ type: 'armSilenceCheck', delayMs });
-  builder.updateTransient({ silenceWatch: { ...watch, checkAtMs: nowMs + delayMs } });
+  const { timeoutMs, intervalMs, startedAtMs, period, obstacles, removal } = watch;
+  const [checkedAtMs, checkAtMs] = [nowMs, nowMs + delayMs];
+  builder.updateTransient({
+    silenceWatch: {
+      timeoutMs,
+      intervalMs,
+      startedAtMs,
+      checkedAtMs,
+      checkAtMs,
+      period,
+      obstacles,
+      removal,
+    },
+  });
 }
 
-/** Returns the ids of the processes from which no heartbeat has been accepted lately. */
-function findOverdue(builder: DecisionBuilder, { intervalMs }: SilenceWatch): Set<string> {
-  const { nowMs } = builder.context;
-  const isHeard = (memberId: string): boolean =>
-    isWithin(INTERVALS.overdue * intervalMs, builder.transientOf(memberId).accepted?.atMs, nowMs);
+/**
+ * Returns the processes from which no heartbeat has been accepted lately, and the time until another
+ * can be overdue. A session that was extended by anything else is no evidence of life.
+ */
+function findOverdue(
+  builder: DecisionBuilder,
+  { silenceMs }: Reachability,
+): { readonly overdueIds: ReadonlySet<string>; readonly calmMs: number } {
+  const allowedMs = INTERVALS.overdue * builder.context.settings.heartbeatIntervalMs;
   const overdueIds = new Set<string>();
-  for (const [processId, memberIds] of builder.group.processMembers.entries())
-    if (!memberIds.some(isHeard)) overdueIds.add(processId);
-  return overdueIds;
+  let calmMs = allowedMs;
+  for (const [processId, memberIds] of builder.group.processMembers.entries()) {
+    let remainingMs = 0;
+    for (const memberId of memberIds) {
+      const { heardIn, extendedAtMs } = builder.transientOf(memberId);
+      if (heardIn !== undefined && extendedAtMs === undefined)
+        remainingMs = Math.max(remainingMs, allowedMs - silenceMs(memberId));
+    }
+    if (remainingMs === 0) overdueIds.add(processId);
+    calmMs = Math.min(calmMs, remainingMs);
+  }
+  return { overdueIds, calmMs };
 }
 
+/** Returns a disturbance since the previous check. */
 function findDisturbance(
   { group, context }: DecisionBuilder,
+  { checkedAtMs, checkAtMs }: SilenceWatch,
   overdueCount: number,
   reachability: Reachability,
 ): string | undefined {
-  if (reachability.msSinceOutage <= CHECK_GAP_MAX_MS) return 'a broker was unreachable';
-  if ((context.ownDelayMs?.(CHECK_GAP_MAX_MS) ?? 0) > DISTURBING_DELAY_MS)
+  if (checkAtMs - context.nowMs > DISTURBING_DELAY_MS) return LAPSE;
+  const periodMs = Math.max(context.nowMs, checkAtMs) - checkedAtMs + OVERLAP_MS;
+  if (reachability.msSinceOutage <= periodMs) return 'a broker was unreachable';
+  if ((context.ownDelayMs?.(periodMs) ?? 0) > DISTURBING_DELAY_MS)
     return 'Headgate kept its clients waiting';
   const isMajority = 2 * overdueCount > group.processMembers.size;
   return (
-    reachability.findDisturbance?.(CHECK_GAP_MAX_MS) ??
+    reachability.findDisturbance?.(periodMs) ??
     (isMajority ? 'most processes were overdue' : undefined)
   );
 }
@@ -179,19 +228,20 @@ function examine(
   const states = members.map(({ memberId }) => builder.transientOf(memberId));
   const sessionSilenceMs = Math.min(...members.map(({ memberId }) => silenceMs(memberId)));
   const remainingMs = timeoutMs - Math.ceil(sessionSilenceMs);
-  const acceptedAtMs = Math.max(...states.map(({ accepted }) => accepted?.atMs ?? 0));
+  const isHeard = states.some(({ heardIn }) => heardIn === period);
+  const isExtended =
+    remainingMs > 0 && states.some(({ extendedAtMs = nowMs }) => nowMs - extendedAtMs >= timeoutMs);
   // A process that has not been heard yet may still be on a longer heartbeat interval.
-  const heardAtMs =
-    acceptedAtMs >= startedAtMs ? acceptedAtMs : startedAtMs + flooredIntervalMs(settings);
-  const isDue = nowMs - heardAtMs >= timeoutMs;
+  const mayBeIdle = !isHeard && nowMs - startedAtMs < timeoutMs + flooredIntervalMs(settings);
+  const isDue = (remainingMs <= 0 || isExtended) && !mayBeIdle;
   const findDoubt = (): string | undefined => {
-    if (!states.some(({ accepted }) => accepted?.period === period))
-      return `it has not been heard since ${period.disturbance}`;
+    if (!isHeard) return `it has not been heard since ${period.disturbance}`;
     if (!states.every(isJavaClient)) return 'it has a member that is not a Java client';
     if (states.some(({ connection }) => connection?.state === 'lost'))
       return 'it has lost a connection and may be reconnecting';
     // A rejected heartbeat extends the session, as does the outage of a group in direct mode.
-    if (isDue && remainingMs > SUSPECT_CHECK_INTERVAL_MS) return 'its session has been extended';
+    if (isExtended && remainingMs > INTERVALS.overdue * settings.heartbeatIntervalMs)
+      return 'its session has been extended';
     return undefined;
   };
   return { processId, members, remainingMs, isDue, doubt: findDoubt() };

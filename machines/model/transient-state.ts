@@ -47,8 +47,10 @@ export type MemberTransientState = {
   /** Whether the last response shortened the heartbeat interval. */
   readonly onShortInterval: boolean;
   readonly heard?: RecordedHeartbeat | undefined;
-  /** The last accepted heartbeat, if the group has a takeover timeout. */
-  readonly accepted?: { readonly atMs: number; readonly period: CalmPeriod } | undefined;
+  /** The period of the last accepted heartbeat, if the group has a takeover timeout. */
+  readonly heardIn?: CalmPeriod | undefined;
+  /** Wall-clock time at which the session was first extended since then, by anything else. */
+  readonly extendedAtMs?: number | undefined;
   /** Present once a classic member has sent JoinGroup. */
   readonly offer?: ClassicOffer;
   /** The connection of the last heartbeat, if the server watches it. `lost` is any other end. */
@@ -117,6 +119,7 @@ export type SilenceWatch = {
   readonly timeoutMs: number;
   readonly intervalMs: number;
   readonly startedAtMs: number;
+  readonly checkedAtMs: number;
   readonly checkAtMs: number;
   readonly period: CalmPeriod;
   /** By the id of an overdue process. */

@@ -1,6 +1,7 @@
 import type { Member } from '../model/member.ts';
 import type { GroupSettings } from '../model/settings.ts';
 import type { Effect } from './decision.ts';
+import type { DecisionBuilder } from './decision-builder.ts';
 
 /** A classic member chooses its own session timeout. Other members use the group's. */
 export function sessionTimeoutOf({ classic }: Member, settings: GroupSettings): number {
@@ -14,4 +15,13 @@ export function sessionTimerEffect(member: Member, settings: GroupSettings): Eff
     memberId: member.memberId,
     delayMs: sessionTimeoutOf(member, settings),
   };
+}
+
+/** Extends a session without an accepted heartbeat. The takeover timeout must not take that for one. */
+export function extendSession(builder: DecisionBuilder, member: Member): void {
+  const { settings, nowMs } = builder.context;
+  const { memberId } = member;
+  builder.addEffect(sessionTimerEffect(member, settings));
+  if (settings.takeoverTimeoutMs > 0 && builder.transientOf(memberId).extendedAtMs === undefined)
+    builder.updateMemberTransient(memberId, { extendedAtMs: nowMs });
 }

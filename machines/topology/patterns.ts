@@ -21,7 +21,7 @@ import type { HeartbeatRequest } from '../state/commands.ts';
 import { heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, GroupDecision, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
-import { sessionTimerEffect } from '../state/session-timer.ts';
+import { extendSession } from '../state/session-timer.ts';
 import { hasPatterns, isUnresolved, patternsOf, resolveTopology } from './resolve-topology.ts';
 import { replacesTopologyIfEmpty, sameTopology } from './topology.ts';
 
@@ -100,9 +100,7 @@ export function awaitPatterns(
   if (!isGroupUnresolved) throw new ApiError('COORDINATOR_LOAD_IN_PROGRESS', message);
   searchIfDue(builder);
   if (request.memberEpoch > JOIN_EPOCH) {
-    builder.addEffect(
-      sessionTimerEffect(builder.member(request.memberId), builder.context.settings),
-    );
+    extendSession(builder, builder.member(request.memberId));
   }
   return builder.build({
     kind: 'response',

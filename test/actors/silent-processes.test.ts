@@ -256,7 +256,7 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
   });
 
   describe('and returns 7 s after the others, stays after', () => {
-    type Environment = { outageEndMs: number; pauses: Stalls; text: string | undefined };
+    type Environment = { outageEndMs: number; pauses: Stalls; throttleEndMs: number };
     const disturbances: Record<string, [string, (group: Group, env: Environment) => unknown]> = {
       'a silence of most processes': [
         'most processes were overdue',
@@ -288,18 +288,14 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
       ],
       'a disturbance that the server reports': [
         'a broker throttled the group',
-        async (group, env) => {
-          env.text = 'a broker throttled the group';
-          await group.run(600);
-          env.text = undefined;
-        },
+        ({ clock }, env) => (env.throttleEndMs = clock.monotonicMs()),
       ],
       'a migration': [
         'the group was migrating',
         async (group) => {
           const value = { phase: 'HandingBack', sinceMs: 0, placeholder: null } as const;
           await group.write({ type: 'migration', groupId: GROUP_ID, value });
-          await group.clock.advance(600);
+          await group.run(2_000);
           await group.write({ type: 'migration', groupId: GROUP_ID, value: null });
         },
       ],
@@ -320,13 +316,18 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
     for (const [title, [since, disturb]] of Object.entries(disturbances)) {
       it(`${title}, and is removed when it falls silent again`, async () => {
         const clock = new StallingClock();
-        const env: Environment = { outageEndMs: -1e9, pauses: new Stalls(clock), text: undefined };
+        const env: Environment = {
+          outageEndMs: -1e9,
+          pauses: new Stalls(clock),
+          throttleEndMs: -1e9,
+        };
         const group = await start(undefined, {
           clock,
           overrides: {
             pauses: env.pauses,
             msSinceOutage: () => clock.monotonicMs() - env.outageEndMs,
-            findDisturbance: () => env.text,
+            findDisturbance: (_groupId, periodMs) =>
+              clock.monotonicMs() - env.throttleEndMs <= periodMs ? since : undefined,
           },
         });
         const thaw = await freeze(group, 'a1');
