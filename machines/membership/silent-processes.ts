@@ -90,7 +90,7 @@ export function decideSilenceCheck(
   const costs = findCosts(
     builder,
     suspects.map(({ members }) => members),
-    (processId) => !overdueIds.has(processId),
+    (processId) => !overdueIds.has(processId) && !isOnlyExtended(builder, processId),
   );
   const costOf = new Map(suspects.map((suspect, index) => [suspect, costs[index]]));
   const obstacles = new Map<string, TakeoverObstacle>();
@@ -176,26 +176,37 @@ function schedule(
 
 /**
  * Returns the processes from which no heartbeat has been accepted lately, and the time until another
- * can be overdue. A session that was extended by anything else is no evidence of life.
+ * can be overdue. If anything else has extended a session, its member has one interval for a retry.
  */
 function findOverdue(
   builder: DecisionBuilder,
   { silenceMs }: Reachability,
 ): { readonly overdueIds: ReadonlySet<string>; readonly calmMs: number } {
-  const allowedMs = INTERVALS.overdue * builder.context.settings.heartbeatIntervalMs;
+  const { nowMs, settings } = builder.context;
+  const allowedMs = INTERVALS.overdue * settings.heartbeatIntervalMs;
   const overdueIds = new Set<string>();
   let calmMs = allowedMs;
   for (const [processId, memberIds] of builder.group.processMembers.entries()) {
     let remainingMs = 0;
     for (const memberId of memberIds) {
       const { heardIn, extendedAtMs } = builder.transientOf(memberId);
-      if (heardIn !== undefined && extendedAtMs === undefined)
-        remainingMs = Math.max(remainingMs, allowedMs - silenceMs(memberId));
+      if (heardIn === undefined) continue;
+      const retryMs =
+        extendedAtMs === undefined
+          ? allowedMs
+          : settings.heartbeatIntervalMs - Math.abs(nowMs - extendedAtMs);
+      remainingMs = Math.max(remainingMs, Math.min(allowedMs - silenceMs(memberId), retryMs));
     }
     if (remainingMs === 0) overdueIds.add(processId);
     calmMs = Math.min(calmMs, remainingMs);
   }
   return { overdueIds, calmMs };
+}
+
+/** Such a process may be cut off, so it is no heir even if it is not overdue yet. */
+function isOnlyExtended(builder: DecisionBuilder, processId: string): boolean {
+  const memberIds = builder.group.processMembers.get(processId) ?? [];
+  return memberIds.every((memberId) => builder.transientOf(memberId).extendedAtMs !== undefined);
 }
 
 /** Returns a disturbance since the previous check. */

@@ -141,6 +141,18 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
     expect(group.removals()).to.deep.equal([['a1 silent']]);
   });
 
+  it('is removed although a heartbeat of the only other process had to be repeated', async () => {
+    const group = await start(['a1', 'b1']);
+    await freeze(group, 'a1');
+    await group.run(2_500);
+    await group.heartbeat('b1');
+    group.harness.router.extendSession(GROUP_ID, 'b1');
+    await group.clock.advance(600);
+    await group.heartbeat('b1');
+    await group.run(1_000);
+    expect(group.removals()).to.deep.equal([['a1 silent']]);
+  });
+
   it('causes no write while the group is idle', async () => {
     const group = await start();
     const { appendCount } = group.log;
@@ -208,6 +220,17 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
       ]);
       await group.run(4_200);
       expect(group.removals()).to.deep.equal([['a1 silent']]);
+    });
+
+    it('if its heir fell silent just after it, and only has its session extended', async () => {
+      const group = await start(['a1', 'b1']);
+      await freeze(group, 'a1');
+      await group.run(1_700);
+      await freeze(group, 'b1');
+      await group.run(1_800);
+      group.harness.router.extendSession(GROUP_ID, 'b1');
+      await group.run(10_000);
+      expect(group.removals()).to.deep.equal([]);
     });
 
     it('during a topology rollout', async () => {
