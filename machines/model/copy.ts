@@ -101,7 +101,7 @@ export function copyTransient(
     connectionLoss: state.connectionLoss,
     silenceWatch: state.silenceWatch,
     returnAwaitedSinceMs: state.returnAwaitedSinceMs,
-    lastReturn: state.lastReturn,
+    returns: state.returns,
     inInitialDelay: state.inInitialDelay,
     run: state.run,
     nextRun: state.nextRun,

@@ -117,7 +117,7 @@ export function newTransientState(incarnation: number): GroupTransientState {
     connectionLoss: undefined,
     silenceWatch: undefined,
     returnAwaitedSinceMs: undefined,
-    lastReturn: undefined,
+    returns: undefined,
     inInitialDelay: false,
     run: undefined,
     nextRun: 1,

@@ -242,8 +242,8 @@ export type GroupTransientState = {
   readonly silenceWatch: SilenceWatch | undefined;
   /** Wall-clock time of the latest departure whose process may return, until a new member joins. */
   readonly returnAwaitedSinceMs: number | undefined;
-  /** The process whose join last ended that wait, and the wall-clock time of the join. */
-  readonly lastReturn: { readonly processId: string; readonly atMs: number } | undefined;
+  /** Wall-clock times of the recent joins from the end of that wait on, by process id. */
+  readonly returns: ReadonlyMap<string, number> | undefined;
   /** Whether the initial rebalance delay is running. */
   readonly inInitialDelay: boolean;
   readonly run: RunInFlight | undefined;

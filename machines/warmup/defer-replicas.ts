@@ -37,18 +37,25 @@ export function awaitReturn(builder: DecisionBuilder, { memberId, processId }: M
   // The next run of the process has already joined.
   if (findRivals(membersOfProcess(group, processId)) !== undefined) return;
   // A process that keeps failing would otherwise leave the group without standbys for good.
-  const { lastReturn } = builder.transient;
-  const hasJustReturned =
-    lastReturn?.processId === processId &&
-    isWithin(context.settings.sessionTimeoutMs, lastReturn.atMs, context.nowMs);
+  const returnedAtMs = builder.transient.returns?.get(processId);
+  const hasJustReturned = isWithin(context.settings.sessionTimeoutMs, returnedAtMs, context.nowMs);
   if (!hasJustReturned) builder.updateTransient({ returnAwaitedSinceMs: context.nowMs });
 }
 
 /** Any new member ends the wait, because a process that returns without its disk has another id. */
 export function endReturnWait(builder: DecisionBuilder, { processId }: Member): void {
-  if (builder.transient.returnAwaitedSinceMs === undefined) return;
-  const lastReturn = { processId, atMs: builder.context.nowMs };
-  builder.updateTransient({ returnAwaitedSinceMs: undefined, lastReturn });
+  const { returnAwaitedSinceMs, returns } = builder.transient;
+  if (returnAwaitedSinceMs === undefined && returns === undefined) return;
+  const { settings, nowMs } = builder.context;
+  const recent = [...(returns ?? [])].filter(([, atMs]) =>
+    isWithin(settings.sessionTimeoutMs, atMs, nowMs),
+  );
+  // Processes that have gone together return one after the other.
+  const isReturn = returnAwaitedSinceMs !== undefined || recent.length > 0;
+  builder.updateTransient({
+    returnAwaitedSinceMs: undefined,
+    returns: isReturn ? new Map(recent).set(processId, nowMs) : undefined,
+  });
 }
 
 /** Returns for how much longer new replicas are deferred, or 0. A drain needs its replicas at once. */

@@ -48,18 +48,20 @@ async function drain(group: RecordedGroup, n: number): Promise<void> {
   );
 }
 
-describe('an instance that keeps failing in a group with a takeover timeout', () => {
-  it('does not keep the others from building their standbys', async () => {
-    const group = await startGroup();
-    for (let round = 0; round < 2; round++) {
-      await shutDown(group, 3);
-      await group.run(round === 0 ? 3 : 6, CAUGHT_UP);
-      const standbys = copiesOf(group, ['standby']).length;
-      if (round === 0) expect(standbys).to.be.below(TASKS);
-      else expect(standbys).to.equal(TASKS);
-      await group.join(3, { instanceId: 'i3' });
-    }
-  });
+describe('instances that keep failing in a group with a takeover timeout', () => {
+  for (const failing of [[3], [3, 4]]) {
+    it(`do not keep the others from building their standbys, if there are ${failing.length}`, async () => {
+      const group = await startGroup({}, 2 + failing.length);
+      for (let round = 0; round < 2; round++) {
+        for (const n of failing) await shutDown(group, n);
+        await group.run(round === 0 ? 3 : 6, CAUGHT_UP);
+        const standbys = copiesOf(group, ['standby']).length;
+        if (round === 0) expect(standbys).to.be.below(TASKS);
+        else expect(standbys).to.equal(TASKS);
+        for (const n of failing) await group.join(n, { instanceId: `i${n}` });
+      }
+    });
+  }
 });
 
 describe('a temporary leave in a group with a takeover timeout', () => {

@@ -65,6 +65,7 @@ export class PlacementChecker {
   #waitEndMs = 0;
   /** The epoch from which they must wait. */
   #waitEpoch = Number.POSITIVE_INFINITY;
+  readonly #returnedAtMs = new Map<string | undefined, number>();
   #targets: Group['targets'] | undefined;
   #processes: readonly Process[] = [];
 
@@ -174,7 +175,7 @@ export class PlacementChecker {
 
   /**
    * An undrained member that goes before its session ends starts the wait, unless its process has
-   * already returned. A new member or a load ends it.
+   * already returned. A new member or a load ends it. A process that has just returned need not start one.
    */
   #noteWait({ members, groupEpoch }: Group, wasDraining: ReadonlySet<string>): void {
     const { threads, coordinator, loadedAtMs, nowMs } = this.#cluster;
@@ -183,7 +184,12 @@ export class PlacementChecker {
     this.#memberIds = after;
     const isEnded =
       [...after].some((memberId) => !before.has(memberId)) || loadedAtMs >= nowMs - TICK_MS;
-    const hasGone = [...before].some((memberId) => {
+    const processIdOf = (memberId: string) => threads.get(memberId)?.process.processId;
+    for (const memberId of after) {
+      if (this.#waitEndMs > 0 && !before.has(memberId))
+        this.#returnedAtMs.set(processIdOf(memberId), nowMs);
+    }
+    const gone = [...before].filter((memberId) => {
       const thread = after.has(memberId) ? undefined : threads.get(memberId);
       if (thread === undefined || wasDraining.has(thread.process.processId)) return false;
       const hasReturned = [...after].some((id) => {
@@ -192,12 +198,15 @@ export class PlacementChecker {
       });
       return !hasReturned && nowMs - thread.arrivedAtMs < sessionTimeoutMs;
     });
-    if (hasGone) this.#waitEndMs = nowMs + sessionTimeoutMs;
+    const mustWait = gone.some(
+      (id) => nowMs - (this.#returnedAtMs.get(processIdOf(id)) ?? -Infinity) > sessionTimeoutMs,
+    );
+    if (gone.length > 0) this.#waitEndMs = nowMs + sessionTimeoutMs;
     else if (isEnded) this.#waitEndMs = Math.min(this.#waitEndMs, nowMs);
     // The order of the events within a tick is unknown.
     if (isEnded || this.#draining.size > 0 || nowMs >= this.#waitEndMs)
       this.#waitEpoch = Number.POSITIVE_INFINITY;
-    else if (hasGone) this.#waitEpoch = Math.min(this.#waitEpoch, groupEpoch);
+    else if (mustWait) this.#waitEpoch = Math.min(this.#waitEpoch, groupEpoch);
   }
 
   /** No new replica is built while a process is awaited, and every standby is built afterwards. */
