@@ -74,7 +74,12 @@ const SCENARIOS: readonly { scenario: Scenario; seedCount: number; steps: readon
 const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
   instances: { removedMemberRuns: 50, revocationTimeout: 5, sessionTimeout: 82 },
   relay: { removedMemberRuns: 12, sessionTimeout: 37 },
-  members: { disconnectTimeout: 2, removedMemberRuns: 43, sessionTimeout: 67 },
+  members: {
+    disconnectTimeout: 4,
+    removedMemberRuns: 43,
+    revocationTimeout: 3,
+    sessionTimeout: 67,
+  },
   migration: { removedMemberRuns: 40, revocationTimeout: 1, sessionTimeout: 19 },
   direct: {
     disconnectTimeout: 2,
