@@ -60,8 +60,7 @@ export function recordAcceptance(builder: DecisionBuilder, memberId: string): vo
 /** Exempts every process until its next heartbeat. `disturbance` is a clause that follows "since". */
 export function recordDisturbance(builder: DecisionBuilder, disturbance: string): void {
   const watch = builder.transient.silenceWatch;
-  if (watch !== undefined)
-    builder.updateTransient({ silenceWatch: { ...watch, period: { disturbance } } });
+  if (watch !== undefined) builder.updateTransient({ silenceWatch: disturb(watch, disturbance) });
 }
 
 /** Removes the processes whose deadline has passed, explains the others, and schedules the next check. */
@@ -78,7 +77,7 @@ export function decideSilenceCheck(
   const migration = isMigrating(entry.group) ? 'the group was migrating' : undefined;
   const { overdueIds, calmMs } = migration ? NONE_OVERDUE : findOverdue(builder, reachability);
   const disturbance = migration ?? findDisturbance(builder, current, overdueIds.size, reachability);
-  const watch = disturbance === undefined ? current : { ...current, period: { disturbance } };
+  const watch = disturbance === undefined ? current : disturb(current, disturbance);
   if (overdueIds.size === 0) {
     const skippedMs = disturbance === undefined ? calmMs : 0;
     schedule(builder, { ...watch, obstacles: NO_OBSTACLES, removal: undefined }, skippedMs);
@@ -110,6 +109,10 @@ export function decideSilenceCheck(
   return builder.build(NO_RESPONSE);
 }
 
+function disturb(watch: SilenceWatch, disturbance: string): SilenceWatch {
+  return { ...watch, period: { disturbance, startedAtMs: watch.period.startedAtMs } };
+}
+
 /** Returns the group's watch, after starting, restarting or ending it as necessary. */
 function currentWatch(builder: DecisionBuilder): SilenceWatch | undefined {
   const { group, transient, context } = builder;
@@ -130,8 +133,7 @@ function currentWatch(builder: DecisionBuilder): SilenceWatch | undefined {
   schedule(builder, {
     timeoutMs,
     intervalMs,
-    startedAtMs: nowMs,
-    period: { disturbance },
+    period: { disturbance, startedAtMs: nowMs },
     obstacles: NO_OBSTACLES,
     removal: undefined,
   });
@@ -158,13 +160,12 @@ function schedule(
   const remainingMs = (watch.removal?.deadlineMs ?? nowMs) - nowMs;
   const delayMs = remainingMs > 0 ? Math.min(remainingMs, regularMs) : regularMs;
   builder.addEffect({ type: 'armSilenceCheck', delayMs });
-  const { timeoutMs, intervalMs, startedAtMs, period, obstacles, removal } = watch;
+  const { timeoutMs, intervalMs, period, obstacles, removal } = watch;
   const [checkedAtMs, checkAtMs] = [nowMs, nowMs + delayMs];
   builder.updateTransient({
     silenceWatch: {
       timeoutMs,
       intervalMs,
-      startedAtMs,
       checkedAtMs,
       checkAtMs,
       period,
@@ -231,7 +232,7 @@ function findDisturbance(
 function examine(
   builder: DecisionBuilder,
   processId: string,
-  { timeoutMs, startedAtMs, period }: SilenceWatch,
+  { timeoutMs, period }: SilenceWatch,
   { silenceMs }: Reachability,
 ): OverdueProcess {
   const { nowMs, settings } = builder.context;
@@ -243,7 +244,9 @@ function examine(
   const isExtended =
     remainingMs > 0 && states.some(({ extendedAtMs = nowMs }) => nowMs - extendedAtMs >= timeoutMs);
   // A process that has not been heard yet may still be on a longer heartbeat interval.
-  const mayBeIdle = !isHeard && nowMs - startedAtMs < timeoutMs + flooredIntervalMs(settings);
+  const mayBeIdle =
+    !states.some(({ heardIn }) => heardIn?.startedAtMs === period.startedAtMs) &&
+    nowMs - period.startedAtMs < timeoutMs + flooredIntervalMs(settings);
   const isDue = (remainingMs <= 0 || isExtended) && !mayBeIdle;
   const findDoubt = (): string | undefined => {
     if (!isHeard) return `it has not been heard since ${period.disturbance}`;

@@ -103,7 +103,11 @@ export type Suspect = DueRemoval & {
 };
 
 /** The time since a group's last disturbance. Periods are compared by identity, which no clock can change. */
-export type CalmPeriod = { readonly disturbance: string };
+export type CalmPeriod = {
+  readonly disturbance: string;
+  /** Wall-clock time at which the checks were last started, in this period or an earlier one. */
+  readonly startedAtMs: number;
+};
 
 /** Why a process stays beyond the takeover timeout. */
 export type TakeoverObstacle = {
@@ -118,7 +122,6 @@ export type TakeoverObstacle = {
 export type SilenceWatch = {
   readonly timeoutMs: number;
   readonly intervalMs: number;
-  readonly startedAtMs: number;
   readonly checkedAtMs: number;
   readonly checkAtMs: number;
   readonly period: CalmPeriod;
