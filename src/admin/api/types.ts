@@ -29,6 +29,7 @@ import type { MachineStep } from './views/machine-steps.ts';
 export type Severity = 'ok' | 'info' | 'warning' | 'error';
 
 export type FindingKind =
+  | 'brokersUnreachable'
   | 'shutdown'
   | 'missingTopics'
   | 'mispartitionedTopics'
@@ -74,7 +75,10 @@ export type FindingKind =
   | 'fallingBehind'
   | 'neverCommitted'
   | 'lagUnknown'
+  | 'deletedRecords'
   | 'repeatedRejoin'
+  | 'failingInstance'
+  | 'loginRejected'
   | 'joinRefused'
   | 'rebalanceStorm'
   | 'missingOutputTopic'
