@@ -13,7 +13,6 @@ export const FAULTS = [
 ] as const;
 export const HARMLESS = [
   'shortTransaction',
-  'deletedRecords',
   'abortedRecords',
   'quietInput',
   'bursts',
@@ -26,6 +25,7 @@ export const GROUP_FAULTS = [
   'addedPartitions',
   'pollTimeout',
   'crashLoop',
+  'deletedRecords',
 ] as const;
 /** These faults end a thread or an instance, and must still be named ten minutes later. */
 export const FATAL_FAULTS = [
@@ -82,10 +82,11 @@ export function generateVerdictCase(
   events: readonly VerdictEvent[] = EVENTS,
 ): VerdictCase {
   const random = new Chance(seed);
-  const event = events[seed % events.length] as VerdictEvent;
+  const [round, index] = [Math.floor(seed / events.length), seed % events.length];
+  const event = events[index] as VerdictEvent;
   const shape = random.pick(SHAPES[event] ?? ['stateless', 'keyed', 'count', 'windowed', 'join']);
   const isExactlyOnce = random.percent(event === 'longTransaction' ? 75 : 50);
-  const mode = MODES[seed % MODES.length] as VerdictCase['mode'];
+  const mode = MODES[(round + index) % MODES.length] as VerdictCase['mode'];
   return {
     seed,
     event,

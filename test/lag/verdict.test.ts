@@ -140,14 +140,13 @@ async function play(verdictCase: VerdictCase): Promise<void> {
     if (event === 'slow') app.capacity = 5;
     if (event === 'stop') app.setRunning(false);
     if (event === 'longTransaction') input.openFrom = input.end;
-    if (event === 'deletedRecords' || event === 'abortedRecords') app.rate = 0;
+    if (event === 'abortedRecords') app.rate = 0;
   };
   const warnings = await app.run(300, (second) => {
     begin(second);
     if (second !== 40) return;
     if (event === 'stop' && simulation.mayRead) app.rate = 0;
     if (event === 'abortedRecords') input.appendNonRecords(500);
-    if (event === 'deletedRecords') input.start = input.end += 500;
   });
   if (!isFaulty(verdictCase)) {
     expect(warnings.join('')).to.equal('');
