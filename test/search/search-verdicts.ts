@@ -1,4 +1,4 @@
-import { runVerdictCases } from '../interop/lag/verdict-run.ts';
+import { runVerdictCases } from '../interop/lag/verdicts/batch.ts';
 import { describeCase, generateVerdictCase } from '../lag/verdict-cases.ts';
 import type { Tally } from './tally.ts';
 

@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import { describeCase, isFaulty, type VerdictCase } from '../../lag/verdict-cases.ts';
 import type { Scenario } from './scenarios.ts';
-import { playVerdictCase, type Specifics } from './verdict-run.ts';
+import { playVerdictCase } from './verdicts/play.ts';
+import type { Specifics } from './verdicts/verdict-run.ts';
 
 type DirectedCase = Omit<VerdictCase, 'seed' | 'threads'> & Specifics;
 
