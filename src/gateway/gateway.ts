@@ -8,9 +8,6 @@ import type {
   TopicCreatorPort,
   TopicsPort,
 } from '../../actors/ports.ts';
-import type { Topology } from '../../machines/model/topology.ts';
-import { effectiveTopology } from '../../machines/topology/resolve-topology.ts';
-import { requiredTopics } from '../../machines/topology/topology.ts';
 import { fetchTopicConfigs } from '../client/fetch-topic-configs.ts';
 import { upstreamTopicCreator } from '../cluster/create-topics.ts';
 import { allTopicsFetcher, topicFetcher } from '../cluster/fetch-metadata.ts';
@@ -40,7 +37,7 @@ import { GroupDescriber } from './group-describer.ts';
 import { HeartbeatGuard } from './handlers/heartbeat-guard.ts';
 import { migrationStage } from './migration/migration-stage.ts';
 import { Migrations, type MigrationsDependencies } from './migration/migrations.ts';
-import { topicsOfOtherTopologies } from './other-topologies.ts';
+import { topicsInUse } from './other-topologies.ts';
 import { GroupExpiry } from './placeholder/group-expiry.ts';
 import type { GroupOwnership, PlaceholderStatus } from './placeholder/placeholder.ts';
 import { Placeholders } from './placeholder/placeholders.ts';
@@ -190,7 +187,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     ...connected,
     storeId: deps.storeId,
     stateOf: (groupId) => coordinator().view(groupId)?.group.state,
-    topicsOf: (groupId) => topicsOf(coordinator(), groupId),
+    topicsOf: (groupId) => topicsInUse(coordinator().view(groupId)),
   });
   const migrations = new Migrations({
     ...connected,
@@ -313,22 +310,6 @@ export function createGateway(deps: GatewayDependencies): Gateway {
   };
 }
 
-const namesByTopology = new WeakMap<Topology, readonly string[]>();
-
-/** Returns the topics that the group's current topology reads or writes. */
-function topicsOf(coordinator: GroupCoordinator, groupId: string): readonly string[] {
-  const view = coordinator.view(groupId);
-  const topology = view && effectiveTopology(view.group, view.transient);
-  if (topology === undefined) return [];
-  const names = namesByTopology.get(topology) ?? requiredTopics(topology);
-  namesByTopology.set(topology, names);
-  return names;
-}
-
 function* namesInUse(coordinator: GroupCoordinator): Iterable<string> {
-  for (const groupId of coordinator.groupIds()) {
-    yield* topicsOf(coordinator, groupId);
-    const group = coordinator.view(groupId)?.group;
-    if (group !== undefined) yield* topicsOfOtherTopologies(group);
-  }
+  for (const groupId of coordinator.groupIds()) yield* topicsInUse(coordinator.view(groupId));
 }

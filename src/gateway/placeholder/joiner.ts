@@ -23,7 +23,7 @@ export type PlaceholderJoinerDependencies = {
   readonly log: Log;
   readonly shardCount: number;
   readonly storeId: string;
-  /** Returns the topics of a group's topology. Only a migrated group needs them. */
+  /** Returns the topics of a group's topologies. Only a migrated group needs them. */
   readonly topicsOf?: (groupId: string) => readonly string[];
   readonly upstreamConfig?: Pick<UpstreamConfig, 'placeholderSessionTimeoutMs'>;
 };

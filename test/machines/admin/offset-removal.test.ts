@@ -9,6 +9,7 @@ import type { GroupEntry } from '../../../machines/model/group.ts';
 import { UNKNOWN_TOPIC_ID } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { REPARTITIONED, topicIdOf } from '../../support/machines/topology-samples.ts';
+import { IN, reads, UpdateFixture } from '../../support/machines/update-fixture.ts';
 import {
   COORDINATOR,
   entryOf,
@@ -115,6 +116,29 @@ describe('decideExpiry()', () => {
       offsets: 0,
     });
   });
+
+  for (const [title, old, isStored, expired] of [
+    ['names it', reads('in', 'in2'), true, ['other']],
+    ['has a pattern', { ...IN, sourceTopicRegex: ['in2.*'] }, true, []],
+    ['is not stored', reads('in', 'in2'), false, []],
+  ] as const) {
+    it(`keeps the offsets of a removed input while a stale member's topology ${title}`, () => {
+      const fixture = new UpdateFixture(old);
+      fixture.joinWith('C', 1, [IN]);
+      if (!isStored) fixture.forgetOtherTopologies();
+      const expiredTopics = () => {
+        const { entry } = fixture.coordinator;
+        const committed = ['in', 'in2', 'other']
+          .map((topic) => ({ ...offsetRecord(topic, 0), groupId: entry.groupId }))
+          .reduce(apply, entry);
+        const records = decideExpiry(committed, contextAt(1_000))?.records ?? [];
+        return records.map((record) => 'topic' in record && record.topic);
+      };
+      expect(expiredTopics()).to.deep.equal(expired);
+      fixture.leave('A');
+      expect(expiredTopics()).to.deep.equal(['in2', 'other']);
+    });
+  }
 
   it('S46 keeps the offsets of subscribed topics even if the group is not stable', () => {
     const members = { A: { memberEpoch: 2 } };
