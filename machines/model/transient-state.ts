@@ -212,9 +212,14 @@ export type TopologyUpdates = {
   readonly waiting: WaitingUpdate | undefined;
   /** The latest journal lines about updates that were not adopted, so that none is repeated. */
   readonly explained: readonly string[];
-  /** The latest adopted update that may have left a store without its state. */
+  /** The latest change of the topology that may have lost state or records. */
   readonly doubt:
-    | { readonly topologyEpoch: number; readonly text: string; readonly atMs: number }
+    | {
+        readonly change: 'update' | 'return';
+        readonly topologyEpoch: number;
+        readonly text: string;
+        readonly atMs: number;
+      }
     | undefined;
   /** The latest search for the patterns of a topology to which the group is due to return. */
   readonly search:

@@ -20,7 +20,7 @@ import { requestInternalTopics, topologyStatus } from './topology-status.ts';
 
 const EXPLAINED_MAX = 4;
 
-/** After a full stop nothing is checked, and a generated name may have passed to another store. */
+/** After a full stop nothing is refused, and a generated name may have passed to another store. */
 export const KEEP_NAMES = 'Before a full stop, make sure that every store keeps its name.';
 
 type Update = { readonly current: Topology; readonly next: Topology };
@@ -86,7 +86,7 @@ export function decideDeniedUpdate(
 }
 
 /** Returns the topology epochs of the members that run beside the given one, highest first. */
-export function runningEpochs({ members }: Group, memberId: string): readonly number[] {
+function runningEpochs({ members }: Group, memberId: string): readonly number[] {
   const epochs = new Set<number>();
   for (const member of members.values()) {
     if (member.memberId !== memberId && member.memberEpoch !== STATIC_LEAVE_EPOCH)

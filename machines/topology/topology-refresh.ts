@@ -14,9 +14,8 @@ import {
   describeDifference,
   describeUpdate,
 } from './describe-difference.ts';
-import { findDoubt, findUnreadTopics } from './doubtful-changes.ts';
+import { warnOfDoubts } from './doubtful-changes.ts';
 import { epochError } from './epoch-errors.ts';
-import { runningEpochs } from './guard-update.ts';
 import { configureTopology, topicsHash } from './internal-topics.ts';
 import { resolveTopology } from './resolve-topology.ts';
 import {
@@ -24,7 +23,6 @@ import {
   isUpdateEpoch,
   switchTopology,
   topologyAt,
-  withdrawnTopologies,
   writeTopologies,
 } from './stored-topologies.ts';
 import { replacesTopologyIfEmpty, sameTopology } from './topology.ts';
@@ -59,7 +57,7 @@ export function adoptTopology(
   const { behaviour } = builder.context;
   if (sameTopology(topology, current, behaviour)) return undefined;
   const isUpdate = behaviour.topologyUpdates && isUpdateEpoch(builder.group, topology.epoch);
-  if (isUpdate) storeUpdate(builder, current, topology, memberId);
+  if (isUpdate) storeUpdate(builder, topology);
   else if (wasEmpty && replacesTopologyIfEmpty(current, topology, behaviour))
     storeInEmptyGroup(builder, topology);
   else if (topology.epoch < current.epoch && behaviour.acceptStaleTopologyJoin) return undefined;
@@ -72,38 +70,19 @@ export function adoptTopology(
     : `Member ${memberId} updated the topology from epoch ${current.epoch} to ${topology.epoch}`;
 }
 
-function storeUpdate(
-  builder: DecisionBuilder,
-  current: Topology,
-  topology: Topology,
-  memberId: string,
-): void {
-  const { group, transient, context } = builder;
-  const running = runningEpochs(group, memberId).map(
-    (epoch) => topologyAt(group, epoch) ?? current,
-  );
-  const doubts = running.map((other) => findDoubt(other, topology));
-  // The update has no conflict, so it lacks only repartition topics that no running member has.
-  if (running.length > 0)
-    doubts.push(
-      findUnreadTopics([current, ...withdrawnTopologies(group)], topology, context.topics),
-    );
-  const text = doubts.find((doubt) => doubt !== undefined);
-  const doubt =
-    text === undefined
-      ? transient.updates.doubt
-      : { topologyEpoch: topology.epoch, text, atMs: context.nowMs };
-  if (text !== undefined)
-    builder.explain(`The update to topology epoch ${topology.epoch} may lose state: ${text}`);
+function storeUpdate(builder: DecisionBuilder, topology: Topology): void {
+  warnOfDoubts(builder, topology, 'update');
   switchTopology(builder, topology);
-  builder.updateTransient({ updates: { ...NO_UPDATES, doubt } });
+  builder.updateTransient({ updates: { ...NO_UPDATES, doubt: builder.transient.updates.doubt } });
 }
 
 /** Going back to a stored topology withdraws the later ones. Any other topology starts afresh. */
 function storeInEmptyGroup(builder: DecisionBuilder, topology: Topology): void {
   const stored = topologyAt(builder.group, topology.epoch);
-  if (stored !== undefined && sameTopology(stored, topology, builder.context.behaviour))
-    switchTopology(builder, topology);
+  const isReturn =
+    stored !== undefined && sameTopology(stored, topology, builder.context.behaviour);
+  warnOfDoubts(builder, topology, isReturn ? 'return' : 'update');
+  if (isReturn) switchTopology(builder, topology);
   else writeTopologies(builder, topology, []);
   discardDerivedState(builder);
 }

@@ -15,6 +15,7 @@ import type { HeartbeatRequest } from '../state/commands.ts';
 import type { DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { describeAbandonedTopics } from './describe-difference.ts';
+import { warnOfDoubts } from './doubtful-changes.ts';
 import { configureWithSearch } from './internal-topics.ts';
 import { adoptSearch, searchForReturn } from './patterns.ts';
 import { hasPatterns } from './resolve-topology.ts';
@@ -123,6 +124,7 @@ export function returnIfDue(
     searchForReturn(builder, earlier);
     return undefined;
   }
+  warnOfDoubts(builder, earlier, 'return');
   switchTopology(builder, earlier);
   discardDerivedState(builder);
   adoptSearch(builder, earlier, search);

@@ -93,7 +93,9 @@ describe('an aborted canary, with default settings', () => {
     expect(await described()).to.deep.equal([0, undefined, undefined]);
     await push(old, 0, 'v-old');
     expect(await described()).to.deep.equal([0, 'v-old', 'v-old']);
-    const withdrawn = await waitFor('a warning', async () => (await warnings())[0]);
+    const withdrawn = await waitFor('a warning', async () =>
+      (await warnings()).find(({ kind }) => kind === 'withdrawnTopic'),
+    );
     expect(withdrawn.text).to.match(/^the withdrawn topology epoch 1 .* repartition topic r$/);
     expectAccepted(await member(OLD).join(), 'restart');
 
@@ -102,7 +104,9 @@ describe('an aborted canary, with default settings', () => {
     expect(await described()).to.deep.equal([1, undefined, undefined]);
     await push(fix, 1, 'v-fix');
     expect(await described()).to.deep.equal([1, 'v-fix', 'v-fix']);
-    const reason = 'it no longer reads r, in which a withdrawn version may have left records';
+    const restored =
+      'it drops b-changelog and adds a-changelog. If a store was renamed, it lacks the records in between';
+    const reason = `compared with epoch 1, ${restored}. Also, it no longer reads r, in which another version may have left records`;
     expect((await warnings()).map(({ text }) => text.endsWith(reason))).to.deep.equal([true]);
     expect(logged('Topology update withdrawn')).to.deep.equal([
       {
@@ -117,6 +121,7 @@ describe('an aborted canary, with default settings', () => {
         reason:
           'it drops a-changelog and adds b-changelog. If a store was renamed, it starts empty',
       },
+      { groupId, topologyEpoch: 0, reason: restored },
       { groupId, topologyEpoch: 1, reason },
     ]);
   });

@@ -123,7 +123,8 @@ describe('a topology update', () => {
     fixture.leave('A');
     fixture.journal.length = 0;
     fixture.joinWith('B', 1, [IN]);
-    expect(fixture.journal.slice(0, 3)).to.deep.equal([
+    expect(fixture.journal.slice(0, 4)).to.deep.equal([
+      'The update to topology epoch 1 may lose state: it no longer reads r1, in which another version may have left records',
       'Compared with topology epoch 0, repartition sink topic "r1" of subtopology "0" was removed, changelog topic "log" of subtopology "0" was removed, subtopology "1" was removed',
       'The topology abandons the changelog topic log: that state is no longer used',
       'The topology abandons the repartition topic r1: unread records remain unprocessed',

@@ -21,6 +21,12 @@ import { formatCount } from '../../../lib/format.ts';
 import { type Context, type Draft, duration, toClause, who } from './finding.ts';
 
 const DOUBT_LASTS_MS = 3_600_000;
+const DOUBT_ADVICE = {
+  update:
+    'If that is not intended, keep the topics, restore the former operators and their names, and deploy that with the next topology epoch or in a full stop. A store then lacks the records in between, and that update can get this warning too. A repartition topic has no unread records if the application was idle when its version stopped.',
+  return:
+    'The input that the withdrawn version has processed is not read again, so check the results that depend on these stores.',
+};
 const START_NEW_VERSION = 'Start an instance of the new version.';
 
 /** A return that is due. Without an obstacle, it is a heartbeat or a lookup away. */
@@ -140,9 +146,8 @@ export function doubtfulUpdate({ transient, nowMs }: Context): Draft | undefined
   return {
     kind: 'doubtfulUpdate',
     severity: 'warning',
-    text: `the update to topology epoch ${doubt.topologyEpoch}, ${duration(nowMs - doubt.atMs)} ago, may lose state: ${doubt.text}`,
-    advice:
-      'If that is not intended, restore the former operators and their names, and deploy that with the next topology epoch. A store then lacks the records in between, and that update can get this warning too. It ends after an hour.',
+    text: `the ${doubt.change} to topology epoch ${doubt.topologyEpoch}, ${duration(nowMs - doubt.atMs)} ago, may lose state: ${doubt.text}`,
+    advice: `${DOUBT_ADVICE[doubt.change]} The warning ends after an hour.`,
   };
 }
 
