@@ -235,7 +235,6 @@ describe('diagnosis', () => {
     await group.run(12);
     expect(diagnosisOf(group)).to.deep.equal([
       `${closed}; it stays until its session ends in 30 s, because task 0_3 has no caught-up standby.`,
-      'orders-2-t1 has sent no heartbeat for 15 s and holds 3 active tasks; it is removed in 30 s',
     ]);
   });
 

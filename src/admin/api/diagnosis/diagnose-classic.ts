@@ -5,6 +5,7 @@ import type { Work } from '../../../lib/time-slicer.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
 import type { Diagnosis } from '../types.ts';
 import { type Draft, duration, type Naming, toFindings } from './finding.ts';
+import { worstSeverity } from './finding-order.ts';
 import { lagFindings, unknownLag } from './lag-findings.ts';
 import { refusedJoin } from './refusal-finding.ts';
 import {
@@ -72,7 +73,8 @@ export function* diagnoseClassic(
     group === undefined
       ? { severity: 'info', text: 'its members and tasks are unknown' }
       : { severity: 'ok', text: members.length === 0 ? stop.text : running };
-  const { severity, text } = findings[0] ?? usual;
+  const { text } = findings[0] ?? usual;
+  const severity = worstSeverity(findings) ?? usual.severity;
   return { severity, headline: `${state}: ${text}.`, findings };
 }
 

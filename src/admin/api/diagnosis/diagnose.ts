@@ -7,6 +7,7 @@ import type { Diagnosis } from '../types.ts';
 import { namesOf } from '../views/members.ts';
 import { drainFindings } from './drain-findings.ts';
 import { type Context, type DiagnosisInput, type Draft, toFindings } from './finding.ts';
+import { worstSeverity } from './finding-order.ts';
 import { groupFindings } from './group-findings.ts';
 import { lagFindings, unknownLag } from './lag-findings.ts';
 import { loadFinding } from './load-findings.ts';
@@ -47,7 +48,8 @@ export function* diagnose(input: DiagnosisInput, names?: MemberNames): Work<Diag
   const tasks = yield* explainTasks(input);
   const drafts = isEmpty ? emptyFindings(context, tasks) : yield* runningFindings(context, tasks);
   const findings = toFindings(drafts, context);
-  const { severity = 'ok', text = healthyText(group) } = findings[0] ?? {};
+  const severity = worstSeverity(findings) ?? 'ok';
+  const text = findings[0]?.text ?? healthyText(group);
   // Only a problem or the cause of the stop displaces the news that a group has no members.
   const isNews =
     severity === 'warning' || severity === 'error' || findings[0]?.kind === 'missingTopics';
@@ -103,9 +105,8 @@ function* runningFindings(
   tasks: readonly ExplainedTask[],
 ): Work<readonly (Draft | undefined)[]> {
   const { group, observed, nowMs } = context;
-  const { blocking, degrading } = groupFindings(context);
   return [
-    ...blocking,
+    ...groupFindings(context),
     observed && repeatedRejoin(observed.rejoiners),
     sharedProcessFinding(context),
     ...drainFindings(context),
@@ -117,7 +118,6 @@ function* runningFindings(
     yield* warmupFinding(context),
     ...placementFindings(context),
     observed && missingStandbys(context, observed),
-    ...degrading,
     migrationFinding(context),
     ...modeFindings(context),
     // Another finding names the topics that keep a group from being ready.

@@ -13,8 +13,11 @@ import type { Refusal } from '../../../history/join-refusals.ts';
 import type { MemberNames } from '../../../history/member-names.ts';
 import { formatCount } from '../../../lib/format.ts';
 import type { AdminDependencies, InspectedShard } from '../../dependencies.ts';
-import type { Finding, Severity } from '../types.ts';
+import type { Finding } from '../types.ts';
+import { causesFirst, type Place } from './finding-order.ts';
 import type { Observations } from './group-observer.ts';
+
+export { bySeverity } from './finding-order.ts';
 
 export type DiagnosisInput = GroupView & {
   readonly settings: GroupSettings;
@@ -37,6 +40,7 @@ export type Context = DiagnosisInput & { readonly names: MemberNames };
 
 /** A finding before its lists are shortened and its members are named. */
 export type Draft = Pick<Finding, 'kind' | 'severity' | 'text'> & {
+  readonly place?: Place | undefined;
   readonly advice?: string | undefined;
   readonly members?: readonly { readonly memberId: string; readonly name?: string }[];
   readonly tasks?: readonly string[];
@@ -48,17 +52,10 @@ export const LISTED_MAX = 20;
 /** What the wording of a finding needs under either protocol. */
 export type Naming = { readonly names: Pick<MemberNames, 'nameOf'>; readonly nowMs: number };
 
-const RANKS: Readonly<Record<Severity, number>> = { error: 0, warning: 1, info: 2, ok: 3 };
-
-/** Orders the most severe first. A row of an earlier release may have no severity. */
-export function bySeverity(a: { severity?: Severity }, b: { severity?: Severity }): number {
-  return RANKS[a.severity ?? 'ok'] - RANKS[b.severity ?? 'ok'];
-}
-
 export function toFindings(drafts: readonly (Draft | undefined)[], naming: Naming): Finding[] {
   return drafts
     .filter((draft) => draft !== undefined)
-    .sort(bySeverity)
+    .sort(causesFirst)
     .map((draft) => toFinding(draft, naming));
 }
 

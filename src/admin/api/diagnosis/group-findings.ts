@@ -19,32 +19,22 @@ import {
 } from './rollout-findings.ts';
 import { mispartitionedTopics, missingTopics } from './topic-findings.ts';
 
-type Drafts = readonly (Draft | undefined)[];
-
-/**
- * Returns two lists of findings: `blocking` for conditions that delay the next assignment, and
- * `degrading` for conditions that only reduce its quality.
- */
-export function groupFindings(context: Context): { blocking: Drafts; degrading: Drafts } {
+export function groupFindings(context: Context): readonly (Draft | undefined)[] {
   const members = [...context.group.members.values()];
   const topology = topologyFinding(context);
   const stale = staleFindings(context);
-  return {
-    blocking: [
-      shutdown(context),
-      topology,
-      stale.blocking,
-      initialDelay(context) ?? (topology === undefined ? assignment(context) : undefined),
-    ],
-    degrading: [
-      fallback(context),
-      waitingUpdate(context),
-      stale.degrading,
-      withdrawnTopics(context),
-      doubtfulUpdate(context),
-      ...missingTags(members, context),
-    ],
-  };
+  return [
+    shutdown(context),
+    topology,
+    stale.blocking && { ...stale.blocking, place: 'blockingTopology' },
+    initialDelay(context) ?? (topology === undefined ? assignment(context) : undefined),
+    fallback(context),
+    waitingUpdate(context),
+    stale.degrading,
+    withdrawnTopics(context),
+    doubtfulUpdate(context),
+    ...missingTags(members, context),
+  ];
 }
 
 function shutdown({ transient, names, departedRequester }: Context): Draft | undefined {

@@ -34,6 +34,7 @@ const WARNINGS: Verdicts = {
 /** Any other `info` finding means Waiting, so a new kind does not count as healthy by default. */
 const NOTES: Verdicts = {
   emptyGroup: 'Stopped',
+  brokersUnreachable: 'Unknown',
   disconnectedProcess: 'Unknown',
   lagUnknown: 'Unknown',
   deferredReplica: 'Rebalancing',

@@ -12,7 +12,7 @@ import type { ExplainedTask } from './task-verdicts.ts';
 /** A leader election or a broker restart makes a sample or two fail. */
 const UNKNOWN_LASTS_MS = 60_000;
 const HANG_ADVICE =
-  "Take a thread dump, and look in the application's log for a record that keeps failing or a write that is blocked. A paused application, or a commit.interval.ms of over a minute, looks the same.";
+  "Take a thread dump, and look in the application's log for the cause, such as a write that is blocked or a record that keeps failing. A paused application, or a commit.interval.ms of over a minute, looks the same.";
 const LOOP_ADVICE =
   'The application is in a restart loop. Look in its log for the error that ends each start.';
 
@@ -149,7 +149,7 @@ export function lagFindings(
 ): readonly (Draft | undefined)[] {
   const sorted = tasks
     .filter(({ severity }) => severity !== 'ok')
-    .sort((a, b) => knownRecords(b) - knownRecords(a));
+    .sort((a, b) => Number(isInLoop(b)) - Number(isInLoop(a)) || knownRecords(b) - knownRecords(a));
   const warned = sorted.filter((task) => task.severity === 'warning' && !isRestorationStuck(task));
   const noted = emptyText === undefined ? sorted.filter(({ severity }) => severity === 'info') : [];
   const isStall = ({ progress, cause }: ExplainedTask): boolean =>
@@ -251,6 +251,7 @@ function describe(
   const ownerIds = new Set(tasks.flatMap((each) => each.ownerId ?? []));
   return {
     kind,
+    place: isInLoop(first) ? 'restartLoop' : undefined,
     severity,
     text: clauses.filter(Boolean).join('; '),
     advice,
@@ -281,6 +282,11 @@ function circumstanceOf(
     default:
       return undefined;
   }
+}
+
+/** A restart loop can stall other tasks, so a finding describes a task of the loop first. */
+function isInLoop({ cause }: ExplainedTask): boolean {
+  return cause === 'restartLoop';
 }
 
 function silencing(cause: Cause): string {

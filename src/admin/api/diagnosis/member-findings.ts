@@ -56,7 +56,10 @@ export function* memberFindings(context: Context): Work<readonly (Draft | undefi
     group.drainMarks.has(member.memberId) && countHeld(member).active === 0;
   return [
     disconnection(disconnected, context),
-    silence(select('silent'), context),
+    silence(
+      select('silent').filter(({ member }) => !disconnected.includes(member)),
+      context,
+    ),
     absence(
       select('away').filter((wait) => !isDrained(wait)),
       context,

@@ -1,0 +1,106 @@
+/** Decides the order of a group's findings under either protocol, and so its headline. */
+
+import type { FindingKind, Severity } from '../types.ts';
+
+/** A finding's place is that of its kind, except in these cases. */
+export type Place = FindingKind | 'blockingTopology' | 'restartLoop' | 'failingApplication';
+
+type Ordered = {
+  readonly kind: FindingKind;
+  readonly severity: Severity;
+  readonly place?: Place | undefined;
+};
+
+/** Causes come before their effects. The compiler rejects a kind that is missing here. */
+const PLACES = [
+  // The cluster
+  'brokersUnreachable',
+  'loginRejected',
+  'missingTopics',
+  'mispartitionedTopics',
+  'missingInternalTopics',
+  // Headgate
+  'topologyPending',
+  'blockingTopology',
+  'noEligibleMember',
+  'assignorFailed',
+  'initialDelay',
+  'assigning',
+  // Instances that fail
+  'shutdown',
+  'sharedProcessId',
+  'failingInstance',
+  'repeatedRejoin',
+  'rebalanceStorm',
+  'restartLoop',
+  'failingApplication',
+  // Members that the group waits for
+  'drainSuspended',
+  'drainStalled',
+  'drainForgotten',
+  'drain',
+  'drained',
+  'disconnectedProcess',
+  'silentMember',
+  'staticMemberAway',
+  'revocation',
+  'unacknowledgedTasks',
+  'blockedMove',
+  'hold',
+  'release',
+  'heartbeat',
+  // Records that are lost or wait
+  'missingOutputTopic',
+  'deletedRecords',
+  'blockedTask',
+  'stalledTask',
+  'fallingBehind',
+  'neverCommitted',
+  // A refused join can explain an empty group, but not the lag of a member that runs.
+  'joinRefused',
+  'emptyGroup',
+  // Conditions that stop no task
+  'unsafeChangelog',
+  'warmup',
+  'deferredReplica',
+  'interimOwner',
+  'keptStandby',
+  'tooFewProcesses',
+  'standbyNotReady',
+  'assignorFallback',
+  'topologyUpdateWaiting',
+  'staleTopology',
+  'withdrawnTopic',
+  'doubtfulUpdate',
+  'missingTags',
+  'migration',
+  'directThroughGateway',
+  'mixedModes',
+  'lagUnknown',
+  'loadBalancingBlocked',
+  'skewedLoad',
+] as const satisfies readonly Place[];
+
+const RANKS: Readonly<Record<Severity, number>> = { error: 0, warning: 1, info: 2, ok: 3 };
+
+/** Orders the most severe first. A row of an earlier release may have no severity. */
+export function bySeverity(a: { severity?: Severity }, b: { severity?: Severity }): number {
+  return RANKS[a.severity ?? 'ok'] - RANKS[b.severity ?? 'ok'];
+}
+
+/** Orders by severity and then by place. An outage precedes even an error, which it may have caused. */
+export function causesFirst(a: Ordered, b: Ordered): number {
+  return Number(isOutage(b)) - Number(isOutage(a)) || bySeverity(a, b) || placeOf(a) - placeOf(b);
+}
+
+export function worstSeverity(findings: readonly Ordered[]): Severity | undefined {
+  return findings.toSorted(bySeverity)[0]?.severity;
+}
+
+function isOutage({ kind, severity }: Ordered): boolean {
+  return kind === 'brokersUnreachable' && severity !== 'info';
+}
+
+function placeOf({ kind, place = kind }: Ordered): number {
+  return PLACES.indexOf(place);
+}
