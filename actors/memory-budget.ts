@@ -136,7 +136,7 @@ export class MemoryBudget implements MemoryView {
       .map(([id, bytes]) => ({ groupId: id, bytes }));
     this.#log.warn(
       { ...fields, largestGroups },
-      `${text}. Delete unused groups, or raise the heap limit with --max-old-space-size.`,
+      `${text}. Raise the heap limit with --max-old-space-size, or delete the groups of retired applications, which discards their offsets.`,
     );
   }
 

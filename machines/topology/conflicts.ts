@@ -14,7 +14,7 @@ const GENERATED_INDEX = /(?<!\d)0\d{9}(?!\d)/g;
 
 export const STOP_ALL = 'stop all instances';
 export const STOP_INPUT_FIRST =
-  'stop the input, wait until the group has no lag, and stop all instances';
+  'stop the input, wait until "headgate groups lag" says that the application is idle, and stop all instances';
 
 /** Its texts name only topics of the new topology, whose sender may not be allowed to know others. */
 export type Conflict = {
@@ -80,7 +80,7 @@ function findShiftedChangelog({ gained, lost, before, after }: Comparison): Conf
   return {
     problem: `the generated name of changelog topic ${quote(name)} has shifted, so its store would start empty`,
     remedy:
-      'Give the store its former generated name, for example with Materialized.as. "headgate groups topology" shows that name. If it is a new store, give it a new explicit name.',
+      'Give the store its former generated name, for example with Materialized.as. "headgate groups topology" shows that name. The stores of suppress, of a foreign-key join, and of a left or outer join of streams cannot get theirs, so keep the position of such an operator. If it is a new store, give it a new explicit name.',
     fullStop: undefined,
   };
 }
@@ -92,7 +92,7 @@ function findDroppedRepartition({ lost, after }: Comparison): Conflict | undefin
     problem:
       'it drops a repartition topic, so running members would write records that nobody reads',
     remedy:
-      'Keep that topic, which "headgate groups topology" shows. If its generated name has shifted, give the operator its former name.',
+      'Keep that topic, which "headgate groups topology" shows. If its generated name has shifted, give the operator its former name or position.',
     fullStop: STOP_INPUT_FIRST,
   };
 }

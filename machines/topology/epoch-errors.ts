@@ -52,7 +52,7 @@ function changeAdvice(builder: DecisionBuilder, join: RefusedJoin): string {
   const conflict = topologyUpdates ? conflictOf(builder, join) : undefined;
   const isDirect = topologyUpdates && join.isDirect;
   const newGroup =
-    'Use a new application.id, or stop all instances and delete the group and its offsets.';
+    'Use a new application.id, or stop all instances and delete the group and its offsets. Either way the input is skipped or repeated, as auto.offset.reset says, and a new id starts without state. Save the offsets first.';
   if (conflict !== undefined && (isDirect || conflict.fullStop !== STOP_ALL)) {
     const advice = `No topology epoch makes that change safe while instances run: ${conflict.problem}. ${describeRemedy(conflict, builder.context)}`;
     if (emptyGroupAdoptsTopology) return advice;

@@ -70,7 +70,8 @@ export function planReturnTo(
     return prevent('the group has classic members');
   const topology = topologyAt(group, epoch);
   if (topology === undefined) {
-    const orStop = ', or stop all instances before you start the old one';
+    const orStop =
+      ', or follow docs/application-changes.md#deploying-with-a-full-stop to start the old one';
     return prevent(
       'that topology is not stored',
       context.behaviour.emptyGroupAdoptsTopology ? orStop : '',
@@ -95,7 +96,8 @@ export function planReturnTo(
       remedy: 'Create the missing topics again, or deploy the new version.',
     };
   // An update creates the internal topics that it lacks.
-  return prevent(obstacle, problem.status === 'MISSING_INTERNAL_TOPICS' ? orUpdate : '');
+  const orRecreate = `${orUpdate}, which creates the missing topics without their former records`;
+  return prevent(obstacle, problem.status === 'MISSING_INTERNAL_TOPICS' ? orRecreate : '');
 }
 
 /**

@@ -38,6 +38,6 @@ export function damagedError(folder: string, damage: readonly string[]): StoreEr
   const more = damage.length > 1 ? `, and ${damage.length - 1} more` : '';
   return new StoreError(
     'damaged',
-    `The store in ${folder} is damaged (${damage[0]}${more}). Restore a backup with "headgate store restore", or accept the loss with "headgate store salvage".`,
+    `The store in ${folder} is damaged (${damage[0]}${more}). Restore a backup with "headgate store restore", or accept the loss with "headgate store salvage". Both can lose recent offsets and configs, so keep this directory, and read docs/recovery.md first.`,
   );
 }

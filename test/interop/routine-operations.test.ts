@@ -101,7 +101,7 @@ describe('routine operations on a real application with default settings', funct
     const { error } = await early.waitFor('the rejection', () =>
       early.lines.find(({ event }) => event === 'uncaught'),
     );
-    expect(error).to.match(/subtopology "1" was removed.*has no lag, and stop all instances/);
+    expect(error).to.match(/subtopology "1" was removed.*is idle, and stop all instances/);
     await app.stop('early');
   });
 

@@ -231,7 +231,7 @@ async function plan(
   if (existing.length > 0 && !isDeepStrictEqual(existing, contents.state)) {
     const reason = wasImported
       ? 'the directory has already been imported, and the topic has changed since. Start the instances with store=kafka.'
-      : `it already holds other state. Use a different ha.name, or delete ${stateTopic} and ${journalTopic} to discard that state.`;
+      : `it already holds other state. Use a different ha.name, or delete ${stateTopic} and ${journalTopic} to discard its groups, configs and history. Save them with "headgate store export" first.`;
     const text = `Cannot import into the topic ${stateTopic}: ${reason}`;
     throw new StoreError('foreign', text);
   }

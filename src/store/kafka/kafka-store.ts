@@ -54,7 +54,7 @@ export async function openKafkaStore(
   const { hasState, hasJournal, brokerCount } = await findTopics(client);
   // The state topic is created first, so a journal topic on its own shows that state was lost.
   if (hasJournal && !hasState) {
-    const text = `The topic ${stateTopic} has been deleted, but ${journalTopic} still exists. Restore the state with "headgate store import", or delete ${journalTopic} to start without any groups.`;
+    const text = `The topic ${stateTopic} has been deleted, but ${journalTopic} still exists. Restore the state with "headgate store import", or delete ${journalTopic} to start without any groups, configs or history.`;
     throw new StoreError('damaged', text);
   }
   if (!hasJournal) log.info({ stateTopic, journalTopic }, 'Creating the topics of the Kafka store');

@@ -21,7 +21,7 @@ const AT_LEAST_ONCE: Options = {
   config: { 'commit.interval.ms': 1_000 },
 };
 const DROPS_TOPIC =
-  /drops a repartition topic.*Keep that topic.*stop the input, wait until the group has no lag/;
+  /drops a repartition topic.*Keep that topic.*stop the input, wait until .* is idle/;
 
 type ByKey = Record<string, number>;
 type Digest = Awaited<ReturnType<DirectApplication['digest']>>;

@@ -204,7 +204,7 @@ describe('a group whose last member of the current topology has gone', () => {
         epoch: 0,
         obstacle: 'that topology is not stored',
         remedy:
-          'Start an instance of the new version, or stop all instances before you start the old one.',
+          'Start an instance of the new version, or follow docs/application-changes.md#deploying-with-a-full-stop to start the old one.',
       });
       fixture.leave('A');
       expect(errorOf(fixture.joinWith('B', 0, OLD))).to.equal('NONE');

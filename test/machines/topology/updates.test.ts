@@ -19,7 +19,8 @@ import {
 import { refineToText } from '../../support/warmup/refiner.ts';
 import { commitOf } from '../admin/offset-samples.ts';
 
-const LAG_FIRST = 'Otherwise, stop the input, wait until the group has no lag, and stop all';
+const LAG_FIRST =
+  'Otherwise, stop the input, wait until "headgate groups lag" says that the application is idle, and stop all';
 const generated = (index: number) => `app-STATE-STORE-000000000${index}-changelog`;
 
 describe('a topology update', () => {

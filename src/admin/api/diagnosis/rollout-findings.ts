@@ -23,7 +23,7 @@ import { type Context, type Draft, duration, toClause, who } from './finding.ts'
 const DOUBT_LASTS_MS = 3_600_000;
 const DOUBT_ADVICE = {
   update:
-    'If that is not intended, keep the topics, restore the former operators and their names, and deploy that with the next topology epoch or in a full stop. A store then lacks the records in between, and that update can get this warning too. A repartition topic has no unread records if the application was idle when its version stopped.',
+    'If that is not intended, restore the former operators and their names, and deploy that with the next topology epoch. If that is refused, follow docs/application-changes.md#rolling-back. A store then lacks the records in between, and that update can get this warning too. A repartition topic has no unread records if the application was idle when its version stopped.',
   return:
     'The input that the withdrawn version has processed is not read again, so check the results that depend on these stores.',
 };
@@ -167,7 +167,7 @@ export function withdrawnTopics({ group, topics }: Context): Draft | undefined {
       kind: 'withdrawnTopic',
       severity: 'warning',
       text: `the withdrawn topology epoch ${topology.epoch} may have left unread records in the repartition ${subject} ${truncateList(names)}`,
-      advice: `Deploy that version again to read them. If they are not needed, delete the ${subject}.`,
+      advice: `Deploy that version again to read them. Deleting the ${subject} discards them, so do that only if the application was idle when that version stopped.`,
     };
   }
   return undefined;

@@ -30,7 +30,7 @@ export function missingTopics(text: string): Draft {
 export function missingSources(names: readonly string[], isEveryInput: boolean): Draft {
   const finding = missingTopics(`source topics are missing: ${truncateList(names)}`);
   if (!isEveryInput) return finding;
-  const advice = `${finding.advice} If it has been retired, delete the group.`;
+  const advice = `${finding.advice} If it has been retired, delete the group, which discards its offsets.`;
   return { ...finding, severity: 'info', advice };
 }
 
@@ -40,7 +40,7 @@ export function mispartitionedTopics(text: string): Draft {
     severity: 'error',
     text,
     advice:
-      'Kafka Streams stops on this error. Topics that are joined need equal partition counts. If a source topic has grown, reset the application so that its internal topics are created again. If "headgate groups why --steps" shows that a changelog was deleted, keep the state directories instead: they hold the only copy of its state.',
+      'Kafka Streams stops on this error. Topics that are joined need equal partition counts. If a source topic has grown, follow docs/application-changes.md#adding-partitions-to-an-input-topic. Before you reset the application, check that its input is still complete, because a reset discards all state and the records in repartition topics. If "headgate groups why --steps" shows that a changelog was deleted, keep the state directories: they hold the only copy of its state.',
   };
 }
 
