@@ -80,12 +80,10 @@ describe('headgate demo', () => {
       const [first = []] = await commands();
       const shell = new FakeIo();
       await waitFor('the quality metrics', async () => {
-        await shell.run('groups', 'describe', ...first.slice(2));
-        return shell.output.includes('planned to move') ? true : undefined;
+        await shell.run('groups', 'why', '--steps', ...first.slice(2));
+        return shell.output.includes('of the other 4') ? true : undefined;
       });
-      expect(shell.output).to.match(
-        /Quality when the target was computed: .*0 of the other 4 planned/,
-      );
+      expect(shell.output).to.match(/Quality: .*0 of the other 4 planned/);
     });
 
     it('gives each process the client id that the console shows as its name', async () => {

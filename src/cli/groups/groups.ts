@@ -33,7 +33,6 @@ import { formatHostPort, type HostPort } from '../../lib/host-port.ts';
 import { memberModeLabel } from '../../lib/member-state-labels.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
 import { type AdminEndpoint, fetchAdmin } from '../fetch-admin.ts';
-import { formatQualityLine } from '../output/quality.ts';
 import { formatJson, formatTable } from '../output/table.ts';
 import { fetchClassicGroup, formatClassicGroup, formatClassicMembers } from './classic-group.ts';
 import { formatOverview, readOverview, readTotalLag } from './diagnosis.ts';
@@ -209,11 +208,7 @@ function printReport(
     ),
   );
   if (details !== undefined)
-    io.out(
-      formatOverview(details) +
-        formatQualityLine(details.live) +
-        formatPending(details.live, details.overview !== undefined),
-    );
+    io.out(formatOverview(details) + formatPending(details.live, details.overview !== undefined));
   else if (groupState === 'NotReady') io.out(NOT_READY_HINT);
   if (subtopologies.length === 0) return;
   const names = (topics: readonly { readonly name: string }[]) =>

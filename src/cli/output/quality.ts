@@ -1,23 +1,6 @@
 import type { QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
-import type { GroupStateResponse } from '../../admin/views.ts';
 import { escapeLine } from '../../lib/escape.ts';
 import { formatCount } from '../../lib/format.ts';
-
-/** Formats the quality line of `groups describe`. Empty if the group has no current target. */
-export function formatQualityLine({
-  groupId,
-  state,
-  targetFigures,
-}: Pick<GroupStateResponse, 'groupId' | 'state' | 'targetFigures'>): string {
-  if (targetFigures !== null) {
-    // In a stable group, the tasks that the metrics count as unowned already have an owner.
-    const label = state === 'Stable' ? 'Quality when the target was computed' : 'Quality';
-    return `\n${label}: ${formatQuality(targetFigures)}\n`;
-  }
-  if (state !== 'Stable' && state !== 'Reconciling') return '';
-  // Quality metrics are transient state, and only an assignor run computes them.
-  return `\nQuality: not available, because the target assignment is a swap by load or predates the last restart. Try "headgate groups why ${escapeLine(groupId)} --steps".\n`;
-}
 
 /** Summarizes the quality metrics of an assignment in one line, omitting any that do not apply. */
 export function formatQuality(metrics: QualityMetrics): string {

@@ -162,9 +162,7 @@ describe('headgate groups against a coordinator', () => {
 
   it('describe --admin shows what a group is waiting for', async () => {
     await io.run('groups', 'describe', 'orders', ...bootstrap(), ...admin());
-    expect(io.output).to.contain(
-      '\n\nQuality: 1 of 2 active tasks planned to move (minimum for balance: 1); spread: active tasks 0\n',
-    );
+    expect(io.output).not.to.contain('Quality');
     expect(io.output)
       .to.match(/\nRebalancing: waiting for A to revoke/)
       .and.not.contain('until revoked by');
