@@ -25,6 +25,7 @@ import { addDeleteInternalTopicsCommand } from './groups/delete-internal-topics.
 import { addDeleteOffsetsCommand } from './groups/delete-offsets.ts';
 import { addDrainCommand } from './groups/drain.ts';
 import { configureGroup, type GroupConfigFlags, parseChanges } from './groups/group-config.ts';
+import { type GroupSource, withGroupSource } from './groups/group-source.ts';
 import {
   deleteGroups,
   describeAllGroups,
@@ -147,14 +148,17 @@ function addGroups(program: Command, io: CommandIo): void {
     addClientCommand(groups, usage, description);
   const withClient = (flags: ClientFlags, action: (context: GroupsContext) => Promise<void>) =>
     withAdminClient(flags, (client) => action({ client, io, json: flags.json === true }));
+  const withSource = (
+    flags: ClientFlags,
+    action: (source: GroupSource, options: OutputOptions) => Promise<void>,
+  ) => withGroupSource(flags, io, (source) => action(source, { io, json: flags.json === true }));
   addSubcommand('list', 'list applications with their verdict, lag and diagnosis')
     .option('--all', 'include other group types')
     .option('--state [states]', 'only groups in these states, such as Stable,NotReady', parseStates)
     .action((flags: ClientFlags & { all?: true; state?: true | readonly string[] }) =>
-      withClient(flags, ({ client, ...options }) =>
-        listGroups(client, {
+      withSource(flags, (source, options) =>
+        listGroups(source, {
           ...options,
-          flags,
           all: flags.all === true,
           states: flags.state === true ? undefined : flags.state,
         }),
@@ -168,18 +172,16 @@ function addGroups(program: Command, io: CommandIo): void {
           command.error("error: missing required argument 'group' (or use --all-groups)");
         if (group !== undefined && flags.allGroups)
           command.error("error: option '--all-groups' cannot be used with a group");
-        return withClient(flags, ({ client, ...options }) =>
+        return withSource(flags, (source, options) =>
           group === undefined
-            ? describeAllGroups(client, { ...options, flags })
-            : describeGroup(client, group, { ...options, flags }),
+            ? describeAllGroups(source, options)
+            : describeGroup(source, group, options),
         );
       },
     );
   addSubcommand('members <group>', 'show members and their tasks').action(
     (group: string, flags: ClientFlags) =>
-      withClient(flags, ({ client, ...options }) =>
-        showMembers(client, group, { ...options, flags }),
-      ),
+      withSource(flags, (source, options) => showMembers(source, group, options)),
   );
   addSubcommand('offsets <group>', 'show committed offsets and lag').action(
     (group: string, flags: ClientFlags) =>

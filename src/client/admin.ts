@@ -97,12 +97,19 @@ export class AdminClient {
     this.#cluster = cluster;
   }
 
-  /** Connects to the first reachable address, or rejects with the last error. */
+  /**
+   * Connects to the first reachable address, or rejects with the last error.
+   *
+   * @param signal Closes the client, also while it connects.
+   */
   static async connect(
     addresses: readonly HostPort[],
     options: ClusterOptions,
+    signal?: AbortSignal,
   ): Promise<AdminClient> {
+    signal?.throwIfAborted();
     const cluster = new ClusterClient(addresses, options);
+    signal?.addEventListener('abort', () => cluster.close());
     await cluster.anyBroker();
     return new AdminClient(cluster);
   }

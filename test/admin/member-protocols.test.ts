@@ -3,8 +3,8 @@ import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
 import type { Group } from '../../machines/model/group.ts';
 import { membersView } from '../../src/admin/api/views/members.ts';
 import type { CommandIo } from '../../src/cli/command-io.ts';
+import type { GroupSource } from '../../src/cli/groups/group-source.ts';
 import { showMembers } from '../../src/cli/groups/groups.ts';
-import type { AdminClient } from '../../src/client/admin.ts';
 import { ClassicMembersFixture, MEMBER_A } from '../support/server/classic-members-fixture.ts';
 
 describe('member protocols of a mixed group', () => {
@@ -26,10 +26,10 @@ describe('member protocols of a mixed group', () => {
 
   it('appear as the last column of groups members', async () => {
     const [group] = await fixture.harness.settle(fixture.harness.router.describe(['g']));
-    const client = { describe: async () => ({ group }) } as unknown as AdminClient;
+    const source = { read: async () => group } as unknown as GroupSource;
     const output: string[] = [];
     const io = { out: (text: string) => void output.push(text) } as unknown as CommandIo;
-    await showMembers(client, 'g', { json: false, flags: {}, io });
+    await showMembers(source, 'g', { json: false, io });
     expect(output.join('').match(/\w+$/gm)).to.deep.equal(['PROTOCOL', 'classic', 'streams']);
   });
 });

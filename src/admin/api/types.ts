@@ -104,7 +104,10 @@ export type Diagnosis = {
   readonly severity: Severity;
   /** The state and the first finding, as a sentence. */
   readonly headline: string;
-  /** Sorted by descending severity. Within a severity, causes come before their effects. */
+  /**
+   * Sorted by descending severity, except that an outage of the brokers is first. Within a severity,
+   * causes come before their effects.
+   */
   readonly findings: readonly Finding[];
 };
 
@@ -158,6 +161,8 @@ export type GroupListResponse = {
   readonly bootstrapAddress: string;
   /** The groups of shards that are loading or have failed are not listed. */
   readonly unavailableShards: number;
+  /** Present while the instance that responds can reach no broker. */
+  readonly brokersUnreachable?: true;
   /** The number of matching groups, regardless of `limit`. */
   readonly total: number;
   readonly groups: readonly GroupRow[];

@@ -1,9 +1,11 @@
 import { type Command, Option } from 'commander';
 import type { AdminClient } from '../../client/admin.ts';
 import { commandConfigOption } from '../command-config.ts';
+import type { CommandIo } from '../command-io.ts';
 import type { AdminEndpoint } from '../fetch-admin.ts';
 import { adminOption, bootstrapOption, parseAdminAddress } from '../flags.ts';
 import { type AddressFlags, connectToCoordinator, DEFAULT_BOOTSTRAP_TEXT } from './connect.ts';
+import { withGroupSource } from './group-source.ts';
 
 const BOOTSTRAP_HELP = `Kafka address of the coordinator (default: found through --admin, or ${DEFAULT_BOOTSTRAP_TEXT})`;
 
@@ -53,12 +55,16 @@ export function addAdminCommand(parent: Command, usage: string, description: str
 export async function findAdmin(
   { admin, bootstrap = [], security }: AdminCommandFlags,
   command: Command,
+  io?: CommandIo,
 ): Promise<AdminEndpoint> {
   const [first] = bootstrap;
   if (first === undefined) return admin;
   const address =
     command.getOptionValueSource('admin') === 'default' ? { ...admin, host: first.host } : admin;
-  return withAdminClient({ bootstrap, admin: address, security }, async () => address);
+  if (io === undefined)
+    return withAdminClient({ bootstrap, admin: address, security }, async () => address);
+  await withGroupSource({ bootstrap, admin: address, security }, io, (source) => source.verify());
+  return address;
 }
 
 function optionalAdminOption(): Option {

@@ -28,16 +28,16 @@ export type AddressFlags = {
  * @throws {CommandError} If the admin request fails or the coordinators differ.
  * @throws {ClientError} If no broker is reachable.
  */
-export async function connectToCoordinator({
-  bootstrap,
-  admin,
-  security = WITHOUT_COMMAND_CONFIG,
-}: AddressFlags): Promise<AdminClient> {
+export async function connectToCoordinator(
+  { bootstrap, admin, security = WITHOUT_COMMAND_CONFIG }: AddressFlags,
+  signal?: AbortSignal,
+): Promise<AdminClient> {
   if (admin === undefined)
-    return connect(bootstrap ?? [DEFAULT_BOOTSTRAP], '--bootstrap', security);
+    return connect(bootstrap ?? [DEFAULT_BOOTSTRAP], '--bootstrap', security, signal);
   const { addresses } = await fetchAdmin<StatusResponse>(admin, '/status');
-  if (bootstrap === undefined) return connect(addresses.flatMap(parseIfValid), '--admin', security);
-  const client = await connect(bootstrap, '--bootstrap', security);
+  if (bootstrap === undefined)
+    return connect(addresses.flatMap(parseIfValid), '--admin', security, signal);
+  const client = await connect(bootstrap, '--bootstrap', security, signal);
   try {
     const brokers = await client.brokers();
     if (!advertisesAny(addresses, brokers)) {
@@ -66,9 +66,10 @@ async function connect(
   addresses: readonly HostPort[],
   flag: string,
   security: ClientSecurity,
+  signal: AbortSignal | undefined,
 ): Promise<AdminClient> {
   try {
-    return await AdminClient.connect(addresses, { clientId: CLIENT_ID, security });
+    return await AdminClient.connect(addresses, { clientId: CLIENT_ID, security }, signal);
   } catch (cause) {
     if (!(cause instanceof ClientError) || findSecurityError(cause) !== undefined) throw cause;
     throw new ClientError(cause.failure, `${cause.message} (${flag})`, { cause });

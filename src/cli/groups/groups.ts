@@ -21,6 +21,7 @@ import type {
   TopicPartition,
 } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
+import type { BrokerNode } from '../../client/cluster-client.ts';
 import {
   checkInternalTopics,
   type InternalTopicCheck,
@@ -32,11 +33,13 @@ import { formatCount } from '../../lib/format.ts';
 import { formatHostPort, type HostPort } from '../../lib/host-port.ts';
 import { memberModeLabel } from '../../lib/member-state-labels.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
-import { type AdminEndpoint, fetchAdmin } from '../fetch-admin.ts';
+import { type AdminEndpoint, fetchAdmin, UnknownGroupError } from '../fetch-admin.ts';
 import { formatJson, formatTable } from '../output/table.ts';
 import { fetchClassicGroup, formatClassicGroup, formatClassicMembers } from './classic-group.ts';
+import { type DescribedState, describedState } from './described-state.ts';
 import { formatOverview, readOverview, readTotalLag } from './diagnosis.ts';
-import { type DetailsFlags, tryReadDetails } from './live-details.ts';
+import type { GroupSource } from './group-source.ts';
+import { readListing } from './list.ts';
 
 export type OutputOptions = { readonly io: CommandIo; readonly json: boolean };
 
@@ -47,19 +50,26 @@ const NOT_READY_HINT =
 
 const IDENTITY_HEADINGS = ['MEMBER', 'NAME', 'HOST', 'CLIENT', 'PROCESS'];
 
-type DescribeOptions = OutputOptions & { readonly flags: DetailsFlags };
-type GroupReport = Awaited<ReturnType<typeof readGroup>>;
+const UNCHECKED_TOPICS: InternalTopicCheck = { mismatches: [], error: 'the Kafka port failed' };
+
+/** Only the Kafka port provides `coordinator` and `topology`. */
+type Description = {
+  readonly group: DescribedState & Partial<Pick<DescribedGroup, 'topology'>>;
+  readonly coordinator?: BrokerNode;
+  readonly details?: Awaited<ReturnType<typeof readDetails>> | undefined;
+};
+type GroupReport = Description & { readonly internalTopics: InternalTopicCheck };
 
 /** Prints state, epochs and topology. The admin API adds a diagnosis, lag and pending work. */
 export async function describeGroup(
-  client: AdminClient,
+  source: GroupSource,
   groupId: string,
-  options: DescribeOptions,
+  options: OutputOptions,
 ): Promise<void> {
   const { json, io } = options;
-  const report = await readGroup(client, groupId, options).catch(returnIfNotFound);
-  if (report instanceof ClientError) {
-    const found = await findClassic(client, options, async (admin) => {
+  const report = await readGroup(source, groupId, !json).catch(returnIfNotFound);
+  if (report instanceof Error) {
+    const found = await findClassic(source, options, async (admin) => {
       const classic = await fetchClassicGroup(admin, groupId);
       return classic && { classic, lag: await readTotalLag(admin, groupId) };
     });
@@ -80,37 +90,37 @@ export async function describeGroup(
   else printReport(report, io);
 }
 
-function returnIfNotFound(error: unknown): ClientError {
+function returnIfNotFound(error: unknown): Error {
+  if (error instanceof UnknownGroupError) return error;
   if (error instanceof ClientError && error.error === 'GROUP_ID_NOT_FOUND') return error;
   throw error;
 }
 
 /** Runs `read` against `--admin`, or else against the default admin port unless the output is JSON. */
 async function findClassic<T>(
-  client: AdminClient,
-  { json, io, flags }: DescribeOptions,
+  source: GroupSource,
+  { json }: OutputOptions,
   read: (admin: AdminEndpoint) => Promise<T | undefined>,
 ): Promise<T | undefined> {
-  if (flags.admin !== undefined) return read(flags.admin);
-  return json ? undefined : tryReadDetails({ client, flags, io, isQuiet: true }, read);
+  if (source.admin !== undefined) return read(source.admin);
+  return json ? undefined : source.tryDetails(read, { isQuiet: true });
 }
 
 /** Describes every streams group, and fails afterwards if any could not be described. */
 export async function describeAllGroups(
-  client: AdminClient,
-  options: DescribeOptions,
+  source: GroupSource,
+  { json, io }: OutputOptions,
 ): Promise<void> {
-  const { json, io, flags } = options;
-  const groups = await client.listGroups(['streams']);
-  if (groups.length === 0 && !json) io.err('No streams groups\n');
+  const { groups, omission } = await readListing(source, false);
+  if (groups.length === 0 && !json && omission === undefined) io.err('No streams groups\n');
   // Look for the admin API once, so that its absence costs one timeout and prints one hint.
-  const mayGuess = groups.length > 0 && !json && flags.admin === undefined;
-  const guessesAdmin = mayGuess && (await tryReadDetails({ client, flags, io }, async () => true));
+  const mayGuess = groups.length > 0 && !json && source.admin === undefined;
+  const guessesAdmin = mayGuess && (await source.tryDetails(async () => true));
   const entries: object[] = [];
   let failed = 0;
   for (const [index, { groupId }] of groups.entries()) {
     try {
-      const report = await readGroup(client, groupId, options, guessesAdmin === true);
+      const report = await readGroup(source, groupId, guessesAdmin === true);
       if (json) entries.push(reportJson(report));
       else {
         if (index > failed) io.out('\n');
@@ -128,31 +138,42 @@ export async function describeAllGroups(
     throw new CommandError(
       `Failed to describe ${failed} of ${formatCount(groups.length, 'group')}`,
     );
+  if (omission !== undefined) throw omission;
 }
 
+/** @param guessesAdmin False for JSON, which never has details from a guessed address. */
 async function readGroup(
-  client: AdminClient,
+  source: GroupSource,
   groupId: string,
-  { json, io, flags }: DescribeOptions,
-  // The shape of the JSON depends on the flags alone, so it never has details from a guessed address.
-  guessesAdmin = !json,
-) {
-  const { group, coordinator } = await client.describe(groupId);
-  const readDetails = async (admin: HostPort) => ({
-    live: await fetchGroupState(admin, groupId),
+  guessesAdmin: boolean,
+): Promise<GroupReport> {
+  const read = (admin: AdminEndpoint) => readDetails(admin, groupId);
+  const description = await source.read<Description>(
+    (client) => client.describe(groupId),
+    async (admin) => {
+      const details = await read(admin);
+      return { group: describedState(details.live, details.overview?.assignor ?? null), details };
+    },
+  );
+  const subtopologies = description.group.topology?.subtopologies ?? [];
+  const internalTopics = await source.read(
+    (client) => checkInternalTopics(subtopologies, (wanted) => client.topicConfigs(wanted)),
+    async () => UNCHECKED_TOPICS,
+  );
+  let { details } = description;
+  if (source.admin !== undefined) details ??= await read(source.admin);
+  else if (guessesAdmin) details = await source.tryDetails(read);
+  return { ...description, internalTopics, details };
+}
+
+async function readDetails(admin: AdminEndpoint, groupId: string) {
+  const live = await fetchGroupState(admin, groupId);
+  return {
+    live,
     ...(await readOverview(admin, groupId)),
     // A streams group without members gives way to a classic group with its id.
-    classic: group.members.length === 0 ? await fetchClassicGroup(admin, groupId) : undefined,
-  });
-  const details = flags.admin
-    ? await readDetails(flags.admin)
-    : guessesAdmin
-      ? await tryReadDetails({ client, flags, io }, readDetails)
-      : undefined;
-  const internalTopics = await checkInternalTopics(group.topology?.subtopologies ?? [], (wanted) =>
-    client.topicConfigs(wanted),
-  );
-  return { group, coordinator, internalTopics, details };
+    classic: live.members.length === 0 ? await fetchClassicGroup(admin, groupId) : undefined,
+  };
 }
 
 function reportJson({ group, coordinator, internalTopics, details }: GroupReport): object {
@@ -178,9 +199,9 @@ function printReport(
     io.out(formatClassicGroup(details.classic, details.lag));
     return;
   }
-  const subtopologies = group.topology?.subtopologies ?? [];
-  const { groupId, groupState, groupEpoch, assignmentEpoch, members, assignorName, topology } =
-    group;
+  const topology = group.topology === undefined ? details?.live.topology : group.topology;
+  const subtopologies = topology?.subtopologies ?? [];
+  const { groupId, groupState, groupEpoch, assignmentEpoch, members, assignorName } = group;
   io.out(
     formatTable(
       [
@@ -196,13 +217,13 @@ function printReport(
       [
         [
           groupId,
-          `${formatHostPort(coordinator)} (${coordinator.nodeId})`,
+          coordinator ? `${formatHostPort(coordinator)} (${coordinator.nodeId})` : '-',
           assignorName ?? '-',
           groupState,
           String(groupEpoch),
           String(assignmentEpoch),
           String(members.length),
-          topology === null ? '-' : `epoch ${topology.epoch}`,
+          topology ? `epoch ${topology.epoch}` : '-',
         ],
       ],
     ),
@@ -211,17 +232,18 @@ function printReport(
     io.out(formatOverview(details) + formatPending(details.live, details.overview !== undefined));
   else if (groupState === 'NotReady') io.out(NOT_READY_HINT);
   if (subtopologies.length === 0) return;
-  const names = (topics: readonly { readonly name: string }[]) =>
-    topics.map(({ name }) => name).join(',') || '-';
+  const names = (topics: readonly (string | { readonly name: string })[]) =>
+    topics.map((topic) => (typeof topic === 'string' ? topic : topic.name)).join(',') || '-';
   io.out('\n');
   io.out(
     formatTable(
       ['SUBTOPOLOGY', 'SOURCES', 'REPARTITION', 'CHANGELOGS'],
       subtopologies.map((subtopology) => [
         subtopology.subtopologyId,
-        subtopology.sourceTopics.join(',') || '-',
-        names(subtopology.repartitionSourceTopics),
-        names(subtopology.stateChangelogTopics),
+        names(subtopology.sourceTopics),
+        ...('changelogTopics' in subtopology
+          ? [names(subtopology.repartitionTopics), names(subtopology.changelogTopics)]
+          : [names(subtopology.repartitionSourceTopics), names(subtopology.stateChangelogTopics)]),
       ]),
     ),
   );
@@ -343,20 +365,25 @@ function fetchGroupState(admin: HostPort, groupId: string): Promise<GroupStateRe
 
 /** Prints each member's tasks and target. With `--admin`, prints its reconciliation progress. */
 export async function showMembers(
-  client: AdminClient,
+  source: GroupSource,
   groupId: string,
-  options: DescribeOptions,
+  options: OutputOptions,
 ): Promise<void> {
-  const { admin } = options.flags;
   const readClassic = (endpoint: AdminEndpoint) => fetchClassicGroup(endpoint, groupId);
-  const found = await (admin === undefined
-    ? client.describe(groupId).then(({ group }) => group, returnIfNotFound)
-    : fetchGroupState(admin, groupId).catch((error: unknown) => {
-        if (error instanceof CommandError) return error;
-        throw error;
-      }));
+  const readLive = (admin: AdminEndpoint) =>
+    fetchGroupState(admin, groupId).catch((error: unknown) => {
+      if (error instanceof CommandError) return error;
+      throw error;
+    });
+  if (source.admin !== undefined) await source.verify();
+  const found = await (source.admin === undefined
+    ? source.read<DescribedGroup | GroupStateResponse | Error>(
+        (client) => client.describe(groupId).then(({ group }) => group, returnIfNotFound),
+        readLive,
+      )
+    : readLive(source.admin));
   const hasMembers = !(found instanceof Error) && found.members.length > 0;
-  const classic = hasMembers ? undefined : await findClassic(client, options, readClassic);
+  const classic = hasMembers ? undefined : await findClassic(source, options, readClassic);
   if (classic !== undefined) showClassicMembers(classic, options);
   else if (found instanceof Error) throw found;
   else if ('groupState' in found) showDescribedMembers(found, options);

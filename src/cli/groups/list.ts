@@ -7,13 +7,14 @@ import {
   summaryWithLag,
 } from '../../admin/api/applications.ts';
 import type { ClassicGroupListResponse, GroupListResponse } from '../../admin/api/types.ts';
-import type { AdminClient, ListedGroup } from '../../client/admin.ts';
+import type { ListedGroup } from '../../client/admin.ts';
 import { NO_STREAMS_GROUPS } from '../../client/connection.ts';
-import { formatAge, formatNumber } from '../../lib/format.ts';
+import { formatAge, formatCount, formatNumber } from '../../lib/format.ts';
+import { CommandError } from '../command-io.ts';
 import { type AdminEndpoint, fetchAdmin } from '../fetch-admin.ts';
 import { formatJson, formatTable } from '../output/table.ts';
+import type { GroupSource } from './group-source.ts';
 import type { OutputOptions } from './groups.ts';
-import { type DetailsFlags, tryReadDetails } from './live-details.ts';
 
 /** The most groups that the admin API lists. Those in trouble come first. */
 const DETAILED_GROUPS_MAX = 10_000;
@@ -36,10 +37,18 @@ type ListOptions = OutputOptions & {
   readonly all: boolean;
   /** If set, only groups in these states are listed. */
   readonly states: readonly string[] | undefined;
-  readonly flags: DetailsFlags;
 };
 
 type Details = GroupListResponse & { readonly classic: ClassicGroupListResponse['groups'] };
+
+type Listing = {
+  readonly groups: readonly ListedGroup[];
+  readonly lacksStreamsProtocol?: boolean;
+  /** Present if the list is that of the admin API. */
+  readonly details?: Details;
+  /** Present if groups may be missing. The command prints the others, and then fails with it. */
+  readonly omission?: CommandError | undefined;
+};
 
 /** Parses `--state`. As in Kafka's tool, the option without a value selects every state. */
 export function parseStates(text: string): readonly string[] {
@@ -60,27 +69,73 @@ function isSameState(a: string, b: string): boolean {
  * has the observed classic groups, and is in the console's order.
  */
 export async function listGroups(
-  client: AdminClient,
-  { all, states, json, io, flags }: ListOptions,
+  source: GroupSource,
+  { all, states, json, io }: ListOptions,
 ): Promise<void> {
-  const groups = (await client.listGroups(all ? [] : ['streams'])).filter(({ groupState }) =>
-    isSelected(groupState, states),
-  );
-  if (!all && !(await client.hasStreamsGroups())) io.err(`Warning: ${NO_STREAMS_GROUPS}\n`);
+  const { omission, ...listing } = await readListing(source, all);
+  const groups = listing.groups.filter(({ groupState }) => isSelected(groupState, states));
+  if (listing.lacksStreamsProtocol) io.err(`Warning: ${NO_STREAMS_GROUPS}\n`);
   // The shape of the JSON depends on the flags alone, so it never has details from a guessed address.
-  const wantsDetails = !json || (flags.admin !== undefined && groups.length > 0);
-  const isQuiet = flags.admin === undefined && !groups.some(isStreams);
-  const details = wantsDetails
-    ? await tryReadDetails({ client, flags, io, isQuiet }, readDetails)
-    : undefined;
-  if (json) {
-    io.out(formatJson(withOverviews(groups, details)));
-    return;
+  const wantsDetails = !json || (source.admin !== undefined && groups.length > 0);
+  const isQuiet = source.admin === undefined && !groups.some(isStreams);
+  const details =
+    listing.details ??
+    (wantsDetails ? await source.tryDetails(readDetails, { isQuiet }) : undefined);
+  if (json) io.out(formatJson(withOverviews(groups, details)));
+  else {
+    const rows = details ? detailedRows(groups, details, states) : groups.map(basicCells);
+    const condition = states === undefined ? '' : ` in state ${states.join(' or ')}`;
+    if (rows.length > 0)
+      io.out(formatTable(details ? [...HEADINGS, ...DETAIL_HEADINGS] : HEADINGS, rows));
+    else if (omission === undefined) io.err(`No ${all ? '' : 'streams '}groups${condition}\n`);
   }
-  const rows = details ? detailedRows(groups, details, states) : groups.map(basicCells);
-  const condition = states === undefined ? '' : ` in state ${states.join(' or ')}`;
-  if (rows.length === 0) io.err(`No ${all ? '' : 'streams '}groups${condition}\n`);
-  else io.out(formatTable(details ? [...HEADINGS, ...DETAIL_HEADINGS] : HEADINGS, rows));
+  if (omission !== undefined) throw omission;
+}
+
+/** Reads the streams groups, or the groups of every type, sorted by id. */
+export function readListing(source: GroupSource, all: boolean): Promise<Listing> {
+  return source.read<Listing>(
+    async (client) => ({
+      groups: await client.listGroups(all ? [] : ['streams']),
+      lacksStreamsProtocol: !all && !(await client.hasStreamsGroups()),
+    }),
+    async (admin) => {
+      const details = await readDetails(admin);
+      return { groups: listedGroups(details, all), details, omission: findOmission(details, all) };
+    },
+  );
+}
+
+/** Uses only Kafka's names of states, so a state that only the gateway has becomes Unknown. */
+function listedGroups({ groups, classic }: Details, all: boolean): ListedGroup[] {
+  return [
+    ...groups.map(({ groupId, state }) => ({
+      groupId,
+      protocolType: 'streams',
+      groupState: state,
+      groupType: 'streams',
+    })),
+    ...(all ? classic : []).map(({ groupId, state }) => ({
+      groupId,
+      protocolType: 'consumer',
+      groupState: STATES.includes(state) ? state : 'Unknown',
+      groupType: 'classic',
+    })),
+  ].sort((a, b) => (a.groupId < b.groupId ? -1 : 1));
+}
+
+function findOmission(
+  { unavailableShards, total, groups }: Details,
+  all: boolean,
+): CommandError | undefined {
+  const omitted = [
+    unavailableShards > 0 && `the groups of ${formatCount(unavailableShards, 'unavailable shard')}`,
+    total > groups.length && formatCount(total - groups.length, 'further group'),
+    all && 'any group that is not a Kafka Streams application using Headgate',
+  ].filter((part) => part !== false);
+  return omitted.length === 0
+    ? undefined
+    : new CommandError(`The list omits ${omitted.join(', and ')}.`);
 }
 
 async function readDetails(admin: AdminEndpoint): Promise<Details> {

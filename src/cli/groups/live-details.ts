@@ -33,13 +33,13 @@ export async function tryReadDetails<T>(
   read: (admin: AdminEndpoint) => Promise<T>,
 ): Promise<T | undefined> {
   const { flags, io } = context;
-  const deadline = new AbortController();
-  const cancel = io.after(GUESS_TIMEOUT_MS, () => deadline.abort(GUESS_TIMEOUT_MS));
   try {
-    const admin = flags.admin ?? (await guessAdmin(context, deadline.signal));
-    if (admin === undefined) return undefined;
-    await requireLagRoute(admin);
-    return await read(admin);
+    return await withGuessTimeout(io, async (deadline) => {
+      const admin = flags.admin ?? (await guessOwnAdmin(context, deadline));
+      if (admin === undefined) return undefined;
+      await requireLagRoute(admin);
+      return read(admin);
+    });
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     if (context.isQuiet) return undefined;
@@ -48,9 +48,16 @@ export async function tryReadDetails<T>(
       flags.admin === undefined ? ' To use another address, add --admin HOST:PORT.' : '';
     io.err(`Lag and diagnosis are not shown. ${escapeLine(reason)}.${advice}\n`);
     return undefined;
-  } finally {
-    cancel();
   }
+}
+
+export function withGuessTimeout<T>(
+  io: CommandIo,
+  action: (deadline: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const deadline = new AbortController();
+  const cancel = io.after(GUESS_TIMEOUT_MS, () => deadline.abort(GUESS_TIMEOUT_MS));
+  return action(deadline.signal).finally(cancel);
 }
 
 /** @throws {CommandError} If the server's release does not sample lag. */
@@ -62,10 +69,22 @@ export async function requireLagRoute(admin: AdminEndpoint): Promise<void> {
   );
 }
 
-async function guessAdmin(
-  { client, flags, io }: Context,
+async function guessOwnAdmin(
+  context: Context,
   deadline: AbortSignal,
 ): Promise<AdminEndpoint | undefined> {
+  const guess = await guessAdmin(context, deadline);
+  if (guess === undefined) return undefined;
+  const { admin, addresses } = guess;
+  if (advertisesAny(addresses, await context.client.brokers())) return admin;
+  throw new CommandError(`The admin port at ${formatHostPort(admin)} belongs to another server`);
+}
+
+/** Asks the default admin port of the bootstrap host which Kafka addresses it advertises. */
+export async function guessAdmin(
+  { flags, io }: Pick<Context, 'flags' | 'io'>,
+  deadline: AbortSignal,
+): Promise<{ admin: AdminEndpoint; addresses: readonly string[] } | undefined> {
   if (io.defaultAdminPort === undefined) return undefined;
   const { host } = flags.bootstrap?.[0] ?? DEFAULT_BOOTSTRAP;
   const address = { host, port: io.defaultAdminPort };
@@ -82,6 +101,5 @@ async function guessAdmin(
   }
   if (status !== 200 || body === undefined) throw responseError(admin, status, body);
   const addresses = (body as Partial<StatusResponse> | null)?.addresses;
-  if (Array.isArray(addresses) && advertisesAny(addresses, await client.brokers())) return admin;
-  throw new CommandError(`The admin port at ${formatHostPort(admin)} belongs to another server`);
+  return { admin, addresses: Array.isArray(addresses) ? addresses.map(String) : [] };
 }

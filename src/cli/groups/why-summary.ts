@@ -15,6 +15,7 @@ import { formatCount, formatNumber } from '../../lib/format.ts';
 import { type AdminEndpoint, fetchAdmin, requestAdmin, responseError } from '../fetch-admin.ts';
 import { formatTime } from '../output/journal.ts';
 import { formatTable } from '../output/table.ts';
+import { fetchAvailability, NO_BROKER } from './availability.ts';
 import { formatHeadline } from './diagnosis.ts';
 
 const REBALANCES_SHOWN_MAX = 10;
@@ -62,17 +63,23 @@ export function formatRebalances(rebalances: readonly AnyRebalance[]): string {
   );
 }
 
-/** Returns the verdict and the first findings, or nothing for a group that has no diagnosis. */
+/** Returns the verdict and the first findings. Without a diagnosis, only an outage is reported. */
 export async function readCondition(
   admin: AdminEndpoint,
   groupId: string,
-  isClassic: boolean,
-): Promise<string> {
-  const path = apiPath(isClassic ? 'classic-group' : 'group', groupId);
-  const row = await fetchAdmin<OverviewResponse | ClassicGroupResponse>(admin, path).catch(
-    () => undefined,
-  );
-  if (row?.diagnosis === undefined) return '';
+): Promise<{ readonly text: string; readonly isOutage: boolean } | undefined> {
+  const read = <T>(route: string) =>
+    fetchAdmin<T>(admin, apiPath(route, groupId)).catch(() => undefined);
+  const [streams, classic] = await Promise.all([
+    read<OverviewResponse>('group'),
+    read<ClassicGroupResponse>('classic-group'),
+  ]);
+  // A streams group without members gives way to a classic group with its id.
+  const row = streams?.members ? streams : (classic ?? streams);
+  if (row?.diagnosis === undefined) {
+    const { brokersUnreachable } = await fetchAvailability(admin);
+    return brokersUnreachable && { text: NO_BROKER, isOutage: true };
+  }
   const { diagnosis } = row;
   const lines = [
     formatHeadline(row, diagnosis),
@@ -83,7 +90,10 @@ export async function readCondition(
       .slice(0, OTHER_FINDINGS_MAX)
       .map(({ text }) => `Also: ${text}.`),
   ];
-  return `\n${lines.map(escapeLine).join('\n')}\n`;
+  return {
+    text: lines.map(escapeLine).join('\n'),
+    isOutage: diagnosis.findings[0]?.kind === 'brokersUnreachable',
+  };
 }
 
 function apiPath(route: string, groupId: string): string {

@@ -66,7 +66,7 @@ export function addWhyCommand(groups: Command, io: CommandIo): void {
     .option('--follow', 'keep printing new entries until interrupted')
     .option('--json', 'print JSON instead of text; with --follow, one entry per line')
     .action(async (group: string, flags: WhyOptions & AdminCommandFlags, command: Command) => {
-      const options = { ...flags, admin: await findAdmin(flags, command) };
+      const options = { ...flags, admin: await findAdmin(flags, command, io) };
       if (flags.follow) await follow(group, options, io);
       else if (asksForEntries(flags)) await printLatest(group, options, io);
       else await printSummary(group, options.admin, io);
@@ -78,6 +78,13 @@ function asksForEntries({ steps, json, task, member, since, limit }: WhyOptions)
 }
 
 async function printSummary(group: string, admin: AdminEndpoint, io: CommandIo): Promise<void> {
+  // Holds are brief, so both are read at the same moment.
+  const [condition, state] = await Promise.all([
+    readCondition(admin, group),
+    fetchState(group, admin),
+  ]);
+  // An outage of the brokers comes first, because it can also keep the journal from being read.
+  if (condition?.isOutage) io.out(`${condition.text}\n\n`);
   const { entries, pruned } = await fetchJournal(group, { admin, limit: SUMMARY_ENTRIES_MAX });
   const rebalances = await fetchRebalances(admin, group);
   if (rebalances === undefined) {
@@ -89,12 +96,7 @@ async function printSummary(group: string, admin: AdminEndpoint, io: CommandIo):
     const latest = entries.length === 0 ? '' : ` It ends with:\n\n${formatJournal(entries)}`;
     io.out(`The journal of group "${escapeLine(group)}" has no rebalance.${latest || '\n'}`);
   }
-  // Holds are brief, so both are read at the same moment.
-  const [condition, state] = await Promise.all([
-    readCondition(admin, group, entries.at(-1)?.protocol === 'classic'),
-    fetchState(group, admin),
-  ]);
-  io.out(condition);
+  if (condition?.isOutage === false) io.out(`\n${condition.text}\n`);
   printHolds(state, undefined, io);
   if (entries.length > 0)
     io.out("\nAdd --steps for every decision, or --task for a task's moves.\n");

@@ -1,0 +1,72 @@
+/** Gives a group's state from the admin API the keys and values of a StreamsGroupDescribe response. */
+
+import type { GroupStateResponse, MemberView, TaskNames } from '../../admin/views.ts';
+import type { DescribedGroup } from '../../client/admin.ts';
+import { groupBy } from '../../client/partitions.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
+
+type DescribedMember = DescribedGroup['members'][number];
+
+/** It has no `topology`, because the admin API lacks the settings of its topics. */
+export type DescribedState = Omit<DescribedGroup, `topology${string}` | 'authorizedOperations'>;
+
+export function describedState(
+  live: GroupStateResponse,
+  assignorName: string | null,
+): DescribedState {
+  const { groupId, state, groupEpoch, assignmentEpoch, members } = live;
+  return {
+    errorCode: ERROR_CODES.NONE,
+    errorMessage: null,
+    groupId,
+    groupState: state,
+    groupEpoch,
+    assignmentEpoch,
+    members: members.map(describedMember),
+    assignorName,
+  };
+}
+
+function describedMember(member: MemberView): DescribedMember {
+  return {
+    memberId: member.memberId,
+    memberEpoch: member.memberEpoch,
+    instanceId: member.instanceId,
+    rackId: member.rackId,
+    clientId: member.clientId,
+    clientHost: member.clientHost,
+    topologyEpoch: member.topologyEpoch,
+    processId: member.processId,
+    userEndpoint: member.userEndpoint,
+    clientTags: Object.entries(member.clientTags).map(([key, value]) => ({ key, value })),
+    taskOffsets: offsets(member.taskOffsets),
+    taskEndOffsets: offsets(member.taskEndOffsets),
+    assignment: assignment(member.assigned),
+    targetAssignment: assignment(member.target),
+    isClassic: member.protocol === 'classic',
+  };
+}
+
+function offsets(byTask: MemberView['taskOffsets']): DescribedMember['taskOffsets'] {
+  return Object.entries(byTask).map(([task, offset]) => ({
+    ...parseTask(task),
+    offset: BigInt(offset),
+  }));
+}
+
+function assignment({ active, standby, warmup }: TaskNames): DescribedMember['assignment'] {
+  const list = (names: readonly string[]) =>
+    Array.from(
+      groupBy(names.map(parseTask), (task) => task.subtopologyId),
+      ([subtopologyId, tasks]) => ({
+        subtopologyId,
+        partitions: tasks.map((task) => task.partition),
+      }),
+    );
+  return { activeTasks: list(active), standbyTasks: list(standby), warmupTasks: list(warmup) };
+}
+
+function parseTask(task: string): { subtopologyId: string; partition: number } {
+  const index = task.lastIndexOf('_');
+  return { subtopologyId: task.slice(0, index), partition: Number(task.slice(index + 1)) };
+}
