@@ -68,7 +68,7 @@ async function deleteInternalTopics(
     io.err(
       topics.length === 0
         ? 'There are no internal topics to delete.\n'
-        : 'Dry run: nothing was changed. Add --execute to delete the topics and the state in them.\n',
+        : 'Dry run: nothing was changed. Add --execute to delete the topics, with the state and any unprocessed records in them. Check first that "headgate groups lag" says that the application is idle.\n',
     );
     return;
   }

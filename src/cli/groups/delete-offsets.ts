@@ -31,7 +31,10 @@ export function addDeleteOffsetsCommand(groups: Command, io: CommandIo): void {
       else if (flags.execute) {
         await client.deleteOffsets(groupId, offsets);
         io.err('Deleted the offsets.\n');
-      } else io.err('Dry run: nothing was changed. Add --execute to delete the offsets.\n');
+      } else
+        io.err(
+          'Dry run: nothing was changed. Add --execute to delete the offsets. The application then starts where auto.offset.reset says, and skips or repeats records.\n',
+        );
     });
   });
 }
