@@ -43,8 +43,17 @@ function pauseNotes({ restorationMs, openTasks, gaps }: Pause): string[] {
   ];
 }
 
-/** Words a pause for a table cell. */
-export function pauseLabel(pause: Pause): { figure: string; notes: string[] } {
+/**
+ * Words a pause for a table cell.
+ *
+ * @param followsOpenPause Whether tasks of an earlier rebalance had yet to run when this one began.
+ */
+export function pauseLabel(
+  pause: Pause,
+  followsOpenPause = false,
+): { figure: string; notes: string[] } {
+  if (isUninterrupted(pause) && followsOpenPause && !pause.isStart)
+    return { figure: 'Still paused', notes: ['counted in an earlier rebalance'] };
   if (isUninterrupted(pause))
     return pause.isStart
       ? { figure: '–', notes: ['no task was running'] }

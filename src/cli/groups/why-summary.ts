@@ -21,7 +21,7 @@ import { formatHeadline } from './diagnosis.ts';
 const REBALANCES_SHOWN_MAX = 10;
 const OTHER_FINDINGS_MAX = 2;
 
-type AnyRebalance = Rebalance | ClassicRebalance;
+type AnyRebalance = RebalancesResponse['rebalances'][number] | ClassicRebalance;
 
 /**
  * Fetches the rebalances under both protocols, oldest first. Resolves to undefined if the server
@@ -108,6 +108,7 @@ function formatOutcome({ outcome, durationMs }: Rebalance): string {
 
 /** A classic group has no measured pause, only the longest time for which a task had no owner. */
 function formatPause(rebalance: AnyRebalance): string {
+  if ('pauseLabel' in rebalance && rebalance.pauseLabel) return rebalance.pauseLabel.figure;
   if (rebalance.pause !== undefined) return pauseLabel(rebalance.pause).figure;
   const unowned = 'longestUnowned' in rebalance ? rebalance.longestUnowned : null;
   if (unowned === null) return 'Unknown';

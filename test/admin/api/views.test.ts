@@ -85,6 +85,35 @@ describe('console views', () => {
     expect(view().tasks[index]).to.deep.equal({ ...moving, revoking: { active: [0] } });
   });
 
+  it('labels a rebalance as still paused until the tasks of an earlier one run', async () => {
+    const group = await RecordedGroup.start({ numWarmupReplicas: 3 });
+    group.followReports();
+    await group.join(1);
+    await group.join(2);
+    await group.run(20, { lag: 0 });
+    const history = new HistoryViews(dependenciesOf(group), requestSlicer);
+    const figures = async () =>
+      (await history.rebalances('g')).rebalances.map(({ pauseLabel }) => pauseLabel?.figure);
+    const joinAndLeave = async (n: number) => {
+      await group.join(n);
+      await group.stop(n);
+      await group.run(3);
+    };
+    await group.stop(2);
+    await group.run(1);
+    const at = (offset: bigint) =>
+      [3, 4, 5].map((partition) => ({ subtopologyId: '0', partition, offset }));
+    await group.send(1, { taskOffsets: at(0n), taskEndOffsets: at(100_000n) });
+    await group.run(3);
+    await joinAndLeave(3);
+    expect((await figures()).at(-1)).to.equal('Still paused');
+    await group.send(1, { taskOffsets: at(90_000n), taskEndOffsets: at(100_000n) });
+    await group.run(5, { lag: 0 });
+    await joinAndLeave(4);
+    expect((await figures()).slice(-2)).to.deep.equal(['Still paused', 'None']);
+    history.close();
+  });
+
   it('extends cached history with new entries exactly once', async () => {
     const group = await twoMembers();
     const { clock } = group.harness;

@@ -1,6 +1,5 @@
 import { reconstructAssignment, retainedEpochs } from '../../../history/assignment-at.ts';
 import { classicTimeline } from '../../../history/classic/timeline.ts';
-import { pauseLabel } from '../../../history/pause-text.ts';
 import { rebalanceTimeline } from '../../../history/rebalances.ts';
 import { narrowToTask, taskHistory } from '../../../history/task-history.ts';
 import { findTaskMoves } from '../../../history/task-moves.ts';
@@ -17,6 +16,7 @@ import type {
   TaskHistoryResponse,
 } from '../types.ts';
 import { type MachineEventsQuery, machineEventsView } from './machine-events.ts';
+import { withPauseLabels } from './pause-labels.ts';
 
 const ENTRIES_MAX = 10_000;
 const CACHED_GROUPS_MAX = 8;
@@ -68,11 +68,7 @@ export class HistoryViews {
     const timeline = await this.#slicer.run(rebalanceTimeline(entries, nowMs, pauses));
     return {
       nowMs,
-      rebalances: await this.#slicer.run(
-        mapInSteps(timeline, (rebalance) =>
-          rebalance.pause ? { ...rebalance, pauseLabel: pauseLabel(rebalance.pause) } : rebalance,
-        ),
-      ),
+      rebalances: await this.#slicer.run(withPauseLabels(timeline, entries)),
       epochs: retainedEpochs(entries),
     };
   }
