@@ -69,7 +69,7 @@ export function createRequestDispatch(dependencies: {
   });
   return createDispatch({
     handlers: composePipeline({
-      authentication: authenticationStage(security, mode),
+      authentication: authenticationStage(security, mode, dependencies.refusals),
       audit: auditStage(dependencies.isApplication, log, systemClock),
       relay: relay?.stage,
       disturbances: dependencies.disturbances.stage,
@@ -87,10 +87,12 @@ export function createRequestDispatch(dependencies: {
 function authenticationStage(
   { gate, usersBackend }: Pick<ListenerSecurity, 'gate' | 'usersBackend'>,
   mode: DeploymentMode,
+  { logins }: JoinRefusals,
 ): Stage | undefined {
   if (gate === undefined) return undefined;
   const backend = mode.saslBackend ?? usersBackend;
   invariant(backend !== undefined, 'SASL has a users file or an upstream cluster');
+  gate.onRejection((attempt) => logins.rejected(attempt));
   return gate.stage(backend);
 }
 

@@ -1,9 +1,13 @@
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { Clock, Log, ShardWatcher } from '../../actors/ports.ts';
 import { configuredClientId } from '../../machines/model/stream-thread.ts';
+import type { LagReader } from '../lag/ports.ts';
 import { printable } from '../lib/escape.ts';
+import { putLast } from '../lib/put-last.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import type { WireErrorName } from '../wire/errors.ts';
+import type { ClassicHistory } from './classic/classic-history.ts';
+import { type RejectedLogin, RejectedLogins } from './rejected-logins.ts';
 
 /** Kubernetes waits up to five minutes before it starts a failed container again. */
 export const REFUSAL_LASTS_MS = 360_000;
@@ -23,7 +27,7 @@ export type Joiner = {
 };
 
 /** A group's latest refused join. Its strings are printable and limited in length. */
-export type Refusal = Omit<Joiner, 'groupId'> & {
+type RefusedJoin = Omit<Joiner, 'groupId'> & {
   readonly error: WireErrorName;
   readonly text: string;
   /** The number of refusals since the group last had none. */
@@ -31,17 +35,23 @@ export type Refusal = Omit<Joiner, 'groupId'> & {
   readonly atMs: number;
 };
 
+/** What has kept an instance out of its group. */
+export type Refusal = RefusedJoin | RejectedLogin;
+
 export type JoinRefusalsDependencies = {
   readonly coordinator: Pick<GroupCoordinator, 'view'>;
   readonly isClassicGroup: (groupId: string) => boolean;
+  readonly classic?: Pick<ClassicHistory, 'subject'> | undefined;
+  readonly lag?: Pick<LagReader, 'total'>;
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
   readonly log: Pick<Log, 'warn'>;
 };
 
 /** Logs refused joins, and keeps the latest one of each existing group for its diagnosis. */
 export class JoinRefusals implements ShardWatcher {
+  readonly logins: RejectedLogins;
   readonly #deps: JoinRefusalsDependencies;
-  readonly #latest = new Map<string, Refusal>();
+  readonly #latest = new Map<string, RefusedJoin>();
   readonly #nextLogMs = new Map<string, number>();
   readonly #retrying = new Map<string, { readonly firstMs: number; readonly lastMs: number }>();
   /** Any client can invent group ids, so those have a rate limit of their own. */
@@ -51,10 +61,22 @@ export class JoinRefusals implements ShardWatcher {
     this.#deps = deps;
     const limited = () => rateLimitedWarnings(deps.log, deps.clock, LINES_PER_INTERVAL);
     this.#logs = { existing: limited(), unknown: limited() };
+    this.logins = new RejectedLogins({
+      conditionOf: (groupId) => this.#conditionOf(groupId),
+      lastsMs: REFUSAL_LASTS_MS,
+      clock: deps.clock,
+    });
   }
 
   /** @param asOfMs For an empty group, when it became empty, because the refusal may be the cause. */
   latest(groupId: string, asOfMs = this.#deps.clock.nowMs()): Refusal | undefined {
+    const join = this.#latestJoin(groupId, asOfMs);
+    const login = this.logins.latest(groupId, asOfMs);
+    if (join === undefined || login === undefined) return join ?? login;
+    return login.evidence !== 'name' && login.atMs > join.atMs ? login : join;
+  }
+
+  #latestJoin(groupId: string, asOfMs = this.#deps.clock.nowMs()): RefusedJoin | undefined {
     const refusal = this.#latest.get(groupId);
     return refusal !== undefined && asOfMs - refusal.atMs < REFUSAL_LASTS_MS ? refusal : undefined;
   }
@@ -64,12 +86,18 @@ export class JoinRefusals implements ShardWatcher {
     const { groupId, clientHost } = joiner;
     const clientId = printable(joiner.clientId, ID_LENGTH_MAX);
     const text = printable(reason, TEXT_LENGTH_MAX);
-    const [count, atMs] = [(this.latest(groupId)?.count ?? 0) + 1, clock.nowMs()];
+    const [count, atMs] = [(this.#latestJoin(groupId)?.count ?? 0) + 1, clock.nowMs()];
     const exists = coordinator.view(groupId) !== undefined || isClassicGroup(groupId);
-    if (exists) putLast(this.#latest, groupId, { clientId, clientHost, error, text, count, atMs });
+    if (exists)
+      putLast(
+        this.#latest,
+        groupId,
+        { clientId, clientHost, error, text, count, atMs },
+        GROUPS_MAX,
+      );
     const key = `${error} ${groupId.slice(0, ID_LENGTH_MAX)}`;
     if (clock.monotonicMs() < (this.#nextLogMs.get(key) ?? 0)) return;
-    putLast(this.#nextLogMs, key, clock.monotonicMs() + LOG_INTERVAL_MS);
+    putLast(this.#nextLogMs, key, clock.monotonicMs() + LOG_INTERVAL_MS, GROUPS_MAX);
     const fields = { groupId: printable(groupId, ID_LENGTH_MAX), clientId, clientHost };
     this.#logs[exists ? 'existing' : 'unknown'].warn(
       { ...fields, errorName: error, reason: text, ...(exists && { count }) },
@@ -83,13 +111,13 @@ export class JoinRefusals implements ShardWatcher {
     const lastMs = this.#deps.clock.monotonicMs();
     const known = this.#retrying.get(key);
     const firstMs = known && lastMs - known.lastMs < RETRY_GAP_MAX_MS ? known.firstMs : lastMs;
-    putLast(this.#retrying, key, { firstMs, lastMs });
+    putLast(this.#retrying, key, { firstMs, lastMs }, GROUPS_MAX);
     if (lastMs - firstMs >= RETRYING_MAX_MS) this.refused(joiner, error, reason);
   }
 
   joined(joiner: Joiner): void {
     this.#retrying.delete(joiner.groupId.slice(0, ID_LENGTH_MAX));
-    const refusal = this.latest(joiner.groupId);
+    const refusal = this.#latestJoin(joiner.groupId);
     if (refusal === undefined || this.#isRefusedClient(joiner, refusal))
       this.#latest.delete(joiner.groupId);
   }
@@ -97,15 +125,26 @@ export class JoinRefusals implements ShardWatcher {
   shardUnloaded(_: number, groupIds: readonly string[]): void {
     for (const groupId of groupIds) {
       this.#latest.delete(groupId);
+      this.logins.forget(groupId);
       this.#retrying.delete(groupId.slice(0, ID_LENGTH_MAX));
     }
+  }
+
+  #conditionOf(groupId: string): 'empty' | 'stalled' | 'running' | undefined {
+    const { coordinator, classic, lag } = this.#deps;
+    const states = [coordinator.view(groupId)?.group, classic?.subject(groupId)].flatMap((group) =>
+      group === undefined ? [] : [group.state],
+    );
+    if (states.length === 0) return undefined;
+    if (states.every((state) => state === 'Empty')) return 'empty';
+    return lag?.total(groupId)?.progress.stalled ? 'stalled' : 'running';
   }
 
   /**
    * A restarted instance can have other threads and another address. Its address matters only if
    * other instances have the same `client.id`.
    */
-  #isRefusedClient({ groupId, clientId, clientHost }: Joiner, refusal: Refusal): boolean {
+  #isRefusedClient({ groupId, clientId, clientHost }: Joiner, refusal: RefusedJoin): boolean {
     const name = configuredClientId(clientId);
     if (
       configuredClientId(printable(clientId, ID_LENGTH_MAX)) !==
@@ -119,11 +158,4 @@ export class JoinRefusals implements ShardWatcher {
     }
     return true;
   }
-}
-
-/** Makes a key the newest one, and drops the oldest if the map is full. */
-function putLast<V>(map: Map<string, V>, key: string, value: V): void {
-  map.delete(key);
-  const [oldest = key] = map.set(key, value).keys();
-  if (map.size > GROUPS_MAX) map.delete(oldest);
 }

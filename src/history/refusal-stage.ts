@@ -3,13 +3,13 @@ import { JOIN_EPOCH } from '../../machines/model/ids.ts';
 import { responseBody } from '../gateway/proxy/local-response.ts';
 import { readGroupId, readPrefix } from '../gateway/proxy/request-prefix.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../server/dispatch.ts';
-import type { HandlerEntry } from '../server/handler-table.ts';
 import type { Stage } from '../server/pipeline.ts';
 import { RequestLimitError } from '../server/request-limits.ts';
 import { apis } from '../wire/apis.ts';
 import { errorName, type WireErrorName } from '../wire/errors.ts';
 import type { Reader } from '../wire/reader.ts';
 import type { JoinRefusals } from './join-refusals.ts';
+import { instanceName, type RejectedLogins } from './rejected-logins.ts';
 
 const JOIN_APIS = [
   'StreamsGroupHeartbeat',
@@ -18,8 +18,10 @@ const JOIN_APIS = [
   'JoinGroup',
 ] as const;
 
+const HEARTBEAT_APIS = ['StreamsGroupHeartbeat', 'Heartbeat'] as const;
+
 type JoinApi = (typeof JOIN_APIS)[number];
-type Recorder = Pick<JoinRefusals, 'refused' | 'delayed' | 'joined'>;
+type Recorder = Pick<JoinRefusals, 'refused' | 'delayed' | 'joined' | 'logins'>;
 
 /** These errors ask a client to repeat its join. */
 const ROUTINE_ERRORS: ReadonlySet<WireErrorName> = new Set([
@@ -39,7 +41,7 @@ const REASONS: Readonly<Partial<Record<WireErrorName, string>>> = {
 
 /**
  * Reports the outcome of each join, whichever later stage decides it. The joins of other protocols
- * count only if they name a streams group.
+ * count only if they name a streams group. It also reports which authenticated instances are running.
  */
 export function refusalStage(
   refusals: Recorder,
@@ -50,14 +52,43 @@ export function refusalStage(
     if (api !== 'JoinGroup' && readPrefix(request, readMemberEpoch) !== JOIN_EPOCH) return false;
     return api === 'StreamsGroupHeartbeat' || coordinator.view(readGroupId(request)) !== undefined;
   };
-  return (next) =>
-    JOIN_APIS.flatMap((api): HandlerEntry[] => {
+  return (next) => {
+    const handlers = new Map<number, Handler>();
+    for (const api of JOIN_APIS) {
       const handler = next.get(apis[api].key);
-      if (handler === undefined) return [];
+      if (handler === undefined) continue;
       const watching: Handler = (request) =>
         isWatched(api, request) ? watchJoin(api, request, handler, refusals) : handler(request);
-      return [[apis[api].key, watching]];
-    });
+      handlers.set(apis[api].key, watching);
+    }
+    for (const api of HEARTBEAT_APIS) {
+      const { key } = apis[api];
+      const handler = handlers.get(key) ?? next.get(key);
+      if (handler !== undefined) handlers.set(key, watchSenders(api, handler, refusals.logins));
+    }
+    return handlers;
+  };
+}
+
+/** Decodes a connection's responses only until one shows that a member of the group is the sender. */
+function watchSenders(
+  api: (typeof HEARTBEAT_APIS)[number],
+  handler: Handler,
+  logins: RejectedLogins,
+): Handler {
+  async function identify(request: IncomingRequest): Promise<HandlerResult> {
+    const groupId = readGroupId(request);
+    const result = await handler(request);
+    if (typeof result === 'string') return result;
+    if (errorName(responseBody(api, request, result).errorCode) === 'NONE')
+      logins.accepted(request.connection, groupId, request.clientId);
+    return result;
+  }
+  return (request) => {
+    const { connection, clientId } = request;
+    if (connection.session.generation === 0 || logins.heard(connection)) return handler(request);
+    return instanceName(clientId) === undefined ? handler(request) : identify(request);
+  };
 }
 
 /** Skips the group id and the member id, because every heartbeat would pay for decoding them. */

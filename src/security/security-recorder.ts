@@ -1,4 +1,5 @@
 import type { Clock, Log } from '../../actors/ports.ts';
+import { printable } from '../lib/escape.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import type { Operation, ResourceType } from './authorize.ts';
 
@@ -21,6 +22,9 @@ export type AuthenticationFailure = {
   readonly reason: FailureReason;
   /** The remote address. */
   readonly client: string;
+  /** Undefined until the client has sent a request. */
+  readonly clientId?: string | undefined;
+  /** The user of the session, or else the one that the client claims to be. */
   readonly principal?: string | undefined;
   /** The cause and the remedy. It must not contain anything that the client sent as a credential. */
   readonly detail: string;
@@ -41,6 +45,8 @@ export interface SecurityRecorder {
 }
 
 const LOGGED_NAME_LENGTH_MAX = 256;
+/** A broker's message can repeat the name that the client has claimed. */
+const LOGGED_DETAIL_LENGTH_MAX = 2_000;
 
 /**
  * Counts every event and logs a sample. Each kind of event has its own rate limit, so that a flood
@@ -60,7 +66,14 @@ export function createSecurityRecorder(
   return {
     authenticationFailed(failure) {
       counters.authenticationFailed(failure);
-      warn(`${failure.port} ${failure.reason}`, failure, 'Authentication failed');
+      const { port, reason, clientId, principal, detail } = failure;
+      const fields = {
+        ...failure,
+        ...(clientId && { clientId: printable(clientId, LOGGED_NAME_LENGTH_MAX) }),
+        ...(principal && { principal: printable(principal, LOGGED_NAME_LENGTH_MAX) }),
+        detail: printable(detail, LOGGED_DETAIL_LENGTH_MAX),
+      };
+      warn(`${port} ${reason}`, fields, 'Authentication failed');
     },
     denied(denial) {
       counters.denied(denial);

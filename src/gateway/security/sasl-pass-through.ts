@@ -15,7 +15,7 @@ type Mechanism = {
   readonly isComplete: (round: number, response: string) => boolean;
   /** Asks the broker, if `isComplete` is not proof. Rejects unless the client is logged in. */
   readonly confirm?: (upstream: UpstreamConnection) => Promise<void>;
-  /** Extracts the user from the client's first or last message. The name is used only in logs. */
+  /** Extracts the user from the client's first or last message. No right depends on the name. */
   readonly userOf: (first: string, last: Buffer) => string | undefined;
   /** Advice for a login that fails before the broker has accepted a message. */
   readonly remedy?: (advertisedHost: string) => string;
@@ -23,7 +23,7 @@ type Mechanism = {
 
 const SCRAM: Mechanism = {
   isComplete: (round, response) => round === 2 && response.startsWith('v='),
-  userOf: (message) => /,n=([^,]*)/.exec(message)?.[1],
+  userOf: (message) => /^[^,]*,[^,]*,(?:m=[^,]*,)?n=([^,]*),/.exec(message)?.[1],
 };
 
 const GSSAPI: Mechanism = {
@@ -36,7 +36,7 @@ const GSSAPI: Mechanism = {
 
 /** Other mechanisms are refused, because the gateway cannot tell when they have succeeded. */
 const MECHANISMS: ReadonlyMap<string, Mechanism> = new Map([
-  ['PLAIN', { isComplete: (round) => round === 1, userOf: (message) => message.split('\0')[1] }],
+  ['PLAIN', { isComplete: (round) => round === 1, userOf: plainUser }],
   ['SCRAM-SHA-256', SCRAM],
   ['SCRAM-SHA-512', SCRAM],
   ['OAUTHBEARER', { isComplete: (_, response) => response === '', userOf: tokenSubject }],
@@ -78,11 +78,14 @@ function relayExchange(
   /** The number of messages that the broker has accepted. */
   let round = 0;
   let firstMessage: string | undefined;
+  let user: string | undefined;
   return {
+    claimedUser: () => user,
     remedy: () =>
       round === 0 && session.generation === 0 ? mechanism.remedy?.(listener.host) : undefined,
     async step(message, { clientId }) {
       firstMessage ??= message.toString();
+      user = mechanism.userOf(firstMessage, message);
       // The client's own version may be too old to report the session lifetime, so use the latest.
       const response = await upstream.request(
         'SaslAuthenticate',
@@ -98,7 +101,6 @@ function relayExchange(
       await mechanism.confirm?.(upstream);
       if (session.generation === 0) await upstream.verifyCluster();
       release();
-      const user = mechanism.userOf(firstMessage, message);
       // The broker knows the real principal, and rejects a re-authentication that changes it.
       const principal = session.generation > 0 ? session.principal : `User:${user ?? '(unknown)'}`;
       return {
@@ -109,6 +111,12 @@ function relayExchange(
       };
     },
   };
+}
+
+/** In any message other than `[authzid] NUL user NUL password`, the second field may be the password. */
+function plainUser(message: string): string | undefined {
+  const [, user, password, extra] = message.split('\0', 4);
+  return password && extra === undefined ? user : undefined;
 }
 
 function tokenSubject(message: string): string | undefined {

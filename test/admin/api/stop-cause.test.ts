@@ -38,7 +38,7 @@ describe('the diagnosis of an application that a record has ended', () => {
       'warning emptyGroup: 907 records wait and the group has no members; the last one, orders-1-t1, missed its session timeout (45 s) 10 min ago, soon after the assignment of 0_4',
     ]);
     expect(observed.advice).to.deep.equal([
-      'Unless the application was stopped on purpose, look for an exception in the log of "orders-1" at 192.0.2.1 before you start it. A record that cannot be deserialized or processed ends each thread that reads it. The uncommitted records begin with 0_4 at offset 0 in partition 4 of in. See docs/troubleshooting.md#a-record-stops-the-application.',
+      'Unless the application was stopped on purpose, look for an exception in the log of "orders-1" at 192.0.2.1 before you start it. Read the exception\'s cause first. A record that cannot be deserialized or processed is one possible cause, but a full disk or a withdrawn right looks the same. If it is a record, deploy a version that can process it, which loses nothing. The uncommitted records begin with 0_4 at offset 0 in partition 4 of in.',
     ]);
   });
 
@@ -53,6 +53,18 @@ describe('the diagnosis of an application that a record has ended', () => {
     expect(observed.advice[0]).to.contain(
       '0_3 at offset 0 in partition 3 of in; "headgate groups offsets" lists the others.',
     );
+  });
+
+  it('suspects no record if every task stopped at once, but gives the offsets', async () => {
+    const observed = await start([{}]);
+    await pass(observed, 200);
+    await die(observed, 1);
+    observed.setLag({ 0: ['stalled', 9], 1: ['stalled', 9] });
+    expect(observed.advice[0])
+      .to.match(/stopped at about the same time.* a withdrawn right.* 0_1 at offset 0/)
+      .and.not.match(/a record/i);
+    observed.setLag({ 0: ['stalled', 9], 1: ['idle', 0] });
+    expect(observed.advice[0]).to.match(/A record .* is one possible cause/);
   });
 
   it('suspects no record after a leave', async () => {
@@ -110,6 +122,21 @@ describe('a finding that can end an application', () => {
     observed.setLag({ 0: ['idle', 0] });
     await die(observed, 2);
     expect(observed.findings).to.deep.equal([]);
+  });
+
+  it('keeps a rejected login first while the group is empty and records wait', async () => {
+    const observed = await start([{}]);
+    const client = { clientId: 'g-admin', clientHost: '/192.0.2.1' };
+    observed.refusals.logins.rejected({
+      ...client,
+      principal: 'User:a',
+      isReauthentication: false,
+    });
+    await die(observed, 1);
+    await pass(observed, TEN_MINUTES_S);
+    expect(observed.findings).to.deep.equal([]);
+    observed.setLag({ 0: ['stalled', 9] });
+    expect(kindsOf(observed)).to.deep.equal(['loginRejected', 'emptyGroup']);
   });
 
   it('keeps a refused join while the group is empty and records wait, until it runs again', async () => {

@@ -11,6 +11,7 @@ export class WireClient {
   /** Settles when the server has ended or reset the connection. */
   readonly closed: Promise<void>;
   isClosed = false;
+  clientId = 'c';
   private readonly splitter = new FrameSplitter(2 ** 31 - 1);
   private waiters: (() => void)[] = [];
   private correlationId = 0;
@@ -51,7 +52,7 @@ export class WireClient {
   request<N extends ApiName>(name: N, version: number, body: RequestInput<N>): Buffer {
     const correlationId = this.correlationId;
     this.correlationId += 1;
-    return encodeRequestFrame(name, version, { correlationId, clientId: 'c' }, body);
+    return encodeRequestFrame(name, version, { correlationId, clientId: this.clientId }, body);
   }
 
   /** Waits for `count` more frames, or fewer if the connection ends. */

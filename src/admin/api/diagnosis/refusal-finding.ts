@@ -1,4 +1,5 @@
 import type { Refusal } from '../../../history/join-refusals.ts';
+import type { RejectedLogin } from '../../../history/rejected-logins.ts';
 import { formatCount } from '../../../lib/format.ts';
 import type { WireErrorName } from '../../../wire/errors.ts';
 import { type Draft, duration } from './finding.ts';
@@ -15,11 +16,13 @@ const ADVICE: Readonly<Partial<Record<WireErrorName, string>>> = {
   NOT_COORDINATOR: 'If a gateway with another store serves this group too, stop one of the two.',
   GROUP_ID_NOT_FOUND: OTHER_PROTOCOL,
   INCONSISTENT_GROUP_PROTOCOL: OTHER_PROTOCOL,
-  GROUP_MAX_SIZE_REACHED: 'Delete unused groups, or raise the limit.',
+  GROUP_MAX_SIZE_REACHED:
+    'Raise the limit, or delete the groups of retired applications, which discards their offsets.',
 };
 
 export function refusedJoin(refusal: Refusal | undefined, nowMs: number): Draft | undefined {
   if (refusal === undefined) return undefined;
+  if ('evidence' in refusal) return rejectedLogin(refusal, nowMs);
   const { clientId, clientHost, error, text, count, atMs } = refusal;
   const subject =
     count === 1 ? 'a join was refused' : `${formatCount(count, 'join')} were refused, the latest`;
@@ -30,5 +33,27 @@ export function refusedJoin(refusal: Refusal | undefined, nowMs: number): Draft 
     severity: 'warning',
     text: `${subject} ${duration(nowMs - atMs)} ago. ${client} got ${error}${reason}`,
     advice: ADVICE[error],
+  };
+}
+
+function rejectedLogin(login: RejectedLogin, nowMs: number): Draft {
+  const { principal, clientId, clientHost, evidence, count, atMs } = login;
+  const subject =
+    count === 1
+      ? 'a login was rejected'
+      : `${formatCount(count, 'login')} were rejected, the latest`;
+  const user =
+    principal === undefined ? 'an unknown user' : `the user "${principal.replace(/^User:/, '')}"`;
+  const doubt =
+    evidence === 'session'
+      ? ''
+      : " Any client can claim these names, so confirm the failure in the application's log.";
+  return {
+    kind: 'loginRejected',
+    // An unknown client's claim must not hide a cause that Headgate has seen for itself.
+    place: evidence === 'name' ? 'joinRefused' : undefined,
+    severity: 'warning',
+    text: `${subject} ${duration(nowMs - atMs)} ago. A client at ${clientHost.replace(/^\//, '')} claimed ${user} and the client id "${clientId}"`,
+    advice: `Check whether the user's password or token has changed or expired. Correct the application's sasl.jaas.config, and start it again.${doubt}`,
   };
 }

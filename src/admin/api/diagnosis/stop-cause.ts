@@ -139,9 +139,13 @@ export function examine(stop: Stop, tasks: readonly ExplainedTask[]): Stop {
     keys.length === 0
       ? ''
       : `, soon after the assignment of ${formatTaskKeys(keys.slice(0, TASKS_NAMED_MAX), keys.length)}`;
+  const causes =
+    received.length > 0
+      ? failingRecordAdvice(received, received.length < waiting.length)
+      : failingRecordAdvice(waiting);
   return {
     text: stop.text + circumstance,
-    advice: `Unless the application was stopped on purpose, look for an exception in ${log} before you start it. ${failingRecordAdvice(received.length > 0 ? received : waiting)}`,
+    advice: `Unless the application was stopped on purpose, look for an exception in ${log} before you start it. ${causes}`,
   };
 }
 

@@ -27,6 +27,17 @@ export type GateOptions = {
   readonly clock: Clock;
 };
 
+/** A login whose credentials were rejected. Its names are the client's own text. */
+export type LoginAttempt = {
+  /** The user of the session in a re-authentication, and otherwise only a claim. */
+  readonly principal: string | undefined;
+  readonly clientId: string;
+  readonly clientHost: string;
+  readonly isReauthentication: boolean;
+};
+
+type RejectionListener = (attempt: LoginAttempt) => void;
+
 /**
  * ```text
  * connected --SaslHandshake--> exchanging --last SaslAuthenticate--> authenticated
@@ -54,25 +65,34 @@ export class AuthenticationGate {
   readonly slowLogins: SlowCalls;
   readonly #options: GateOptions;
   readonly #connections = new WeakMap<IncomingConnection, ConnectionGate>();
+  #onRejection: RejectionListener | undefined;
 
   constructor(options: GateOptions) {
     this.slowLogins = new SlowCalls(options.clock, DISTURBING_DELAY_MS);
     this.#options = options;
   }
 
+  /** Sets the one listener for rejected credentials. */
+  onRejection(listener: RejectionListener): void {
+    this.#onRejection = listener;
+  }
+
   /** Registers a new connection and starts its deadline. */
   register(connection: IncomingConnection): void {
     this.#connections.set(
       connection,
-      new ConnectionGate(connection, this.#options, this.slowLogins),
+      new ConnectionGate(connection, this.#options, this.slowLogins, (attempt) =>
+        this.#onRejection?.(attempt),
+      ),
     );
   }
 
   /** Guards every handler, and adds the handlers of SaslHandshake and SaslAuthenticate. */
   stage(backend: SaslBackend): Stage {
-    const gateOf = ({ connection }: IncomingRequest) => {
+    const gateOf = ({ connection, clientId }: IncomingRequest) => {
       const gate = this.#connections.get(connection);
       invariant(gate !== undefined, 'the listener registers every connection');
+      gate.clientId = clientId;
       return gate;
     };
     return (next) => [
@@ -93,9 +113,12 @@ export class AuthenticationGate {
 
 /** The authentication state machine of one connection. */
 class ConnectionGate {
+  /** The client id of the latest request. */
+  clientId: string | undefined;
   readonly #connection: IncomingConnection;
   readonly #options: GateOptions;
   readonly #slowLogins: SlowCalls;
+  readonly #onRejection: RejectionListener;
   #state: State = { name: 'connected' };
   #cancelDeadline: () => void;
   #pendingRequests = 0;
@@ -105,7 +128,13 @@ class ConnectionGate {
     if (this.#pendingRequests === 0) this.#onDrained?.();
   };
 
-  constructor(connection: IncomingConnection, options: GateOptions, slowLogins: SlowCalls) {
+  constructor(
+    connection: IncomingConnection,
+    options: GateOptions,
+    slowLogins: SlowCalls,
+    onRejection: RejectionListener,
+  ) {
+    this.#onRejection = onRejection;
     this.#slowLogins = slowLogins;
     this.#connection = connection;
     this.#options = options;
@@ -211,8 +240,7 @@ class ConnectionGate {
   }
 
   #advance(step: SaslStep, mechanism: string, request: IncomingRequest): ReturnType<Handler> {
-    if (step.kind === 'failed')
-      return this.#rejectCredentials(request, step.message, step.principal);
+    if (step.kind === 'failed') return this.#rejectCredentials(request, step.message);
     const body = { errorMessage: null, authBytes: step.authBytes };
     if (step.kind === 'challenge') return reply('SaslAuthenticate', request, body);
     const { principal, sessionLifetimeMs } = step;
@@ -261,12 +289,8 @@ class ConnectionGate {
     return this.#respondAndClose(reply('SaslHandshake', request, body));
   }
 
-  #rejectCredentials(
-    request: IncomingRequest,
-    message: string,
-    principal?: string,
-  ): Promise<Buffer> {
-    this.#fail('credentials', this.#withRemedy(message), principal);
+  #rejectCredentials(request: IncomingRequest, message: string): Promise<Buffer> {
+    this.#fail('credentials', this.#withRemedy(message));
     const body = { errorCode: errorCode('SASL_AUTHENTICATION_FAILED'), errorMessage: message };
     return this.#respondAndClose(reply('SaslAuthenticate', request, body));
   }
@@ -292,18 +316,26 @@ class ConnectionGate {
   }
 
   /** Enters `closed`. Only the first failure of a connection is recorded. */
-  #fail(reason: FailureReason, detail: string, claimedPrincipal?: string): void {
-    if (this.#state.name === 'closed') return;
+  #fail(reason: FailureReason, detail: string): void {
+    const state = this.#state;
+    if (state.name === 'closed') return;
     this.#state = { name: 'closed' };
     const { clientHost: client, session } = this.#connection;
-    const principal = session.generation > 0 ? session.principal : claimedPrincipal;
+    const { clientId } = this;
+    const isReauthentication = session.generation > 0;
+    const user = state.name === 'exchanging' ? state.exchange.claimedUser?.() : undefined;
+    const claimed = user ? `User:${user}` : undefined;
+    const principal = isReauthentication ? session.principal : claimed;
     this.#options.recorder.authenticationFailed({
       port: 'client',
       reason,
       client,
+      clientId,
       principal,
       detail,
     });
+    if (reason === 'credentials' && clientId !== undefined)
+      this.#onRejection({ principal, clientId, clientHost: client, isReauthentication });
   }
 }
 

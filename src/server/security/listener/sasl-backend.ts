@@ -22,6 +22,8 @@ export type SaslHandshakeResult = {
 export interface SaslExchange {
   /** Processes the payload of one SaslAuthenticate request. */
   step(authBytes: Buffer, request: IncomingRequest): Promise<SaslStep>;
+  /** Returns the user that the client has named so far, for the log and the diagnosis. */
+  claimedUser?(): string | undefined;
   /** Returns advice for the log, in case the client is rejected or disconnects at this point. */
   remedy?(): string | undefined;
 }
@@ -40,6 +42,4 @@ export type SaslStep =
       readonly kind: 'failed';
       /** Sent to the client and logged. */
       readonly message: string;
-      /** Logged only. Leave it out for an unknown user, whose name may be a misplaced password. */
-      readonly principal?: string | undefined;
     };

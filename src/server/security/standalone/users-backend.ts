@@ -21,6 +21,10 @@ import { type Credential, ITERATIONS, SALT_BYTES, type Users } from './users-fil
 
 const MECHANISMS = ['PLAIN', ...SCRAM_MECHANISMS];
 const QUEUED_PASSWORDS_MAX = 1_000;
+const REJECTED: SaslStep = {
+  kind: 'failed',
+  message: 'Authentication failed: Invalid username or password',
+};
 
 type ScramChallenge = {
   readonly first: ClientFirst;
@@ -44,10 +48,20 @@ export class UsersBackend implements SaslBackend {
   async handshake(mechanism: string): Promise<SaslHandshakeResult> {
     const scram = SCRAM_MECHANISMS.find((name) => name === mechanism);
     const exchange: SaslExchange | undefined =
-      mechanism === 'PLAIN'
-        ? { step: (bytes, { connection }) => this.#verifyPlain(bytes.toString(), connection) }
-        : scram && this.#scramExchange(scram);
+      mechanism === 'PLAIN' ? this.#plainExchange() : scram && this.#scramExchange(scram);
     return { mechanisms: MECHANISMS, exchange };
+  }
+
+  #plainExchange(): SaslExchange {
+    let user: string | undefined;
+    return {
+      claimedUser: () => this.#ifKnown(user),
+      step: (bytes, { connection }) => {
+        const message = bytes.toString();
+        [, user] = message.split('\0', 2);
+        return this.#verifyPlain(message, connection);
+      },
+    };
   }
 
   /** Verifies a PLAIN message, `[authzid] NUL user NUL password` (RFC 4616). */
@@ -60,9 +74,7 @@ export class UsersBackend implements SaslBackend {
     const keys = await this.#inTurn(connection, () =>
       deriveScramKeys(mechanism, password, salt, iterations),
     );
-    return equalInConstantTime(keys.storedKey, storedKey)
-      ? this.#accept(user, '')
-      : this.#reject(user);
+    return equalInConstantTime(keys.storedKey, storedKey) ? this.#accept(user, '') : REJECTED;
   }
 
   /** Hashes one password at a time, because the store's writes need the same thread pool. */
@@ -82,6 +94,7 @@ export class UsersBackend implements SaslBackend {
   #scramExchange(mechanism: ScramMechanism): SaslExchange {
     let challenge: ScramChallenge | undefined;
     return {
+      claimedUser: () => this.#ifKnown(challenge?.first.user),
       step: async (bytes) => {
         if (challenge !== undefined)
           return this.#verifyProof(mechanism, challenge, bytes.toString());
@@ -105,8 +118,7 @@ export class UsersBackend implements SaslBackend {
       return malformed(mechanism);
     const { storedKey, serverKey } = this.#credentialOf(first.user, mechanism);
     const authMessage = `${first.bare},${challenge.message},${final.withoutProof}`;
-    if (!isClientProofValid(mechanism, storedKey, authMessage, final.proof))
-      return this.#reject(first.user);
+    if (!isClientProofValid(mechanism, storedKey, authMessage, final.proof)) return REJECTED;
     const signature = serverSignature(mechanism, serverKey, authMessage);
     return this.#accept(first.user, `v=${signature.toString('base64')}`);
   }
@@ -135,13 +147,9 @@ export class UsersBackend implements SaslBackend {
     };
   }
 
-  #reject(user: string): SaslStep {
-    const principal = this.#users().has(user) ? `User:${user}` : undefined;
-    return {
-      kind: 'failed',
-      message: 'Authentication failed: Invalid username or password',
-      principal,
-    };
+  /** The name of an unknown user may be a misplaced password. */
+  #ifKnown(user: string | undefined): string | undefined {
+    return user !== undefined && this.#users().has(user) ? user : undefined;
   }
 }
 

@@ -54,7 +54,17 @@ describe('UsersBackend', () => {
     const known = await scram(ESCAPED, 'wrong');
     const unknown = await scram('nobody', 'wrong');
     expect(known.result?.kind).to.equal('failed');
-    expect(unknown.result).to.deep.equal({ ...known.result, principal: undefined });
+    expect(unknown.result).to.deep.equal(known.result);
+    for (const [mechanism, message, user] of [
+      [MECHANISM, `n,,n=${ESCAPED},r=client`, USER],
+      [MECHANISM, 'n,,n=nobody,r=client', undefined],
+      ['PLAIN', `\0${USER}\0wrong`, USER],
+      ['PLAIN', '\0nobody\0wrong', undefined],
+    ] as const) {
+      const { exchange } = await backend.handshake(mechanism);
+      await exchange?.step(Buffer.from(message), incoming(1));
+      expect(exchange?.claimedUser?.()).to.equal(user);
+    }
     expect(unknown.salt)
       .to.equal((await scram('nobody', 'x')).salt)
       .and.have.length(known.salt.length);
