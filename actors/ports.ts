@@ -207,6 +207,7 @@ export type DecisionCause =
   | 'topics changed'
   | 'topics searched'
   | 'topics deleted'
+  | 'records deleted'
   | 'topology description'
   | 'offset commit'
   | 'offset delete'

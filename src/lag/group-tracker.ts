@@ -1,9 +1,12 @@
 import type { Group } from '../../machines/model/group.ts';
 import type { Work } from '../lib/time-slicer.ts';
 import { type ChangelogSource, ChangelogWatch, type LateTasks } from './changelog-watch.ts';
-import type { SubtopologyInputs } from './inputs.ts';
+import { DeletionLog } from './deletion-log.ts';
+import type { SubtopologyInputs, UnreadTopic } from './inputs.ts';
+import type { StartRequest } from './log-starts.ts';
 import type { Moment } from './partition-tracker.ts';
 import type { InputEnds, Unknown } from './ports.ts';
+import type { RoundReader } from './round-reader.ts';
 import {
   HISTORY_MINUTES,
   type Readings,
@@ -13,6 +16,7 @@ import {
 import { judgeThread, type ThreadTask } from './thread-progress.ts';
 import { addLag, completeTotal, NO_LAG, unknownLag } from './totals.ts';
 import type { LagResponse, LagSample, ProgressCounts } from './types.ts';
+import { UnreadInputs } from './unread-inputs.ts';
 
 const MINUTE_MS = 60_000;
 const SETTLED_AFTER_MS = 25_000;
@@ -32,6 +36,7 @@ export type PendingSample = {
 /** Holds a group's latest sample and its history. */
 export class GroupTracker {
   total: Omit<LagSample, 'tasks'> | undefined;
+  readonly deletions = new DeletionLog();
   #subtopologies: ReadonlyMap<string, SubtopologyTracker> = new Map();
   #hasInputs = false;
   #sample: WeakRef<LagSample> | undefined;
@@ -41,6 +46,10 @@ export class GroupTracker {
   #commitInterval = { ms: 0, shownAtMs: 0 };
   /** Present only while a task has missed a commit. */
   #changelogs: ChangelogWatch | undefined;
+  /** Present only while a partition has no reader. */
+  #unread: UnreadInputs | undefined;
+  /** Whether the group has been seen empty in or since the previous sample. */
+  #hasBeenEmpty = false;
 
   taskCountOf(subtopologyId: string): number | undefined {
     return this.#subtopologies.get(subtopologyId)?.tasks.length;
@@ -52,8 +61,18 @@ export class GroupTracker {
     this.#historyAtMs.fill(Number.NaN);
   }
 
-  /** A partition without a commit needs a sample as soon as it has a new owner. */
+  startRequests(): readonly StartRequest[] {
+    return [...this.#subtopologies.values()].flatMap((each) => each.startRequests());
+  }
+
+  /**
+   * Notes the group's state between samples. A partition without a commit needs a sample as soon as
+   * it has a new owner. So does an application that starts, because its first commit hides whether
+   * an operator has skipped its backlog or the backlog was deleted.
+   */
   needsEarlySample(group: GroupStatus): boolean {
+    if (group.state === 'Empty') this.#hasBeenEmpty = true;
+    else if (this.#hasBeenEmpty) return true;
     return this.#isNewlyStable(group) && (this.total?.uncommittedPartitions ?? 0) > 0;
   }
 
@@ -67,13 +86,15 @@ export class GroupTracker {
       this.#commitInterval = { ms: 0, shownAtMs: nowMs };
     const isGroupEmpty = group.state === 'Empty';
     const commitIntervalMs = isGroupEmpty ? 0 : this.#commitInterval.ms;
-    const moment = { nowMs, wallMs, assignment, isGroupEmpty, commitIntervalMs };
+    const mayBeReset = this.#hasBeenEmpty || isGroupEmpty;
+    this.#hasBeenEmpty = isGroupEmpty;
+    const moment = { nowMs, wallMs, assignment, isGroupEmpty, mayBeReset, commitIntervalMs };
     if ('reason' in inputs) return { moment, subtopologies: [], unknown: inputs };
     const subtopologies: SubtopologyTracker[] = [];
     for (const input of inputs) {
       const known = this.#subtopologies.get(input.subtopologyId);
       subtopologies.push(
-        known?.hasInputs(input) ? known : new SubtopologyTracker(input, known, wallMs),
+        known?.hasInputs(input) ? known : new SubtopologyTracker(input, known, moment),
       );
       yield;
     }
@@ -95,6 +116,16 @@ export class GroupTracker {
     }
     this.#changelogs = late.length === 0 ? undefined : (this.#changelogs ?? new ChangelogWatch());
     return this.#changelogs?.read(late, source, moment.nowMs);
+  }
+
+  readUnread(
+    groupId: string,
+    topics: readonly UnreadTopic[],
+    reader: RoundReader,
+    { moment }: PendingSample,
+  ): Promise<void> | undefined {
+    this.#unread = topics.length === 0 ? undefined : (this.#unread ?? new UnreadInputs());
+    return this.#unread?.read(groupId, topics, reader, moment);
   }
 
   /** @param threads The ids of each member's tasks. They are listed only if a task is behind. */
@@ -130,6 +161,12 @@ export class GroupTracker {
       this.#subtopologies = new Map(subtopologies.map((each) => [each.subtopologyId, each]));
       this.#historyAtMs[slot] = moment.wallMs;
     }
+    const deleted = subtopologies.flatMap(({ deletions }) => deletions.splice(0));
+    this.deletions.update(
+      deleted.concat(this.#unread?.deletions ?? []),
+      moment.nowMs,
+      moment.wallMs,
+    );
     this.total = {
       ...completeTotal(lag, progress),
       measuredAtMs: moment.wallMs,
@@ -137,6 +174,9 @@ export class GroupTracker {
         lag.records === null ? (this.total?.unknownSinceMs ?? moment.wallMs) : undefined,
       uncommittedPartitions,
       progress,
+      unread: this.#unread?.waiting,
+      deletions: this.deletions.current,
+      deletedRecords: this.deletions.totalRecords,
     };
     this.#sample = undefined;
     return ends;

@@ -4,13 +4,22 @@ import { taskKeys } from '../../machines/model/task-list.ts';
 import type { TopicsView } from '../../machines/model/topics.ts';
 import { effectiveTopology, isUnresolved } from '../../machines/topology/resolve-topology.ts';
 import type { ClassicSubject, Unknown } from './ports.ts';
-import { findStaleInputs, inputNames, type StaleInputs } from './stale-inputs.ts';
+import {
+  findStaleInputs,
+  findWithdrawnTopics,
+  inputNames,
+  type StaleInputs,
+} from './stale-inputs.ts';
+
+/** A classic group's repartition topics, including those of foreign-key joins, show only by their names. */
+const REPARTITION_NAME = /-repartition$|-subscription-(registration|response)(-\d+)?-topic$/i;
 
 export type InputTopic = {
   readonly name: string;
   /** Undefined if the topic is missing. */
   readonly topicId: string | undefined;
   readonly partitionCount: number;
+  readonly isRepartition?: boolean;
   /** Present if `name` is a pattern whose topics are not known yet. */
   readonly isPattern?: true;
   /** The partitions that the owners of their tasks do not read, during a rollout. */
@@ -18,6 +27,9 @@ export type InputTopic = {
   /** Present if only stale members read the topic. */
   readonly isRemoved?: true;
 };
+
+/** A topic without a subtopology belongs to a withdrawn topology, and all of it is unread. */
+export type UnreadTopic = InputTopic & { readonly subtopologyId?: string };
 
 export type SubtopologyInputs = {
   readonly subtopologyId: string;
@@ -39,7 +51,7 @@ export function inputsOf(
 ): readonly SubtopologyInputs[] | Unknown {
   const inputs = 'inputs' in subject ? classicInputs(subject) : topologyInputs(subject);
   if ('reason' in inputs) return inputs;
-  return inputs.map(({ subtopologyId, names, patterns, changelogs, stale }) => {
+  return inputs.map(({ subtopologyId, names, repartitions, patterns, changelogs, stale }) => {
     const found = names.map((name) => metadata.topic(name));
     const taskCount = found.reduce(
       (most, topic) => Math.max(most, topic?.partitionCount ?? 0),
@@ -48,7 +60,8 @@ export function inputsOf(
     const topics = names.map((name, index): InputTopic => {
       const { topicId, partitionCount = taskCount } = found[index] ?? {};
       const unread = stale?.unread.get(name);
-      return { name, topicId, partitionCount, ...(unread && { unread }) };
+      const isRepartition = repartitions.includes(name);
+      return { name, topicId, partitionCount, isRepartition, ...(unread && { unread }) };
     });
     for (const [name, read] of stale?.removed ?? []) {
       const { topicId, partitionCount: count = taskCount } = metadata.topic(name) ?? {};
@@ -63,8 +76,29 @@ export function inputsOf(
   });
 }
 
+/** Lists the topics that have partitions which no member reads. */
+export function unreadTopicsOf(
+  subject: GroupView | ClassicSubject,
+  inputs: readonly SubtopologyInputs[] | Unknown,
+  metadata: TopicsView,
+): readonly UnreadTopic[] {
+  if ('inputs' in subject || 'reason' in inputs) return [];
+  if (subject.group.otherTopologies.length === 0) return [];
+  const withdrawn = new Set(findWithdrawnTopics(subject.group).flatMap(({ names }) => names));
+  return [
+    ...inputs.flatMap(({ subtopologyId, topics }) =>
+      topics.filter(({ unread }) => unread?.size).map((topic) => ({ ...topic, subtopologyId })),
+    ),
+    ...[...withdrawn].flatMap((name) => {
+      const { topicId, partitionCount } = metadata.topic(name) ?? {};
+      return partitionCount ? { name, topicId, partitionCount, isRepartition: true } : [];
+    }),
+  ];
+}
+
 type NamedInputs = Omit<SubtopologyInputs, 'topics'> & {
   readonly names: readonly string[];
+  readonly repartitions: readonly string[];
   readonly patterns: readonly string[];
   readonly stale?: StaleInputs | undefined;
 };
@@ -74,6 +108,7 @@ function classicInputs({ inputs }: ClassicSubject): readonly NamedInputs[] | Unk
   return Array.from(inputs, ([subtopologyId, names]) => ({
     subtopologyId,
     names,
+    repartitions: names.filter((name) => REPARTITION_NAME.test(name)),
     patterns: [],
     changelogs: undefined,
   }));
@@ -94,6 +129,7 @@ function topologyInputs(view: GroupView): readonly NamedInputs[] | Unknown {
     return {
       subtopologyId,
       names: inputNames(subtopology),
+      repartitions: subtopology.repartitionSourceTopics.map(({ name }) => name),
       stale: staleInputs.get(subtopologyId),
       patterns: hasUnmatched ? subtopology.sourceTopicRegex : [],
       // A source topic is restored only up to the committed offset, so no transaction blocks it.

@@ -3,9 +3,17 @@ import type { GroupCoordinator, GroupView } from '../../actors/group-coordinator
 import type { Clock, Log, ShardWatcher, TopicsPort } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
-import { TimeSlicer, type Work } from '../lib/time-slicer.ts';
+import { mapInSteps, TimeSlicer, type Work } from '../lib/time-slicer.ts';
 import { GroupTracker } from './group-tracker.ts';
-import { changelogsByName, countPartitions, inputsOf, selectSubject, threadsOf } from './inputs.ts';
+import {
+  changelogsByName,
+  countPartitions,
+  inputsOf,
+  selectSubject,
+  threadsOf,
+  unreadTopicsOf,
+} from './inputs.ts';
+import { type LogStarts, readLogStarts } from './log-starts.ts';
 import type {
   ClassicSubject,
   ClassicSubjects,
@@ -14,7 +22,7 @@ import type {
   OffsetSource,
 } from './ports.ts';
 import { RoundReader } from './round-reader.ts';
-import type { LagResponse, LagSample } from './types.ts';
+import type { Deletions, LagResponse, LagSample } from './types.ts';
 
 const SCAN_INTERVAL_MS = 1_000;
 /** Samples start in portions, so that their garbage is collected while it is still young. */
@@ -37,6 +45,7 @@ export type LagSamplerDependencies = {
   readonly topics: Pick<TopicsPort, 'view'> & Partial<Pick<TopicsPort, 'listAll'>>;
   /** 0 turns sampling off for the group. */
   readonly intervalMsOf: (groupId: string) => number;
+  readonly onDeletions?: (groupId: string, deletions: Deletions) => void;
   readonly clock: Clock;
   readonly log: Log;
 };
@@ -70,6 +79,7 @@ export class LagSampler implements LagReader, ShardWatcher {
   readonly #entries = new Map<string, Entry>();
   readonly #listeners = new Set<Listener>();
   readonly #due = new Set<string>();
+  #starts: LogStarts = new Map();
   #nextScanAtMs = 0;
   #partitions = 0;
   #isOff = false;
@@ -146,9 +156,17 @@ export class LagSampler implements LagReader, ShardWatcher {
   /** Starts the next portion of the samples that are due, and returns the time until the next. */
   *#step(source: OffsetSource): Work<number> {
     const { clock } = this.#deps;
-    if (this.#due.size === 0) yield* this.#scan();
+    if (this.#due.size === 0) {
+      yield* this.#scan();
+      const requests = yield* mapInSteps(
+        this.#due,
+        (groupId) => this.#entries.get(groupId)?.tracker.startRequests() ?? [],
+      );
+      this.#starts = readLogStarts(source, requests.flat(), clock.monotonicMs());
+    }
     const nowMs = Math.floor(clock.monotonicMs());
-    const round = { source, reader: new RoundReader(source), nowMs, wallMs: clock.nowMs() };
+    const reader = new RoundReader(source, this.#starts);
+    const round = { source, reader, nowMs, wallMs: clock.nowMs() };
     let partitions = 0;
     for (const groupId of this.#due) {
       if (partitions >= PARTITIONS_PER_STEP) return STEP_INTERVAL_MS;
@@ -179,7 +197,7 @@ export class LagSampler implements LagReader, ShardWatcher {
         const { startedAtMs, isSampling, tracker } = this.#entryOf(subject);
         const periodStartMs = nowMs - (nowMs % intervalMs);
         this.#nextScanAtMs = Math.min(this.#nextScanAtMs, periodStartMs + intervalMs);
-        const isDue = startedAtMs < periodStartMs || tracker.needsEarlySample(statusOf(subject));
+        const isDue = tracker.needsEarlySample(statusOf(subject)) || startedAtMs < periodStartMs;
         if (isDue && !isSampling) this.#due.add(groupId);
       }
       yield;
@@ -234,6 +252,7 @@ export class LagSampler implements LagReader, ShardWatcher {
     this.#partitions += entry.partitions;
     entry.startedAtMs = round.nowMs;
     const pending = yield* tracker.prepare(status, inputs, round);
+    const unread = unreadTopicsOf(subject, inputs, this.#deps.topics.view());
     entry.isSampling = true;
     void Promise.all([
       Promise.all(
@@ -243,10 +262,13 @@ export class LagSampler implements LagReader, ShardWatcher {
         logOffsets: (...query) => round.source.logOffsets(...query),
         listChangelogs: () => this.#listChangelogs(groupId),
       }),
+      tracker.readUnread(groupId, unread, round.reader, pending),
     ])
       .then(([readings]) => this.#slicer.run(tracker.apply(pending, readings, threadsOf(subject))))
       .then((ends) => {
         if (this.#entries.get(groupId) !== entry) return;
+        const { news } = tracker.deletions;
+        if (news !== undefined) this.#deps.onDeletions?.(groupId, news);
         for (const listener of this.#listeners) listener(groupId, ends);
       })
       .catch((error: unknown) => {

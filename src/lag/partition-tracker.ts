@@ -1,3 +1,4 @@
+import { DeletionWatch, MARKERS_MAX, type OffsetRange } from './deletion-watch.ts';
 import { NO_COMMIT, type Offset, type RecordSearch, type Unknown } from './ports.ts';
 import type { PartitionLag, WaitingKind } from './types.ts';
 
@@ -9,8 +10,6 @@ const SUSPECT_AFTER_MS = 25_000;
 /** A record that has been readable for this long has missed a commit. */
 export const COMMIT_DUE_MS = 40_000;
 const STALLED_AFTER_MS = 70_000;
-/** This many offsets may be nothing but transaction markers. */
-const MARKERS_MAX = 8;
 
 /**
  * What a partition holds for its task, in ascending order of precedence.
@@ -37,11 +36,18 @@ export type Moment = {
   /** `new` in the first sample of a stable assignment, and `settled` once that has lasted. */
   readonly assignment: 'changing' | 'new' | 'settled';
   readonly isGroupEmpty: boolean;
+  /** Whether the group has been empty since the previous sample, which an offset reset requires. */
+  readonly mayBeReset: boolean;
   /** The interval between commits that the group has shown, or 0. */
   readonly commitIntervalMs: number;
 };
 
-export type Reading = { readonly committed: Offset; readonly start: Offset; readonly end: Offset };
+export type Reading = {
+  readonly committed: Offset;
+  /** Undefined if this sample has not asked for it. */
+  readonly start: Offset | undefined;
+  readonly end: Offset;
+};
 
 export type Change = {
   readonly input: number;
@@ -68,7 +74,13 @@ const UNCHANGED: Change = { input: 0, hasCommitted: false, hasGoneBack: false };
 /** Follows a group's offsets in one partition, and tells waiting records from other offsets. */
 export class PartitionTracker {
   /** Whether the application is known to start at the beginning of this partition's topic. */
-  readsOldRecords = false;
+  readsOldRecords: boolean;
+  /** The offsets that the latest sample has found to be deleted before they were committed. */
+  deleted: OffsetRange | undefined;
+  readonly #deletions = new DeletionWatch();
+  readonly #isRepartition: boolean;
+  /** The start of a repartition topic in the previous sample, if it lay beyond the commit. */
+  #purgedTo: number | undefined;
   #committed = NO_COMMIT;
   /** NaN until the first sample. V8 updates a field in place only if it always holds a number. */
   #end = Number.NaN;
@@ -80,6 +92,11 @@ export class PartitionTracker {
   #waitingSinceMs: number | undefined;
   #suspicion: Suspicion | undefined;
   #wait: Wait = 'nothing';
+
+  /** Kafka Streams reads a repartition topic from its start, whatever `auto.offset.reset` says. */
+  constructor(isRepartition = false) {
+    this.readsOldRecords = this.#isRepartition = isRepartition;
+  }
 
   /** The task has nothing to process before this offset, which may lie beyond the committed one. */
   get position(): number {
@@ -118,6 +135,24 @@ export class PartitionTracker {
     return typeof this.#records === 'number' && this.#committed === NO_COMMIT;
   }
 
+  /** The offsets that are lost if the topic is deleted. */
+  get waitingRange(): OffsetRange | undefined {
+    const range = { from: this.#position, to: this.#end };
+    return this.#deletions.mayHoldRecords(range) ? range : undefined;
+  }
+
+  /** Whether the log's start is needed soon. The inspection of a suspect partition reads it anyway. */
+  needsStart(isTaskBehind: boolean): boolean {
+    return this.#deletions.hasJump || (isTaskBehind && this.#suspicion === undefined);
+  }
+
+  /** Whether these offsets would be reported as a deletion at once. */
+  showsDeletion(committed: Offset | undefined, start: Offset | undefined): boolean {
+    if (typeof committed !== 'number' || typeof start !== 'number') return false;
+    const isPassed = committed !== NO_COMMIT && start > committed;
+    return isPassed && !this.#isRepartition && this.#deletions.hasGap(start);
+  }
+
   /**
    * Whether a reading has the first commit, and that lies among the old records. The owner may have
    * started just before its assignment was sampled, so the input since then serves as a margin.
@@ -130,10 +165,13 @@ export class PartitionTracker {
     );
   }
 
-  observe({ committed, start, end }: Reading, { nowMs, assignment }: Moment): Change {
+  /** @param wasBehind Whether the task had a backlog in the previous sample. */
+  observe({ committed, start, end }: Reading, moment: Moment, wasBehind: boolean): Change {
+    const { nowMs, assignment } = moment;
+    this.deleted = undefined;
     if (typeof end !== 'number') return this.#becomeUnknown(end);
     if (typeof committed !== 'number') return this.#becomeUnknown(committed);
-    const from = committed === NO_COMMIT ? start : committed;
+    const from = committed === NO_COMMIT ? (start ?? 0) : committed;
     if (typeof from !== 'number') return this.#becomeUnknown(from);
     const lastEnd = this.#end;
     const lastPosition = this.#position;
@@ -161,9 +199,13 @@ export class PartitionTracker {
       this.restartWait(nowMs);
       this.#wasExcused = true;
     }
+    this.#followCommit(committed, isTruncated, wasBehind, moment);
     this.#committed = committed;
     this.#end = end;
-    this.#records = Math.max(0, end - from);
+    this.deleted = this.#findDeletion(start);
+    const { deletedTo } = this.#deletions;
+    this.#position = Math.max(this.#position, deletedTo);
+    this.#records = Math.max(0, end - Math.max(from, deletedTo));
     if (isMoved || this.backlog === 0) this.#wasExcused = false;
     if (isMoved || isTruncated || this.backlog === 0 || this.#waitingSinceMs === undefined)
       this.restartWait(nowMs);
@@ -229,6 +271,7 @@ export class PartitionTracker {
       return;
     }
     suspicion.search = result.isRecord ? 'found' : 'pending';
+    this.#deletions.searched(this.#position, result);
     this.#skipTo(result.offset, suspicion, nowMs);
   }
 
@@ -259,6 +302,38 @@ export class PartitionTracker {
       waiting: isKnown ? kindOf(this.#wait, records, hasTaskCommitted) : 'unknown',
       blockedFromOffset: this.blockedRecords > 0 ? (this.#suspicion?.stableEnd ?? null) : null,
     };
+  }
+
+  #followCommit(
+    committed: number,
+    isTruncated: boolean,
+    wasBehind: boolean,
+    { mayBeReset }: Moment,
+  ): void {
+    const deletions = this.#deletions;
+    const isFirstCommit = this.#committed === NO_COMMIT && committed !== NO_COMMIT;
+    if (Number.isNaN(this.#end) || isTruncated) deletions.restartAt(this.#position, false);
+    else if (committed < this.#committed) deletions.restartAt(this.#position, true);
+    else if (isFirstCommit) deletions.restartAt(committed, mayBeReset);
+    else if (committed === NO_COMMIT) {
+      if (this.#endWhenAssigned === this.#position) deletions.advanceTo(this.#position, false);
+    } else deletions.advanceTo(committed, wasBehind && !mayBeReset && !this.#isRepartition);
+  }
+
+  #findDeletion(start: Offset | undefined): OffsetRange | undefined {
+    const isCommitted = this.#committed !== NO_COMMIT;
+    let passedTo = typeof start === 'number' ? start : undefined;
+    if (this.#isRepartition) {
+      // Kafka Streams purges what it has committed, and a transaction's offsets can become visible
+      // after that. The start is therefore compared with the commit of the next sample.
+      const next = passedTo !== undefined && passedTo > this.#committed ? passedTo : undefined;
+      passedTo = this.#purgedTo ?? (next === undefined ? passedTo : undefined);
+      this.#purgedTo = next;
+    } else if (!isCommitted && this.readsOldRecords) {
+      // A new group has no claim to the old records that retention deletes before it gets to them.
+      return undefined;
+    }
+    return passedTo === undefined ? undefined : this.#deletions.check(passedTo, isCommitted);
   }
 
   #findWait(moment: Moment): Wait {

@@ -59,6 +59,12 @@ export class RecentPoints {
     this.#hasCommitted.fill(0, task * SLOTS, (task + 1) * SLOTS);
   }
 
+  /** Removes deleted records from the earlier backlogs, so that they do not count as processed. */
+  discount(task: number, records: number): void {
+    for (let index = task * SLOTS; index < (task + 1) * SLOTS; index++)
+      this.#backlog[index] = (this.#backlog[index] ?? 0) - records;
+  }
+
   /** Oldest first. */
   of(task: number): Point[] {
     const points: Point[] = [];

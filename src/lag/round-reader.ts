@@ -1,4 +1,5 @@
 import type { InputTopic } from './inputs.ts';
+import type { LogStarts } from './log-starts.ts';
 import type { Moment, PartitionTracker, Reading } from './partition-tracker.ts';
 import { NO_COMMIT, type Offset, type OffsetSource, type Unknown } from './ports.ts';
 
@@ -7,9 +8,11 @@ const NOT_READ: Unknown = { reason: 'the cluster returned no offset' };
 /** Reads the offsets for the groups that are sampled together. They share each topic's ends. */
 export class RoundReader {
   readonly #source: OffsetSource;
+  readonly #starts: LogStarts;
   readonly #ends = new Map<string, Promise<readonly Offset[]>>();
 
-  constructor(source: OffsetSource) {
+  constructor(source: OffsetSource, starts: LogStarts) {
+    this.#starts = starts;
     this.#source = source;
   }
 
@@ -17,7 +20,7 @@ export class RoundReader {
   async read(
     groupId: string,
     { name, topicId, isPattern }: InputTopic,
-    trackers: readonly PartitionTracker[],
+    trackers: readonly (PartitionTracker | undefined)[],
     moment: Moment,
   ): Promise<(partition: number) => Reading> {
     if (topicId === undefined) {
@@ -28,20 +31,29 @@ export class RoundReader {
       return () => ({ committed: missing, start: missing, end: missing });
     }
     const all = trackers.map((_, partition) => partition);
-    const [committed, ends] = await Promise.all([
+    const [committed, ends, knownStarts = []] = await Promise.all([
       this.#source.committedOffsets(groupId, name, all),
       this.#endsOf(name, all),
+      this.#starts.get(name),
     ]);
     const reachable = all.filter((partition) => typeof ends[partition] === 'number');
     const suspects = reachable.filter((p) => trackers[p]?.isSuspect(committed[p], moment));
     const uncommitted = reachable.filter((p) => committed[p] === NO_COMMIT && ends[p] !== 0);
+    const unasked = [...new Set([...uncommitted, ...suspects])].filter(
+      (partition) => knownStarts[partition] === undefined,
+    );
     const [starts, stableEnds] = await Promise.all([
-      this.#byPartition('start', name, [...new Set([...uncommitted, ...suspects])]),
+      this.#byPartition('start', name, unasked),
       this.#byPartition('stable', name, suspects),
     ]);
+    const startOf = (partition: number) => knownStarts[partition] ?? starts.get(partition);
+    // Records may have been committed and then deleted between the two reads.
+    const confirmed = reachable.some((p) => trackers[p]?.showsDeletion(committed[p], startOf(p)))
+      ? await this.#source.committedOffsets(groupId, name, all)
+      : committed;
     const inspect = async (partition: number): Promise<void> => {
       const tracker = trackers[partition] as PartitionTracker;
-      const [start, stable] = [starts.get(partition), stableEnds.get(partition)];
+      const [start, stable] = [startOf(partition), stableEnds.get(partition)];
       if (typeof start !== 'number' || typeof stable !== 'number') return;
       tracker.inspect(start, stable, ends[partition] as number, moment);
       if (!tracker.needsSearch(moment)) return;
@@ -51,8 +63,8 @@ export class RoundReader {
     };
     await Promise.all(suspects.map(inspect));
     return (partition) => ({
-      committed: committed[partition] ?? NOT_READ,
-      start: starts.get(partition) ?? 0,
+      committed: confirmed[partition] ?? NOT_READ,
+      start: startOf(partition),
       end: ends[partition] ?? NOT_READ,
     });
   }

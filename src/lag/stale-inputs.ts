@@ -1,10 +1,11 @@
 /** Compares what the stale owner of a task reads with what the group's topology gives that task. */
 
 import type { GroupView } from '../../actors/group-coordinator.ts';
+import type { Group } from '../../machines/model/group.ts';
 import type { Subtopology } from '../../machines/model/topology.ts';
-import { subtopologiesById } from '../../machines/topology/conflicts.ts';
+import { namesOf, subtopologiesById } from '../../machines/topology/conflicts.ts';
 import { effectiveTopology } from '../../machines/topology/resolve-topology.ts';
-import { topologyAt } from '../../machines/topology/stored-topologies.ts';
+import { topologyAt, withdrawnTopologies } from '../../machines/topology/stored-topologies.ts';
 
 /** The partitions of each topic, which are also those of their tasks. */
 type PartitionsByTopic = Map<string, Set<number>>;
@@ -51,6 +52,21 @@ export function findStaleInputs({ group, transient }: GroupView): ReadonlyMap<st
     }
   }
   return found;
+}
+
+/** Lists the repartition topics of each withdrawn topology that no running topology uses. */
+export function findWithdrawnTopics(
+  group: Group,
+): readonly { readonly epoch: number; readonly names: readonly string[] }[] {
+  const withdrawn = withdrawnTopologies(group);
+  if (withdrawn.length === 0) return [];
+  const epochs = [group.topology?.epoch, ...group.membersByTopologyEpoch.keys()];
+  const running = epochs.flatMap((epoch) => topologyAt(group, Number(epoch)) ?? []);
+  const inUse = new Set(running.flatMap((topology) => [...namesOf(topology)]));
+  return withdrawn.map((topology) => ({
+    epoch: topology.epoch,
+    names: [...namesOf(topology, 'repartition source')].filter((name) => !inUse.has(name)),
+  }));
 }
 
 function add(byTopic: PartitionsByTopic, name: string, partitions: readonly number[]): void {

@@ -1,7 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { taskKey } from '../../machines/model/task-list.ts';
 import type { Work } from '../lib/time-slicer.ts';
+import type { Deletion } from './deletion-log.ts';
 import type { InputTopic, SubtopologyInputs } from './inputs.ts';
+import type { StartRequest } from './log-starts.ts';
 import { type Moment, PartitionTracker, type Reading } from './partition-tracker.ts';
 import { RecentPoints } from './recent-points.ts';
 import type { RoundReader } from './round-reader.ts';
@@ -12,7 +14,12 @@ import type { ChangelogTransaction, TaskLag } from './types.ts';
 export const HISTORY_MINUTES = 60;
 export const TASKS_PER_STEP = 16;
 
-type Input = InputTopic & { readonly partitions: readonly PartitionTracker[] };
+type Input = InputTopic & {
+  readonly partitions: readonly PartitionTracker[];
+  readonly startRequest: StartRequest;
+  /** What waited when the topic was last seen. A missing topic may only be hidden from Headgate. */
+  readonly lastWaiting: readonly Deletion[];
+};
 export type Readings = readonly ((partition: number) => Reading)[];
 
 /** Holds the state of a subtopology's tasks for as long as its input topics stay the same. */
@@ -20,6 +27,8 @@ export class SubtopologyTracker {
   readonly subtopologyId: string;
   readonly tasks: TaskTracker[] = [];
   readonly changelogs: SubtopologyInputs['changelogs'];
+  /** The deletions that have been found. The group's tracker removes them. */
+  readonly deletions: Deletion[] = [];
   readonly #inputs: readonly Input[];
   readonly #recent: RecentPoints;
   /** Each task's lag in each minute. Single precision is enough for a chart. */
@@ -29,7 +38,7 @@ export class SubtopologyTracker {
   constructor(
     { subtopologyId, topics, changelogs }: SubtopologyInputs,
     previous: SubtopologyTracker | undefined,
-    wallMs: number,
+    { nowMs, wallMs }: Moment,
   ) {
     this.subtopologyId = subtopologyId;
     this.changelogs = changelogs;
@@ -41,9 +50,21 @@ export class SubtopologyTracker {
       // An unread partition is not observed, so its earlier state would later look like a stall.
       const partitions = Array.from(
         { length },
-        (_, i) => (topic.unread?.has(i) ? undefined : kept?.[i]) ?? new PartitionTracker(),
+        (_, i) =>
+          (topic.unread?.has(i) ? undefined : kept?.[i]) ??
+          new PartitionTracker(topic.isRepartition),
       );
-      return { ...topic, partitions };
+      const waiting = input === undefined || kept ? [] : this.#waitingIn(input);
+      const isMissing = topic.topicId === undefined;
+      for (const deletion of isMissing ? [] : waiting)
+        if (deletion.input.topicId !== topic.topicId) this.deletions.push(deletion);
+      const startRequest = {
+        topic: topic.name,
+        partitionCount: length,
+        isUrgent: false,
+        readAtMs: nowMs,
+      };
+      return { ...topic, partitions, startRequest, lastWaiting: isMissing ? waiting : [] };
     });
     const taskCount = topics.reduce((most, topic) => Math.max(most, topic.partitionCount), 0);
     this.#recent = new RecentPoints(taskCount, previous ? previous.#recent : undefined);
@@ -74,6 +95,12 @@ export class SubtopologyTracker {
           isDeepStrictEqual(input.unread, unread)
         );
       })
+    );
+  }
+
+  startRequests(): readonly StartRequest[] {
+    return this.#inputs.flatMap(({ topicId, startRequest }) =>
+      topicId === undefined ? [] : startRequest,
     );
   }
 
@@ -110,6 +137,7 @@ export class SubtopologyTracker {
       if (!Number.isNaN(total)) ends.set(taskKey(this.subtopologyId, index), total);
       if (index % TASKS_PER_STEP === 0) yield;
     }
+    for (const input of this.#inputs) this.#collectDeletions(input);
   }
 
   /** Adds each task to `tasks` by its id. */
@@ -154,6 +182,32 @@ export class SubtopologyTracker {
         totals[slot] = (totals[slot] ?? 0) + (this.#history[index * HISTORY_MINUTES + slot] ?? 0);
       yield;
     }
+  }
+
+  #collectDeletions(input: Input): void {
+    const { partitions, startRequest } = input;
+    startRequest.isUrgent = false;
+    partitions.forEach((tracker, partition) => {
+      startRequest.isUrgent ||= tracker.needsStart(this.tasks[partition]?.isBehind === true);
+      if (tracker.deleted === undefined) return;
+      const task = taskKey(this.subtopologyId, partition);
+      this.deletions.push({ input, partition, task, ...tracker.deleted });
+    });
+  }
+
+  /** A repartition topic does not count, because the reset of an application deletes it on purpose. */
+  #waitingIn({
+    name,
+    topicId,
+    isRepartition,
+    partitions,
+    lastWaiting,
+  }: Input): readonly Deletion[] {
+    if (topicId === undefined || isRepartition) return lastWaiting;
+    return partitions.flatMap(({ waitingRange }, partition) => {
+      const task = taskKey(this.subtopologyId, partition);
+      return waitingRange ? { input: { name, topicId }, partition, task, ...waitingRange } : [];
+    });
   }
 
   #inputsOf(task: number): readonly Input[] {

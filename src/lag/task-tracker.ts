@@ -95,8 +95,8 @@ export class TaskTracker {
   update(readings: readonly Reading[], recent: RecentPoints, index: number, moment: Moment): void {
     this.previousProgress = this.progress;
     this.#previousSinceMs = this.progressSinceMs;
-    this.isBehind = this.isAwaitingTurn = false;
     const { hasCommitted, hasGoneBack } = this.#observe(readings, moment);
+    this.isBehind = this.isAwaitingTurn = false;
     if (hasGoneBack) {
       recent.forgetBacklogs(index);
       this.#oldestAtMs = Number.NEGATIVE_INFINITY;
@@ -111,11 +111,12 @@ export class TaskTracker {
         this.#timeWait('nothing', false, moment);
       return;
     }
-    let [backlog, rank] = [0, 0];
+    let [backlog, deleted, rank] = [0, 0, 0];
     this.#workRecords = this.#blockedRecords = 0;
     for (const partition of this.partitions) {
       // An unknown partition keeps its last backlog, so that it does not disturb the trend.
       backlog += partition.backlog;
+      if (partition.deleted) deleted += partition.deleted.to - partition.deleted.from;
       if (!isKnown(partition)) continue;
       rank = Math.max(rank, WAITS.indexOf(partition.classify(moment, this.commitSeenAtMs)));
       this.#workRecords += partition.workRecords;
@@ -124,6 +125,9 @@ export class TaskTracker {
     const wait = WAITS[rank] as Wait;
     const wasOverdue = this.isCommitOverdue;
     this.#timeWait(wait, hasCommitted, moment);
+    // A deletion that was confirmed late has left the backlog in an earlier sample.
+    const vanished = Math.min(deleted, this.#input - backlog - this.#processed);
+    if (vanished > 0) recent.discount(index, vanished);
     recent.set(index, this.#input, backlog, hasCommitted);
     const points = recent.of(index);
     const now = points.at(-1) as Point;
@@ -169,10 +173,11 @@ export class TaskTracker {
     moment: Moment,
   ): { hasCommitted: boolean; hasGoneBack: boolean } {
     let [hasCommitted, hasGoneBack] = [false, false];
+    const wasBehind = this.isBehind && this.progress !== 'unknown';
     this.#records = 0;
     this.#unknownReason = null;
     this.partitions.forEach((partition, index) => {
-      const change = partition.observe(readings[index] as Reading, moment);
+      const change = partition.observe(readings[index] as Reading, moment, wasBehind);
       this.#input += change.input;
       hasCommitted ||= change.hasCommitted;
       hasGoneBack ||= change.hasGoneBack;

@@ -7,7 +7,10 @@
 
 /** The lag of a partition or task, or the total of several tasks. */
 export type Lag = {
-  /** Log end offsets less committed offsets. A partition without a commit counts from its start. */
+  /**
+   * Log end offsets less committed offsets. A partition counts from its start if it has no commit,
+   * or if the records at its commit have been deleted.
+   */
   readonly records: number | null;
   /** The part of `records` that the application can process now. */
   readonly workRecords: number | null;
@@ -95,6 +98,31 @@ export type TaskLag = Lag & {
   readonly partitions: readonly PartitionLag[];
 };
 
+type InputPartition = {
+  readonly topic: string;
+  readonly partition: number;
+  /** Undefined if only a withdrawn topology has the topic. */
+  readonly task: string | undefined;
+};
+
+/** A partition that holds records, or may do so, and that no member reads. */
+export type UnreadPartition = InputPartition & { readonly records: number | null };
+
+/** Up to `records` of the offsets in this range were deleted before the group had committed them. */
+export type DeletedRange = InputPartition & {
+  readonly firstOffset: number;
+  readonly lastOffset: number;
+  readonly records: number;
+};
+
+export type Deletions = {
+  readonly records: number;
+  /** When the latest deletion was noticed. */
+  readonly atMs: number;
+  /** One for each partition, largest first. */
+  readonly ranges: readonly DeletedRange[];
+};
+
 /** The latest sample of a group. */
 export type LagSample = Lag & {
   readonly measuredAtMs: number;
@@ -102,6 +130,11 @@ export type LagSample = Lag & {
   readonly unknownSinceMs: number | undefined;
   readonly uncommittedPartitions: number;
   readonly progress: ProgressCounts;
+  readonly unread?: readonly UnreadPartition[] | undefined;
+  /** Present for an hour after waiting input was deleted. */
+  readonly deletions?: Deletions | undefined;
+  /** The records of all deletions since sampling began. */
+  readonly deletedRecords?: number;
   readonly tasks: readonly TaskLag[];
 };
 

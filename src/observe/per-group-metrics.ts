@@ -25,6 +25,8 @@ export type GroupHealth = {
   readonly lagRecords: number | null;
   readonly behindMs: number | null;
   readonly stalledTasks: number | null;
+  /** Absent if the group's lag is not sampled. */
+  readonly deletedRecords?: number | undefined;
   /** Absent for a classic group. */
   readonly pauses?: { readonly taskMs: number; readonly incomplete: number };
 };
@@ -67,6 +69,11 @@ const FAMILIES: readonly Family[] = [
     'headgate_group_stalled_tasks',
     'Tasks whose records have waited too long for a commit',
     ({ stalledTasks }) => [{ value: stalledTasks }],
+  ],
+  [
+    'headgate_group_deleted_records_total',
+    'Input records that may have been deleted before they were processed. This is an upper bound.',
+    ({ deletedRecords }) => [{ value: deletedRecords ?? null }],
   ],
   [
     'headgate_group_paused_task_seconds_total',

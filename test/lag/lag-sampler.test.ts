@@ -130,7 +130,7 @@ describe('LagSampler', () => {
     sampler.subscribe((id) => sampled.push(id));
     await simulation.run(16);
     expect(sampled).to.deep.equal(['g', 'z', 'g', 'z']);
-    expect(simulation.calls).to.deep.equal(['end', 'end']);
+    expect(simulation.calls).to.deep.equal(['end', 'start', 'end']);
   });
 
   it('drops a group that is deleted or lost with its shard, or when sampling is off', async () => {

@@ -49,6 +49,8 @@ export class Simulation {
   readonly log = new RecordingLogger();
   readonly sampler: LagSampler;
   readonly calls: string[] = [];
+  /** The number of deleted records in each journal entry. */
+  readonly journaled: number[] = [];
   intervalMs = 15_000;
   mayRead = true;
   second = 0;
@@ -109,6 +111,7 @@ export class Simulation {
         },
       },
       intervalMsOf: () => this.intervalMs,
+      onDeletions: (_, { records }) => this.journaled.push(records),
       clock: this.clock,
       log: this.log,
     });

@@ -3,7 +3,7 @@ import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { newMember } from '../../machines/model/empty.ts';
 import { NO_HELD_TASKS } from '../../machines/model/tasks.ts';
 import { NO_COMMIT } from '../../src/lag/ports.ts';
-import { workOf } from '../../src/lag/verdict.ts';
+import { withUncountedRecords, workOf } from '../../src/lag/verdict.ts';
 import { subtopology } from '../support/machines/topology-samples.ts';
 import { Simulation } from './simulation.ts';
 
@@ -38,7 +38,79 @@ async function run(simulation: Simulation, ...processed: string[]) {
   );
 }
 
+const IDLE = { severity: 'ok', text: 'g is idle: no records are waiting.' } as const;
+
+/** Returns the verdict on a group whose tasks are idle. */
+function verdictOn({ sample }: Simulation) {
+  expect(sample.progress).to.have.all.keys('idle');
+  return withUncountedRecords(IDLE, 'g', new Set(sample.tasks.map(({ task }) => task)), sample);
+}
+
+/** Starts a rollout whose new version also reads a repartition topic. */
+function addRepartition(): Simulation {
+  const simulation = new Simulation(2);
+  simulation.createTopic('keys', 2, NO_COMMIT);
+  const topic = { name: 'keys', partitions: 0, replicationFactor: 0, topicConfigs: [] };
+  const added = subtopology('0', { sourceTopics: ['in'], repartitionSourceTopics: [topic] });
+  const topology = { epoch: 1, subtopologies: [added] };
+  simulation.changeGroup({ topology, otherTopologies: [reading(0, 'in')] });
+  own(simulation, 0, 1);
+  return simulation;
+}
+
 describe('lag during a rollout', () => {
+  it('is not idle until the records of an unread partition have been committed', async () => {
+    const simulation = addRepartition();
+    const partition = simulation.partition(0, 'keys');
+    await simulation.run(30);
+    expect(verdictOn(simulation)).to.deep.equal(IDLE);
+    partition.end = 24;
+    await simulation.run(120);
+    expect(verdictOn(simulation)).to.deep.equal({
+      severity: 'info',
+      text: 'g is behind: 24 records wait in 1 partition of keys that nobody reads. Complete the rollout.',
+    });
+    partition.failure = { reason: 'no leader' };
+    await simulation.run(15);
+    expect(verdictOn(simulation).text).to.include('records may wait');
+    partition.failure = undefined;
+
+    own(simulation, 1, 1);
+    const seen = await simulation.run(60);
+    expect(new Set(seen.map(({ workRecords }) => workRecords))).to.deep.equal(new Set([24]));
+    partition.committed = 24;
+    await simulation.run(15);
+    expect(verdictOn(simulation)).to.deep.equal(IDLE);
+  });
+
+  it('is not idle while a withdrawn repartition topic has more than markers', async () => {
+    const simulation = addRepartition();
+    const otherTopologies = [simulation.groups.get('g')?.group.topology ?? expect.fail()];
+    simulation.changeGroup({ topology: reading(0, 'in'), otherTopologies });
+    own(simulation, 0, 0);
+    Object.assign(simulation.partition(1, 'keys'), { committed: 9, end: 9 }).appendNonRecords(1);
+    await simulation.run(45);
+    expect(verdictOn(simulation)).to.deep.equal(IDLE);
+    simulation.partition(0, 'keys').end = 1;
+    await simulation.run(60);
+    expect(verdictOn(simulation).text).to.equal(
+      'g is behind: 1 record waits in 1 partition of keys that nobody reads. Deploy the withdrawn version again to read them.',
+    );
+    simulation.topics.delete('keys');
+    await simulation.run(15);
+    expect(verdictOn(simulation)).to.deep.equal(IDLE);
+  });
+
+  it('counts the records that are deleted from an unread partition once', async () => {
+    const simulation = addRepartition();
+    Object.assign(simulation.partition(0, 'keys'), { committed: 10, start: 60, end: 90 });
+    await simulation.run(60);
+    expect(simulation.sample.deletedRecords).to.equal(50);
+    own(simulation, 1, 1);
+    await simulation.run(60);
+    expect(simulation.sample).to.include({ deletedRecords: 50, records: 30 });
+  });
+
   it('counts an added input only while its task has an owner that reads it', async () => {
     const simulation = new Simulation(2);
     simulation.createTopic('extra', 2, NO_COMMIT);

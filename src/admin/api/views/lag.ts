@@ -14,7 +14,7 @@ import type {
   TaskLag,
   TaskLagRow,
 } from '../../../lag/types.ts';
-import { subjectOf, verdictOf } from '../../../lag/verdict.ts';
+import { subjectOf, verdictOf, withUncountedRecords } from '../../../lag/verdict.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
 import { limit, type QueryValues, text } from '../../parameters.ts';
@@ -95,10 +95,13 @@ export function* lagView(
   const obstacle = 'inputs' in subject ? undefined : obstacleOf(subject);
   const owners = selected.flatMap(({ task }) => holders.get(task)?.owner ?? []);
   const absence = 'inputs' in subject ? absenceOf(groupId, owners, dependencies) : undefined;
+  const name = subjectOf(groupId, query);
+  const taskIds = new Set(selected.map(({ task }) => task));
+  const verdict = verdictOf(name, selected, total, obstacle, absence);
   return {
     nowMs: clock.nowMs(),
     measuredAtMs: sample?.measuredAtMs ?? null,
-    verdict: verdictOf(subjectOf(groupId, query), selected, total, obstacle, absence),
+    verdict: withUncountedRecords(verdict, name, taskIds, sample),
     total,
     uncommittedPartitions,
     taskCount: selected.length,
@@ -109,10 +112,7 @@ export function* lagView(
     })),
     members: members.sort(byLag),
     subtopologies: subtopologies.sort(byLag),
-    history:
-      selected.length === 0
-        ? []
-        : yield* lag.history(groupId, new Set(selected.map(({ task }) => task))),
+    history: selected.length === 0 ? [] : yield* lag.history(groupId, taskIds),
   };
 }
 
