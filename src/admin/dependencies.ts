@@ -36,6 +36,14 @@ export type InspectedShard = Pick<
   'shard' | 'state' | 'timers' | 'transitions' | 'limits'
 >;
 
+/** The latest period in which no broker answered this instance. */
+export type Outage = {
+  /** 0 while it lasts, and infinite if there has been none. */
+  readonly endedMsAgo: number;
+  /** Whether a broker responds, but Headgate's own login fails. */
+  readonly isLockedOut: boolean;
+};
+
 /** The components of this instance that the admin routes use. */
 export type AdminDependencies = {
   readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'problem' | 'shards'>;
@@ -46,7 +54,7 @@ export type AdminDependencies = {
   readonly groupConfigs?: Pick<ConfigResources, 'describe'>;
   readonly behaviour: Behaviour;
   readonly drainExpiryMs: number;
-  readonly history: Pick<HistoryRecorder, 'subscribe' | 'recentPauses'>;
+  readonly history: Pick<HistoryRecorder, 'subscribe' | 'recentPauses' | 'failures'>;
   readonly journal: JournalReader;
   readonly topics: TopicLookup & Partial<Pick<UpstreamTopics, 'authorizationFailure'>>;
   readonly topicCreator: Pick<TopicCreatorPort, 'failures'>;
@@ -68,6 +76,8 @@ export type AdminDependencies = {
   readonly metrics: { readonly contentType: string; text(): Promise<string> };
   /** Whether the gateway can reach its cluster. Always true in standalone mode. */
   readonly upstreamReached: () => boolean;
+  /** Undefined in standalone mode. */
+  readonly outage?: (() => Outage) | undefined;
   /** Whether this instance has joined the others and is not stopping. Undefined with a local store. */
   readonly hasJoined?: () => boolean | undefined;
   /** The advertised addresses, starting with the bootstrap address. */

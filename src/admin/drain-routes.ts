@@ -9,6 +9,7 @@ import type {
 import { ROLES } from '../../machines/model/tasks.ts';
 import { markedProcesses } from '../../machines/state/draining.ts';
 import { mapInSteps, requestSlicer } from '../lib/time-slicer.ts';
+import { withFailingReceivers } from './api/diagnosis/failing-instance.ts';
 import type { DrainBody, DrainResponse, DrainWait, ProcessDrain } from './api/types.ts';
 import { drainView } from './api/views/drains.ts';
 import { namesOf } from './api/views/members.ts';
@@ -181,8 +182,11 @@ async function toResponse(
       code: 'unavailable',
     });
   const names = await requestSlicer.run(namesOf(view.group));
+  const failing = dependencies.observer?.of(view).failing;
   const processes = await requestSlicer.run(
-    mapInSteps(outcome.processes, (progress) => drainView(progress, names)),
+    mapInSteps(outcome.processes, (progress) =>
+      withFailingReceivers(drainView(progress, names), progress, view.group, failing),
+    ),
   );
   // `safe` comes first, so that a shell script can match the start of the body.
   return { safe: outcome.isSafe, groupId, processes, warnings: outcome.warnings };

@@ -9,6 +9,7 @@ import { clientHost } from '../lib/client-host.ts';
 import { systemClock } from '../lib/clock.ts';
 import { requestSlicer } from '../lib/time-slicer.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
+import { outageText } from './api/diagnosis/outage-finding.ts';
 import { AuditLog } from './audit-log.ts';
 import { CONSOLE_REDIRECT, isFromBrowser } from './console-assets.ts';
 import { checkHost } from './host-check.ts';
@@ -97,7 +98,12 @@ export async function attachApp(server: Server, options: AdminOptions): Promise<
         const closed = new AbortController();
         reply.raw.once('close', () => closed.abort(ABANDONED));
         const request = parseRequest(route, url, body, closed.signal);
-        return respond(reply, await handleWithTimeout(route, request, options));
+        return respond(
+          reply,
+          await handleWithTimeout(route, request, options).catch((error: unknown) => {
+            throw withOutageCause(error, options);
+          }),
+        );
       },
     });
   }
@@ -170,6 +176,15 @@ async function handleWithTimeout(
   // A stream that becomes ready after the timeout has no reader to release it.
   pending.then(({ body }) => body instanceof Readable && body.destroy()).catch(() => undefined);
   throw new HttpError(503, `The request timed out after ${timeoutMs} ms`, { code: 'unavailable' });
+}
+
+/** With the Kafka store, the shards go away with the brokers, so no diagnosis can name the cause. */
+function withOutageCause(error: unknown, options: AdminOptions): unknown {
+  const outage = options.outage?.();
+  if (!(error instanceof HttpError) || error.status !== 503 || outage?.endedMsAgo !== 0)
+    return error;
+  const message = `At present, ${outageText(outage)}. ${error.message}`;
+  return new HttpError(503, message, { ...error.body, cause: error });
 }
 
 async function handleInScope(

@@ -118,6 +118,7 @@ export async function startAdmin(
 function toDependencies(config: Config, components: Components): Omit<AdminDependencies, 'live'> {
   const { router, storage, mode, ha, relay, listeners } = components;
   const { settings, history, pool, classic, descriptions, metrics, log } = components;
+  const { gateway } = mode;
   return {
     coordinator: router,
     shards: components.shards.all,
@@ -140,6 +141,9 @@ function toDependencies(config: Config, components: Components): Omit<AdminDepen
     backup: storage.backup,
     metrics,
     upstreamReached: () => reachesUpstream(mode, relay),
+    outage:
+      gateway &&
+      (() => ({ endedMsAgo: gateway.msSinceUnreachable(), isLockedOut: gateway.isLockedOut() })),
     hasJoined: () => ha?.ownership.isRunning,
     addresses: () => listeners.addresses(),
     clock: systemClock,

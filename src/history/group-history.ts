@@ -13,10 +13,12 @@ import type { Member } from '../../machines/model/member.ts';
 import { subtractTasks, taskKeys, unionTasks } from '../../machines/model/task-list.ts';
 import { NO_TASKS, ROLES, type Role, type TaskList } from '../../machines/model/tasks.ts';
 import { describeTransition } from './describe-transition.ts';
+import { InstanceFailures } from './instance-failures.ts';
 import { generatedIdsIn, isGenerated, MemberNames } from './member-names.ts';
 import { MoveTracker } from './move-tracker.ts';
 import { PauseTracker } from './pause-tracker.ts';
 import { advanceRebalance, type OpenRebalance } from './rebalances.ts';
+import { recordFailures, recordStaticLeave } from './record-failures.ts';
 import { describeRemoval, findTrigger, isWarmupStep, removalCause } from './triggers.ts';
 
 type MutableEntry = { -readonly [Key in keyof UnwordedEntry]: UnwordedEntry[Key] };
@@ -29,6 +31,7 @@ const NO_MEMBERS = PersistentMap.empty<Member>();
  */
 export class GroupHistory {
   readonly pauses = new PauseTracker();
+  readonly failures = new InstanceFailures();
   readonly #settings: SettingsPort;
   readonly #tracksLag: boolean;
   readonly #names = new MemberNames();
@@ -56,6 +59,8 @@ export class GroupHistory {
     named.events = events;
     this.#shutdownRequester ??= shutdownRequesterIn(named);
     if (change.before === change.after) return named;
+    recordFailures(this.failures, named, change, this.#settings);
+    recordStaticLeave(this.failures, named, change, this.#names);
     events.push(...this.#groupEvents(named, change));
     events.push(...this.#moves.complete(events));
     events.push(...this.#rebalanceEvents(named, change));

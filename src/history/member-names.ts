@@ -57,6 +57,11 @@ export class MemberNames {
     return this.#counts.get(name) === 1 ? name : qualify({ memberId, name }).name;
   }
 
+  /** Like {@link nameOf}, for a text about a plan that can outlast the member. */
+  labelOf(memberId: string): string {
+    return this.#baseNames.has(memberId) ? this.nameOf(memberId) : 'a former member';
+  }
+
   refOf(memberId: string): MemberRef {
     return { memberId, name: this.nameOf(memberId) };
   }

@@ -10,6 +10,7 @@ import type {
 } from '../../actors/ports.ts';
 import type { JournalEvent } from '../../machines/explain/events.ts';
 import { GroupHistory, withoutChange } from './group-history.ts';
+import type { InstanceFailures } from './instance-failures.ts';
 import type { MeasuredPause, PauseTotals } from './pause-tracker.ts';
 import { RejoinTracker } from './rejoin-tracker.ts';
 
@@ -71,6 +72,10 @@ export class HistoryRecorder implements JournalPort {
   /** Returns a group's pauses that are in progress or have just ended. */
   recentPauses(groupId: string, nowMs: number): readonly MeasuredPause[] {
     return this.#groups.get(groupId)?.pauses.recent(nowMs) ?? [];
+  }
+
+  failures(groupId: string): Pick<InstanceFailures, 'find'> | undefined {
+    return this.#groups.get(groupId)?.failures;
   }
 
   pauseTotals(groupId: string): Readonly<PauseTotals> {

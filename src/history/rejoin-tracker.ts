@@ -3,14 +3,13 @@ import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
 import { heldTasks } from './group-history.ts';
+import { REPLACEMENT_MS } from './thread-replacements.ts';
 
 const REPEATED_REJOINS = 3;
 /** A count survives this long, which covers a thread that keeps exceeding its poll interval. */
 const RETENTION_MS = 15 * 60_000;
 const QUIET_MIN_MS = 60_000;
 const MEMBERS_PER_GROUP_MAX = 200;
-/** A failing thread starts its replacement, and leaves once it has closed its tasks. */
-const REPLACEMENT_MS = 30_000;
 const NEWCOMERS_MAX = 1_000;
 
 export const REJOIN_ADVICE =

@@ -78,6 +78,8 @@ describe('a drain in direct mode while brokers are down', () => {
       const metrics = await (await fetch(`${instance.adminUrl}/metrics`)).text();
       return metrics.includes('broker_problem{node_id="2",reason="unreachable"} 1');
     });
+    const { diagnosis } = await instance.get<OverviewResponse>('/api/group?group=orders');
+    expect(diagnosis.findings.map(({ kind }) => kind)).to.not.include('brokersUnreachable');
     await expectDrained();
   });
 
@@ -102,6 +104,7 @@ describe('a drain in direct mode while brokers are down', () => {
     expect(pending.holds?.map(({ reason }) => reason)).to.deep.equal(['brokersUnreachable']);
     const { diagnosis } = await instance.get<OverviewResponse>('/api/group?group=orders');
     const findings = diagnosis.findings.map((finding) => finding.text);
+    expect(findings[0]).to.equal('no broker is reachable');
     expect(findings).to.include(`1 task is held, because ${text}`);
     expect(app.activeCount('a')).to.equal(1);
     await Promise.all(brokers.map((broker) => broker.restart()));

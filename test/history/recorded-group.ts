@@ -25,6 +25,8 @@ export class RecordedGroup {
   /** Whether requests come from the Java library. */
   isDirect = false;
   apiVersion = 1;
+  /** Overrides the client id of member N. */
+  readonly clientIds = new Map<number, string>();
   #joins = 0;
 
   private constructor(settings: HarnessOptions['settings'] = {}) {
@@ -91,7 +93,7 @@ export class RecordedGroup {
   ): Promise<void> {
     const member = this.members.get(n) ?? expect.fail(`Member ${n} is not running`);
     const client = {
-      clientId: `orders-${n}-StreamThread-1-consumer`,
+      clientId: this.clientIds.get(n) ?? `orders-${n}-StreamThread-1-consumer`,
       clientHost: `/192.0.2.${n}`,
       apiVersion: this.apiVersion,
       connectionId: n,

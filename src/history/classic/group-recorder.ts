@@ -3,6 +3,7 @@ import type { MemberIdentity, Trigger } from '../../../machines/explain/events.t
 import type { GroupState } from '../../../machines/model/group.ts';
 import { NOTE } from '../../../machines/model/line-facts.ts';
 import { mapInSteps, type Work } from '../../lib/time-slicer.ts';
+import { InstanceFailures, type Roster } from '../instance-failures.ts';
 import { summarizeTriggers } from '../move-tracker.ts';
 import { advanceRebalance, type OpenRebalance } from '../rebalances.ts';
 import { type Generation, type GenerationMember, memberKey } from './generation.ts';
@@ -56,6 +57,11 @@ const SECTIONS_PER_ENTRY = 50;
 export class GroupRecorder {
   readonly handovers = new Handovers();
   readonly storms = new RebalanceStorms();
+  readonly failures = new InstanceFailures();
+  readonly #roster: Roster = {
+    members: () => this.#members.values(),
+    hasProcess: (id) => [...this.#members.values()].some(({ processId }) => processId === id),
+  };
   readonly #groupId: string;
   readonly #contacts: ReadonlyMap<string, Contact>;
   readonly #write: (entry: JournalEntry) => void;
@@ -138,6 +144,7 @@ export class GroupRecorder {
     const grants = yield* mapInSteps(generation.members, (member): Section => {
       const before = this.#members.get(memberKey(member));
       const { because, facts, events } = changeSection('added', member, before);
+      if (before?.memberId !== member.memberId) this.#countJoin(member, before, atMs);
       const joins =
         before?.memberId === member.memberId
           ? []
@@ -191,6 +198,7 @@ export class GroupRecorder {
     });
     this.#members.delete(memberKey(member));
     this.storms.record(member, cause, atMs);
+    this.#countRemoval(member, removal.kind, atMs);
     const state = this.#members.size === 0 ? 'Empty' : 'Assigning';
     const entry = this.#entry('member removed', state, atMs, [
       this.#removalSection(member, removal),
@@ -207,6 +215,7 @@ export class GroupRecorder {
       clientId: this.#contacts.get(memberId)?.clientId ?? member.clientId,
     };
     this.#members.set(memberKey(member), successor);
+    this.#countJoin(successor, member, atMs);
     this.#gainedAtMs.set(memberKey(member), atMs);
     for (const task of member.active) this.handovers.noteAssigned(task, atMs);
     this.#write(
@@ -216,6 +225,16 @@ export class GroupRecorder {
         changeSection('added', successor),
       ]),
     );
+  }
+
+  #countJoin(member: GenerationMember, replaced: GenerationMember | undefined, atMs: number): void {
+    if (replaced !== undefined) this.#countRemoval(replaced, 'replaced', atMs);
+    this.failures.joined(this.identityOf(member), atMs, this.#roster);
+  }
+
+  #countRemoval(member: GenerationMember, reason: Removal['kind'], atMs: number): void {
+    const seenAtMs = this.#contacts.get(member.memberId)?.seenAtMs ?? atMs;
+    this.failures.removed(this.identityOf(member), reason, { atMs, seenAtMs }, this.#roster);
   }
 
   #triggers({ members }: Generation, round: Round, atMs: number): Trigger[] {

@@ -115,8 +115,9 @@ export class ObservedGroup {
   }
 
   get estimatedBytes(): number {
-    const { handovers, storms } = this.recorder;
-    const recordedBytes = handovers.size * TASK_BYTES + storms.size * MEMBER_BYTES;
+    const { handovers, storms, failures } = this.recorder;
+    const recordedBytes =
+      handovers.size * TASK_BYTES + (storms.size + failures.size) * MEMBER_BYTES;
     return this.#memberBytes + this.#inputBytes + (this.#proposal?.bytes ?? 0) + recordedBytes;
   }
 

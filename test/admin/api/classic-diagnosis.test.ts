@@ -21,6 +21,7 @@ class SampledGroup {
   settings = {} as GroupSettings;
   heartbeats = ['a'];
   disconnected: string[] = [];
+  outage = { endedMsAgo: Number.POSITIVE_INFINITY, isLockedOut: false };
 
   constructor(budget?: MemoryBudget) {
     const { simulation } = this;
@@ -35,6 +36,7 @@ class SampledGroup {
         disconnectedMemberIds: () => this.disconnected,
         waitingMessage: () => undefined,
       },
+      outage: () => this.outage,
       lag: simulation.sampler,
       settings: { group: () => this.settings },
       clock: this.played.clock,
@@ -113,6 +115,32 @@ describe('the diagnosis of a classic group', () => {
       settled: true,
     });
   });
+
+  it('blames an outage of the brokers for a closed connection', async () => {
+    const group = await started();
+    group.disconnected = ['a'];
+    group.outage.endedMsAgo = 0;
+    expect(group.view.diagnosis?.findings.map(({ text }) => text)).to.deep.equal([
+      'no broker is reachable',
+    ]);
+    group.outage.endedMsAgo = 5_000;
+    expect(group.view.verdict).to.equal('Unknown');
+    expect(group.view.headline).to.contain('the brokers were unreachable until 5 s ago');
+  });
+
+  for (const instance of [{}, { instanceId: 'b-1' }]) {
+    it(`names a ${'instanceId' in instance ? 'static' : 'dynamic'} instance that keeps restarting`, async () => {
+      const group = await started();
+      const b = { active: [1], clientId: 'b-StreamThread-1-consumer', ...instance };
+      for (let run = 0; run < 4; run++) {
+        expect(group.view.severity).to.not.equal('warning');
+        await group.played.round({ a: { owned: [0] }, [`b${run}`]: b });
+        await group.pass(50);
+      }
+      expect(group.view.verdict).to.equal('Degraded');
+      expect(group.view.headline).to.match(/^Stable: "b" at 192.0.2.1 keeps failing: .* 3 times/);
+    });
+  }
 
   it('is not Healthy once a member has closed its connection or all are silent', async () => {
     const group = await started();

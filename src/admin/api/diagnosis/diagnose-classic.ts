@@ -4,9 +4,11 @@ import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
 import type { Diagnosis } from '../types.ts';
+import { failingInstance, findFailing } from './failing-instance.ts';
 import { type Draft, duration, type Naming, toFindings } from './finding.ts';
 import { worstSeverity } from './finding-order.ts';
 import { lagFindings, unknownLag } from './lag-findings.ts';
+import { withOutage } from './outage-finding.ts';
 import { refusedJoin } from './refusal-finding.ts';
 import {
   classicStop,
@@ -20,8 +22,11 @@ import { mispartitionedTopics, missingSources, missingTopics } from './topic-fin
 
 type Dependencies = Pick<
   AdminDependencies,
-  'classic' | 'migrations' | 'lag' | 'refusals' | 'settings' | 'clock'
+  'classic' | 'migrations' | 'lag' | 'refusals' | 'outage' | 'settings' | 'clock'
 >;
+
+/** Each classic member chooses its session timeout, and this is the client's default. */
+const SESSION_TIMEOUT_MS = 45_000;
 
 /**
  * Diagnoses a group that the cluster coordinates, from its lag and its observed rebalances.
@@ -52,21 +57,24 @@ export function* diagnoseClassic(
   const stoppedAtMs = hasWaitingRecords(total)
     ? (group?.lastLeave?.atMs ?? group?.lastExpired?.seenAtMs)
     : undefined;
-  const findings = toFindings(
-    [
-      group && rebalanceStorm(group, nowMs),
-      ...(members.length === 0
-        ? stoppedFindings(examine(stop, tasks), [failure], tasks, naming)
-        : [failure, ...lagFindings(tasks, undefined, naming)]),
-      refusedJoin(dependencies.refusals?.latest(groupId, stoppedAtMs), nowMs),
-      absence === undefined
-        ? undefined
-        : { kind: 'disconnectedProcess', severity: 'info', text: absence },
-      // Nothing else is known about such a group, so its finding cannot wait.
-      unknownLag(total, tasks, group === undefined ? Number.POSITIVE_INFINITY : nowMs),
-    ],
-    naming,
-  );
+  const outage = dependencies.outage?.();
+  const drafts: readonly (Draft | undefined)[] = [
+    failingInstance(
+      findFailing(group?.recorder.failures, outage, SESSION_TIMEOUT_MS, nowMs),
+      nowMs,
+    ),
+    group && rebalanceStorm(group, nowMs),
+    ...(members.length === 0
+      ? stoppedFindings(examine(stop, tasks), [failure], tasks, naming)
+      : [failure, ...lagFindings(tasks, undefined, naming)]),
+    refusedJoin(dependencies.refusals?.latest(groupId, stoppedAtMs), nowMs),
+    absence === undefined
+      ? undefined
+      : { kind: 'disconnectedProcess', severity: 'info', text: absence },
+    // Nothing else is known about such a group, so its finding cannot wait.
+    unknownLag(total, tasks, group === undefined ? Number.POSITIVE_INFINITY : nowMs),
+  ];
+  const findings = toFindings(withOutage(drafts, outage, SESSION_TIMEOUT_MS), naming);
   const taskCount = members.reduce((sum, { active }) => sum + active.length, 0);
   const running = `${formatCount(members.length, 'member')} ${members.length === 1 ? 'runs' : 'run'} ${formatCount(taskCount, 'task')}`;
   const usual: Pick<Draft, 'severity' | 'text'> =

@@ -6,6 +6,7 @@ import type { Work } from '../../../lib/time-slicer.ts';
 import type { Diagnosis } from '../types.ts';
 import { namesOf } from '../views/members.ts';
 import { drainFindings } from './drain-findings.ts';
+import { failingInstance } from './failing-instance.ts';
 import { type Context, type DiagnosisInput, type Draft, toFindings } from './finding.ts';
 import { worstSeverity } from './finding-order.ts';
 import { groupFindings } from './group-findings.ts';
@@ -20,6 +21,7 @@ import {
   repeatedRejoin,
   unsafeChangelogs,
 } from './observed-findings.ts';
+import { withOutage } from './outage-finding.ts';
 import { placementFindings } from './placement-findings.ts';
 import { refusedJoin } from './refusal-finding.ts';
 import { doubtfulUpdate, hasStaleMembers, withdrawnTopics } from './rollout-findings.ts';
@@ -42,12 +44,14 @@ const ROLLOUT_STEP_MS = 120_000;
  * @param names Lets a caller that shows no text save the time and memory of naming the members.
  */
 export function* diagnose(input: DiagnosisInput, names?: MemberNames): Work<Diagnosis> {
-  const { group } = input;
+  const { group, observed, settings, nowMs } = input;
   const context = { ...input, names: names ?? (yield* namesOf(group)) };
   const isEmpty = group.members.size === 0;
   const tasks = yield* explainTasks(input);
   const drafts = isEmpty ? emptyFindings(context, tasks) : yield* runningFindings(context, tasks);
-  const findings = toFindings(drafts, context);
+  const all = [failingInstance(observed?.failing ?? [], nowMs), ...drafts];
+  const naming = { names: { nameOf: (id: string) => context.names.labelOf(id) }, nowMs };
+  const findings = toFindings(withOutage(all, observed?.outage, settings.sessionTimeoutMs), naming);
   const severity = worstSeverity(findings) ?? 'ok';
   const text = findings[0]?.text ?? healthyText(group);
   // Only a problem or the cause of the stop displaces the news that a group has no members.

@@ -4,6 +4,7 @@ import type { ProcessProgress } from '../../../../machines/model/drain.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
 import { drainView } from '../views/drains.ts';
+import { withFailingReceivers } from './failing-instance.ts';
 import { type Context, type Draft, duration, LISTED_MAX } from './finding.ts';
 import { stallText } from './warmup-finding.ts';
 
@@ -30,7 +31,14 @@ export function drainFindings(context: Context): readonly Draft[] {
 }
 
 function processFinding(progress: ProcessProgress, context: Context): Draft {
-  const { name, state, summary, waitingFor } = drainView(progress, context.names);
+  const { group, observed, names } = context;
+  const drain = withFailingReceivers(
+    drainView(progress, names),
+    progress,
+    group,
+    observed?.failing,
+  );
+  const { name, state, summary, waitingFor } = drain;
   const base = {
     text: `${name} ${summary}`,
     members: progress.memberIds.map((memberId) => ({ memberId })),

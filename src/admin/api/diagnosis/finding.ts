@@ -76,7 +76,7 @@ function toFinding(draft: Draft, { names, nowMs }: Naming): Finding {
 
 /** Returns "a", "a and b" or "a and 2 other members". */
 export function who(members: readonly Pick<Member, 'memberId'>[], { names }: Context): string {
-  const first = members.slice(0, 2).map(({ memberId }) => names.nameOf(memberId));
+  const first = members.slice(0, 2).map(({ memberId }) => names.labelOf(memberId));
   return members.length <= 2
     ? first.join(' and ')
     : `${first[0]} and ${formatCount(members.length - 1, 'other member')}`;

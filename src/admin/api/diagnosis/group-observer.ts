@@ -11,11 +11,18 @@ import type { Member } from '../../../../machines/model/member.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { effectiveTopology } from '../../../../machines/topology/resolve-topology.ts';
 import type { ConfigMismatch } from '../../../cluster/internal-topic-check.ts';
+import type { FailingInstance } from '../../../history/instance-failures.ts';
 import type { Rejoiner, RejoinTracker } from '../../../history/rejoin-tracker.ts';
 import type { LagSample, TaskLag } from '../../../lag/types.ts';
 import { rateLimitedWarnings } from '../../../lib/rate-limited-warnings.ts';
 import { ITEMS_PER_TURN, TimeSlicer, type Work } from '../../../lib/time-slicer.ts';
-import { type AdminDependencies, type InspectedShard, shardFor } from '../../dependencies.ts';
+import {
+  type AdminDependencies,
+  type InspectedShard,
+  type Outage,
+  shardFor,
+} from '../../dependencies.ts';
+import { findFailing } from './failing-instance.ts';
 import type { Draft } from './finding.ts';
 import { departureIn, type LastDeparture, readDeparture } from './last-departure.ts';
 import { checkLoad, type LoadCheck } from './load-findings.ts';
@@ -49,6 +56,8 @@ export type Observations = {
   readonly moves: ReadonlyMap<string, Move> | undefined;
   readonly reportDelayMs: (member: Member | undefined) => number;
   readonly standbyWaits: ReadonlyMap<string, StandbyWait> | undefined;
+  readonly outage?: Outage | undefined;
+  readonly failing?: readonly FailingInstance[] | undefined;
   readonly rejoiners: readonly Readonly<Rejoiner>[];
   /** The members that kept rejoining when the group became empty. */
   readonly lastRejoiners?: readonly Readonly<Rejoiner>[] | undefined;
@@ -83,6 +92,7 @@ export type GroupObserverDependencies = Pick<
   | 'descriptions'
   | 'lag'
   | 'classic'
+  | 'outage'
   | 'clock'
   | 'log'
 > & {
@@ -119,8 +129,17 @@ export class GroupObserver {
     const { sinceMs, departure, moves, standbyWaits, outputs } = tracked;
     // The samples then belong to the classic group that has taken this id.
     const isReplaced = group.members.size === 0 && classic?.subject(groupId) !== undefined;
+    const outage = this.#deps.outage?.();
+    const { sessionTimeoutMs } = this.#deps.settings.group(groupId);
     return {
       sinceMs,
+      outage,
+      failing: findFailing(
+        this.#deps.history.failures(groupId),
+        outage,
+        sessionTimeoutMs,
+        clock.nowMs(),
+      ),
       departure: departure?.groupEpoch === group.groupEpoch ? departure : undefined,
       topicFinding: isReplaced ? undefined : this.#checkTopics(view, tracked),
       lag: isReplaced ? undefined : lag.total(groupId),

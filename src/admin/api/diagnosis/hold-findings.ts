@@ -130,7 +130,7 @@ function blockedMoves(context: Context): Draft | undefined {
 function holdFinding(holds: readonly Hold[], { names }: Context): Draft {
   const memberIds = [...new Set(holds.flatMap(({ memberId }) => memberId ?? []))];
   const count = holds.reduce((sum, { tasks }) => sum + countTasks(tasks), 0);
-  const cause = describeHold(holds[0] as Hold, (memberId) => names.nameOf(memberId));
+  const cause = describeHold(holds[0] as Hold, (memberId) => names.labelOf(memberId));
   const hasOneCause = holds.every(
     ({ memberId, transaction }) =>
       memberId === holds[0]?.memberId && transaction === holds[0]?.transaction,

@@ -81,7 +81,7 @@ export function loadFinding(
   return {
     kind: 'skewedLoad',
     severity: 'info',
-    text: `the load is uneven: ${skewText(swap, (memberId) => names.nameOf(memberId))}`,
+    text: `the load is uneven: ${skewText(swap, (memberId) => names.labelOf(memberId))}`,
     advice: `Swapping tasks would even it out. If records cost about the same to process, set the group config ${LOAD_WINDOW} to 600000.`,
     members: [swap.busy, swap.idle],
     tasks: [swap.busy, swap.idle].map(({ partition }) => taskKey(swap.subtopologyId, partition)),

@@ -27,10 +27,12 @@ export function* warmupFinding(context: Context): Work<Draft | undefined> {
       state === 'draining' ? memberIds : [],
     ),
   );
-  const staged = new PendingTasks(context.group, context.transient, []).staged.filter(
-    ({ runner, transaction, warming }) =>
-      !draining.has(runner) && transaction === undefined && warming !== 'deferred',
-  );
+  const staged = new PendingTasks(context.group, context.transient, []).staged
+    .filter(
+      ({ runner, transaction, warming }) =>
+        !draining.has(runner) && transaction === undefined && warming !== 'deferred',
+    )
+    .map((move) => withDeparture(move, context));
   if (staged.length === 0) return undefined;
   yield;
   const restoring = staged.filter(({ warming }) => warming === 'warmup' || warming === 'standby');
@@ -63,6 +65,12 @@ export function* warmupFinding(context: Context): Work<Draft | undefined> {
       .slice(0, LISTED_MAX)
       .map(({ subtopologyId, partition }) => taskKey(subtopologyId, partition)),
   };
+}
+
+/** A move keeps its next owner until the next assignment, even if that member has left. */
+function withDeparture<T extends TaskMove>(move: T, { group }: Context): T {
+  const hasLeft = move.owner !== undefined && !group.members.has(move.owner);
+  return hasLeft ? { ...move, warming: 'ownerGone' } : move;
 }
 
 export function stallAdvice({ transient, settings }: Context): string {

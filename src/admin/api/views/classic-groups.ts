@@ -20,7 +20,15 @@ import { lagSummary, troubledTasks } from './lag.ts';
 
 type Dependencies = Pick<
   AdminDependencies,
-  'coordinator' | 'classic' | 'migrations' | 'observer' | 'refusals' | 'settings' | 'lag' | 'clock'
+  | 'coordinator'
+  | 'classic'
+  | 'migrations'
+  | 'observer'
+  | 'outage'
+  | 'refusals'
+  | 'settings'
+  | 'lag'
+  | 'clock'
 >;
 type Summary = { readonly row: ClassicGroupRow; readonly diagnosis: Diagnosis };
 

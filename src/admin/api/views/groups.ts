@@ -10,6 +10,7 @@ import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import { VERSION } from '../../../lib/version.ts';
 import { type AdminDependencies, handoverView, shardFor } from '../../dependencies.ts';
 import { diagnose } from '../diagnosis/diagnose.ts';
+import { withFailingReceivers } from '../diagnosis/failing-instance.ts';
 import { bySeverity, type DiagnosisInput } from '../diagnosis/finding.ts';
 import { groupVerdict } from '../diagnosis/group-verdict.ts';
 import type { Fingerprint } from '../live-updates.ts';
@@ -86,7 +87,10 @@ export class GroupViews {
     const progress = yield* this.#drains(view);
     const diagnosis = yield* this.#diagnose(view, progress);
     const names = yield* namesOf(view.group);
-    const drains = yield* mapInSteps(progress.processes, (process) => drainView(process, names));
+    const failing = this.#dependencies.observer?.of(view).failing;
+    const drains = yield* mapInSteps(progress.processes, (process) =>
+      withFailingReceivers(drainView(process, names), process, view.group, failing),
+    );
     const held = { active: 0, standby: 0, warmup: 0 };
     for (const member of members.values()) {
       const counts = countHeld(member);

@@ -1,0 +1,88 @@
+/** Names an instance that keeps failing, in the diagnosis and in the drains that wait for it. */
+
+import type { ProcessProgress } from '../../../../machines/model/drain.ts';
+import type { Group } from '../../../../machines/model/group.ts';
+import { configuredClientId } from '../../../../machines/model/stream-thread.ts';
+import type { FailingInstance, InstanceFailures } from '../../../history/instance-failures.ts';
+import { printable } from '../../../lib/escape.ts';
+import { formatCount } from '../../../lib/format.ts';
+import type { Outage } from '../../dependencies.ts';
+import type { ProcessDrain } from '../types.ts';
+import { type Draft, duration } from './finding.ts';
+
+const NAME_LENGTH_MAX = 100;
+/** A member that an outage has ended is removed one session timeout after it, or slightly later. */
+const EXCUSED_SESSIONS = 1.5;
+const STOP_ADVICE =
+  'If the cause is local to it, such as a full disk or too little memory, stop it until that is corrected. The other instances then carry its load, and a task without a standby pauses until its state is restored. A store without a changelog does not move with its task.';
+
+/** Leaves out the failures that an outage of the brokers may have caused. */
+export function findFailing(
+  failures: Pick<InstanceFailures, 'find'> | undefined,
+  outage: Outage | undefined,
+  sessionTimeoutMs: number,
+  nowMs: number,
+): readonly FailingInstance[] {
+  const fromMs = outage && nowMs - outage.endedMsAgo + EXCUSED_SESSIONS * sessionTimeoutMs;
+  return failures?.find(nowMs, fromMs) ?? [];
+}
+
+export function failingInstance(all: readonly FailingInstance[], nowMs: number): Draft | undefined {
+  const [first] = all.toSorted((a, b) => a.sinceMs - b.sinceMs);
+  if (first === undefined) return undefined;
+  const { symptom, failures, sinceMs, hasSurvivor } = first;
+  const period = `${failures} times in ${duration(nowMs - sinceMs)}`;
+  const evidence =
+    symptom === 'replacedThreads'
+      ? `its threads have been replaced at least ${period}`
+      : `it has restarted or dropped out without leaving the group ${period}`;
+  const others = all.length - 1;
+  const also =
+    others === 0
+      ? ''
+      : `; ${formatCount(others, 'other instance')} ${others === 1 ? 'keeps' : 'keep'} failing too`;
+  return {
+    kind: 'failingInstance',
+    // The findings about the tasks say more about a fault that spares no instance.
+    place: hasSurvivor ? undefined : 'failingApplication',
+    severity: 'warning',
+    text: `${failureText(first)}: ${evidence}${also}`,
+    advice: `Read that instance's log, and check whether it is being killed. ${hasSurvivor ? STOP_ADVICE : 'No other instance has kept running, so the cause may be in the application or its input.'}`,
+    members: all.map(({ member }) => member),
+  };
+}
+
+/**
+ * Adds the failing instance to the reason of each task that waits for it. A task has no destination
+ * between the failure of that member and the next assignment.
+ */
+export function withFailingReceivers(
+  drain: ProcessDrain,
+  { tasks }: ProcessProgress,
+  { members }: Group,
+  all: readonly FailingInstance[] = [],
+): ProcessDrain {
+  const others = all.filter(({ member }) => member.processId !== drain.processId);
+  if (others.length === 0) return drain;
+  const waitingFor = drain.waitingFor.map((wait) => {
+    const found = tasks.find(({ task, role }) => task === wait.task && role === wait.role);
+    const receiver = members.get(found?.destination ?? '');
+    const failing = others.find(
+      ({ member }) => receiver === undefined || receiver.processId === member.processId,
+    );
+    if (failing === undefined || found?.status === 'revoking') return wait;
+    const remedy = 'so read its log, and stop it if another instance can take the task';
+    return { ...wait, reason: `${wait.reason}; ${failureText(failing)}, ${remedy}` };
+  });
+  return { ...drain, waitingFor };
+}
+
+/** The host and the instance id tell apart instances that share a client id. */
+function failureText({ member }: FailingInstance): string {
+  const { instanceId, clientId, clientHost } = member;
+  const configured = configuredClientId(clientId);
+  // Kafka Streams appends the thread's number to both ids.
+  const name =
+    (configured === clientId ? instanceId : instanceId?.replace(/-\d+$/, '')) ?? configured;
+  return `"${printable(name, NAME_LENGTH_MAX)}" at ${clientHost.replace(/^\//, '')} keeps failing`;
+}
