@@ -251,6 +251,8 @@ async function start(
   mode.registerMetrics(metrics);
 
   const refusals = new JoinRefusals({
+    classic,
+    lag,
     coordinator: router,
     isClassicGroup: (groupId) => classic?.subject(groupId) !== undefined,
     clock: systemClock,
