@@ -118,7 +118,7 @@ function warnAboutLocalStore(dataDir: string, log: Log): void {
   if (!existsSync(join(dataDir, 'CURRENT'))) return;
   log.warn(
     { dataDir },
-    'The data directory holds a store that store=kafka does not read. Move its contents with "headgate store import", or remove it if it has been imported.',
+    'The data directory holds a store that store=kafka does not read. Move its contents with "headgate store import". Remove it only after that import has succeeded, because it holds the only copy of its groups and their configs.',
   );
 }
 

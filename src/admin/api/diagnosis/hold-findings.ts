@@ -123,7 +123,7 @@ function blockedMoves(context: Context): Draft | undefined {
     severity: 'warning',
     text: `${finding.text}; it has been open for at least ${duration(ageMs(holds[0]))}`,
     advice:
-      'The task stays on its holder, and moves when the transaction ends. If its producer has gone, abort it with kafka-transactions.sh.',
+      'The task stays on its holder, and moves when the transaction ends. Abort it yourself only if "kafka-transactions.sh find-hanging" lists it, because that discards its records in this partition.',
   };
 }
 

@@ -86,7 +86,7 @@ function transactionAdvice({
   topic: string | undefined;
   partition: number | undefined;
 }): string {
-  return `More instances do not help. Find the producer with "kafka-transactions.sh describe-producers --topic ${topic} --partition ${partition}". If it has gone, run "kafka-transactions.sh find-hanging" and abort the transaction.`;
+  return `More instances do not help. Find the producer with "kafka-transactions.sh describe-producers --topic ${topic} --partition ${partition}". The brokers end a transaction at its timeout. Abort it yourself only if "kafka-transactions.sh find-hanging" lists it, because that discards its records in this partition.`;
 }
 
 function toGo(records: number | undefined): string {
@@ -226,7 +226,8 @@ function abandonedInput(
     kind: 'emptyGroup',
     severity: 'warning',
     text: `${records === 0 ? 'records' : formatCount(records, 'record')} ${records === 1 ? 'waits' : 'wait'} and ${emptyText}`,
-    advice: 'Start the application. If it is no longer needed, delete the group.',
+    advice:
+      'Start the application. Delete the group only if the application is retired, because that discards its offsets: a later start would skip or repeat records.',
     tasks: tasks.map(({ task }) => task),
   };
 }
