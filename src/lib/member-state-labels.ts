@@ -1,9 +1,11 @@
-/** What the console calls each state of a member. `away` is not a state of the member machine. */
+/** What the console calls each state of a member. The member machine lacks `away` and the next two. */
 export const MEMBER_STATE_LABELS = {
   stable: 'Stable',
   unrevokedTasks: 'Revoking',
   unreleasedTasks: 'Waiting for tasks',
   away: 'Temporarily left',
+  silent: 'Silent',
+  disconnected: 'Disconnected',
   unknown: 'Unknown',
   removed: 'Removed',
 } as const;

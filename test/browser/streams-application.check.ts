@@ -70,6 +70,8 @@ describe('console with a real application and default settings', function () {
     await see(rows(page, 'Rebalances').filter({ hasText: `${victim} joined` }), 'Completed');
 
     await added.kill();
+    await link(page, 'Overview').click();
+    await see(rows(page, 'Members').filter({ hasText: victim }), 'Disconnected');
     await link(page, 'Topology').click();
     await see(
       page.getByLabel('Diagnosis'),

@@ -28,6 +28,7 @@ import { groupHealth } from './diagnosis/group-health.ts';
 import type { Fingerprint, Subject } from './live-updates.ts';
 import { jsonInSlices } from './serialize.ts';
 import type { ClassicGroupListResponse, GroupListResponse, WhatIfRequest } from './types.ts';
+import { membersWithAbsence, silenceTimers } from './views/absence.ts';
 import {
   classicGroupList,
   classicGroupView,
@@ -40,7 +41,6 @@ import { HistoryViews } from './views/history.ts';
 import { LAG_QUERY, lagView, troubledTasks } from './views/lag.ts';
 import { MACHINE_EVENTS_QUERY } from './views/machine-events.ts';
 import { machinesView } from './views/machines.ts';
-import { membersView } from './views/members.ts';
 import { tasksView } from './views/tasks.ts';
 import { topologyView } from './views/topology.ts';
 import { Simulator, WHAT_IF_BODY } from './what-if/simulator.ts';
@@ -194,7 +194,7 @@ export class ConsoleApi {
       this.#groupRoute({
         name: 'members',
         description: 'members and processes of a group',
-        build: (id) => slicer.run(membersView(view(id).group, view(id).transient)),
+        build: (id) => slicer.run(membersWithAbsence(view(id), this.#dependencies)),
       }),
       this.#groupRoute({
         name: 'tasks',
@@ -202,7 +202,7 @@ export class ConsoleApi {
         build: async (id) => {
           const group = handoverView(view(id), this.#dependencies);
           const { byTask } = await slicer.run(holdViews(group));
-          const { timers } = shardFor(id, shards);
+          const timers = silenceTimers(id, this.#dependencies);
           return {
             ...(await slicer.run(tasksView(group, settings.group(id), timers, byTask))),
             ...(await slicer.run(troubledTasks(id, this.#dependencies))),

@@ -192,6 +192,8 @@ export type MemberRow = MemberIdentity & {
   readonly isDirect: boolean | null;
   /** `away` is a static member that has temporarily left. */
   readonly state: MemberState | 'away';
+  /** Only in `/api/members`, if the client has closed its connection or its heartbeat is overdue. */
+  readonly absence?: 'disconnected' | 'silent';
   readonly memberEpoch: number;
   readonly rackId: string | null;
   readonly held: Readonly<Record<Role, number>>;

@@ -5,7 +5,7 @@ import { unreachable } from '../../../machines/model/errors.ts';
 import { DEFERRAL_CAUSE } from '../../../machines/model/refinement.ts';
 import { taskKeys } from '../../../machines/model/task-list.ts';
 import { missingTagText } from '../../../machines/state/client-tags.ts';
-import type { ClassicGroupResponse } from '../../admin/api/types.ts';
+import type { ClassicGroupResponse, MemberRow, MembersResponse } from '../../admin/api/types.ts';
 import { INTERIM_REASONS, type WaitingFor } from '../../admin/pending-tasks.ts';
 import type {
   GroupStateResponse,
@@ -363,6 +363,23 @@ function fetchGroupState(admin: HostPort, groupId: string): Promise<GroupStateRe
   return fetchAdmin<GroupStateResponse>(admin, `/groups/${encodeURIComponent(groupId)}/state`);
 }
 
+type LiveMembers = Pick<GroupStateResponse, 'groupId' | 'state'> & {
+  readonly members: readonly (MemberView & Pick<MemberRow, 'absence'>)[];
+};
+
+async function fetchLiveMembers(admin: AdminEndpoint, groupId: string): Promise<LiveMembers> {
+  const live = await fetchGroupState(admin, groupId);
+  // The first release lacks this route.
+  const path = `/api/members?group=${encodeURIComponent(groupId)}`;
+  const rows = await fetchAdmin<MembersResponse>(admin, path).catch(() => undefined);
+  const absences = new Map(rows?.members.map(({ memberId, absence }) => [memberId, absence]));
+  const members = live.members.map((member) => {
+    const absence = absences.get(member.memberId);
+    return absence === undefined ? member : { ...member, absence };
+  });
+  return { ...live, members };
+}
+
 /** Prints each member's tasks and target. With `--admin`, prints its reconciliation progress. */
 export async function showMembers(
   source: GroupSource,
@@ -371,13 +388,13 @@ export async function showMembers(
 ): Promise<void> {
   const readClassic = (endpoint: AdminEndpoint) => fetchClassicGroup(endpoint, groupId);
   const readLive = (admin: AdminEndpoint) =>
-    fetchGroupState(admin, groupId).catch((error: unknown) => {
+    fetchLiveMembers(admin, groupId).catch((error: unknown) => {
       if (error instanceof CommandError) return error;
       throw error;
     });
   if (source.admin !== undefined) await source.verify();
   const found = await (source.admin === undefined
-    ? source.read<DescribedGroup | GroupStateResponse | Error>(
+    ? source.read<DescribedGroup | LiveMembers | Error>(
         (client) => client.describe(groupId).then(({ group }) => group, returnIfNotFound),
         readLive,
       )
@@ -448,7 +465,7 @@ function noMembersText(groupId: string, state: string): string {
 }
 
 function showLiveMembers(
-  { groupId, state, members }: GroupStateResponse,
+  { groupId, state, members }: LiveMembers,
   { json, io }: OutputOptions,
 ): void {
   if (json) {
@@ -464,7 +481,7 @@ function showLiveMembers(
   const rows = members.map((member, index) => [
     ...identityCells(member, names[index]?.name),
     ...(hasModes ? [memberModeLabel(member.isDirect)] : []),
-    member.draining ? `${member.state} (draining)` : member.state,
+    `${member.absence ?? member.state}${member.draining ? ' (draining)' : ''}`,
     String(member.memberEpoch),
     formatTaskNames(member.assigned),
     formatTaskNames(member.pendingRevocation),

@@ -5,6 +5,8 @@ const TONES: Readonly<Record<string, string>> = {
   unrevokedTasks: 'warning',
   unreleasedTasks: 'info',
   away: 'warning',
+  silent: 'warning',
+  disconnected: 'warning',
   unknown: 'error',
 };
 

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
 import { serialize } from '../../../src/admin/api/serialize.ts';
+import { membersWithAbsence } from '../../../src/admin/api/views/absence.ts';
 import { GroupViews } from '../../../src/admin/api/views/groups.ts';
 import { HistoryViews } from '../../../src/admin/api/views/history.ts';
 import { tasksView } from '../../../src/admin/api/views/tasks.ts';
@@ -55,6 +56,25 @@ describe('console views', () => {
     expect(changed()).to.deep.equal([false, false]);
     await group.harness.clock.advance(11_000);
     expect(changed()).to.deep.equal([true, true]);
+  });
+
+  it('marks disconnected and silent members, unless the brokers explain their absence', async () => {
+    const group = await twoMembers();
+    const { clock, router } = group.harness;
+    const absences = (endedMsAgo = Infinity) => {
+      const dependencies = {
+        ...dependenciesOf(group),
+        outage: () => ({ endedMsAgo, isLockedOut: false }),
+      };
+      const view = membersWithAbsence(requireGroup('g', dependencies), dependencies);
+      return runToCompletion(view).members.map(({ state, absence }) => absence ?? state);
+    };
+    expect(absences()).to.deep.equal(['stable', 'stable']);
+    const memberId = group.members.get(2)?.memberId ?? '';
+    router.connectionClosed('g', { memberId, connectionId: 2, isClosedByClient: true });
+    await clock.advance(11_000);
+    expect(absences()).to.deep.equal(['silent', 'disconnected']);
+    for (const ms of [0, 5_000]) expect(absences(ms)).to.deep.equal(['stable', 'stable']);
   });
 
   it('shows the owners of a task through its warm-up and revocation', async () => {

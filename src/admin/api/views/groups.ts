@@ -33,6 +33,7 @@ export type GroupViewDependencies = Pick<
   | 'migrations'
   | 'observer'
   | 'refusals'
+  | 'outage'
   | 'clock'
   | 'log'
 >;
@@ -76,6 +77,7 @@ export class GroupViews {
       version: VERSION,
       mode: this.#dependencies.migrations === undefined ? 'standalone' : 'gateway',
       unavailableShards: this.#unavailableShards(),
+      ...(this.#isOutage() && { brokersUnreachable: true }),
       total: rows.length,
       groups: yield* mapInSteps(rows.sort(bySeverity).slice(0, limit), (row) => this.#withLag(row)),
     };
@@ -115,7 +117,7 @@ export class GroupViews {
   *listFingerprint(): Work<Fingerprint> {
     const hash = createHash('sha256');
     yield* mapInSteps(yield* this.#rows(''), (row) => hash.update(JSON.stringify(row)));
-    return [hash.digest('base64'), this.#lagRevision, this.#unavailableShards()];
+    return [hash.digest('base64'), this.#lagRevision, this.#unavailableShards(), this.#isOutage()];
   }
 
   *groupFingerprint(groupId: string): Work<Fingerprint> {
@@ -236,6 +238,10 @@ export class GroupViews {
       drainExpiryMs: this.#dependencies.drainExpiryMs,
       nowMs: clock.nowMs(),
     };
+  }
+
+  #isOutage(): boolean {
+    return this.#dependencies.outage?.().endedMsAgo === 0;
   }
 
   #unavailableShards(): number {

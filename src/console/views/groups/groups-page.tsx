@@ -39,6 +39,12 @@ export function GroupsPage() {
           </span>
         )}
       </div>
+      {data?.brokersUnreachable && (
+        <p class="notice error" role="alert">
+          <strong>No broker is reachable from Headgate.</strong> Check the brokers, the network and
+          Headgate's log before you restart any application.
+        </p>
+      )}
       {data && data.unavailableShards > 0 && (
         <p class="notice warning">
           This list omits the groups of{' '}

@@ -2,10 +2,12 @@ import type { GroupListResponse } from '../../../admin/api/types.ts';
 import { EmptyState } from '../../components/empty-state.tsx';
 
 export function NoGroups({
-  list: { mode, bootstrapAddress },
+  list: { mode, bootstrapAddress, brokersUnreachable, unavailableShards },
 }: {
   readonly list: GroupListResponse;
 }) {
+  if (brokersUnreachable || unavailableShards > 0)
+    return <EmptyState title="No groups can be shown at present" />;
   return (
     <EmptyState title="No groups yet">
       <p>A group appears here when its first member joins.</p>

@@ -53,10 +53,10 @@ export function MemberTable({ groupId, members, lag }: Props) {
     ...(members.some(({ isDirect }) => isDirect) ? [MODE_COLUMN] : []),
     {
       title: 'State',
-      sortKey: ({ state }) => memberStateLabel(state),
-      cell: ({ state, draining }) => (
+      sortKey: ({ state, absence }) => memberStateLabel(absence ?? state),
+      cell: ({ state, absence, draining }) => (
         <div class="chips">
-          <MemberStateBadge state={state} />
+          <MemberStateBadge state={absence ?? state} />
           {draining && <span class="badge info">Draining</span>}
         </div>
       ),
