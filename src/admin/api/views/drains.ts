@@ -77,7 +77,7 @@ function summaryOf(
 }
 
 function reasonOf({ status, destination, lag }: DrainTask, names: MemberNames): string {
-  const owner = destination === undefined ? 'another member' : names.nameOf(destination);
+  const owner = destination === undefined ? 'another member' : names.labelOf(destination);
   const behind =
     lag === undefined
       ? 'no lag reported yet'
