@@ -690,6 +690,39 @@ tests:
               summary: Group orders is at risk (blockedMove)
               description: Run "headgate groups describe" to see the topic or tasks, and what to change.
 
+  - name: deleted input, a doubtful update and a failing instance warn, and are not critical
+    interval: 1m
+    input_series:
+      - series: headgate_group_findings{group="orders",kind="deletedRecords",severity="warning"}
+        values: 1x60 stale
+      - series: headgate_group_findings{group="orders",kind="doubtfulUpdate",severity="warning"}
+        values: 1x60 stale
+      - series: headgate_group_findings{group="orders",kind="failingInstance",severity="warning"}
+        values: 1x60 stale
+    promql_expr_test:
+      - expr: ALERTS{severity="critical"}
+        eval_time: 30m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 61m
+        exp_samples: []
+    alert_rule_test:
+      - alertname: HeadgateApplicationAtRisk
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, group: orders, kind: deletedRecords }
+            exp_annotations:
+              summary: Group orders is at risk (deletedRecords)
+              description: Run "headgate groups describe" to see the topic or tasks, and what to change.
+          - exp_labels: { severity: warning, group: orders, kind: doubtfulUpdate }
+            exp_annotations:
+              summary: Group orders is at risk (doubtfulUpdate)
+              description: Run "headgate groups describe" to see the topic or tasks, and what to change.
+          - exp_labels: { severity: warning, group: orders, kind: failingInstance }
+            exp_annotations:
+              summary: Group orders is at risk (failingInstance)
+              description: Run "headgate groups describe" to see the topic or tasks, and what to change.
+
   - name: a lasting lagUnknown finding names its group, unless the group has no members
     interval: 1m
     input_series:

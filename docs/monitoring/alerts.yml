@@ -166,7 +166,7 @@ groups:
           description: Run "headgate groups lag" to find the tasks, and what to add.
 
       - alert: HeadgateApplicationAtRisk
-        expr: max by (job, group, kind) (headgate_group_findings{kind=~"missingOutputTopic|unsafeChangelog|standbyNotReady|tooFewProcesses|sharedProcessId|blockedMove"})
+        expr: max by (job, group, kind) (headgate_group_findings{kind=~"missingOutputTopic|unsafeChangelog|standbyNotReady|tooFewProcesses|sharedProcessId|blockedMove|deletedRecords|doubtfulUpdate|failingInstance"})
         for: 10m
         labels:
           severity: warning
@@ -248,7 +248,7 @@ groups:
           severity: warning
         annotations:
           summary: Group state uses over 80% of its memory budget
-          description: Delete unused groups, or raise the heap limit with --max-old-space-size.
+          description: Raise the heap limit with --max-old-space-size, or delete the groups of retired applications, which discards their offsets.
 
       - alert: HeadgateMemoryBudgetExceeded
         expr: increase(headgate_group_state_refusals_total[10m]) > 0
@@ -256,7 +256,7 @@ groups:
           severity: critical
         annotations:
           summary: The memory budget refused a request
-          description: Find the largest groups in the log. Delete them, or raise the heap limit.
+          description: Find the largest groups in the log, and raise the heap limit. Delete a group only if its application is retired, because that discards its offsets.
 
       - alert: HeadgateNoMemoryForFailover
         expr: |
@@ -285,7 +285,7 @@ groups:
           severity: critical
         annotations:
           summary: Shard {{ $labels.shard }} has lost records
-          description: Restore a backup, or run headgate store repair.
+          description: Restore a backup, or run headgate store repair, which lists the damaged shards. With --accept-data-loss it deletes their groups, and keeps the committed offsets.
 
       - alert: HeadgateStoreTopicProblem
         expr: max without (instance) (headgate_store_topic_problem) == 1

@@ -34,7 +34,7 @@ export type Lag = {
  * What a partition's lag consists of. If any of it is `work`, that takes precedence.
  *
  * - `blocked`: records behind an open transaction.
- * - `skipped`: markers, aborted or deleted records, and records before the task's starting point.
+ * - `skipped`: markers, aborted records, and records before the task's starting point.
  * - `unknown`: the offsets or the log cannot be read, or the task has never committed.
  */
 export type WaitingKind = 'none' | 'work' | 'blocked' | 'skipped' | 'unknown';

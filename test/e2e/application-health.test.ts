@@ -8,6 +8,7 @@ import type { ScalingResponse } from '../../src/admin/scaling-routes.ts';
 import type { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { toWire } from '../../src/description/wire-format.ts';
+import type { LagResponse } from '../../src/lag/types.ts';
 import { Secret } from '../../src/lib/secret.ts';
 import { FakeDeployment, groupOn, type TestInstance } from '../support/gateway/fake-deployment.ts';
 import { projectRoot } from '../support/oracle.ts';
@@ -55,7 +56,7 @@ describe('the health of an application behind two instances', function () {
     });
   }
 
-  const commit = (groupId: string, { memberId, memberEpoch }: ScriptedMember) =>
+  const commit = (groupId: string, { memberId, memberEpoch }: ScriptedMember, name = 'in') =>
     connection.request(
       'OffsetCommit',
       {
@@ -64,7 +65,7 @@ describe('the health of an application behind two instances', function () {
         generationIdOrMemberEpoch: memberEpoch,
         topics: [
           {
-            name: 'in',
+            name,
             partitions: [0, 1].map((partitionIndex) => ({ partitionIndex, committedOffset: 0n })),
           },
         ],
@@ -101,6 +102,31 @@ describe('the health of an application behind two instances', function () {
     expect(await kinds(groupId)).to.include.members(['missingOutputTopic', 'unsafeChangelog']);
     deployment.cluster.setTopic('out', 1);
     await waitFor('the new topic', async () => !(await hasSeries('missingOutputTopic')));
+  });
+
+  it('reports deleted input in the diagnosis, the lag, the journal and the metrics', async () => {
+    const groupId = groupOn(owner, 'deleted');
+    deployment.cluster.setTopic('expiring', 2);
+    const partition = deployment.cluster.kafka.partition('expiring', 1);
+    const member = new ScriptedMember(connection, { groupId, topics: ['expiring'] });
+    await joinAndRun(member);
+    await commit(groupId, member, 'expiring');
+    for (let record = 0; record < 50; record++) partition.put(Buffer.from('k'), Buffer.from('v'));
+    const lag = () => other.get<LagResponse>(`/api/lag?group=${groupId}`);
+    await waitFor('the backlog', async () => (await lag()).total.workRecords === 50);
+    partition.deleteBefore(40n);
+    const series = `headgate_group_deleted_records_total{group="${groupId}"}`;
+    await waitFor('the metric', async () => (await scrape())[series] === 40);
+    const text =
+      '40 records may have been deleted unprocessed: offsets 0 to 39 in partition 1 of expiring';
+    const { verdict, diagnosis } = await overview(groupId);
+    expect(verdict).to.equal('Degraded');
+    expect(diagnosis.findings[0]).to.deep.include({ kind: 'deletedRecords', tasks: ['0_1'] });
+    expect(diagnosis.headline).to.include(`up to ${text}`);
+    expect(await lag()).to.nested.include({ 'verdict.severity': 'warning', 'total.records': 10 });
+    await waitFor('the journal entry', async () =>
+      JSON.stringify(await other.get(`/groups/${groupId}/journal`)).includes(`Up to ${text}`),
+    );
   });
 
   it('reports repeated rejoins until the member commits', async () => {

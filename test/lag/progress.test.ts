@@ -156,8 +156,10 @@ describe('the progress of a task', () => {
       if (cause === 'aborted') partition.appendNonRecords(500);
       else Object.assign(partition, { start: 500, end: 500 });
       expectNoWarning(await simulation.run(200));
-      expect(simulation.task, cause).to.include({ progress: 'idle', records: 500, behindMs: 0 });
-      expect(simulation.task.partitions[0]?.waiting).to.equal('skipped');
+      const [records, waiting] = cause === 'aborted' ? [500, 'skipped'] : [0, 'none'];
+      expect(simulation.task, cause).to.include({ progress: 'idle', records, behindMs: 0 });
+      expect(simulation.task.partitions[0]?.waiting).to.equal(waiting);
+      expect(simulation.sample.deletedRecords).to.equal(500 - records);
       partition.end++;
       expect(secondsTo('stalled', await simulation.run(120)), cause).to.be.within(55, 95);
     }

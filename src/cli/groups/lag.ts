@@ -52,7 +52,7 @@ export function addLagCommand(groups: Command, io: CommandIo): void {
     )
     .option('--json', 'print JSON with every grouping instead of text')
     .action(async (groupId: string, flags: LagFlags, command: Command) =>
-      showLag(groupId, { ...flags, admin: await findAdmin(flags, command) }, io),
+      showLag(groupId, { ...flags, admin: await findAdmin(flags, command, io) }, io),
     );
 }
 
