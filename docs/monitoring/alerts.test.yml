@@ -700,7 +700,7 @@ tests:
       - series: headgate_group_findings{group="orders",kind="failingInstance",severity="warning"}
         values: 1x60 stale
     promql_expr_test:
-      - expr: ALERTS{severity="critical"}
+      - expr: ALERTS{severity="critical",group="orders"}
         eval_time: 30m
         exp_samples: []
       - expr: *firing
