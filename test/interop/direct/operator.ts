@@ -1,6 +1,6 @@
 /** The steps of the manual's procedures, with the commands that they name. */
 
-import { rmSync } from 'node:fs';
+import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
@@ -12,6 +12,7 @@ import type {
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
+export const NEW_SAMPLE_MS = 30_000;
 const WAIT = { timeoutMs: 300_000, pause: () => sleep(5_000) };
 
 /** Runs instances with one thread. Those with the same name share a state directory. */
@@ -49,8 +50,23 @@ export class Operator {
     for (const name of names) rmSync(this.#stateDirOf(name), { recursive: true, force: true });
   }
 
+  copyLocalState(from: string, to: string): void {
+    cpSync(this.#stateDirOf(from), this.#stateDirOf(to), { recursive: true });
+  }
+
+  /** Deletes an instance's task directories from this subtopology on, and returns their names. */
+  deleteTaskDirectories(name: string, firstSubtopology: number): readonly string[] {
+    const folder = join(this.#stateDirOf(name), this.#app.id);
+    const tasks = readdirSync(folder).filter(
+      (task) => Number.parseInt(task, 10) >= firstSubtopology,
+    );
+    for (const task of tasks) rmSync(join(folder, task), { recursive: true });
+    return tasks;
+  }
+
   async stopInputAndWait(): Promise<void> {
     await this.#app.feed(0);
+    await sleep(NEW_SAMPLE_MS);
     await this.sees(['lag', this.#app.id], / is idle: no records are waiting/);
   }
 

@@ -10,7 +10,7 @@ import {
 } from '../../support/direct/direct-application.ts';
 import { extendedSuite } from '../../support/extended.ts';
 import { kafkaTool } from '../../support/oracle.ts';
-import { Operator } from './operator.ts';
+import { NEW_SAMPLE_MS, Operator } from './operator.ts';
 import { Rollout } from './rollout.ts';
 import { defineScenarios, EOS, type Scenario } from './scenarios.ts';
 import { useCluster } from './use-cluster.ts';
@@ -100,6 +100,78 @@ const WITHDRAWN_CANARY = procedure(
     await app.progresses();
     await operator.sees(['describe', app.id], /^Healthy: /m);
     await operator.expectEveryRecord();
+  },
+);
+
+const UNREAD_TOPIC = procedure(
+  'unread',
+  'undoes half a rollout whose repartition topic has records that nobody reads',
+  { base: 'copy', edits: ['appended-copy'] },
+  async (app, operator) => {
+    const joining = { edits: ['table-join'] };
+    await operator.start(['c'], 1, joining);
+    await operator.stop('a');
+    await app.settled(2);
+    await operator.sees(['lag', app.id], /nobody reads/);
+    const inputs = await operator.endInput();
+    await sleep(NEW_SAMPLE_MS);
+    expect(await operator.sees(['lag', app.id], /nobody reads|is idle/)).not.to.match(/is idle/);
+    expect((await app.digest()).records).to.be.below(inputs);
+    await operator.stop('b');
+    await operator.stopInputAndWait();
+    await operator.stopAll();
+    await operator.start(['a', 'b'], 0);
+    await resumeInput(app);
+    await operator.expectEveryRecord();
+  },
+);
+
+const SHIFTED_FIX = procedure(
+  'shifted-fix',
+  "warns of a canary's fix that shifts the name of its table, and rolls out the former name",
+  { base: 'copy', named: false },
+  async (app, operator) => {
+    const canary = { edits: ['lookup'] };
+    await operator.start(['c'], 1, canary);
+    await operator.stop('a');
+    await app.settled(2);
+    await app.progresses();
+    await operator.stop('c');
+    await operator.sees(['why', app.id, '--steps'], /returned from topology epoch 1 to 0/);
+    await operator.start(['d'], 1, { edits: ['filter', 'lookup'] });
+    await operator.sees(
+      ['describe', app.id],
+      /^Degraded: .*compared with epoch 1, it drops .*STATE-STORE.*starts empty/m,
+    );
+    await operator.stop('d');
+    await operator.start(['c'], 2, canary);
+    await operator.stop('b');
+    await app.settled(1);
+    await app.progresses();
+    await operator.expectEveryRecord();
+  },
+);
+
+const KEPT_DISK = procedure(
+  'kept-disk',
+  'rolls back an instance with a global table on its disk, without the added task directories',
+  { base: 'count', edits: ['first-global'] },
+  async (app, operator) => {
+    await operator.stop('b');
+    await operator.start(['b'], 1, { edits: ['first-global', 'two-groupings'] });
+    await app.progresses();
+    await operator.stopInputAndWait();
+    await operator.stop('b');
+    // A failed start can leave its stores locked in the shared JVM, so it gets a copy of the disk.
+    operator.copyLocalState('b', 'copy');
+    expect(await operator.start(['copy'], 0).catch(String)).to.match(
+      /re-initialised with different task/,
+    );
+    await operator.stop('copy');
+    expect(operator.deleteTaskDirectories('b', 2)).to.include('2_0');
+    await operator.start(['b'], 0);
+    await resumeInput(app);
+    await app.expectExactOutput();
   },
 );
 
@@ -200,6 +272,9 @@ extendedSuite("the manual's procedures for changed topologies", () => {
       GLOBAL_TABLE,
       PREPENDED_PIPELINE,
       WITHDRAWN_CANARY,
+      UNREAD_TOPIC,
+      SHIFTED_FIX,
+      KEPT_DISK,
       NEXT_EPOCH,
       PARTITION_COUNT,
       LEFTOVER_TOPIC,
