@@ -71,7 +71,7 @@ export function planReturnTo(
   const topology = topologyAt(group, epoch);
   if (topology === undefined) {
     const orStop =
-      ', or follow docs/application-changes.md#deploying-with-a-full-stop to start the old one';
+      ', or stop all instances before you start the old one, which leaves any records in the new repartition topics unread';
     return prevent(
       'that topology is not stored',
       context.behaviour.emptyGroupAdoptsTopology ? orStop : '',

@@ -204,7 +204,7 @@ describe('a group whose last member of the current topology has gone', () => {
         epoch: 0,
         obstacle: 'that topology is not stored',
         remedy:
-          'Start an instance of the new version, or follow docs/application-changes.md#deploying-with-a-full-stop to start the old one.',
+          'Start an instance of the new version, or stop all instances before you start the old one, which leaves any records in the new repartition topics unread.',
       });
       fixture.leave('A');
       expect(errorOf(fixture.joinWith('B', 0, OLD))).to.equal('NONE');
@@ -232,7 +232,7 @@ describe('a join with an old topology epoch', () => {
     expect(fixture.joinWith('B', 0, OLD)).to.include({
       error: 'STREAMS_TOPOLOGY_FENCED',
       errorMessage:
-        'Cannot join with topology epoch 0: the group is already at topology epoch 1. If this is the old version, deploy the one with epoch 1 instead. To undo the update, stop every instance with a higher epoch. That can leave records in a repartition topic, so read docs/deployment.md#rolling-back first.',
+        'Cannot join with topology epoch 0: the group is already at topology epoch 1. If this is the old version, deploy the one with epoch 1 instead. To undo the update, stop every instance with a higher epoch. That can leave records in a repartition topic, so first stop the input, and wait until "headgate groups lag" says that the application is idle. See docs/deployment.md#rolling-back.',
     });
   });
 

@@ -3,12 +3,8 @@
 import { truncateList } from '../../../../machines/lib/truncate-list.ts';
 import type { Member } from '../../../../machines/model/member.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
-import { namesOf } from '../../../../machines/topology/conflicts.ts';
 import { hasPatterns } from '../../../../machines/topology/resolve-topology.ts';
-import {
-  topologyAt,
-  withdrawnTopologies,
-} from '../../../../machines/topology/stored-topologies.ts';
+import { topologyAt } from '../../../../machines/topology/stored-topologies.ts';
 import { requiredTopics } from '../../../../machines/topology/topology.ts';
 import {
   highestEpochUpTo,
@@ -16,14 +12,14 @@ import {
   planReturn,
   planReturnTo,
 } from '../../../../machines/topology/topology-return.ts';
-import { findStaleInputs } from '../../../lag/stale-inputs.ts';
+import { findStaleInputs, findWithdrawnTopics } from '../../../lag/stale-inputs.ts';
 import { formatCount } from '../../../lib/format.ts';
 import { type Context, type Draft, duration, toClause, who } from './finding.ts';
 
 const DOUBT_LASTS_MS = 3_600_000;
 const DOUBT_ADVICE = {
   update:
-    'If that is not intended, restore the former operators and their names, and deploy that with the next topology epoch. If that is refused, follow docs/application-changes.md#rolling-back. A store then lacks the records in between, and that update can get this warning too. A repartition topic has no unread records if the application was idle when its version stopped.',
+    'If that is not intended, restore the former operators and their names, and deploy that with the next topology epoch. If that is refused, stop the input, wait until the application is idle, and stop all instances first. A store then lacks the records in between, and that update can get this warning too. A repartition topic has no unread records if the application was idle when its version stopped.',
   return:
     'The input that the withdrawn version has processed is not read again, so check the results that depend on these stores.',
 };
@@ -152,22 +148,15 @@ export function doubtfulUpdate({ transient, nowMs }: Context): Draft | undefined
 }
 
 export function withdrawnTopics({ group, topics }: Context): Draft | undefined {
-  const withdrawn = withdrawnTopologies(group);
-  if (withdrawn.length === 0) return undefined;
-  const epochs = [group.topology?.epoch, ...group.membersByTopologyEpoch.keys()];
-  const running = epochs.flatMap((epoch) => topologyAt(group, Number(epoch)) ?? []);
-  const inUse = new Set(running.flatMap((topology) => [...namesOf(topology)]));
-  for (const topology of withdrawn) {
-    const names = [...namesOf(topology, 'repartition source')].filter(
-      (name) => !inUse.has(name) && topics.view().topic(name) !== undefined,
-    );
+  for (const withdrawn of findWithdrawnTopics(group)) {
+    const names = withdrawn.names.filter((name) => topics.view().topic(name) !== undefined);
     if (names.length === 0) continue;
     const subject = names.length === 1 ? 'topic' : 'topics';
     return {
       kind: 'withdrawnTopic',
       severity: 'warning',
-      text: `the withdrawn topology epoch ${topology.epoch} may have left unread records in the repartition ${subject} ${truncateList(names)}`,
-      advice: `Deploy that version again to read them. Deleting the ${subject} discards them, so do that only if the application was idle when that version stopped.`,
+      text: `the withdrawn topology epoch ${withdrawn.epoch} may have left unread records in the repartition ${subject} ${truncateList(names)}`,
+      advice: `Deploy that version again to read them. Deleting the ${subject} discards them, so do that only if "headgate groups lag" says that the application is idle or keeping up.`,
     };
   }
   return undefined;

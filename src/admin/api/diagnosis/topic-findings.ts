@@ -40,7 +40,7 @@ export function mispartitionedTopics(text: string): Draft {
     severity: 'error',
     text,
     advice:
-      'Kafka Streams stops on this error. Topics that are joined need equal partition counts. If a source topic has grown, follow docs/application-changes.md#adding-partitions-to-an-input-topic. Before you reset the application, check that its input is still complete, because a reset discards all state and the records in repartition topics. If "headgate groups why --steps" shows that a changelog was deleted, keep the state directories: they hold the only copy of its state.',
+      'Kafka Streams stops on this error. Topics that are joined need equal partition counts. If a source topic has grown, stop all instances, and add the same partitions to the internal topics; a key that moves then starts without its state. Or reset the application, but only if its input is still complete: that discards all state and the records in repartition topics, and repeats the output. If "headgate groups why --steps" shows that a changelog was deleted, keep the state directories: they hold the only copy of its state.',
   };
 }
 
