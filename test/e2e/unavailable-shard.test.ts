@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import type { ErrorResponse } from '../../src/admin/http-error.ts';
 import type { ClientConnection } from '../../src/client/connection.ts';
 import { errorName } from '../../src/wire/errors.ts';
 import { FakeDeployment, joinMember } from '../support/gateway/fake-deployment.ts';
@@ -65,4 +66,29 @@ describe('a shard that stays unavailable', () => {
     // This could be a member of a migrated group whose placeholder has expired.
     expect(errorName((await join('other', 'stream')).errorCode)).to.equal(RETRY);
   });
+});
+
+describe('a group in the Kafka store while the brokers are down', () => {
+  it('names the outage when its shard has gone', async () => {
+    const deployment = await FakeDeployment.open({
+      'upstream.metadata.poll.ms': '50',
+      'ha.session.timeout.ms': '6000',
+    });
+    try {
+      const instance = await deployment.start();
+      await deployment.balanced();
+      await Promise.all(deployment.cluster.brokers.map((broker) => broker.stop()));
+      const { error } = await waitFor(
+        'the loss of the shard',
+        async () => {
+          const response = await instance.get<ErrorResponse>('/api/group?group=orders');
+          return response.code === 'unavailable' ? response : undefined;
+        },
+        { timeoutMs: 30_000 },
+      );
+      expect(error).to.match(/^At present, no broker is reachable\. /);
+    } finally {
+      await deployment.close();
+    }
+  }).timeout(60_000);
 });

@@ -48,6 +48,38 @@ describe('the diagnosis of an instance that keeps failing', () => {
     expect(observed.findings.join()).to.not.contain('failingInstance');
   });
 
+  it('leaves the headline to a restart loop that spares no instance', async () => {
+    const observed = await ObservedGroup.start([]);
+    await observed.group.join(2);
+    observed.setLag({ 0: ['stalled', 70] });
+    await crash(observed, 7);
+    await pass(observed, 20, 0);
+    observed.group.members.clear();
+    await pass(observed, 15);
+    expect(observed.findings.map((finding) => finding.split(':')[0])).to.deep.equal([
+      'warning stalledTask',
+      'warning failingInstance',
+      'warning silentMember',
+    ]);
+  });
+
+  for (const joinsFirst of [false, true]) {
+    it(`moves no task after warmup.wait.max.ms to threads whose replacements join ${joinsFirst ? 'first' : 'later'}`, async () => {
+      const observed = await ObservedGroup.start([{}], { numWarmupReplicas: 2 });
+      const { group } = observed;
+      for (let run = 0; run < 70; run++) {
+        const [next, failed] = run % 2 === 0 ? [2, 3] : [3, 2];
+        group.clientIds.set(next, `orders-2-StreamThread-${next}-consumer`);
+        if (run > 0 && !joinsFirst) await group.stop(failed);
+        await group.join(next, { processId: 'p2' });
+        if (run > 0 && joinsFirst) await group.stop(failed);
+        await pass(observed, 10, 50_000);
+      }
+      expect(group.moves).to.deep.equal([]);
+      expect(observed.findings[0]).to.contain('its threads have been replaced');
+    });
+  }
+
   it('escapes and shortens the client id', async () => {
     const observed = await ObservedGroup.start([{}, {}]);
     observed.group.clientIds.set(2, `\n${'x'.repeat(400)}-StreamThread-1-consumer`);
