@@ -11,6 +11,7 @@ import { InternalTopicMonitor } from '../cluster/internal-topic-monitor.ts';
 import type { Config } from '../config/config.ts';
 import { Disturbances } from '../gateway/disturbances.ts';
 import { JoinRefusals } from '../history/join-refusals.ts';
+import { journalDeletions } from '../lag/journal-deletions.ts';
 import { LagSampler, type LagSamplerDependencies } from '../lag/lag-sampler.ts';
 import { systemClock } from '../lib/clock.ts';
 import { findOversizedBuffers } from '../lib/container-memory.ts';
@@ -222,6 +223,13 @@ async function start(
     coordinator: router,
     classic,
     topics,
+    onDeletions: journalDeletions({
+      coordinator: router,
+      classic,
+      journal: storage.journal,
+      clock: systemClock,
+      log,
+    }),
     intervalMsOf: (groupId) =>
       Math.min(
         config.values['lag.sample.interval.ms'],

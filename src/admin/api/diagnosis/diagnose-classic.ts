@@ -4,6 +4,7 @@ import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
 import type { Diagnosis } from '../types.ts';
+import { deletedRecords } from './deletion-finding.ts';
 import { failingInstance, findFailing } from './failing-instance.ts';
 import { type Draft, duration, type Naming, toFindings } from './finding.ts';
 import { worstSeverity } from './finding-order.ts';
@@ -63,6 +64,7 @@ export function* diagnoseClassic(
       findFailing(group?.recorder.failures, outage, SESSION_TIMEOUT_MS, nowMs),
       nowMs,
     ),
+    deletedRecords(total, nowMs),
     group && rebalanceStorm(group, nowMs),
     ...(members.length === 0
       ? stoppedFindings(examine(stop, tasks), [failure], tasks, naming)

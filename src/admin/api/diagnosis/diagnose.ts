@@ -5,6 +5,7 @@ import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import type { Diagnosis } from '../types.ts';
 import { namesOf } from '../views/members.ts';
+import { deletedRecords } from './deletion-finding.ts';
 import { drainFindings } from './drain-findings.ts';
 import { failingInstance } from './failing-instance.ts';
 import { type Context, type DiagnosisInput, type Draft, toFindings } from './finding.ts';
@@ -49,7 +50,11 @@ export function* diagnose(input: DiagnosisInput, names?: MemberNames): Work<Diag
   const isEmpty = group.members.size === 0;
   const tasks = yield* explainTasks(input);
   const drafts = isEmpty ? emptyFindings(context, tasks) : yield* runningFindings(context, tasks);
-  const all = [failingInstance(observed?.failing ?? [], nowMs), ...drafts];
+  const all = [
+    failingInstance(observed?.failing ?? [], nowMs),
+    deletedRecords(observed?.lag, nowMs),
+    ...drafts,
+  ];
   const naming = { names: { nameOf: (id: string) => context.names.labelOf(id) }, nowMs };
   const findings = toFindings(withOutage(all, observed?.outage, settings.sessionTimeoutMs), naming);
   const severity = worstSeverity(findings) ?? 'ok';

@@ -25,6 +25,7 @@ export function groupHealth(
     findings: [...distinct.values()],
     members,
     lagRecords,
+    deletedRecords: lag?.deletedRecords,
     behindMs: mayHang ? null : (lag?.behindMs ?? null),
     stalledTasks: lagRecords === null && stalled === 0 ? null : stalled,
   };
