@@ -14,6 +14,10 @@ const THREADS_MAX = 16;
 const FAILURES_MAX = 20;
 /** Replaced threads have different numbers, so they share a count under this key. */
 const REPLACEMENTS = 'replacements';
+/** Counts the removals of any threads that went at different times. A classic thread fails without a leave. */
+const ANY_THREAD = 'any';
+/** The last heartbeats of threads that die together are closer than this. */
+const TOGETHER_MS = 20_000;
 const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
 
 type Thread = Pick<MemberIdentity, 'memberId' | 'processId'>;
@@ -86,9 +90,11 @@ export class InstanceFailures {
     }
     const known = this.#ofProcess(member) ?? this.#predecessorOf(member, joinedAtMs);
     const thread = STREAM_THREAD.exec(member.clientId)?.[1];
-    // Without thread numbers, only the time of its join shows that a member belongs to a new run.
-    if (thread === undefined && known !== undefined && joinedAtMs <= known.seenAtMs) return;
-    this.#count(known, member, thread ?? '', times, roster);
+    const previous = known?.failures.get(ANY_THREAD)?.at(-1);
+    if (previous === undefined || times.seenAtMs - previous.seenAtMs > TOGETHER_MS)
+      this.#count(known, member, ANY_THREAD, times, roster);
+    if (thread !== undefined)
+      this.#count(this.#ofProcess(member) ?? known, member, thread, times, roster);
   }
 
   /** Drops a member whose removal was announced. */
@@ -170,10 +176,15 @@ function judge(instance: Instance, nowMs: number, fromMs: number): FailingInstan
     if (first === undefined || second === undefined || last === undefined) continue;
     const hasSurvivor = survivorSinceMs <= first.seenAtMs;
     if (!hasSurvivor && counted.length < FAILURES_WITHOUT_SURVIVOR_MIN) continue;
-    const periodMs = Math.max(second.atMs - first.atMs, last.atMs - second.atMs);
+    // The next failure may take as long to be noticed as an earlier one did.
+    const periodMs = Math.max(
+      first.atMs - first.seenAtMs,
+      second.atMs - first.atMs,
+      last.atMs - second.atMs,
+    );
     if (nowMs - last.atMs > Math.min(Math.max(QUIET_MIN_MS, 2 * periodMs), QUIET_MAX_MS)) continue;
     const symptom = key === REPLACEMENTS ? 'replacedThreads' : 'removals';
-    const sinceMs = (counted[0] ?? first).atMs;
+    const sinceMs = (counted[0] ?? first).seenAtMs;
     return { member, symptom, failures: counted.length, sinceMs, hasSurvivor };
   }
   return undefined;

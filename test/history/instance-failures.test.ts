@@ -82,7 +82,7 @@ describe('InstanceFailures', () => {
     it(`finds the third crash of an instance with ${title}, and ends after the repair`, () => {
       expect(play(`+a1 ${'+b1 +b2 +b3 20 !b 10 '.repeat(5)} +b1`, ids)).to.deep.equal([
         '125: b removals',
-        '246: none',
+        '276: none',
       ]);
     });
 
@@ -94,7 +94,7 @@ describe('InstanceFailures', () => {
   }
 
   it('needs five crashes if no instance keeps running', () => {
-    expect(play('+b1 20 !b 10 '.repeat(5))).to.deep.equal(['185: b removals', '246: none']);
+    expect(play('+b1 20 !b 10 '.repeat(5))).to.deep.equal(['185: b removals', '276: none']);
   });
 
   it('ignores crashes that are spread over more than ten minutes', () => {

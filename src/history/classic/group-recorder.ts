@@ -8,6 +8,7 @@ import { summarizeTriggers } from '../move-tracker.ts';
 import { advanceRebalance, type OpenRebalance } from '../rebalances.ts';
 import { type Generation, type GenerationMember, memberKey } from './generation.ts';
 import { Handovers } from './handovers.ts';
+import { JOINING_MS, PendingMembers } from './pending-members.ts';
 import { RebalanceStorms } from './rebalance-storm.ts';
 import {
   changeSection,
@@ -58,6 +59,7 @@ export class GroupRecorder {
   readonly handovers = new Handovers();
   readonly storms = new RebalanceStorms();
   readonly failures = new InstanceFailures();
+  readonly pending = new PendingMembers();
   readonly #roster: Roster = {
     members: () => this.#members.values(),
     hasProcess: (id) => [...this.#members.values()].some(({ processId }) => processId === id),
@@ -129,6 +131,7 @@ export class GroupRecorder {
     const triggers = this.#triggers(generation, round, atMs);
     const cause = summarizeTriggers([...(this.#open?.rebalance.triggers ?? []), ...triggers]);
     const byId = new Map(generation.members.map((member) => [member.memberId, member]));
+    this.#countLostRuns(byId, atMs);
     for (const { kind, memberId, text } of triggers) {
       const member = kind === 'requested' ? byId.get(memberId ?? '') : undefined;
       if (member !== undefined) this.storms.record(member, text, atMs);
@@ -198,7 +201,9 @@ export class GroupRecorder {
     });
     this.#members.delete(memberKey(member));
     this.storms.record(member, cause, atMs);
-    this.#countRemoval(member, removal.kind, atMs);
+    // The gateway has not seen how such a member went.
+    if (isInferred && removal.kind === 'left') this.failures.forget(member.memberId);
+    else this.#countRemoval(member, removal.kind, atMs);
     const state = this.#members.size === 0 ? 'Empty' : 'Assigning';
     const entry = this.#entry('member removed', state, atMs, [
       this.#removalSection(member, removal),
@@ -225,6 +230,16 @@ export class GroupRecorder {
         changeSection('added', successor),
       ]),
     );
+  }
+
+  /** A generation can include a member that died before it got the response to its JoinGroup. */
+  #countLostRuns(byId: ReadonlyMap<string, GenerationMember>, atMs: number): void {
+    const hasJoined = (memberId: string) => byId.has(memberId) && this.#contacts.has(memberId);
+    for (const { member, atMs: startMs } of this.pending.takeLost(hasJoined, atMs)) {
+      const times = { atMs, seenAtMs: startMs + JOINING_MS };
+      this.failures.joined(member, startMs, this.#roster);
+      this.failures.removed(member, 'disconnected', times, this.#roster);
+    }
   }
 
   #countJoin(member: GenerationMember, replaced: GenerationMember | undefined, atMs: number): void {

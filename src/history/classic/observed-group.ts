@@ -115,9 +115,9 @@ export class ObservedGroup {
   }
 
   get estimatedBytes(): number {
-    const { handovers, storms, failures } = this.recorder;
+    const { handovers, storms, failures, pending } = this.recorder;
     const recordedBytes =
-      handovers.size * TASK_BYTES + (storms.size + failures.size) * MEMBER_BYTES;
+      handovers.size * TASK_BYTES + (storms.size + failures.size + pending.size) * MEMBER_BYTES;
     return this.#memberBytes + this.#inputBytes + (this.#proposal?.bytes ?? 0) + recordedBytes;
   }
 
@@ -185,6 +185,8 @@ export class ObservedGroup {
 
   *#join(exchange: Exchange<'JoinGroup'>, atMs: number): Work<void> {
     const { request, response, requestedAtMs } = exchange;
+    if (response.errorCode === ERROR_CODES.MEMBER_ID_REQUIRED)
+      this.recorder.pending.add(exchange, atMs);
     if (response.errorCode !== ERROR_CODES.NONE) return;
     const { memberId, generationId } = response;
     const { groupInstanceId, sessionTimeoutMs, rebalanceTimeoutMs } = request;
@@ -246,6 +248,7 @@ export class ObservedGroup {
             (_, index) => response.members[index]?.errorCode === ERROR_CODES.NONE,
           );
     for (const leaver of leavers) {
+      this.recorder.pending.delete(leaver.memberId);
       const member = this.#member(leaver);
       yield;
       if (member === undefined) continue;

@@ -142,6 +142,31 @@ describe('the diagnosis of a classic group', () => {
     });
   }
 
+  it('names an instance whose threads fail in turn without a leave', async () => {
+    const group = await started();
+    for (const [run, thread] of [1, 2, 1, 2].entries()) {
+      const b = { active: [1], clientId: `b-StreamThread-${thread}-consumer` };
+      await group.played.round({ a: { owned: [0] }, [`b${run}`]: b });
+      await group.pass(45);
+    }
+    expect(group.view.headline).to.match(/"b" at 192.0.2.1 keeps failing: .* 3 times/);
+  });
+
+  for (const fate of ['die', 'leave', 'join']) {
+    it(`${fate === 'die' ? 'counts' : 'ignores'} members that get an id and ${fate} within one rebalance`, async () => {
+      const group = await started();
+      for (const id of ['b0', 'b1', 'b2']) {
+        group.played.requestId(id, 'b-StreamThread-1-consumer');
+        await group.pass(30);
+        if (fate === 'leave') await group.played.leave(id);
+      }
+      const others = fate === 'join' ? { b0: {}, b1: {}, b2: {} } : { b2: { bypasses: true } };
+      await group.played.round({ a: { owned: [0, 1] }, ...others });
+      await group.pass(90);
+      expect(group.view.headline?.includes('keeps failing')).to.equal(fate === 'die');
+    });
+  }
+
   it('is not Healthy once a member has closed its connection or all are silent', async () => {
     const group = await started();
     expect(group.view.verdict).to.equal('Healthy');

@@ -25,7 +25,7 @@ describe('the diagnosis of an instance that keeps failing', () => {
         `warning failingInstance: ${FAILING}: it has restarted`,
       );
       expect(overviewOf(observed.group, observed.views).verdict).to.equal('Degraded');
-      await pass(observed, 100, 0);
+      await pass(observed, 130, 0);
       expect(observed.findings).to.deep.equal([]);
     });
   }

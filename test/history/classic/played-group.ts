@@ -158,6 +158,14 @@ export class PlayedGroup {
     );
   }
 
+  /** Sends the first JoinGroup of a dynamic member, which only gets it an id. */
+  requestId(memberId: string, clientId: string): void {
+    this.#clientIds.set(memberId, clientId);
+    const protocols = [{ name: this.protocolName, metadata: encode(memberId, {}).memberMetadata }];
+    const response = { memberId, members: [], errorCode: ERROR_CODES.MEMBER_ID_REQUIRED };
+    this.#send('JoinGroup', { protocols, protocolType: 'consumer' }, response);
+  }
+
   heartbeat(memberId: string, errorCode: number = ERROR_CODES.NONE): Promise<void> {
     this.#send('Heartbeat', { memberId, generationId: this.generationId }, { errorCode });
     return this.clock.settle();

@@ -35,7 +35,7 @@ export function failingInstance(all: readonly FailingInstance[], nowMs: number):
   const evidence =
     symptom === 'replacedThreads'
       ? `its threads have been replaced at least ${period}`
-      : `it has restarted or dropped out without leaving the group ${period}`;
+      : `it has restarted or lost a thread, without leaving the group, at least ${period}`;
   const others = all.length - 1;
   const also =
     others === 0
