@@ -20,6 +20,7 @@ describe('the console while no broker is reachable', () => {
       await Promise.all(brokers.map((broker) => broker.stop()));
       await see(page.getByRole('alert'), 'No broker is reachable');
       await expectCount(page.getByText('No groups yet'), 0);
+      if (store === 'kafka') await see(page.locator('.stats'), /Need attention\s*–/);
       await expectAccessibleAtBothWidths(page, `outage-${store}`);
       await Promise.all(brokers.map((broker) => broker.restart()));
       await expectCount(page.getByRole('alert'), 0);

@@ -27,8 +27,10 @@ export function GroupsPage() {
     (count, list) => count + (list ? list.total - list.groups.length : 0),
     0,
   );
+  // An empty list says nothing about the groups of unavailable shards.
+  const hasCounts = data !== undefined && (groups.length > 0 || data.unavailableShards === 0);
   const sum = (field: 'members' | 'tasks') =>
-    data ? groups.reduce((total, group) => total + group[field], 0) : '–';
+    hasCounts ? groups.reduce((total, group) => total + group[field], 0) : '–';
   return (
     <>
       <div class="row">
@@ -65,8 +67,8 @@ export function GroupsPage() {
       {groups.some(({ groupId }) => groupId === SANDBOX_GROUP) && <SandboxLink />}
       <Stats
         values={{
-          Groups: data ? groups.length + omitted : '–',
-          'Need attention': data ? groups.filter(({ trouble }) => trouble).length : '–',
+          Groups: hasCounts ? groups.length + omitted : '–',
+          'Need attention': hasCounts ? groups.filter(({ trouble }) => trouble).length : '–',
           Members: sum('members'),
           Tasks: sum('tasks'),
         }}
