@@ -55,14 +55,12 @@ export function addAdminCommand(parent: Command, usage: string, description: str
 export async function findAdmin(
   { admin, bootstrap = [], security }: AdminCommandFlags,
   command: Command,
-  io?: CommandIo,
+  io: CommandIo,
 ): Promise<AdminEndpoint> {
   const [first] = bootstrap;
   if (first === undefined) return admin;
   const address =
     command.getOptionValueSource('admin') === 'default' ? { ...admin, host: first.host } : admin;
-  if (io === undefined)
-    return withAdminClient({ bootstrap, admin: address, security }, async () => address);
   await withGroupSource({ bootstrap, admin: address, security }, io, (source) => source.verify());
   return address;
 }

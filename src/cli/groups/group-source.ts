@@ -1,3 +1,4 @@
+import type { GroupListResponse } from '../../admin/api/types.ts';
 import type { StatusResponse } from '../../admin/views.ts';
 import type { AdminClient } from '../../client/admin.ts';
 import { ClientError, isRetriable } from '../../client/client-error.ts';
@@ -7,7 +8,6 @@ import { formatHostPort, type HostPort, parseHostPort } from '../../lib/host-por
 import { findSecurityError } from '../../security/client/errors.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
 import { type AdminEndpoint, fetchAdmin } from '../fetch-admin.ts';
-import { fetchAvailability, NO_BROKER } from './availability.ts';
 import { connectToCoordinator, DEFAULT_BOOTSTRAP } from './connect.ts';
 import { type DetailsFlags, guessAdmin, tryReadDetails, withGuessTimeout } from './live-details.ts';
 
@@ -111,13 +111,16 @@ export class GroupSource {
       );
       return;
     }
-    const { brokersUnreachable, unavailableShards = 0 } = await fetchAvailability(admin);
+    const list = await fetchAdmin<GroupListResponse>(admin, '/api/groups?limit=1').catch(
+      () => undefined,
+    );
+    const { brokersUnreachable, unavailableShards = 0 } = list ?? {};
     // The Kafka client waits for a shard that is loading, and the admin API does not.
     if (failure === SLOW && this.#isConnected && unavailableShards > 0 && !brokersUnreachable)
       return;
     const reason = failure === SLOW ? `No response within ${KAFKA_WAIT_MS} ms` : failure.message;
     const cause = brokersUnreachable
-      ? NO_BROKER
+      ? 'No broker is reachable from Headgate.'
       : `The Kafka port failed. ${escapeLine(reason.replace(/( \(--\w+\)|\.)$/, ''))}.`;
     this.#io.err(`${cause} Showing only what the admin API at ${address} has.\n`);
     this.#fallback = admin;

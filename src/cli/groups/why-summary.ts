@@ -15,7 +15,6 @@ import { formatCount, formatNumber } from '../../lib/format.ts';
 import { type AdminEndpoint, fetchAdmin, requestAdmin, responseError } from '../fetch-admin.ts';
 import { formatTime } from '../output/journal.ts';
 import { formatTable } from '../output/table.ts';
-import { fetchAvailability, NO_BROKER } from './availability.ts';
 import { formatHeadline } from './diagnosis.ts';
 
 const REBALANCES_SHOWN_MAX = 10;
@@ -63,7 +62,7 @@ export function formatRebalances(rebalances: readonly AnyRebalance[]): string {
   );
 }
 
-/** Returns the verdict and the first findings. Without a diagnosis, only an outage is reported. */
+/** Returns the verdict and the first findings, or nothing for a group that has no diagnosis. */
 export async function readCondition(
   admin: AdminEndpoint,
   groupId: string,
@@ -76,10 +75,7 @@ export async function readCondition(
   ]);
   // A streams group without members gives way to a classic group with its id.
   const row = streams?.members ? streams : (classic ?? streams);
-  if (row?.diagnosis === undefined) {
-    const { brokersUnreachable } = await fetchAvailability(admin);
-    return brokersUnreachable && { text: NO_BROKER, isOutage: true };
-  }
+  if (row?.diagnosis === undefined) return undefined;
   const { diagnosis } = row;
   const lines = [
     formatHeadline(row, diagnosis),

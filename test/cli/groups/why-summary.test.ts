@@ -58,14 +58,6 @@ describe('groups why without options', () => {
     expect(lines[1]).to.match(/Still paused +a joined$/);
   });
 
-  it('names an outage of the brokers even if the group cannot be read', async () => {
-    const routes = { '/api/groups': { brokersUnreachable: true }, '/api/rebalances': 503 };
-    expect(await why(routes)).to.deep.equal({
-      code: 1,
-      lines: ['No broker is reachable from Headgate.', ''],
-    });
-  });
-
   it('shows only the latest ten rebalances', async () => {
     const rebalances = Array.from({ length: 500 }, (_, n) => rebalance(n, `trigger ${n}`));
     const { lines } = await why({ '/api/rebalances': { rebalances } });
