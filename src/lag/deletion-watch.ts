@@ -18,7 +18,7 @@ export class DeletionWatch {
   #recordSeenAt = NONE;
   /** A record that was seen after a gap which has yet to be reported. */
   #nextRecordAt = NONE;
-  #lastAdvance = 0;
+  #lastAdvance = NONE;
   /** What a commit has passed suspiciously fast. It is kept until the log's start has been read after it. */
   #jump: { readonly range: OffsetRange; isNew: boolean } | undefined;
   #isGapExcused = false;
@@ -33,7 +33,8 @@ export class DeletionWatch {
     this.#isGapExcused = isGapExcused;
     this.#recordSeenAt = this.#nextRecordAt = NONE;
     this.#jump = undefined;
-    this.deletedTo = this.#lastAdvance = 0;
+    this.deletedTo = 0;
+    this.#lastAdvance = NONE;
   }
 
   /**
@@ -43,7 +44,8 @@ export class DeletionWatch {
   advanceTo(offset: number, mayHaveSkipped: boolean): void {
     const advance = offset - this.#accountedTo;
     if (advance <= 0) return;
-    if (mayHaveSkipped && advance > JUMP_FACTOR * this.#lastAdvance) {
+    const isFast = this.#lastAdvance !== NONE && advance > JUMP_FACTOR * this.#lastAdvance;
+    if (mayHaveSkipped && isFast) {
       const from = this.#jump?.range.from ?? this.#accountedTo;
       this.#jump = { range: { from, to: offset }, isNew: true };
     }
@@ -72,9 +74,9 @@ export class DeletionWatch {
   /**
    * Returns the offsets that may have been deleted unprocessed since the previous call.
    *
-   * @param isCommitted Without a commit, only a record that was seen waiting shows a loss.
+   * @param isPositionKnown If it is not, only a record that was seen waiting shows a loss.
    */
-  check(start: number, isCommitted: boolean): OffsetRange | undefined {
+  check(start: number, isPositionKnown: boolean): OffsetRange | undefined {
     const jump = this.#jump;
     if (jump?.isNew) jump.isNew = false;
     else this.#jump = undefined;
@@ -85,7 +87,7 @@ export class DeletionWatch {
       : jump && { from: jump.range.from, to: Math.min(jump.range.to, start) };
     if (range === undefined || !this.mayHoldRecords(range)) return undefined;
     this.#accountedTo = Math.max(this.#accountedTo, start);
-    const isLoss = isCommitted || this.#hasSeenRecord(range);
+    const isLoss = isPositionKnown || this.#hasSeenRecord(range);
     this.#recordSeenAt = this.#nextRecordAt;
     if (!isLoss) return undefined;
     this.deletedTo = range.to;

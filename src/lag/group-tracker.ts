@@ -24,13 +24,14 @@ const COMMIT_INTERVAL_MAX_MS = 15 * MINUTE_MS;
 /** A commit interval is forgotten if the group does not show it again for this long. */
 const COMMIT_INTERVAL_MEMORY_MS = 60 * MINUTE_MS;
 
-type GroupStatus = Pick<Group, 'state' | 'groupEpoch'>;
+export type GroupStatus = Pick<Group, 'state' | 'groupEpoch'> & Partial<Pick<Group, 'topology'>>;
 
 /** A sample that is being read. Readers see the previous one until it is applied. */
 export type PendingSample = {
   readonly moment: Moment;
   readonly subtopologies: readonly SubtopologyTracker[];
   readonly unknown: Unknown | undefined;
+  readonly topologyEpoch?: number | undefined;
 };
 
 /** Holds a group's latest sample and its history. */
@@ -98,7 +99,7 @@ export class GroupTracker {
       );
       yield;
     }
-    return { moment, subtopologies, unknown: undefined };
+    return { moment, subtopologies, unknown: undefined, topologyEpoch: group.topology?.epoch };
   }
 
   /** Examines the changelogs of the tasks that had missed a commit in the previous sample. */
@@ -174,6 +175,7 @@ export class GroupTracker {
         lag.records === null ? (this.total?.unknownSinceMs ?? moment.wallMs) : undefined,
       uncommittedPartitions,
       progress,
+      topologyEpoch: pending.topologyEpoch,
       unread: this.#unread?.waiting,
       deletions: this.deletions.current,
       deletedRecords: this.deletions.totalRecords,

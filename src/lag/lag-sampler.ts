@@ -4,7 +4,7 @@ import type { Clock, Log, ShardWatcher, TopicsPort } from '../../actors/ports.ts
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { mapInSteps, TimeSlicer, type Work } from '../lib/time-slicer.ts';
-import { GroupTracker } from './group-tracker.ts';
+import { type GroupStatus, GroupTracker } from './group-tracker.ts';
 import {
   changelogsByName,
   countPartitions,
@@ -296,6 +296,6 @@ export class LagSampler implements LagReader, ShardWatcher {
   }
 }
 
-function statusOf(subject: GroupView | ClassicSubject): Omit<ClassicSubject, 'inputs' | 'members'> {
+function statusOf(subject: GroupView | ClassicSubject): GroupStatus & { readonly groupId: string } {
   return 'inputs' in subject ? subject : subject.group;
 }

@@ -135,9 +135,13 @@ export class PartitionTracker {
     return typeof this.#records === 'number' && this.#committed === NO_COMMIT;
   }
 
-  /** The offsets that are lost if the topic is deleted. */
-  get waitingRange(): OffsetRange | undefined {
-    const range = { from: this.#position, to: this.#end };
+  /**
+   * Returns the waiting offsets that are lost if the log is cut back to `end`. The reset of an
+   * application deletes its repartition topics on purpose.
+   */
+  lostAfter(end: number, { mayBeReset }: Moment): OffsetRange | undefined {
+    if (this.#isRepartition && mayBeReset) return undefined;
+    const range = { from: Math.max(end, this.#position), to: this.#end };
     return this.#deletions.mayHoldRecords(range) ? range : undefined;
   }
 
@@ -177,6 +181,8 @@ export class PartitionTracker {
     const lastPosition = this.#position;
     const isMoved = committed !== this.#committed;
     const isTruncated = end < lastEnd;
+    // The brokers delete a topic's commits with it, so a shorter log without a commit is a new one.
+    const cut = isTruncated ? this.lostAfter(committed === NO_COMMIT ? 0 : end, moment) : undefined;
     if (committed !== NO_COMMIT) {
       if (isMoved || isTruncated) this.#position = committed;
     } else if (this.readsOldRecords) {
@@ -199,10 +205,10 @@ export class PartitionTracker {
       this.restartWait(nowMs);
       this.#wasExcused = true;
     }
-    this.#followCommit(committed, isTruncated, wasBehind, moment);
+    this.#followCommit(committed, end, wasBehind, moment);
     this.#committed = committed;
     this.#end = end;
-    this.deleted = this.#findDeletion(start);
+    this.deleted = cut ?? this.#findDeletion(start);
     const { deletedTo } = this.#deletions;
     this.#position = Math.max(this.#position, deletedTo);
     this.#records = Math.max(0, end - Math.max(from, deletedTo));
@@ -304,16 +310,13 @@ export class PartitionTracker {
     };
   }
 
-  #followCommit(
-    committed: number,
-    isTruncated: boolean,
-    wasBehind: boolean,
-    { mayBeReset }: Moment,
-  ): void {
+  #followCommit(committed: number, end: number, wasBehind: boolean, { mayBeReset }: Moment): void {
     const deletions = this.#deletions;
     const isFirstCommit = this.#committed === NO_COMMIT && committed !== NO_COMMIT;
-    if (Number.isNaN(this.#end) || isTruncated) deletions.restartAt(this.#position, false);
-    else if (committed < this.#committed) deletions.restartAt(this.#position, true);
+    // A new group has no claim to the old records that retention deletes before it gets to them.
+    const origin = committed === NO_COMMIT && !this.#isRepartition ? end : this.#position;
+    if (Number.isNaN(this.#end) || end < this.#end) deletions.restartAt(origin, false);
+    else if (committed < this.#committed) deletions.restartAt(origin, true);
     else if (isFirstCommit) deletions.restartAt(committed, mayBeReset);
     else if (committed === NO_COMMIT) {
       if (this.#endWhenAssigned === this.#position) deletions.advanceTo(this.#position, false);
@@ -321,7 +324,7 @@ export class PartitionTracker {
   }
 
   #findDeletion(start: Offset | undefined): OffsetRange | undefined {
-    const isCommitted = this.#committed !== NO_COMMIT;
+    const isPositionKnown = this.#committed !== NO_COMMIT || this.readsOldRecords;
     let passedTo = typeof start === 'number' ? start : undefined;
     if (this.#isRepartition) {
       // Kafka Streams purges what it has committed, and a transaction's offsets can become visible
@@ -329,11 +332,8 @@ export class PartitionTracker {
       const next = passedTo !== undefined && passedTo > this.#committed ? passedTo : undefined;
       passedTo = this.#purgedTo ?? (next === undefined ? passedTo : undefined);
       this.#purgedTo = next;
-    } else if (!isCommitted && this.readsOldRecords) {
-      // A new group has no claim to the old records that retention deletes before it gets to them.
-      return undefined;
     }
-    return passedTo === undefined ? undefined : this.#deletions.check(passedTo, isCommitted);
+    return passedTo === undefined ? undefined : this.#deletions.check(passedTo, isPositionKnown);
   }
 
   #findWait(moment: Moment): Wait {

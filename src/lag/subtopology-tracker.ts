@@ -38,8 +38,9 @@ export class SubtopologyTracker {
   constructor(
     { subtopologyId, topics, changelogs }: SubtopologyInputs,
     previous: SubtopologyTracker | undefined,
-    { nowMs, wallMs }: Moment,
+    moment: Moment,
   ) {
+    const { nowMs, wallMs } = moment;
     this.subtopologyId = subtopologyId;
     this.changelogs = changelogs;
     const known = new Map(previous ? previous.#inputs.map((input) => [input.name, input]) : []);
@@ -54,7 +55,7 @@ export class SubtopologyTracker {
           (topic.unread?.has(i) ? undefined : kept?.[i]) ??
           new PartitionTracker(topic.isRepartition),
       );
-      const waiting = input === undefined || kept ? [] : this.#waitingIn(input);
+      const waiting = input === undefined || kept ? [] : this.#waitingIn(input, moment);
       const isMissing = topic.topicId === undefined;
       for (const deletion of isMissing ? [] : waiting)
         if (deletion.input.topicId !== topic.topicId) this.deletions.push(deletion);
@@ -106,7 +107,11 @@ export class SubtopologyTracker {
 
   read(groupId: string, reader: RoundReader, moment: Moment): Promise<Readings> {
     return Promise.all(
-      this.#inputs.map((input) => reader.read(groupId, input, input.partitions, moment)),
+      this.#inputs.map((input) => {
+        const { partitions, unread } = input;
+        const observed = unread && partitions.map((each, i) => (unread.has(i) ? undefined : each));
+        return reader.read(groupId, input, observed ?? partitions, moment);
+      }),
     );
   }
 
@@ -195,18 +200,15 @@ export class SubtopologyTracker {
     });
   }
 
-  /** A repartition topic does not count, because the reset of an application deletes it on purpose. */
-  #waitingIn({
-    name,
-    topicId,
-    isRepartition,
-    partitions,
-    lastWaiting,
-  }: Input): readonly Deletion[] {
-    if (topicId === undefined || isRepartition) return lastWaiting;
-    return partitions.flatMap(({ waitingRange }, partition) => {
+  #waitingIn(
+    { name, topicId, partitions, lastWaiting }: Input,
+    moment: Moment,
+  ): readonly Deletion[] {
+    if (topicId === undefined) return lastWaiting;
+    return partitions.flatMap((tracker, partition) => {
+      const range = tracker.lostAfter(0, moment);
       const task = taskKey(this.subtopologyId, partition);
-      return waitingRange ? { input: { name, topicId }, partition, task, ...waitingRange } : [];
+      return range ? { input: { name, topicId }, partition, task, ...range } : [];
     });
   }
 

@@ -106,7 +106,11 @@ type InputPartition = {
 };
 
 /** A partition that holds records, or may do so, and that no member reads. */
-export type UnreadPartition = InputPartition & { readonly records: number | null };
+export type UnreadPartition = InputPartition & {
+  readonly records: number | null;
+  /** Whether only the earlier version of a rollout has the topic. */
+  readonly isRemoved: boolean;
+};
 
 /** Up to `records` of the offsets in this range were deleted before the group had committed them. */
 export type DeletedRange = InputPartition & {
@@ -130,6 +134,8 @@ export type LagSample = Lag & {
   readonly unknownSinceMs: number | undefined;
   readonly uncommittedPartitions: number;
   readonly progress: ProgressCounts;
+  /** The epoch of the topology whose inputs were sampled. A classic group has none. */
+  readonly topologyEpoch?: number | undefined;
   readonly unread?: readonly UnreadPartition[] | undefined;
   /** Present for an hour after waiting input was deleted. */
   readonly deletions?: Deletions | undefined;

@@ -26,6 +26,7 @@ export class UnreadInputs {
     const deletions: Deletion[] = [];
     const readTopic = async (input: UnreadTopic): Promise<void> => {
       const { name: topic, topicId, partitionCount: length, subtopologyId, unread } = input;
+      const isRemoved = input.isRemoved === true;
       const trackers = Array.from({ length }, (_, partition) => {
         if (unread?.has(partition) === false) return undefined;
         const key = `${topic} ${topicId} ${partition}`;
@@ -40,8 +41,8 @@ export class UnreadInputs {
         const task = subtopologyId === undefined ? undefined : taskKey(subtopologyId, partition);
         tracker.observe(readingOf(partition), moment, false);
         const records = typeof tracker.records === 'number' ? tracker.backlog : null;
-        if (records !== 0) waiting.push({ topic, partition, task, records });
-        if (tracker.deleted && !input.isRemoved)
+        if (records !== 0) waiting.push({ topic, partition, task, records, isRemoved });
+        if (tracker.deleted && !isRemoved)
           deletions.push({ input, partition, task, ...tracker.deleted });
       }
     };

@@ -3,19 +3,15 @@
  * command line and the console all take their answers from here.
  */
 
-import { truncateList } from '../../machines/lib/truncate-list.ts';
 import type { SilenceableCause } from '../../machines/model/settings.ts';
 import { formatCount } from '../lib/format.ts';
-import { deletedClause } from './deletion-text.ts';
 import type {
   Cause,
   JudgedTask,
   Lag,
   LagResponse,
-  LagSample,
   TaskLag,
   TaskVerdict,
-  UnreadPartition,
   Verdict,
 } from './types.ts';
 
@@ -82,7 +78,9 @@ function judgeFirstCommit(task: TaskLag, facts: Circumstances, nowMs: number): T
   const restoration = facts.isRestartLoop ? undefined : judgeRestoration(task, facts);
   if (restoration !== undefined) return restoration;
   const isSkipping = task.partitions.every(({ waiting }) => waiting !== 'unknown');
-  if (isSkipping || facts.hasOwnerCommitted) return info('startedAtEnd');
+  // A new owner may be reading the old records, which only its first commit shows.
+  if (isSkipping || facts.hasOwnerCommitted)
+    return info(facts.hasMembers && facts.owner === 'new' ? 'newOwner' : 'startedAtEnd');
   if (facts.hasMembers && !facts.isRestartLoop) {
     if (facts.owner === 'awaited') return info('noOwner');
     if (facts.owner === 'new') return info('newOwner');
@@ -182,42 +180,6 @@ export function verdictOf(
   if (delays.length > 0) return say(`${subject} is behind: `, delays);
   const state = tasks.every(isIdleOrSkipping) ? 'idle: no records are waiting' : 'keeping up';
   return { severity: 'ok', text: `${subject} is ${state}.` };
-}
-
-/** Adds the records that the lag of the tasks leaves out, because nobody reads them or they are gone. */
-export function withUncountedRecords(
-  verdict: Verdict,
-  subject: string,
-  tasks: ReadonlySet<string>,
-  sample: Pick<LagSample, 'unread' | 'deletions'> | undefined,
-): Verdict {
-  const isSelected = ({ task }: Pick<UnreadPartition, 'task'>): boolean =>
-    task === undefined || tasks.has(task);
-  let { severity, text } = verdict;
-  const unread = sample?.unread?.filter(isSelected) ?? [];
-  if (unread.length > 0) {
-    text = `${severity === 'ok' ? `${subject} is behind:` : `${text} Also,`} ${describeUnread(unread)}`;
-    if (severity === 'ok') severity = 'info';
-  }
-  const deleted = sumRecords(sample?.deletions?.ranges.filter(isSelected) ?? []);
-  if (deleted === 0) return { severity, text };
-  return { severity: 'warning', text: `${text} However, ${deletedClause(deleted)}.` };
-}
-
-function describeUnread(unread: readonly UnreadPartition[]): string {
-  const records = sumRecords(unread);
-  const waiting = unread.some((each) => each.records === null)
-    ? 'records may wait'
-    : `${formatCount(records, 'record')} ${records === 1 ? 'waits' : 'wait'}`;
-  const topics = truncateList([...new Set(unread.map(({ topic }) => topic))].sort());
-  const advice = unread.some(({ task }) => task !== undefined)
-    ? 'Complete the rollout'
-    : 'Deploy the withdrawn version again to read them';
-  return `${waiting} in ${formatCount(unread.length, 'partition')} of ${topics} that nobody reads. ${advice}.`;
-}
-
-function sumRecords(partitions: readonly Pick<UnreadPartition, 'records'>[]): number {
-  return partitions.reduce((sum, { records }) => sum + (records ?? 0), 0);
 }
 
 /** Returns the verdict in a response. For an earlier release, judges the listed tasks by their owners. */

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { NO_COMMIT } from '../../src/lag/ports.ts';
-import { withUncountedRecords } from '../../src/lag/verdict.ts';
+import { withUncountedRecords } from '../../src/lag/uncounted-records.ts';
 import { fc } from '../support/fast-check.ts';
 import { subtopology, topology } from '../support/machines/topology-samples.ts';
 import { classicGroup, Simulation, stableGroup } from './simulation.ts';
@@ -157,6 +157,41 @@ describe('deleted input', () => {
     });
   }
 
+  it('is reported in a partition without a commit, of a topic that is read from its start', async () => {
+    const simulation = new Simulation(2);
+    const first = Object.assign(simulation.partition(0), { committed: NO_COMMIT, end: 5_000 });
+    const second = Object.assign(simulation.partition(1), { committed: NO_COMMIT });
+    await simulation.run(20);
+    first.committed = 1_000;
+    await simulation.run(60);
+    second.end = 4_500;
+    await simulation.run(30);
+    second.start = 4_500;
+    await simulation.run(15);
+    expect(rangesOf(simulation)).to.deep.equal(['in-1 0..4499']);
+  });
+
+  it('is reported once if the offsets show a new topic before the metadata does', async () => {
+    const simulation = await stopped(500);
+    Object.assign(simulation.partition(), { committed: NO_COMMIT, end: 200 });
+    await simulation.run(15);
+    simulation.createTopic('in', 1, NO_COMMIT);
+    await simulation.run(30);
+    expect(rangesOf(simulation)).to.deep.equal(['in-0 100..599']);
+  });
+
+  it('is reported if a repartition topic is created again, except in a reset', async () => {
+    for (const state of ['Stable', 'Empty'] as const) {
+      const simulation = repartitioned();
+      simulation.changeGroup({ state });
+      simulation.partition().end = 500;
+      await simulation.run(100);
+      simulation.createTopic('in', 1, NO_COMMIT);
+      await simulation.run(30);
+      expect(rangesOf(simulation)).to.deep.equal(state === 'Stable' ? ['in-0 0..499'] : []);
+    }
+  });
+
   it('is reported in a repartition topic if the gap outlasts a sample', async () => {
     const simulation = repartitioned();
     simulation.partition().end = 500;
@@ -259,6 +294,17 @@ describe('deleted input', () => {
       partition.start = partition.committed = 5_000;
       simulation.changeGroup({ state: 'Stable' });
       await simulation.run(60, consumer(simulation, 2, 5, 1).step);
+      expect(simulation.sample.deletedRecords).to.equal(0);
+    });
+
+    it('if retention follows the first commit after a reset to the start', async () => {
+      const simulation = await stopped(1_000_000);
+      const partition = Object.assign(simulation.partition(), { committed: 0 });
+      await simulation.run(110);
+      simulation.changeGroup({ state: 'Stable' });
+      await simulation.run(30);
+      Object.assign(partition, { committed: 30_000, start: 10_000 });
+      await simulation.run(60);
       expect(simulation.sample.deletedRecords).to.equal(0);
     });
 

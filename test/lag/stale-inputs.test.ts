@@ -1,9 +1,12 @@
 import { expect } from 'chai';
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
+import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
 import { newMember } from '../../machines/model/empty.ts';
 import { NO_HELD_TASKS } from '../../machines/model/tasks.ts';
+import { lagView } from '../../src/admin/api/views/lag.ts';
 import { NO_COMMIT } from '../../src/lag/ports.ts';
-import { withUncountedRecords, workOf } from '../../src/lag/verdict.ts';
+import { withUncountedRecords } from '../../src/lag/uncounted-records.ts';
+import { judgeTask, workOf } from '../../src/lag/verdict.ts';
 import { subtopology } from '../support/machines/topology-samples.ts';
 import { Simulation } from './simulation.ts';
 
@@ -99,6 +102,82 @@ describe('lag during a rollout', () => {
     simulation.topics.delete('keys');
     await simulation.run(15);
     expect(verdictOn(simulation)).to.deep.equal(IDLE);
+  });
+
+  it('says that completing the rollout abandons the records of a removed input', async () => {
+    const simulation = new Simulation(2);
+    simulation.createTopic('old', 2);
+    simulation.changeGroup({
+      topology: reading(1, 'in'),
+      otherTopologies: [reading(0, 'in', 'old')],
+    });
+    own(simulation, 0, 1);
+    simulation.partition(1, 'old').end = 300;
+    await simulation.run(30);
+    expect(verdictOn(simulation).text).to.include(
+      'Only the old version reads old, so completing the rollout abandons its records.',
+    );
+  });
+
+  it('does not keep confirming the gap of an unread partition', async () => {
+    const simulation = new Simulation(2);
+    const { source } = simulation;
+    simulation.createTopic('extra', 2);
+    simulation.changeGroup({
+      topology: reading(1, 'in', 'extra'),
+      otherTopologies: [reading(0, 'in')],
+    });
+    own(simulation, 0, 1);
+    let reads = 0;
+    const { committedOffsets } = source;
+    source.committedOffsets = (...query) => {
+      reads++;
+      return committedOffsets(...query);
+    };
+    Object.assign(simulation.partition(0, 'extra'), { committed: 99, end: 100 }).appendNonRecords(
+      1,
+    );
+    await simulation.run(60);
+    Object.assign(simulation.partition(0, 'extra'), { committed: 100, start: 101 });
+    await simulation.run(15);
+    reads = 0;
+    await simulation.run(60);
+    expect(reads, 'two inputs and one unread topic in four rounds').to.equal(12);
+  });
+
+  it('gives no verdict from the sample of another topology, or on the old records of a moved task', async () => {
+    const simulation = new Simulation(2);
+    simulation.createTopic('extra', 2, NO_COMMIT);
+    const [old, next] = [reading(0, 'in'), reading(1, 'in', 'extra')];
+    simulation.changeGroup({ topology: next, otherTopologies: [old] });
+    own(simulation, 1, 1);
+    simulation.partition(0, 'extra').end = 900;
+    await simulation.run(20);
+    const facts = {
+      hasMembers: true,
+      isRestartLoop: false,
+      hasOwnerCommitted: true,
+      restoration: 'none',
+      silenced: [],
+    } as const;
+    const causes = (['new', 'settled'] as const).map(
+      (owner) => judgeTask(simulation.task, { ...facts, owner }, simulation.clock.nowMs()).cause,
+    );
+    expect(causes).to.deep.equal(['newOwner', 'startedAtEnd']);
+
+    simulation.changeGroup({ topology: old, otherTopologies: [next] });
+    own(simulation, 0, 0);
+    const dependencies = {
+      coordinator: { view: () => simulation.groups.get('g') },
+      lag: simulation.sampler,
+      settings: { group: () => ({}) },
+      clock: simulation.clock,
+    } as never;
+    const query = { member: undefined, subtopology: undefined, task: undefined, limit: 10 };
+    const verdict = () => runToCompletion(lagView('g', query, dependencies)).verdict;
+    expect(verdict()?.text).to.match(/^Cannot tell .* its topology has changed/);
+    await simulation.run(15);
+    expect(verdict()).to.deep.equal(IDLE);
   });
 
   it('counts the records that are deleted from an unread partition once', async () => {

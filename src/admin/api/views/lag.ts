@@ -9,12 +9,14 @@ import type {
   JudgedTask,
   Lag,
   LagResponse,
+  LagSample,
   ProgressCounts,
   ReplicaLag,
   TaskLag,
   TaskLagRow,
 } from '../../../lag/types.ts';
-import { subjectOf, verdictOf, withUncountedRecords } from '../../../lag/verdict.ts';
+import { withUncountedRecords } from '../../../lag/uncounted-records.ts';
+import { subjectOf, verdictOf } from '../../../lag/verdict.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
 import { limit, type QueryValues, text } from '../../parameters.ts';
@@ -94,7 +96,8 @@ export function* lagView(
   }));
   const obstacle = 'inputs' in subject ? undefined : obstacleOf(subject);
   const owners = selected.flatMap(({ task }) => holders.get(task)?.owner ?? []);
-  const absence = 'inputs' in subject ? absenceOf(groupId, owners, dependencies) : undefined;
+  const absence =
+    'inputs' in subject ? absenceOf(groupId, owners, dependencies) : changeSince(sample, subject);
   const name = subjectOf(groupId, query);
   const taskIds = new Set(selected.map(({ task }) => task));
   const verdict = verdictOf(name, selected, total, obstacle, absence);
@@ -151,6 +154,13 @@ function* judge(
     ? classicOwnership(classic?.group(groupId))
     : streamsOwnership(subject, observer?.of(subject).moves);
   return yield* judgeTasks(tasks, ownership, settings.group(groupId), clock.nowMs());
+}
+
+/** Operators delete topics on the strength of the verdict, so it must not be about other inputs. */
+function changeSince(sample: LagSample | undefined, { group }: GroupView): string | undefined {
+  const isCurrent =
+    sample?.topologyEpoch === undefined || sample.topologyEpoch === group.topology?.epoch;
+  return isCurrent ? undefined : 'its topology has changed since the last sample';
 }
 
 function obstacleOf({ group, transient }: GroupView): string | undefined {
