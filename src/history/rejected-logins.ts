@@ -57,6 +57,8 @@ export class RejectedLogins {
   readonly #deps: RejectedLoginsDependencies;
   /** The present and former instances, by `client.id` and group id. */
   readonly #instances = new Map<string, Map<string, Instance>>();
+  /** Findings name only these users, because any other name may be a misplaced password. */
+  readonly #principals = new Map<string, true>();
   readonly #senders = new WeakMap<Connection, { name: string; groupId: string }>();
   /** By group id and `client.id`, oldest first. */
   readonly #rejections = new Map<string, Map<string, RejectedLogin>>();
@@ -84,6 +86,7 @@ export class RejectedLogins {
     const instance = { principal: connection.principal, heardAtMs: this.#deps.clock.nowMs() };
     putLast(groups, groupId, instance, GROUPS_PER_NAME_MAX);
     putLast(this.#instances, name, groups, NAMES_MAX);
+    putLast(this.#principals, connection.principal, true, NAMES_MAX);
     this.#senders.set(connection, { name, groupId });
   }
 
@@ -142,8 +145,9 @@ export class RejectedLogins {
     const atMs = clock.nowMs();
     const last = rejections.get(name);
     const sinceLastMs = atMs - (last?.atMs ?? 0);
+    const isKnown = principal !== undefined && this.#principals.has(principal);
     const login = {
-      principal: principal && printable(principal, ID_LENGTH_MAX),
+      principal: isKnown ? printable(principal, ID_LENGTH_MAX) : undefined,
       clientId: printable(clientId, ID_LENGTH_MAX),
       clientHost,
       // After a failed re-authentication, a client retries on new connections.

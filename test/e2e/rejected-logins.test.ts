@@ -113,6 +113,13 @@ describe('a failed login through a gateway', () => {
     expect(await warnings()).to.deep.equal([]);
   });
 
+  it('names no user in a finding that no member has logged in as', async () => {
+    const member = await join();
+    await member.call('StreamsGroupHeartbeat', 0, { groupId: 'g', memberId: 'm', memberEpoch: -1 });
+    await fail(await connect('a-admin'), '\0swapped\0alice');
+    expect((await warnings()).join()).to.match(/ claimed an unknown user and /);
+  });
+
   it('is a warning on a new connection only once the group is empty', async () => {
     const member = await join();
     await fail(await connect('a-admin'));

@@ -141,6 +141,7 @@ for (const protocol of ['streams', 'classic']) {
     });
 
     it('is worded as a claim, with printable names of limited length', () => {
+      start('c', 'other', `User:${'x'.repeat(9_999)}`);
       stop();
       reject('orders-\x1b\n-admin', { principal: `User:${'x'.repeat(9_999)}` });
       expect(refusedJoin(refusals.latest('orders'), 3_000)).to.include({
