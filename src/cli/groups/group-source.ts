@@ -15,7 +15,7 @@ import { type DetailsFlags, guessAdmin, tryReadDetails, withGuessTimeout } from 
 const KAFKA_WAIT_MS = 5_000;
 const SLOW = Symbol('slow');
 
-type SourceFlags = DetailsFlags & { readonly json?: true };
+type SourceFlags = DetailsFlags & { readonly json?: true; readonly all?: true };
 
 export async function withGroupSource<T>(
   flags: SourceFlags,
@@ -115,9 +115,9 @@ export class GroupSource {
       () => undefined,
     );
     const { brokersUnreachable, unavailableShards = 0 } = list ?? {};
-    // The Kafka client waits for a shard that is loading, and the admin API does not.
-    if (failure === SLOW && this.#isConnected && unavailableShards > 0 && !brokersUnreachable)
-      return;
+    // A slow port is worth the wait if the admin API lacks JSON keys, other groups or a loading shard.
+    const wouldOmit = this.#flags.json || this.#flags.all || unavailableShards > 0;
+    if (failure === SLOW && wouldOmit && !brokersUnreachable) return;
     const reason = failure === SLOW ? `No response within ${KAFKA_WAIT_MS} ms` : failure.message;
     const cause = brokersUnreachable
       ? 'No broker is reachable from Headgate.'

@@ -14,7 +14,7 @@ describe('groups commands whose Kafka port fails', () => {
   let other: InProcessServer;
   /** Stands at the server's advertised address. */
   let proxy: Server;
-  let port: 'works' | 'closes' | 'hangs';
+  let port: 'works' | 'closes' | 'hangs' | 'slow';
   let io: FakeIo;
   const hanging = new Set<Socket>();
   const proxyPort = () => (proxy.address() as AddressInfo).port;
@@ -28,7 +28,13 @@ describe('groups commands whose Kafka port fails', () => {
       client.on('error', () => {}).on('close', () => hanging.delete(client));
       if (port === 'closes') client.destroy();
       else if (port === 'hangs') hanging.add(client.resume());
-      else client.pipe(connect(listeningPort, '127.0.0.1').on('error', () => {})).pipe(client);
+      else {
+        const forward = () =>
+          client.pipe(connect(listeningPort, '127.0.0.1').on('error', () => {})).pipe(client);
+        if (port === 'works') forward();
+        // The real delay lets the command consult the admin API before Kafka responds.
+        else void io.clock.advance(5_000).then(() => setTimeout(forward, 300));
+      }
     });
     await once(proxy.listen(0, '127.0.0.1'), 'listening');
     server = await startInProcess({
@@ -85,6 +91,13 @@ describe('groups commands whose Kafka port fails', () => {
     expect(await exit).to.equal(0);
     expect(io.errors).to.contain('No response within 5000 ms');
     await waitFor('its close', () => hanging.size === 0);
+  });
+
+  it('wait for a port that is only slow if the output would otherwise be incomplete', async () => {
+    port = 'slow';
+    for (const command of ['list --all', 'describe orders --json'])
+      expect([await run(`${command} ${admin()}`), io.errors]).to.deep.equal([0, '']);
+    expect(JSON.parse(io.output)).to.include.keys('topology', 'coordinator');
   });
 
   it('keep the keys and values of the JSON', async () => {
