@@ -38,9 +38,11 @@ export type InspectedShard = Pick<
 
 /** The latest period in which no broker answered this instance. */
 export type Outage = {
+  /** If it is unknown, every fault counts as more recent. */
+  readonly beganMsAgo?: number;
   /** 0 while it lasts, and infinite if there has been none. */
   readonly endedMsAgo: number;
-  /** Whether a broker responds, but Headgate's own login fails. */
+  /** Whether a broker responded, but Headgate's own login failed. */
   readonly isLockedOut: boolean;
 };
 

@@ -23,6 +23,7 @@ import type { Listeners } from './listeners.ts';
 import type { Relay } from './relay.ts';
 import { createConfigResources } from './request-dispatch.ts';
 import type { Storage } from './storage.ts';
+import { watchOutages } from './watch-outages.ts';
 
 type Components = Pick<
   AdminDependencies,
@@ -56,7 +57,9 @@ export async function startAdmin(
     clock: systemClock,
     log,
   });
-  const sources = toDependencies(config, components);
+  const outages = components.mode.gateway && watchOutages(components.mode.gateway, systemClock);
+  closers.push(async () => outages?.close());
+  const sources = { ...toDependencies(config, components), outage: outages?.latest };
   const observer = new GroupObserver({
     ...sources,
     rejoins: components.history.rejoins,
@@ -118,7 +121,6 @@ export async function startAdmin(
 function toDependencies(config: Config, components: Components): Omit<AdminDependencies, 'live'> {
   const { router, storage, mode, ha, relay, listeners } = components;
   const { settings, history, pool, classic, descriptions, metrics, log } = components;
-  const { gateway } = mode;
   return {
     coordinator: router,
     shards: components.shards.all,
@@ -141,9 +143,6 @@ function toDependencies(config: Config, components: Components): Omit<AdminDepen
     backup: storage.backup,
     metrics,
     upstreamReached: () => reachesUpstream(mode, relay),
-    outage:
-      gateway &&
-      (() => ({ endedMsAgo: gateway.msSinceUnreachable(), isLockedOut: gateway.isLockedOut() })),
     hasJoined: () => ha?.ownership.isRunning,
     addresses: () => listeners.addresses(),
     clock: systemClock,

@@ -1,5 +1,5 @@
 import type { MemberIdentity, RemovalReason } from '../../machines/explain/events.ts';
-import { STREAM_THREAD } from '../../machines/model/stream-thread.ts';
+import { configuredClientId, STREAM_THREAD } from '../../machines/model/stream-thread.ts';
 import { ThreadReplacements } from './thread-replacements.ts';
 
 const WINDOW_MS = 600_000;
@@ -7,8 +7,8 @@ const FAILURES_MIN = 3;
 /** If no instance has kept running, the removals can also be a deployment, a rollback and a retry. */
 const FAILURES_WITHOUT_SURVIVOR_MIN = 5;
 const QUIET_MIN_MS = 60_000;
-/** Kubernetes waits at most five minutes before it restarts a container. */
-const QUIET_MAX_MS = 360_000;
+/** Kubernetes waits at most five minutes before it restarts a container, which then has to fail again. */
+const QUIET_MAX_MS = 420_000;
 const INSTANCES_MAX = 50;
 const THREADS_MAX = 16;
 const FAILURES_MAX = 20;
@@ -20,7 +20,7 @@ const ANY_THREAD = 'any';
 const TOGETHER_MS = 20_000;
 const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
 
-type Thread = Pick<MemberIdentity, 'memberId' | 'processId'>;
+type Thread = Pick<MemberIdentity, 'memberId' | 'processId' | 'clientId'>;
 
 /** The members of the group after a change. */
 export type Roster = {
@@ -36,6 +36,8 @@ export type FailingInstance = {
   readonly sinceMs: number;
   /** Whether another instance has run throughout the latest failures. */
   readonly hasSurvivor: boolean;
+  /** Whether a member belongs to one of its failed runs, or may belong to the next. */
+  readonly includes: (member: Thread) => boolean;
 };
 
 type Failure = {
@@ -105,10 +107,16 @@ export class InstanceFailures {
   /**
    * Returns the instances that are still failing at their usual rate.
    *
-   * @param fromMs Earlier failures do not count.
+   * @param isExcused Whether the failure of a member that was last heard then has another cause.
    */
-  find(nowMs: number, fromMs = Number.NEGATIVE_INFINITY): readonly FailingInstance[] {
-    return this.#instances.flatMap((instance) => judge(instance, nowMs, fromMs) ?? []);
+  find(nowMs: number, isExcused = (_seenAtMs: number) => false): readonly FailingInstance[] {
+    return this.#instances.flatMap((instance) => {
+      const includes = (member: Thread) =>
+        instance.processIds.includes(member.processId) ||
+        (instance.processIds.length > 1 && mayFollow(instance, member, this.#joinTimeOf(member)));
+      const found = judge(instance, nowMs, isExcused);
+      return found === undefined ? [] : { ...found, includes };
+    });
   }
 
   #joinTimeOf({ memberId }: Thread): number {
@@ -124,9 +132,12 @@ export class InstanceFailures {
    * client id, so a run continues only one that had ended before it began.
    */
   #predecessorOf(member: MemberIdentity, joinedAtMs: number): Instance | undefined {
-    const name = lastingName(member);
+    // A default client id says nothing about the instance, so only the host does.
+    const isAlike = ({ clientId, clientHost }: MemberIdentity) =>
+      clientHost === member.clientHost ||
+      configuredClientId(clientId) === configuredClientId(member.clientId);
     return this.#instances.find(
-      (instance) => instance.seenAtMs <= joinedAtMs && lastingName(instance.member) === name,
+      (instance) => mayFollow(instance, member, joinedAtMs) && isAlike(instance.member),
     );
   }
 
@@ -139,7 +150,11 @@ export class InstanceFailures {
   ): void {
     const failures = known?.failures ?? new Map<string, readonly Failure[]>();
     if (key !== REPLACEMENTS && !failures.has(key) && failures.size >= THREADS_MAX) return;
-    const earlier = (failures.get(key) ?? []).filter((failure) => atMs - failure.atMs <= WINDOW_MS);
+    // A growing back-off between restarts must not end a warning.
+    const isReported = known !== undefined && judge(known, atMs) !== undefined;
+    const earlier = (failures.get(key) ?? []).filter(
+      (failure) => isReported || atMs - failure.atMs <= WINDOW_MS,
+    );
     failures.set(key, [...earlier, { atMs, seenAtMs }].slice(-FAILURES_MAX));
     const processIds = [...new Set(known?.processIds).add(member.processId)].slice(-FAILURES_MAX);
     const survivorSinceMs =
@@ -163,15 +178,23 @@ export class InstanceFailures {
   }
 }
 
-/** The default client id contains the process id. */
-function lastingName({ clientId }: MemberIdentity): string {
-  return clientId.replace(STREAM_THREAD, '').replace(UUID, '');
+function mayFollow(instance: Instance, member: Thread, joinedAtMs: number): boolean {
+  return instance.seenAtMs <= joinedAtMs && lastingName(instance.member) === lastingName(member);
 }
 
-function judge(instance: Instance, nowMs: number, fromMs: number): FailingInstance | undefined {
+/** The default client id contains the process id. */
+function lastingName({ clientId }: Thread): string {
+  return configuredClientId(clientId).replace(UUID, '');
+}
+
+function judge(
+  instance: Instance,
+  nowMs: number,
+  isExcused = (_seenAtMs: number) => false,
+): Omit<FailingInstance, 'includes'> | undefined {
   const { member, survivorSinceMs } = instance;
   for (const [key, all] of instance.failures) {
-    const counted = all.filter(({ atMs }) => atMs >= fromMs);
+    const counted = all.filter(({ seenAtMs }) => !isExcused(seenAtMs));
     const [first, second, last] = counted.slice(-FAILURES_MIN);
     if (first === undefined || second === undefined || last === undefined) continue;
     const hasSurvivor = survivorSinceMs <= first.seenAtMs;

@@ -2,7 +2,10 @@ import { expect } from 'chai';
 import type { MemberIdentity } from '../../machines/explain/events.ts';
 import { InstanceFailures, type Roster } from '../../src/history/instance-failures.ts';
 
-type Ids = (instance: string, run: number) => { processId: string; name: string };
+type Ids = (
+  instance: string,
+  run: number,
+) => { processId: string; name: string; clientHost?: string };
 
 const uuid = (instance: string, run: number) =>
   `${instance.repeat(8)}-0000-0000-0000-${String(run).padStart(12, '0')}`;
@@ -46,14 +49,14 @@ function play(script: string, ids = keptDisk): string[] {
     const [action, instance = '', thread = ''] = step;
     const run = runs.get(instance) ?? 0;
     if (action === '+') {
-      const { processId, name } = ids(instance, run);
+      const { processId, name, clientHost = '' } = ids(instance, run);
       const clientId = `${name}-StreamThread-${thread}-consumer`;
       const member = {
         memberId,
         name: instance,
         instanceId: null,
         clientId,
-        clientHost: '',
+        clientHost,
         processId,
       };
       members.set(member, { thread });
@@ -92,6 +95,20 @@ describe('InstanceFailures', () => {
       expect(play(start + each('!x 50 '), ids)).to.deep.equal([]);
     });
   }
+
+  it('keeps reporting an instance through the back-off of Kubernetes', () => {
+    const runs = [10, 20, 40, 80, 160, 300, 300, 300, 300].map((wait) => `+b1 20 !b ${wait}`);
+    expect(play(`+a1 ${runs.join(' ')}`)).to.deep.equal(['135: b removals', '1856: none']);
+  });
+
+  it('does not connect default client ids on different hosts', () => {
+    const ids: Ids = (...run) => ({
+      processId: uuid(...run),
+      name: `app-${uuid(...run)}`,
+      clientHost: run.join(),
+    });
+    expect(play(`+a1 ${'+b1 60 !b 10 '.repeat(4)}`, ids)).to.deep.equal([]);
+  });
 
   it('needs five crashes if no instance keeps running', () => {
     expect(play('+b1 20 !b 10 '.repeat(5))).to.deep.equal(['185: b removals', '276: none']);

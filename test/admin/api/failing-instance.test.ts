@@ -80,6 +80,20 @@ describe('the diagnosis of an instance that keeps failing', () => {
     });
   }
 
+  for (const change of ['leaves', 'drains']) {
+    it(`no longer advises a stop once the other instance ${change}`, async () => {
+      const observed = await ObservedGroup.start([{}, {}], { numWarmupReplicas: 2 });
+      const { group } = observed;
+      await crash(observed, 5);
+      expect(observed.advice[0]).to.contain('stop it');
+      const selectors = [{ kind: 'clientId', value: 'orders-1' }] as const;
+      if (change === 'leaves') await group.stop(1);
+      else void group.harness.router.drains.start({ groupId: 'g', selectors });
+      await group.run(1, { lag: 0 });
+      expect(observed.advice[0]).to.contain('No other instance');
+    });
+  }
+
   it('escapes and shortens the client id', async () => {
     const observed = await ObservedGroup.start([{}, {}]);
     observed.group.clientIds.set(2, `\n${'x'.repeat(400)}-StreamThread-1-consumer`);

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { watchOutages } from '../../../src/app/watch-outages.ts';
 import { ObservedGroup, pass } from './diagnosis-fixture.ts';
 
 describe('the diagnosis during an outage of the brokers', () => {
@@ -21,6 +22,34 @@ describe('the diagnosis during an outage of the brokers', () => {
     outage.endedMsAgo = 45_000;
     expect(observed.findings.join()).to.match(/^warning silentMember/);
   });
+
+  for (const [title, seconds, isLockedOut, kinds] of [
+    [
+      'keeps a stall that is older than the outage',
+      5,
+      false,
+      ['brokersUnreachable', 'stalledTask'],
+    ],
+    ['replaces a stall that began with the outage', 80, false, ['brokersUnreachable']],
+    [
+      "keeps a stall while only Headgate's login fails",
+      80,
+      true,
+      ['brokersUnreachable', 'stalledTask'],
+    ],
+  ] as const) {
+    it(title, async () => {
+      const observed = await ObservedGroup.start([{}]);
+      let endedMsAgo = Number.POSITIVE_INFINITY;
+      const gateway = { msSinceUnreachable: () => endedMsAgo, isLockedOut: () => isLockedOut };
+      observed.restart({ outage: watchOutages(gateway, observed.group.harness.clock).latest });
+      await pass(observed, 200, 0);
+      endedMsAgo = 0;
+      await pass(observed, seconds, 0);
+      observed.setLag({ 0: ['stalled', 70] });
+      expect(observed.findings.map((finding) => finding.split(/[ :]/)[1])).to.deep.equal(kinds);
+    });
+  }
 
   it('ends with the outage if the members are back', async () => {
     const { observed, outage } = await duringOutage();

@@ -60,10 +60,7 @@ export function* diagnoseClassic(
     : undefined;
   const outage = dependencies.outage?.();
   const drafts: readonly (Draft | undefined)[] = [
-    failingInstance(
-      findFailing(group?.recorder.failures, outage, SESSION_TIMEOUT_MS, nowMs),
-      nowMs,
-    ),
+    failingInstance(findFailing(group?.recorder.failures, outage, nowMs), members, nowMs),
     deletedRecords(total, nowMs),
     group && rebalanceStorm(group, nowMs),
     ...(members.length === 0
@@ -76,7 +73,7 @@ export function* diagnoseClassic(
     // Nothing else is known about such a group, so its finding cannot wait.
     unknownLag(total, tasks, group === undefined ? Number.POSITIVE_INFINITY : nowMs),
   ];
-  const findings = toFindings(withOutage(drafts, outage, SESSION_TIMEOUT_MS), naming);
+  const findings = toFindings(withOutage(drafts, outage, SESSION_TIMEOUT_MS, nowMs), naming);
   const taskCount = members.reduce((sum, { active }) => sum + active.length, 0);
   const running = `${formatCount(members.length, 'member')} ${members.length === 1 ? 'runs' : 'run'} ${formatCount(taskCount, 'task')}`;
   const usual: Pick<Draft, 'severity' | 'text'> =
@@ -132,6 +129,7 @@ function rebalanceStorm({ recorder }: ObservedGroup, nowMs: number): Draft | und
   const { memberId, name, rebalances, sinceMs, text } = storm;
   return {
     kind: 'rebalanceStorm',
+    sinceMs,
     severity: 'warning',
     text: `${name} has caused ${rebalances} rebalances in ${duration(nowMs - sinceMs)}; most recently, ${text}`,
     advice:

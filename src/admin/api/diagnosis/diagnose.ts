@@ -7,7 +7,7 @@ import type { Diagnosis } from '../types.ts';
 import { namesOf } from '../views/members.ts';
 import { deletedRecords } from './deletion-finding.ts';
 import { drainFindings } from './drain-findings.ts';
-import { failingInstance } from './failing-instance.ts';
+import { availableMembers, failingInstance } from './failing-instance.ts';
 import { type Context, type DiagnosisInput, type Draft, toFindings } from './finding.ts';
 import { worstSeverity } from './finding-order.ts';
 import { groupFindings } from './group-findings.ts';
@@ -51,12 +51,15 @@ export function* diagnose(input: DiagnosisInput, names?: MemberNames): Work<Diag
   const tasks = yield* explainTasks(input);
   const drafts = isEmpty ? emptyFindings(context, tasks) : yield* runningFindings(context, tasks);
   const all = [
-    failingInstance(observed?.failing ?? [], nowMs),
+    failingInstance(observed?.failing ?? [], availableMembers(group), nowMs),
     deletedRecords(observed?.lag, nowMs),
     ...drafts,
   ];
   const naming = { names: { nameOf: (id: string) => context.names.labelOf(id) }, nowMs };
-  const findings = toFindings(withOutage(all, observed?.outage, settings.sessionTimeoutMs), naming);
+  const findings = toFindings(
+    withOutage(all, observed?.outage, settings.sessionTimeoutMs, nowMs),
+    naming,
+  );
   const severity = worstSeverity(findings) ?? 'ok';
   const text = findings[0]?.text ?? healthyText(group);
   // Only a problem or the cause of the stop displaces the news that a group has no members.

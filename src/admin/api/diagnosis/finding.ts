@@ -41,6 +41,8 @@ export type Context = DiagnosisInput & { readonly names: MemberNames };
 /** A finding before its lists are shortened and its members are named. */
 export type Draft = Pick<Finding, 'kind' | 'severity' | 'text'> & {
   readonly place?: Place | undefined;
+  /** When the fault began. An outage does not explain an older one. */
+  readonly sinceMs?: number | undefined;
   readonly advice?: string | undefined;
   readonly members?: readonly { readonly memberId: string; readonly name?: string }[];
   readonly tasks?: readonly string[];

@@ -130,14 +130,13 @@ export class GroupObserver {
     // The samples then belong to the classic group that has taken this id.
     const isReplaced = group.members.size === 0 && classic?.subject(groupId) !== undefined;
     const outage = this.#deps.outage?.();
-    const { sessionTimeoutMs } = this.#deps.settings.group(groupId);
     return {
       sinceMs,
       outage,
       failing: findFailing(
         this.#deps.history.failures(groupId),
         outage,
-        sessionTimeoutMs,
+
         clock.nowMs(),
       ),
       departure: departure?.groupEpoch === group.groupEpoch ? departure : undefined,

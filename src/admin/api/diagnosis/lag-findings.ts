@@ -252,6 +252,7 @@ function describe(
   const ownerIds = new Set(tasks.flatMap((each) => each.ownerId ?? []));
   return {
     kind,
+    sinceMs: tasks.reduce((least, each) => Math.min(least, each.progressSinceMs), nowMs),
     place: isInLoop(first) ? 'restartLoop' : undefined,
     severity,
     text: clauses.filter(Boolean).join('; '),

@@ -20,6 +20,7 @@ export function repeatedRejoin(rejoiners: Observations['rejoiners']): Draft | un
     others === 0 ? '' : `, like members of ${others} other process${others === 1 ? '' : 'es'}`;
   return {
     kind: 'repeatedRejoin',
+    sinceMs: first.atMs - first.rejoins * first.periodMs,
     severity: 'warning',
     text: `${first.name} has lost its tasks and rejoined ${first.rejoins} times without a commit${also}`,
     advice: REJOIN_ADVICE,
@@ -92,6 +93,7 @@ export function missingStandbys(context: Context, observed: Observations): Draft
     lagMax === 0 ? '' : `; the standbys are up to ${formatCount(lagMax, 'record')} behind`;
   return {
     kind: 'standbyNotReady',
+    sinceMs: waits.reduce((least, [, wait]) => Math.min(least, wait.sinceMs), nowMs),
     severity: isCatchingUp ? 'info' : 'warning',
     text: `${subject} no caught-up standby (${formatTaskKeys(tasks.slice(0, 3), tasks.length)})${lag}${isCatchingUp ? ' and catching up' : ''}`,
     advice: isCatchingUp

@@ -26,6 +26,9 @@ const EFFECTS: ReadonlySet<FindingKind> = new Set([
   'standbyNotReady',
 ]);
 
+/** A healthy task's records wait for a commit interval, and an outage takes a while to be noticed. */
+const OLDER_FAULT_MS = 60_000;
+
 export function outageText({ isLockedOut }: Outage): string {
   return `no broker is reachable${isLockedOut ? ", because Headgate's own login fails" : ''}`;
 }
@@ -35,10 +38,11 @@ export function withOutage(
   drafts: Drafts,
   outage: Outage | undefined,
   sessionTimeoutMs: number,
+  nowMs: number,
 ): Drafts {
   if (outage === undefined) return drafts;
   const kind = 'brokersUnreachable';
-  const effects = drafts.flatMap((draft) => (draft && EFFECTS.has(draft.kind) ? draft : []));
+  const effects = drafts.flatMap((draft) => (draft && isEffect(draft, outage, nowMs) ? draft : []));
   if (outage.endedMsAgo === 0) {
     const advice = outage.isLockedOut
       ? "A broker responds, so clients with their own credentials may still be processing. Correct Headgate's upstream credentials; its log has the error."
@@ -57,6 +61,14 @@ export function withOutage(
   if (severity === undefined || outage.endedMsAgo >= sessionTimeoutMs) return drafts;
   const text = `the brokers were unreachable until ${duration(outage.endedMsAgo)} ago, and the group has yet to recover`;
   return replace(drafts, overdue, { kind, severity, text });
+}
+
+function isEffect({ kind, sinceMs, remainingMs }: Draft, outage: Outage, nowMs: number): boolean {
+  const { isLockedOut, beganMsAgo = Number.POSITIVE_INFINITY } = outage;
+  if (!EFFECTS.has(kind)) return false;
+  // Clients do not depend on Headgate's login, but the countdowns to their removal are suspended.
+  if (isLockedOut) return remainingMs !== undefined;
+  return sinceMs === undefined || nowMs - sinceMs < beganMsAgo + OLDER_FAULT_MS;
 }
 
 function replace(drafts: Drafts, effects: Drafts, cause: Draft): Drafts {
