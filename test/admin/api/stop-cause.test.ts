@@ -139,6 +139,18 @@ describe('a finding that can end an application', () => {
     expect(kindsOf(observed)).to.deep.equal(['loginRejected', 'emptyGroup']);
   });
 
+  it('suspects no record after the rejected login of a known instance', async () => {
+    const observed = await start([{}]);
+    const client = { clientId: 'orders-1-admin', clientHost: '/192.0.2.1', principal: 'User:a' };
+    observed.refusals.logins.accepted(client, 'g', client.clientId);
+    await die(observed, 1);
+    observed.setLag({ 0: ['stalled', 9] });
+    expect(observed.advice.join()).to.include('A record');
+    observed.refusals.logins.rejected({ ...client, isReauthentication: true });
+    expect(kindsOf(observed)).to.deep.equal(['loginRejected', 'emptyGroup']);
+    expect(observed.advice.join()).not.to.include('record');
+  });
+
   it('keeps a refused join while the group is empty and records wait, until it runs again', async () => {
     const observed = await start([{}]);
     const joiner = { groupId: 'g', clientId: 'new', clientHost: '/192.0.2.9' };

@@ -10,7 +10,7 @@ import { type Draft, duration, type Naming, toFindings } from './finding.ts';
 import { worstSeverity } from './finding-order.ts';
 import { lagFindings, unknownLag } from './lag-findings.ts';
 import { withOutage } from './outage-finding.ts';
-import { refusedJoin } from './refusal-finding.ts';
+import { refusedJoin, withLoginAdvice } from './refusal-finding.ts';
 import {
   classicStop,
   examine,
@@ -73,7 +73,10 @@ export function* diagnoseClassic(
     // Nothing else is known about such a group, so its finding cannot wait.
     unknownLag(total, tasks, group === undefined ? Number.POSITIVE_INFINITY : nowMs),
   ];
-  const findings = toFindings(withOutage(drafts, outage, SESSION_TIMEOUT_MS, nowMs), naming);
+  const findings = toFindings(
+    withOutage(withLoginAdvice(drafts), outage, SESSION_TIMEOUT_MS, nowMs),
+    naming,
+  );
   const taskCount = members.reduce((sum, { active }) => sum + active.length, 0);
   const running = `${formatCount(members.length, 'member')} ${members.length === 1 ? 'runs' : 'run'} ${formatCount(taskCount, 'task')}`;
   const usual: Pick<Draft, 'severity' | 'text'> =

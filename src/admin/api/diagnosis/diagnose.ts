@@ -24,7 +24,7 @@ import {
 } from './observed-findings.ts';
 import { withOutage } from './outage-finding.ts';
 import { placementFindings } from './placement-findings.ts';
-import { refusedJoin } from './refusal-finding.ts';
+import { refusedJoin, withLoginAdvice } from './refusal-finding.ts';
 import { doubtfulUpdate, hasStaleMembers, withdrawnTopics } from './rollout-findings.ts';
 import { sharedProcessFinding } from './shared-processes.ts';
 import {
@@ -53,7 +53,7 @@ export function* diagnose(input: DiagnosisInput, names?: MemberNames): Work<Diag
   const all = [
     failingInstance(observed?.failing ?? [], availableMembers(group), nowMs),
     deletedRecords(observed?.lag, nowMs),
-    ...drafts,
+    ...withLoginAdvice(drafts),
   ];
   const naming = { names: { nameOf: (id: string) => context.names.labelOf(id) }, nowMs };
   const findings = toFindings(
@@ -98,8 +98,8 @@ function emptyFindings(
   const { departure, topicFinding, rejoiners, lastRejoiners = [] } = observed;
   const requester = departure?.known?.shutdownRequester;
   const causes = [topicFinding, requester && requestedShutdown(requester)];
-  // What can end an application stays while its records wait, unless it was closed on purpose.
-  // It need not be what did end it, so the stop keeps its own advice.
+  // Keep the findings that may explain the stop while records wait, unless the stop was planned.
+  // They are only possible causes, so the stop keeps its own advice.
   const mayHaveDied = isUnfinished && !stop.isPlanned;
   return [
     repeatedRejoin(rejoiners.length === 0 && mayHaveDied ? lastRejoiners : rejoiners),

@@ -36,6 +36,21 @@ export function refusedJoin(refusal: Refusal | undefined, nowMs: number): Draft 
   };
 }
 
+/** A rejected login of a known instance explains the waiting records, so no record is suspected. */
+export function withLoginAdvice(
+  drafts: readonly (Draft | undefined)[],
+): readonly (Draft | undefined)[] {
+  if (!drafts.some((draft) => draft?.kind === 'loginRejected' && draft.place === undefined))
+    return drafts;
+  const advice =
+    "Correct the rejected login first, and look for other errors in the application's log.";
+  return drafts.map((draft) =>
+    draft?.advice && (draft.kind === 'emptyGroup' || draft.kind === 'stalledTask')
+      ? { ...draft, advice }
+      : draft,
+  );
+}
+
 function rejectedLogin(login: RejectedLogin, nowMs: number): Draft {
   const { principal, clientId, clientHost, evidence, count, atMs } = login;
   const subject =
