@@ -167,7 +167,7 @@ function partitioningRemedy(
     )
     .map(({ name }) => name);
   return leftovers.length > 0
-    ? `No running member uses ${truncateList(leftovers)}. Choose another name for each, or delete those topics. Both abandon the state and the unread records in them, so check first that "headgate groups lag" says that the application is idle or keeping up.`
+    ? `No running member uses ${truncateList(leftovers)}. Choose another name for each, or delete those topics. Both abandon the state and the unread records in them, so first compare "headgate groups offsets" with the end offsets of each repartition topic, which kafka-get-offsets.sh shows.`
     : 'Do not change a topic that is in use. Keep the partition counts of the running version, or follow the full stop in docs/deployment.md#adding-partitions-to-an-input-topic.';
 }
 
