@@ -25,7 +25,6 @@ export const GROUP_FAULTS = [
   'addedPartitions',
   'pollTimeout',
   'crashLoop',
-  'deletedRecords',
 ] as const;
 /** These faults end a thread or an instance, and must still be named ten minutes later. */
 export const FATAL_FAULTS = [
@@ -34,6 +33,25 @@ export const FATAL_FAULTS = [
   'deletedOutput',
   'refusedDeployment',
 ] as const;
+/** These faults delete waiting input, which must be the first finding for an hour. */
+export const LOSSES = ['deletedWhileSlow', 'deletedWhileStopped', 'expiredRecords'] as const;
+/** These faults lie outside the tasks, and must be the first finding while they last. */
+export const ROOT_CAUSES = [
+  'crashingInstance',
+  'unopenableStore',
+  'rejectedPassword',
+  'noBroker',
+  'noBrokerWithSasl',
+] as const;
+/** These events resemble a loss. */
+export const HARMLESS_DELETIONS = [
+  'compactedInput',
+  'deletedMarkers',
+  'purgedRepartition',
+  'newGroupOnOldTopic',
+  'resetToLatest',
+  'resetToEarliest',
+] as const;
 const GROUP_EVENTS = [
   ...GROUP_FAULTS,
   'backlog',
@@ -41,6 +59,9 @@ const GROUP_EVENTS = [
   ...FATAL_FAULTS,
   'slowBesideRestoration',
   'drainedStaticMember',
+  ...LOSSES,
+  ...ROOT_CAUSES,
+  ...HARMLESS_DELETIONS,
 ] as const;
 export const SIMULATED_EVENTS = [...FAULTS, ...HARMLESS];
 const EVENTS = [...SIMULATED_EVENTS, ...GROUP_EVENTS];
@@ -57,13 +78,15 @@ export type VerdictCase = {
   readonly shape: string;
 };
 
-/** The topologies of the events that need a second input or a changelog. */
+/** The topologies of the events that need a second input or an internal topic. */
 const SHAPES: Partial<Record<VerdictEvent, readonly string[]>> = {
   quietInput: ['join'],
   deletedInput: ['join'],
   blockedRestoration: ['keyed'],
   addedPartitions: ['keyed', 'windowed'],
   slowBesideRestoration: ['keyed'],
+  unopenableStore: ['keyed'],
+  purgedRepartition: ['count'],
   // A join without a match writes nothing.
   deletedOutput: ['stateless', 'keyed', 'count', 'windowed'],
 };
@@ -102,7 +125,14 @@ export function generateVerdictCase(
 export function isFaulty({ event, isExactlyOnce }: VerdictCase): boolean {
   return event === 'longTransaction'
     ? isExactlyOnce
-    : [...FAULTS, ...GROUP_FAULTS, ...FATAL_FAULTS].some((fault) => fault === event);
+    : isOneOf(event, [...FAULTS, ...GROUP_FAULTS, ...FATAL_FAULTS, ...LOSSES, ...ROOT_CAUSES]);
+}
+
+export function isOneOf<T extends VerdictEvent>(
+  event: VerdictEvent,
+  events: readonly T[],
+): event is T {
+  return events.some((each) => each === event);
 }
 
 export function describeCase({ event, mode, isExactlyOnce, threads, shape }: VerdictCase): string {

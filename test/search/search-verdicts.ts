@@ -15,13 +15,12 @@ export async function searchVerdicts(
     const cases = Array.from({ length }, (_, index) =>
       generateVerdictCase(firstSeed + done + index),
     );
-    const results = await runVerdictCases(cases);
-    for (const [index, verdictCase] of cases.entries()) {
-      const { failure, warnedAfterMs, kinds } = results[index] ?? {};
-      const warning = warnedAfterMs && `${kinds} after ${Math.round(warnedAfterMs / 1_000)} s`;
+    await runVerdictCases(cases, (verdictCase, { failure, warnedAfterMs = 0, kinds, note }) => {
+      const suffix = note === undefined ? '' : ` (${note})`;
+      const warning = kinds && `${kinds} after ${Math.round(warnedAfterMs / 1_000)} s${suffix}`;
       const outcome = failure === undefined ? (warning ?? 'no warning') : `FAILED: ${failure}`;
       console.log(`Seed ${verdictCase.seed}, ${describeCase(verdictCase)}: ${outcome}`);
       tally.add('verdicts', {}, failure && `--verdicts 1 --seed ${verdictCase.seed}`);
-    }
+    });
   }
 }

@@ -24,7 +24,7 @@ export type Rig = Addresses & {
   addClient(): LoadClient;
 };
 /** The options of `test/oracle/src/StreamsApp.java`. */
-type Options = { readonly config?: object; readonly [option: string]: unknown };
+export type Options = { readonly config?: object; readonly [option: string]: unknown };
 
 /** A Kafka Streams application with default settings, and what the admin API says about it. */
 export class Application {

@@ -7,7 +7,7 @@ import { type Application, EXACTLY_ONCE } from './application.ts';
 import type { Scenario } from './scenarios.ts';
 
 /** Nearly every write starts a segment, so that the cleaner can compact the earlier ones. */
-const COMPACTED = {
+export const COMPACTED = {
   'cleanup.policy': 'compact',
   'segment.ms': 1,
   'min.cleanable.dirty.ratio': 0,

@@ -1,5 +1,11 @@
 import { expect } from 'chai';
-import { describeCase, isFaulty, type VerdictCase } from '../../lag/verdict-cases.ts';
+import {
+  describeCase,
+  isFaulty,
+  isOneOf,
+  LOSSES,
+  type VerdictCase,
+} from '../../lag/verdict-cases.ts';
 import type { Scenario } from './scenarios.ts';
 import { playVerdictCase } from './verdicts/play.ts';
 import type { Specifics } from './verdicts/verdict-run.ts';
@@ -49,6 +55,7 @@ const CASES: readonly DirectedCase[] = [
     },
     afterRepair: (app) => app.recovers(),
   },
+  { event: 'deletedWhileStopped', mode: 'streams', isExactlyOnce: true, shape: 'stateless' },
   { event: 'hangOnFirstRecord', mode: 'streams', isExactlyOnce: false, shape: 'keyed' },
   {
     event: 'poison',
@@ -71,7 +78,10 @@ const CASES: readonly DirectedCase[] = [
 /** The verdict cases that need no cluster, broker setting or clock of their own. The longest come first. */
 export const VERDICT_SCENARIOS: readonly Scenario[] = CASES.map((directed, seed) => {
   const verdictCase = { ...directed, seed, threads: 1 };
-  const outcome = isFaulty(verdictCase) ? 'warns until the repair' : 'does not warn';
+  const warns = isOneOf(directed.event, LOSSES)
+    ? 'warns beyond the repair'
+    : 'warns until the repair';
+  const outcome = isFaulty(verdictCase) ? warns : 'does not warn';
   return {
     id: `verdict${seed}`,
     title: `${outcome} of ${describeCase(verdictCase)}`,

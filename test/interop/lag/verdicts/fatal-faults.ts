@@ -34,7 +34,7 @@ export async function playFatalFault(run: VerdictRun): Promise<VerdictResult> {
   if (event !== 'badRecordAndNewThreads')
     await waitUntil('the application to die', SETTLE_MAX_MS, isEmpty);
   expect(run.exceptions(), 'uncaught exceptions').to.be.above(0);
-  await run.passTenMinutes();
+  await run.environment.passTenMinutes();
   await sleep(HOLD_MS);
   const texts = async () => (await run.warnings()).map(({ text }) => text).join('; ');
   expect(await isNamed(), `the cause after ten minutes, in "${await texts()}"`).to.equal(true);

@@ -2,9 +2,11 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
+import { HARMLESS_DELETIONS, isOneOf } from '../../../lag/verdict-cases.ts';
 import { HeadgateProcess } from '../../../support/headgate-process.ts';
 import { openTransaction } from './faults.ts';
-import { FEED, HOLD_MS, POLL_MS, type VerdictResult, type VerdictRun } from './verdict-run.ts';
+import { playHarmlessDeletion } from './harmless-deletions.ts';
+import { FEED, HOLD_MS, type VerdictResult, type VerdictRun } from './verdict-run.ts';
 
 const HARMLESS_MS = 150_000;
 /** 3 MiB in each partition, of which a thread processes 50 records per second. */
@@ -31,7 +33,9 @@ export async function playHarmless(run: VerdictRun): Promise<VerdictResult> {
 /** Returns the most offsets that the running instance need not process. */
 async function harmlessEvent(run: VerdictRun): Promise<number> {
   const { app } = run;
-  switch (run.case.event) {
+  const { event } = run.case;
+  if (isOneOf(event, HARMLESS_DELETIONS)) return playHarmlessDeletion(run, event);
+  switch (event) {
     case 'longTransaction':
       await openTransaction(run);
       return 0;
@@ -46,14 +50,6 @@ async function harmlessEvent(run: VerdictRun): Promise<number> {
       await app.feed(0);
       await app.produce(500, { partition: 1, transaction: app.id, abort: true });
       return 501;
-    case 'deletedRecords':
-      await app.feed(0);
-      await sleep(POLL_MS);
-      await app.close('a');
-      await app.produce(500, { partition: 1 });
-      await run.call('deleteRecords', { partition: 1 });
-      await run.start();
-      return run.end();
     case 'backlog':
       await app.close('a');
       await app.produce(4 * BACKLOG.records, { keys: 1_000, value: BACKLOG.value });
