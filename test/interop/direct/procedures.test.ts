@@ -230,6 +230,9 @@ const LEFTOVER_TOPIC = procedure(
     const wide = { ...narrow, partitions: 3 };
     const topic = `${app.id}-spread-repartition`;
     await operator.start(['c'], 1, narrow);
+    await operator.stop('a');
+    await app.settled(2);
+    await app.progresses();
     await operator.stopInputAndWait();
     await operator.stop('c');
     await resumeInput(app);
@@ -237,9 +240,10 @@ const LEFTOVER_TOPIC = procedure(
     const options = { ...wide, shape: 'dsl' };
     const failure = await new Rollout(app, gateway).failureOf({ epoch: 1, options });
     expect(failure).to.contain(`No running member uses ${topic}.`);
+    await operator.sees(['offsets', app.id], new RegExp(topic));
     await app.cluster.client.call('deleteTopics', { topics: [topic] });
     await operator.start(['c'], 1, wide);
-    await operator.stop('a', 'b');
+    await operator.stop('b');
     await app.settled(1);
     await app.progresses();
     await operator.expectEveryRecord();
