@@ -29,7 +29,7 @@ const SCAN_INTERVAL_MS = 1_000;
 const PARTITIONS_PER_STEP = 4_000;
 const STEP_INTERVAL_MS = 120;
 /**
- * Keeps the sampler to about a tenth of the heap, at some 550 bytes per partition. A partition that
+ * Keeps the sampler to about a seventh of the heap, at some 700 bytes per partition. A partition that
  * several groups read counts for each.
  */
 const PARTITIONS_MAX = Math.min(250_000, Math.floor(getHeapStatistics().heap_size_limit / 5_000));
