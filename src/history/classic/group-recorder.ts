@@ -8,7 +8,7 @@ import { summarizeTriggers } from '../move-tracker.ts';
 import { advanceRebalance, type OpenRebalance } from '../rebalances.ts';
 import { type Generation, type GenerationMember, memberKey } from './generation.ts';
 import { Handovers } from './handovers.ts';
-import { JOINING_MS, PendingMembers } from './pending-members.ts';
+import { isSameThread, JOINING_MS, type PendingMember, PendingMembers } from './pending-members.ts';
 import { RebalanceStorms } from './rebalance-storm.ts';
 import {
   changeSection,
@@ -60,6 +60,8 @@ export class GroupRecorder {
   readonly storms = new RebalanceStorms();
   readonly failures = new InstanceFailures();
   readonly pending = new PendingMembers();
+  /** The ids of the members whose failure has been counted before their removal. */
+  readonly #superseded = new Set<string>();
   readonly #roster: Roster = {
     members: () => this.#members.values(),
     hasProcess: (id) => [...this.#members.values()].some(({ processId }) => processId === id),
@@ -232,14 +234,33 @@ export class GroupRecorder {
     );
   }
 
+  /**
+   * Counts the failure of the previous run of a thread that asks for a new id. A crash loop can delay
+   * the generation that would show this by minutes.
+   */
+  countRestart(next: MemberIdentity, atMs: number): void {
+    const pending = this.pending.takePredecessor(next, atMs);
+    if (pending !== undefined) this.#countLostRun(pending, atMs);
+    for (const member of this.#members.values()) {
+      if (member.processId !== next.processId || !isSameThread(this.identityOf(member), next))
+        continue;
+      this.#countRemoval(member, 'replaced', atMs);
+      this.#superseded.add(member.memberId);
+    }
+  }
+
   /** A generation can include a member that died before it got the response to its JoinGroup. */
   #countLostRuns(byId: ReadonlyMap<string, GenerationMember>, atMs: number): void {
     const hasJoined = (memberId: string) => byId.has(memberId) && this.#contacts.has(memberId);
-    for (const { member, atMs: startMs } of this.pending.takeLost(hasJoined, atMs)) {
-      const times = { atMs, seenAtMs: startMs + JOINING_MS };
-      this.failures.joined(member, startMs, this.#roster);
-      this.failures.removed(member, 'disconnected', times, this.#roster);
-    }
+    for (const pending of this.pending.takeLost(hasJoined, atMs)) this.#countLostRun(pending, atMs);
+    for (const memberId of this.#superseded)
+      if (!byId.has(memberId)) this.#superseded.delete(memberId);
+  }
+
+  #countLostRun({ member, atMs: startMs }: PendingMember, atMs: number): void {
+    const times = { atMs, seenAtMs: startMs + JOINING_MS };
+    this.failures.joined(member, startMs, this.#roster);
+    this.failures.removed(member, 'disconnected', times, this.#roster);
   }
 
   #countJoin(member: GenerationMember, replaced: GenerationMember | undefined, atMs: number): void {
@@ -248,6 +269,7 @@ export class GroupRecorder {
   }
 
   #countRemoval(member: GenerationMember, reason: Removal['kind'], atMs: number): void {
+    if (this.#superseded.has(member.memberId)) return;
     const seenAtMs = this.#contacts.get(member.memberId)?.seenAtMs ?? atMs;
     this.failures.removed(this.identityOf(member), reason, { atMs, seenAtMs }, this.#roster);
   }

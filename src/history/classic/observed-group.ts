@@ -185,8 +185,10 @@ export class ObservedGroup {
 
   *#join(exchange: Exchange<'JoinGroup'>, atMs: number): Work<void> {
     const { request, response, requestedAtMs } = exchange;
-    if (response.errorCode === ERROR_CODES.MEMBER_ID_REQUIRED)
-      this.recorder.pending.add(exchange, atMs);
+    if (response.errorCode === ERROR_CODES.MEMBER_ID_REQUIRED) {
+      const member = this.recorder.pending.add(exchange, atMs);
+      if (member !== undefined) this.recorder.countRestart(member, atMs);
+    }
     if (response.errorCode !== ERROR_CODES.NONE) return;
     const { memberId, generationId } = response;
     const { groupInstanceId, sessionTimeoutMs, rebalanceTimeoutMs } = request;

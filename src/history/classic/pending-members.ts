@@ -11,7 +11,7 @@ const MEMBERS_MAX = 100;
 const MEMBER_ID_LENGTH_MAX = 300;
 const SUBSCRIPTION_BYTES_MAX = 64 * 1_024;
 
-type PendingMember = { readonly member: MemberIdentity; readonly atMs: number };
+export type PendingMember = { readonly member: MemberIdentity; readonly atMs: number };
 
 /**
  * The members that have been given an id since the last generation. A classic rebalance waits for a
@@ -24,17 +24,35 @@ export class PendingMembers {
     return this.#members.size;
   }
 
-  /** @param exchange A JoinGroup that was answered with MEMBER_ID_REQUIRED. */
-  add(exchange: Extract<ClassicExchange, { api: 'JoinGroup' }>, atMs: number): void {
+  /**
+   * Returns the new member, unless it cannot be identified or kept.
+   *
+   * @param exchange A JoinGroup that was answered with MEMBER_ID_REQUIRED.
+   */
+  add(
+    exchange: Extract<ClassicExchange, { api: 'JoinGroup' }>,
+    atMs: number,
+  ): MemberIdentity | undefined {
     const { request, clientId, clientHost } = exchange;
     const { memberId } = exchange.response;
-    if (this.size >= MEMBERS_MAX || memberId.length > MEMBER_ID_LENGTH_MAX) return;
+    if (this.size >= MEMBERS_MAX || memberId.length > MEMBER_ID_LENGTH_MAX) return undefined;
     const protocol = request.protocols.find(({ name }) => name === CLASSIC_PROTOCOL_NAME);
     const processId = protocol && processIdIn(protocol.metadata);
-    if (processId === undefined) return;
+    if (processId === undefined) return undefined;
     const ids = { memberId, instanceId: null, clientId, clientHost, processId };
     const name = nameMembers([ids])[0]?.name ?? memberId;
-    this.#members.set(memberId, { member: { ...ids, name }, atMs });
+    const member = { ...ids, name };
+    this.#members.set(memberId, { member, atMs });
+    return member;
+  }
+
+  /** Removes the earlier run of a thread that has just asked for an id, and returns it. */
+  takePredecessor(member: MemberIdentity, nowMs: number): PendingMember | undefined {
+    const found = [...this.#members.values()].find(
+      (pending) => nowMs - pending.atMs >= JOINING_MS && isSameThread(pending.member, member),
+    );
+    if (found !== undefined) this.delete(found.member.memberId);
+    return found;
   }
 
   delete(memberId: string): void {
@@ -53,6 +71,10 @@ export class PendingMembers {
     }
     return lost;
   }
+}
+
+export function isSameThread(a: MemberIdentity, b: MemberIdentity): boolean {
+  return a.processId === b.processId && a.clientId === b.clientId && a.clientHost === b.clientHost;
 }
 
 function processIdIn(subscription: Buffer): string | undefined {

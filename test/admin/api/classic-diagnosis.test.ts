@@ -152,6 +152,21 @@ describe('the diagnosis of a classic group', () => {
     expect(group.view.headline).to.match(/"b" at 192.0.2.1 keeps failing: .* 3 times/);
   });
 
+  it('counts each restart on the same disk once, without waiting for the rebalance', async () => {
+    const group = await started();
+    const clientId = 'b-StreamThread-1-consumer';
+    await group.played.round({ a: { owned: [0] }, b0: { active: [1], clientId } });
+    for (const id of ['b1', 'b2', 'b3']) {
+      await group.pass(25);
+      expect(group.view.headline).not.to.include('keeps failing');
+      group.played.requestId(id, clientId, 'b0');
+    }
+    await group.pass(5);
+    expect(group.view.headline).to.match(/keeps failing: .* 3 times/);
+    await group.played.round({ a: { owned: [0] }, b3: { active: [1], clientId } });
+    expect(group.view.headline).to.match(/keeps failing: .* 3 times/);
+  });
+
   for (const fate of ['die', 'leave', 'join']) {
     it(`${fate === 'die' ? 'counts' : 'ignores'} members that get an id and ${fate} within one rebalance`, async () => {
       const group = await started();

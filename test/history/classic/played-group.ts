@@ -159,9 +159,9 @@ export class PlayedGroup {
   }
 
   /** Sends the first JoinGroup of a dynamic member, which only gets it an id. */
-  requestId(memberId: string, clientId: string): void {
+  requestId(memberId: string, clientId: string, processOf = memberId): void {
     this.#clientIds.set(memberId, clientId);
-    const protocols = [{ name: this.protocolName, metadata: encode(memberId, {}).memberMetadata }];
+    const protocols = [{ name: this.protocolName, metadata: encode(processOf, {}).memberMetadata }];
     const response = { memberId, members: [], errorCode: ERROR_CODES.MEMBER_ID_REQUIRED };
     this.#send('JoinGroup', { protocols, protocolType: 'consumer' }, response);
   }
