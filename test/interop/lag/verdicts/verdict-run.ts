@@ -156,7 +156,7 @@ export class VerdictRun {
     return this.get(`groups/${this.app.id}/scaling`);
   }
 
-  async get<T>(path: string, endMs = Date.now() + HOLD_MS): Promise<T | undefined> {
+  async get<T>(path: string, endMs = Date.now() + SETTLE_MAX_MS): Promise<T | undefined> {
     const response = await fetch(`http://${this.app.rig.admin}/${path}`);
     const body = await response.json();
     if (response.status === 404) return undefined;
