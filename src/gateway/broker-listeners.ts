@@ -42,6 +42,8 @@ export type BrokerListenersDependencies = {
 
 /** Limits the number of ports that upstream metadata can make the gateway open. */
 const NODES_MAX = 1_000;
+const NEW_PORT_WARNING =
+  'Opened a listener for a new upstream broker. Make sure that clients can reach its port through any load balancer, firewall or container port mapping.';
 
 /**
  * The gateway's listener for each upstream broker. A listener is opened before its address is
@@ -65,6 +67,8 @@ export class BrokerListeners implements GatewayListeners {
   private readonly reservedIndexes = new Map<number, number>();
   private loading: Promise<void> | undefined;
   private chooseAddress: ChooseAddress | undefined;
+  /** Whether the gateway has started with a set of ports, in this run or an earlier one. */
+  private hasStarted = false;
 
   constructor(deps: BrokerListenersDependencies) {
     this.deps = deps;
@@ -100,7 +104,10 @@ export class BrokerListeners implements GatewayListeners {
   async findStartupFailure(): Promise<ListenFailure | undefined> {
     await this.retryFailed();
     const errors = this.deps.aliveIds().map((nodeId) => this.listenError(nodeId));
-    if (!errors.every((error) => error !== undefined)) return undefined;
+    if (!errors.every((error) => error !== undefined)) {
+      this.hasStarted = true;
+      return undefined;
+    }
     const error = errors.find((candidate) => !isPortOutOfRange(candidate)) ?? errors[0];
     return error && { error, isPermanent: isPortOutOfRange(error) };
   }
@@ -137,11 +144,15 @@ export class BrokerListeners implements GatewayListeners {
   }
 
   private async openAndRegister(nodeId: number): Promise<void> {
+    const { upstreamConfig, log } = this.deps;
+    const isNewPort =
+      this.hasStarted && !this.stored.has(nodeId) && !upstreamConfig.gatewayAddresses.has(nodeId);
     try {
       const { host, port } = await this.listen(nodeId);
       this.gatewayAddresses.set(nodeId, { host, port });
       this.listenErrors.delete(nodeId);
-      this.deps.log.info({ nodeId, host, port }, 'Opened a listener for an upstream broker');
+      if (isNewPort) log.warn({ nodeId, host, port }, NEW_PORT_WARNING);
+      else log.info({ nodeId, host, port }, 'Opened a listener for an upstream broker');
     } catch (cause) {
       const message = `Cannot open a listener for upstream broker ${nodeId}: ${errorMessage(cause)}`;
       this.listenErrors.set(nodeId, new UpstreamError('rejected', message, { cause }));
@@ -197,6 +208,7 @@ export class BrokerListeners implements GatewayListeners {
   private async load(): Promise<void> {
     this.loading ??= this.deps.addressBook.load().then((entries) => {
       for (const entry of entries) this.stored.set(entry.nodeId, entry);
+      this.hasStarted ||= entries.length > 0;
     });
     await this.loading;
   }

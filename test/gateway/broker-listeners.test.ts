@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { StoredAddress } from '../../src/store/stored-addresses.ts';
 import { knownBrokers } from '../support/gateway/known-brokers.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
 
 /** Creates a map with fake listeners. Ports in `busyPorts` fail to bind. */
 function setUp(options: {
@@ -14,7 +15,12 @@ function setUp(options: {
   const saved: StoredAddress[] = [];
   const opened: string[] = [];
   let free = 40_000;
+  const warnings: object[] = [];
+  const log = Object.assign(new RecordingLogger(), {
+    warn: (fields: object) => void warnings.push(fields),
+  });
   const { clusterMap: map, listeners } = knownBrokers({
+    log,
     upstreamConfig: { gatewayAddresses: options.addresses ?? new Map(), portBase: undefined },
     bootstrapPort: options.bootstrapPort ?? 9092,
     addressBook: {
@@ -31,7 +37,7 @@ function setUp(options: {
       return { host: host ?? 'gate', port: port === 0 ? free : port };
     },
   });
-  return { map, listeners, saved, opened };
+  return { map, listeners, saved, opened, warnings };
 }
 
 function node(nodeId: number, host = `b${nodeId}`) {
@@ -66,6 +72,23 @@ describe('BrokerListeners', () => {
       9098, 9097, 9093,
     ]);
     expect(saved).to.deep.equal([{ nodeId: 1, index: 5, port: 9098 }]);
+  });
+
+  it('warns once of the port of a broker that appears after the start, unless it is configured', async () => {
+    const addresses = new Map([[4, { host: 'edge', port: 7004 }]]);
+    const { map, listeners, warnings } = setUp({ addresses });
+    await map.update(list(node(1), node(2)));
+    await listeners.findStartupFailure();
+    await map.update(list(node(2), node(3)));
+    await map.update(list(node(1), node(3), node(4)));
+    expect(warnings).to.deep.equal([{ nodeId: 3, host: 'gate', port: 9095 }]);
+  });
+
+  it('warns of the port of a broker that appeared while the gateway was stopped', async () => {
+    const { map, listeners, warnings } = setUp({ stored: [{ nodeId: 1, index: 0, port: 9093 }] });
+    await listeners.openStored();
+    await map.update(list(node(2)));
+    expect(warnings).to.deep.equal([{ nodeId: 2, host: 'gate', port: 9094 }]);
   });
 
   it('reuses stored ephemeral ports', async () => {
