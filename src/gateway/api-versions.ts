@@ -218,6 +218,9 @@ export class GatewayApiVersions {
       else if (upstreamRange !== undefined) {
         const common = intersect(range, upstreamRange);
         if (common !== undefined) table.set(key, common);
+      } else if (key === apis.IncrementalAlterConfigs.key) {
+        // Headgate's own configs can be changed even if the broker lacks this API.
+        table.set(key, range);
       }
     }
     return table;

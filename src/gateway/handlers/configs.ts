@@ -82,7 +82,7 @@ export class ConfigHandlers {
       ),
       IncrementalAlterConfigs: this.route(
         'IncrementalAlterConfigs',
-        altersLocalConfig,
+        async (body, request) => altersLocalConfig(body) || !(await this.brokerSupports(request)),
         async (request, body) => ({
           responses: await alterBoth(
             body,
@@ -104,7 +104,7 @@ export class ConfigHandlers {
 
   private route<N extends ApiName>(
     name: N,
-    hasLocalPart: (body: RequestOf<N>) => boolean,
+    hasLocalPart: (body: RequestOf<N>, request: IncomingRequest) => boolean | Promise<boolean>,
     respond: (request: IncomingRequest, body: RequestOf<N>) => Promise<ResponseInput<N>>,
   ): Handler {
     const { forwarder } = this.deps;
@@ -112,7 +112,7 @@ export class ConfigHandlers {
       const { apiVersion, correlationId } = request;
       if (apiVersion < apis[name].minVersion) return forwarder.forward(request);
       const body = decodeBody(name, request);
-      if (!hasLocalPart(body)) return forwarder.forward(request);
+      if (!(await hasLocalPart(body, request))) return forwarder.forward(request);
       const response = await respond(request, body);
       // Clients of the config APIs retry only after a disconnection.
       const { responses } = response as { responses?: readonly AlterResult[] };
@@ -135,8 +135,15 @@ export class ConfigHandlers {
       local: async (body) =>
         (await respondLocally(handlerOf(this.deps.local, name), name, request, asRequest(body)))
           .responses,
-      upstream: async (body) => (await forwarder.request(request, name, asRequest(body))).responses,
+      upstream: async (body) =>
+        (await this.brokerSupports(request))
+          ? (await forwarder.request(request, name, asRequest(body))).responses
+          : body.resources.map((resource) => unsupportedResult(name, resource)),
     };
+  }
+
+  private async brokerSupports({ connection, apiKey }: IncomingRequest): Promise<boolean> {
+    return (await this.deps.forwarder.link(connection).versions()).ranges.has(apiKey);
   }
 
   private async describe(
@@ -223,6 +230,15 @@ export class ConfigHandlers {
 
 type ChangeOf<N extends AlterApi> = RequestOf<N>['resources'][number]['configs'][number];
 type AlterTargets<C extends Change> = { readonly local: Alter<C>; readonly upstream: Alter<C> };
+
+function unsupportedResult(name: AlterApi, { resourceType, resourceName }: Resource): AlterResult {
+  return {
+    resourceType,
+    resourceName,
+    errorCode: ERROR_CODES.UNSUPPORTED_VERSION,
+    errorMessage: `The cluster does not support ${name}, so this request can change only Headgate's streams configs. Change other configs with the cluster's own tools.`,
+  };
+}
 
 export function altersLocalConfig({ resources }: AlterBody<Change>): boolean {
   return resources.some(

@@ -2,7 +2,7 @@ import { OPERATION_CODES, type Operation, type ResourceType } from '../../securi
 import { RESOURCE_TYPES } from '../../server/handlers/config-resources.ts';
 import { highestCommonVersion } from '../../upstream/broker-versions.ts';
 import { COORDINATOR_ERRORS } from '../../upstream/client.ts';
-import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
+import { type ApiName, apis, type RequestInput, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { findCoordinators } from '../../wire/find-coordinators.ts';
 import type { ClientLink } from '../proxy/client-link.ts';
@@ -15,6 +15,10 @@ export type ProbeResult = 'allowed' | 'denied' | 'misdirected' | 'unknown';
 
 type ConfigOperation = 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS';
 
+const CONFIG_APIS = {
+  DESCRIBE_CONFIGS: 'DescribeConfigs',
+  ALTER_CONFIGS: 'IncrementalAlterConfigs',
+} as const;
 const { NONE, UNKNOWN_MEMBER_ID, NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND, INVALID_GROUP_ID } =
   ERROR_CODES;
 const DENIALS: readonly number[] = [
@@ -111,7 +115,10 @@ export class Probes {
 
   async #cluster(operation: Operation): Promise<ProbeResult> {
     if (isConfigOperation(operation)) {
-      return classify(await this.#configError(operation, RESOURCE_TYPES.broker, ''), [NONE]);
+      if (await this.#supports(CONFIG_APIS[operation]))
+        return classify(await this.#configError(operation, RESOURCE_TYPES.broker, ''), [NONE]);
+      // No harmless request can prove the right. AlterConfigs would replace all of the configs.
+      if (!(await this.#supports('DescribeCluster'))) return 'denied';
     }
     const response = await this.#send('DescribeCluster', {
       includeClusterAuthorizedOperations: true,
@@ -144,8 +151,8 @@ export class Probes {
 
   /** Before Kafka 4.0, groups have neither configs nor config ACLs, so other rights stand in. */
   async #groupConfigs(operation: ConfigOperation, groupId: string): Promise<ProbeResult> {
-    const code = await this.#configError(operation, RESOURCE_TYPES.group, groupId);
-    if (code !== ERROR_CODES.INVALID_REQUEST) return classify(code, [NONE]);
+    const result = await this.#groupConfigAcl(operation, groupId);
+    if (result !== undefined) return result;
     if (operation === 'DESCRIBE_CONFIGS')
       return (await this.#describeGroups([groupId]))[0] ?? 'unknown';
     const read = await this.#group('READ', groupId);
@@ -153,6 +160,24 @@ export class Probes {
     if (onGroup === 'allowed') return onGroup;
     const onCluster = await this.#cluster('ALTER_CONFIGS');
     return onCluster === 'denied' ? onGroup : onCluster;
+  }
+
+  /**
+   * Returns undefined if the broker has no config ACLs on groups. Kafka 3 says so with
+   * INVALID_REQUEST, but Redpanda takes the group for a broker, or describes it to every user.
+   * Every Kafka release with group configs has ConsumerGroupDescribe, so without that API, only a
+   * denial on the group itself counts.
+   */
+  async #groupConfigAcl(
+    operation: ConfigOperation,
+    groupId: string,
+  ): Promise<ProbeResult | undefined> {
+    if (!(await this.#supports(CONFIG_APIS[operation]))) return undefined;
+    const code = await this.#configError(operation, RESOURCE_TYPES.group, groupId);
+    if (code === ERROR_CODES.GROUP_AUTHORIZATION_FAILED) return 'denied';
+    if (code === ERROR_CODES.INVALID_REQUEST) return undefined;
+    const isReliable = this.#isApacheKafka || (await this.#supports('ConsumerGroupDescribe'));
+    return isReliable ? classify(code, [NONE]) : undefined;
   }
 
   /** Sends one resource at a time, because an invalid resource can fail a whole request. */
@@ -177,6 +202,10 @@ export class Probes {
     return code === ERROR_CODES.NOT_COORDINATOR
       ? 'misdirected'
       : classify(code, [NONE, ...allowed]);
+  }
+
+  async #supports(name: ApiName): Promise<boolean> {
+    return (await this.#link.versions()).ranges.has(apis[name].key);
   }
 
   async #send<N extends ApiName>(name: N, body: RequestInput<N>): Promise<ResponseOf<N>> {

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { apis } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
@@ -118,6 +119,28 @@ describe('ConfigHandlers', () => {
   /** Returns the names and values that the cluster has stored for a resource. */
   const storedUpstream = (id: string) =>
     (upstreamConfigs.get(id) ?? []).map(({ name, value }) => [name, value]);
+
+  it('alters only its own configs if the cluster lacks IncrementalAlterConfigs', async () => {
+    await running.stop();
+    const broker = cluster.broker(2);
+    const { key } = apis.IncrementalAlterConfigs;
+    broker.versions = new Map([...broker.versions].filter(([other]) => other !== key));
+    running = await openGateway(cluster, clock);
+    client = await running.client(2);
+    const { apiKeys } = await client.call('ApiVersions', 0, {});
+    expect(apiKeys.map(({ apiKey }) => apiKey)).to.include(key);
+    expect([
+      ...(await alter([[GROUP, 'g', { [HEARTBEAT]: '6000' }]])),
+      ...(await alter([[GROUP, 'g', { [HEARTBEAT]: '7000', [CONSUMER_SESSION]: '50000' }]])),
+      ...(await alter([[TOPIC, 'in', { 'retention.ms': '1' }]])),
+    ]).to.deep.equal([
+      ['g', ERROR_CODES.NONE],
+      ['g', ERROR_CODES.UNSUPPORTED_VERSION],
+      ['in', ERROR_CODES.UNSUPPORTED_VERSION],
+    ]);
+    expect(await describeOne(GROUP, 'g', [HEARTBEAT])).to.deep.equal({ [HEARTBEAT]: '6000' });
+    expect(broker.requests('IncrementalAlterConfigs')).to.deep.equal([]);
+  });
 
   for (const api of ['IncrementalAlterConfigs', 'AlterConfigs'] as const) {
     it(`${api} stores streams configs locally and forwards the rest`, async () => {

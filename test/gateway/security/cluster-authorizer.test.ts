@@ -8,7 +8,7 @@ import {
 } from '../../../src/security/authorize.ts';
 import { RESOURCE_TYPES } from '../../../src/server/handlers/config-resources.ts';
 import { NO_VERSIONS } from '../../../src/upstream/broker-versions.ts';
-import type { ApiName } from '../../../src/wire/apis.ts';
+import { type ApiName, apis } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { versionsWithoutStreams } from '../../support/fake-kafka/fake-broker.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
@@ -21,11 +21,13 @@ const DENIED = { errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED };
 
 type Respond = (api: ApiName, body: { resources?: { resourceType: number }[] }) => object;
 
-function setUp(isApacheKafka = false) {
+function setUp(isApacheKafka = false, missingApis: readonly ApiName[] = []) {
+  const ranges = versionsWithoutStreams();
+  for (const name of missingApis) ranges.delete(apis[name].key);
   const clock = new ManualClock();
   const broker: { respond: Respond; probes: number } = { respond: () => ALLOWED, probes: 0 };
   const link = {
-    versions: async () => ({ ...NO_VERSIONS, ranges: versionsWithoutStreams() }),
+    versions: async () => ({ ...NO_VERSIONS, ranges }),
     async request(api: ApiName, body: object) {
       broker.probes += 1;
       return broker.respond(api, body);
@@ -176,5 +178,70 @@ describe('ClusterAuthorizer', () => {
     expect(await mayAlter('OffsetDelete')).to.equal(false);
     expect(await mayAlter('Heartbeat', 'OffsetDelete')).to.equal(true);
     expect(await mayAlter('IncrementalAlterConfigs')).to.equal(true);
+  });
+
+  describe('for group configs', () => {
+    const { NONE, INVALID_CONFIG, CLUSTER_AUTHORIZATION_FAILED } = ERROR_CODES;
+    const USERS = ['owner', 'admin', 'stranger'] as const;
+    type User = (typeof USERS)[number];
+
+    /** The owner may read, describe and delete the group. The admin may alter the cluster's configs. */
+    function verdicts(
+      operation: Operation,
+      missingApis: readonly ApiName[],
+      groupConfigError: (user: User) => number,
+    ) {
+      return Promise.all(
+        USERS.map((user) => {
+          const { broker, check } = setUp(false, missingApis);
+          const onGroup = user === 'owner' ? ALLOWED : DENIED;
+          const onCluster = user === 'admin' ? NONE : CLUSTER_AUTHORIZATION_FAILED;
+          const clusterAuthorizedOperations =
+            user === 'admin' ? 1 << OPERATION_CODES.ALTER_CONFIGS : 0;
+          broker.respond = (api, { resources }) => {
+            if (api === 'DescribeCluster') return { ...ALLOWED, clusterAuthorizedOperations };
+            if (resources === undefined)
+              return { ...onGroup, coordinators: [{ key: 'g', ...onGroup }] };
+            const isGroup = resources[0]?.resourceType === RESOURCE_TYPES.group;
+            const results = [{ errorCode: isGroup ? groupConfigError(user) : onCluster }];
+            return { results, responses: results };
+          };
+          return check(operation);
+        }),
+      );
+    }
+
+    it('substitutes other rights if the broker takes a group for a broker', async () => {
+      const error = (user: User) =>
+        user === 'admin' ? INVALID_CONFIG : CLUSTER_AUTHORIZATION_FAILED;
+      expect(await verdicts('ALTER_CONFIGS', ['ConsumerGroupDescribe'], error)).to.deep.equal([
+        true,
+        true,
+        false,
+      ]);
+    });
+
+    it('requires DESCRIBE if the broker describes them to every user', async () => {
+      expect(
+        await verdicts('DESCRIBE_CONFIGS', ['ConsumerGroupDescribe'], () => NONE),
+      ).to.deep.equal([true, false, false]);
+    });
+
+    it('substitutes other rights if the broker lacks IncrementalAlterConfigs', async () => {
+      const without = (...others: ApiName[]) =>
+        verdicts('ALTER_CONFIGS', ['IncrementalAlterConfigs', ...others], () => NONE);
+      expect(await without()).to.deep.equal([true, true, false]);
+      expect(await without('DescribeCluster')).to.deep.equal([true, false, false]);
+    });
+
+    it('keeps a denial on the group, even if a proxy hides ConsumerGroupDescribe', async () => {
+      for (const operation of ['DESCRIBE_CONFIGS', 'ALTER_CONFIGS'] as const)
+        for (const missing of [[], ['ConsumerGroupDescribe']] as const)
+          expect(await verdicts(operation, missing, () => DENIED.errorCode)).to.deep.equal([
+            false,
+            false,
+            false,
+          ]);
+    });
   });
 });
