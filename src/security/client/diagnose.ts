@@ -6,6 +6,10 @@ import type { ClientSecurity } from './client-security.ts';
 
 type SocketError = NodeJS.ErrnoException & { readonly cert?: PeerCertificate };
 
+/** A broker closes a connection above its limits without a response, as it does after a TLS mismatch. */
+const CONNECTION_LIMIT_HINT =
+  "If these settings have worked before, check the broker's max.connections.per.ip and connection_creation_rate quota instead";
+
 /** Returns the cause and remedy of an error in the TLS handshake, if they are known. */
 export function diagnoseTlsError(
   { code = '', cert }: SocketError,
@@ -30,10 +34,11 @@ export function diagnoseTlsError(
   }
   if (/ECONNRESET|WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/.test(code)) {
     const plaintext = protocol === 'SSL' ? 'PLAINTEXT' : 'SASL_PLAINTEXT';
-    return `the broker did not complete the TLS handshake. If the listener does not use TLS, choose another port or set ${nameOf('security.protocol')} to ${plaintext}`;
+    const limitHint = code === 'ECONNRESET' ? `. ${CONNECTION_LIMIT_HINT}` : '';
+    return `the broker did not complete the TLS handshake. If the listener does not use TLS, choose another port or set ${nameOf('security.protocol')} to ${plaintext}${limitHint}`;
   }
   if (/ALERT.*(CERTIFICATE|UNKNOWN_CA)/.test(code)) {
-    return `the broker ended the TLS handshake. ${handshakeHint(security)}`;
+    return `the broker ended the TLS handshake. ${tlsSettingsHint(security)}`;
   }
   if (!code.startsWith('ERR_SSL_')) return undefined;
   return `the TLS handshake failed (${code}). Check ${nameOf('ssl.enabled.protocols')}, the cipher suites and whether the listener requires a client certificate`;
@@ -43,7 +48,11 @@ export function diagnoseTlsError(
  * Explains a disconnect at ApiVersions. In TLS 1.3, a client learns only then that its certificate
  * was rejected.
  */
-export function handshakeHint({ tls, protocol, nameOf }: ClientSecurity): string {
+export function handshakeHint(security: ClientSecurity): string {
+  return `${tlsSettingsHint(security)}. ${CONNECTION_LIMIT_HINT}`;
+}
+
+function tlsSettingsHint({ tls, protocol, nameOf }: ClientSecurity): string {
   if (tls === undefined) {
     const encrypted = protocol === 'PLAINTEXT' ? 'SSL' : 'SASL_SSL';
     return `The listener may require TLS; set ${nameOf('security.protocol')} to ${encrypted}`;

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
-import { type AddressInfo, connect } from 'node:net';
+import { type AddressInfo, connect, createServer as createTcpServer } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createServer, type TlsOptions } from 'node:tls';
@@ -176,6 +176,17 @@ describe('secured connections to a broker', () => {
     expect(String(await rejectionOf(endpointAt(stranger.port, properties).shared()))).to.include(
       'not trusted',
     );
+  });
+
+  it('names connection limits if the broker closes a new connection, with or without TLS', async () => {
+    const server = createTcpServer((socket) => socket.once('data', () => socket.destroy()));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    cleanUps.push(() => server.close());
+    const { port } = server.address() as AddressInfo;
+    for (const properties of [{}, tls])
+      expect(String(await rejectionOf(endpointAt(port, properties).shared()))).to.match(
+        /security\.protocol.*max\.connections\.per\.ip and connection_creation_rate/,
+      );
   });
 
   it('trusts an intermediate or broker certificate without its root, as Java does', async () => {
