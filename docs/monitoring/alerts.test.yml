@@ -496,6 +496,20 @@ tests:
         eval_time: 3m
         exp_samples: [{ labels: '{alertname="HeadgateStoreTopicProblem"}', value: 1 }]
 
+  - name: too few replicas are a warning, and other problems of a topic are critical
+    interval: 1m
+    input_series:
+      - series: headgate_store_topic_problem{topic="headgate-state",problem="replication"}
+        values: 1x3
+      - series: headgate_store_topic_problem{topic="headgate-journal",problem="deleted"}
+        values: 1x3
+    promql_expr_test:
+      - expr: count by (problem, severity) (ALERTS{alertname="HeadgateStoreTopicProblem",alertstate="firing"})
+        eval_time: 1m
+        exp_samples:
+          - { labels: '{problem="replication",severity="warning"}', value: 1 }
+          - { labels: '{problem="deleted",severity="critical"}', value: 1 }
+
   - name: a brief stalledTask finding is tolerated, a lasting one names its group
     interval: 1m
     input_series:

@@ -288,13 +288,22 @@ groups:
           description: Restore a backup, or run headgate store repair, which lists the damaged shards. With --accept-data-loss it deletes their groups, and keeps the committed offsets.
 
       - alert: HeadgateStoreTopicProblem
-        expr: max without (instance) (headgate_store_topic_problem) == 1
+        expr: max without (instance) (headgate_store_topic_problem{problem!="replication"}) == 1
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: The topic {{ $labels.topic }} has a problem ({{ $labels.problem }})
           description: Find the config and its required value in the log.
+
+      - alert: HeadgateStoreTopicProblem
+        expr: max without (instance) (headgate_store_topic_problem{problem="replication"}) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The topic {{ $labels.topic }} has a problem ({{ $labels.problem }})
+          description: Give it three replicas and min.insync.replicas=2. Silence this alert if the cluster keeps all records in object storage.
 
       - alert: HeadgateDiskSpaceLow
         expr: headgate_store_available_bytes < clamp_min(headgate_store_size_bytes, 256 * 1024 * 1024)

@@ -134,7 +134,7 @@ export class TopicMonitor {
     const isReplicable = this.#brokerCount >= REPLICATION_FACTOR;
     const isState = topic === this.#client.names.stateTopic;
     if (isState && isReplicable && (replicas < REPLICATION_FACTOR || minInSync === 1)) {
-      const text = `The failure of one broker can lose group state or make it unavailable. Give the topic ${topic} ${REPLICATION_FACTOR} replicas and min.insync.replicas=2.`;
+      const text = `The failure of one broker can lose group state or make it unavailable. Give the topic ${topic} ${REPLICATION_FACTOR} replicas and min.insync.replicas=2. This does not apply to a cluster that keeps all records in object storage.`;
       problems.set('replication', text);
     } else if (minInSync !== undefined && minInSync > Math.max(1, replicas - 1)) {
       const text = `Writes to the topic ${topic} need every replica, because it has ${replicas} and min.insync.replicas=${minInSync}. Set min.insync.replicas=${Math.max(1, replicas - 1)} on the topic.`;
