@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { Log } from '../../../actors/ports.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
 import { readIdentityRecord } from '../identity.ts';
 import { decodeEntries, sequenceOf } from '../journal/journal-index.ts';
@@ -36,6 +37,8 @@ export type ImportOptions = {
   /** The id of the cluster that the client is connected to. */
   readonly clusterId: string;
   readonly journalBounds: JournalBounds;
+  /** Receives a warning for each topic that the cluster's policy changes. */
+  readonly log?: Pick<Log, 'warn'>;
 };
 
 export type ImportResult = {
@@ -69,10 +72,11 @@ export async function importStore(
     const storeId = (await checkIdentity(source, options)) ?? names.defaultStoreId;
     await requireNoInstances(client);
     const { hasState, hasJournal, brokerCount } = await findTopics(client);
-    if (!hasState) await createStateTopic(client, brokerCount);
+    if (!hasState) await createStateTopic(client, brokerCount, options.log);
     await requireExactPartitionCount(client);
     await validateTopic(client, names.stateTopic);
-    if (!hasJournal) await createJournalTopic(client, brokerCount, options.journalBounds);
+    if (!hasJournal)
+      await createJournalTopic(client, brokerCount, options.journalBounds, options.log);
     const header = encodeMovedHeader(shardCount, names.stateTopic);
     const wasImported = isDeepStrictEqual(await source.get(HEADER_KEY), header);
     const written = await copy(client, await readContents(source, shardCount), {

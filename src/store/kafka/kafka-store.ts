@@ -58,7 +58,7 @@ export async function openKafkaStore(
     throw new StoreError('damaged', text);
   }
   if (!hasJournal) log.info({ stateTopic, journalTopic }, 'Creating the topics of the Kafka store');
-  if (!hasState) await createStateTopic(client, brokerCount);
+  if (!hasState) await createStateTopic(client, brokerCount, log);
   checkAccess(client, stateTopic, await client.requireTopic(stateTopic));
   const firstShard = new ShardSnapshot(client, FIRST_SHARD);
   const { claim, failure } = await identifyStore(client, firstShard);
@@ -66,7 +66,7 @@ export async function openKafkaStore(
   if (claim === undefined) await requireExactPartitionCount(client);
   if (isNew) await validateTopic(client, stateTopic);
   if (!hasJournal) {
-    await createJournalTopic(client, brokerCount, journalBounds).catch((error: unknown) => {
+    await createJournalTopic(client, brokerCount, journalBounds, log).catch((error: unknown) => {
       if (isNew) throw error;
       log.warn({ reason: singleLineMessage(error) }, 'Starting without the journal topic');
     });

@@ -134,7 +134,7 @@ export class StoreClient {
         if (cause instanceof StoreError) throw cause;
         const timeoutMs = Math.min(retryTimeoutMs(cause), this.#retryTimeoutMsMax);
         if (this.clock.monotonicMs() - startMs >= timeoutMs) {
-          throw new StoreError('failed', `Cannot ${action}: ${singleLineMessage(cause)}`, {
+          throw new StoreError('failed', `Cannot ${action}: ${describeFailure(cause)}`, {
             cause,
           });
         }
@@ -210,6 +210,13 @@ export function topicAcl(topic: string): string {
 
 export function transactionAcl({ transactionPrefix }: StoreNames): string {
   return `Write on the transactional ids that start with "${transactionPrefix}"`;
+}
+
+function describeFailure(cause: unknown): string {
+  const text = singleLineMessage(cause);
+  return cause instanceof UpstreamError && cause.fault === 'unsupported'
+    ? `${text}. If the cluster lacks this API, run a single instance with store=level.`
+    : text;
 }
 
 function retryTimeoutMs(cause: unknown): number {

@@ -1,5 +1,6 @@
 /** Creates and validates the topics of the Kafka store. */
 
+import type { Log } from '../../../actors/ports.ts';
 import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import type { JournalBounds } from '../level/level-journal.ts';
@@ -15,6 +16,7 @@ import {
 
 export type TopicConfigs = ReadonlyMap<string, string | null>;
 type ConfigValues = Readonly<Record<string, string | number>>;
+type Warnings = Pick<Log, 'warn'> | undefined;
 
 const MIB = 1024 * 1024;
 const HOUR_MS = 60 * 60 * 1000;
@@ -32,6 +34,11 @@ const POLICY_ERRORS: readonly number[] = [
   ERROR_CODES.POLICY_VIOLATION,
   ERROR_CODES.INVALID_CONFIG,
   ERROR_CODES.INVALID_REQUEST,
+];
+/** The rejections that no other choice of configs can avoid. */
+const FINAL_ERRORS: readonly number[] = [
+  ERROR_CODES.INVALID_PARTITIONS,
+  ERROR_CODES.INVALID_TOPIC_EXCEPTION,
 ];
 
 /** A journal partition is read into memory as a whole, which limits its useful size. */
@@ -62,8 +69,12 @@ export function findTopics(
   });
 }
 
-export function createStateTopic(client: StoreClient, brokerCount: number): Promise<void> {
-  return createTopic(client, client.names.stateTopic, brokerCount, 'compact', {
+export function createStateTopic(
+  client: StoreClient,
+  brokerCount: number,
+  log: Warnings,
+): Promise<void> {
+  return createTopic(client, log, client.names.stateTopic, brokerCount, 'compact', {
     'unclean.leader.election.enable': 'false',
     // The active segment is never compacted, and a new owner has to read all of it.
     'segment.ms': 6 * HOUR_MS,
@@ -75,8 +86,9 @@ export function createJournalTopic(
   client: StoreClient,
   brokerCount: number,
   { retentionMs, bytesMax }: JournalBounds,
+  log: Warnings,
 ): Promise<void> {
-  return createTopic(client, client.names.journalTopic, brokerCount, 'delete', {
+  return createTopic(client, log, client.names.journalTopic, brokerCount, 'delete', {
     'retention.ms': retentionMs,
     'retention.bytes': Math.min(bytesMax, JOURNAL_PARTITION_BYTES_MAX),
     'segment.ms': 24 * HOUR_MS,
@@ -90,12 +102,17 @@ export function createJournalTopic(
  */
 async function createTopic(
   client: StoreClient,
+  log: Warnings,
   topic: string,
   brokerCount: number,
   cleanupPolicy: string,
   preferred: ConfigValues,
 ): Promise<void> {
   const action = `create the topic ${topic}`;
+  const rejection = (reasons: string) => {
+    const text = `Cannot ${action}: the cluster rejects it (${reasons}). For a new store, lower offsets.topic.num.partitions if the cluster limits partitions, or change ha.name if it has a naming rule. Otherwise, create the topic yourself with ${client.shardCount} partitions and cleanup.policy=${cleanupPolicy}. See "Topics" in docs/kafka-store.md.`;
+    return new StoreError('misconfigured', singleLineMessage(text));
+  };
   /** Returns the cluster's objection, or undefined if the topic exists. */
   const create = (replicationFactor: number, values: ConfigValues) =>
     client.retry(action, async () => {
@@ -113,13 +130,15 @@ async function createTopic(
       const [result] = topics;
       if (result === undefined || result.errorCode === ERROR_CODES.TOPIC_ALREADY_EXISTS) return;
       const { errorCode, errorMessage } = result;
+      const text = `${formatErrorCode(errorCode)}: ${errorMessage}`;
+      if (FINAL_ERRORS.includes(errorCode)) throw rejection(text);
       const isTooWide = errorCode === ERROR_CODES.INVALID_REPLICATION_FACTOR;
-      if (isTooWide || POLICY_ERRORS.includes(errorCode))
-        return { isTooWide, text: `${formatErrorCode(errorCode)}: ${errorMessage}` };
+      if (isTooWide || POLICY_ERRORS.includes(errorCode)) return { isTooWide, text };
       checkErrorCode(errorCode, `Create on the topic ${topic}`, errorMessage);
       return undefined;
     });
   const objections = new Set<string>();
+  const lastObjections = () => [...objections].slice(-3).join('; ');
   // Metadata omits brokers that are offline, so let the controller decide whether it has enough.
   const factors = [REPLICATION_FACTOR, Math.min(brokerCount, REPLICATION_FACTOR), BROKER_DEFAULT];
   for (const factor of new Set(factors)) {
@@ -132,14 +151,21 @@ async function createTopic(
     };
     for (const values of subsetsOf(optional)) {
       const objection = await create(factor, values);
-      if (objection === undefined) return awaitTopic(client, topic);
+      if (objection === undefined) {
+        const omitted = Object.keys(optional).filter((name) => !(name in values));
+        if (factor === BROKER_DEFAULT)
+          omitted.unshift('the replication factor', 'min.insync.replicas');
+        if (omitted.length > 0) {
+          const text = `The topic ${topic} has the broker's defaults for ${omitted.join(', ')}, because the cluster rejects Headgate's values (${lastObjections()}). Set the closest values that it allows. See "Topics" in docs/kafka-store.md.`;
+          log?.warn({ topic }, singleLineMessage(text));
+        }
+        return awaitTopic(client, topic);
+      }
       objections.add(objection.text);
       if (objection.isTooWide) break;
     }
   }
-  const reasons = [...objections].slice(-3).join('; ');
-  const text = `Cannot ${action}: the cluster rejects it (${reasons}). Create it yourself with ${client.shardCount} partitions and cleanup.policy=${cleanupPolicy}. See "Topics" in docs/kafka-store.md.`;
-  throw new StoreError('misconfigured', singleLineMessage(text));
+  throw rejection(lastObjections());
 }
 
 /** Yields all subsets, starting with the whole. An earlier entry outweighs all later ones. */

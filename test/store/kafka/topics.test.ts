@@ -109,6 +109,15 @@ describe("the Kafka store's topics", () => {
       expect(configsOf(topic)).to.include({ 'message.timestamp.type': 'LogAppendTime' });
   });
 
+  it('cannot be used without transactions, and the error names the local store', async () => {
+    override('InitProducerId', () => {
+      throw new UpstreamError('unsupported', 'Cannot send InitProducerId upstream');
+    });
+    expect(String(await rejectionOf(open(0)))).to.match(
+      /InitProducerId.*single instance with store=level/,
+    );
+  });
+
   describe('under a policy', () => {
     const rejectIf = (isRejected: (topic: NewTopic) => boolean) =>
       override('CreateTopics', ({ topics }: RequestOf<'CreateTopics'>) => {
@@ -135,8 +144,29 @@ describe("the Kafka store's topics", () => {
     it('are left to the operator if it rejects everything', async () => {
       rejectIf(() => true);
       expect(String(await rejectionOf(open()))).to.include(
-        '(POLICY_VIOLATION: Ask the admins). Create it yourself with 2 partitions and cleanup.policy=compact',
+        '(POLICY_VIOLATION: Ask the admins). For a new store, lower offsets.topic.num.partitions if the cluster limits partitions, or change ha.name if it has a naming rule. Otherwise, create the topic yourself with 2 partitions and cleanup.policy=compact',
       );
+    });
+
+    it('are reported with the configs that they lack', async () => {
+      rejectIf(({ configs }) => configs.some(({ name }) => name.startsWith('retention.')));
+      expect((await open(0)).instance.log.texts('warn')).to.deep.equal([
+        `The topic ${JOURNAL_TOPIC} has the broker's defaults for retention.ms, retention.bytes, because the cluster rejects Headgate's values (POLICY_VIOLATION: Ask the admins). Set the closest values that it allows. See "Topics" in docs/kafka-store.md.`,
+      ]);
+    });
+
+    it('are requested only once if their partition count is invalid', async () => {
+      let requestCount = 0;
+      override('CreateTopics', () => {
+        requestCount++;
+        return {
+          topics: [{ errorCode: ERROR_CODES.INVALID_PARTITIONS, errorMessage: 'Too many' }],
+        };
+      });
+      expect(String(await rejectionOf(open()))).to.match(
+        /Too many.*lower offsets\.topic\.num\.partitions/,
+      );
+      expect(requestCount).to.equal(1);
     });
   });
 });
