@@ -67,6 +67,12 @@ service:
   # ClusterIP or LoadBalancer. The latter needs advertised.host in `settings`.
   type: ClusterIP
   # On most clouds, a load balancer is public unless an annotation makes it internal.
+  # By default, the AWS Load Balancer Controller checks each port itself, so its readiness gates
+  # would never pass. These annotations make it check the metrics port. They have not been run.
+  #   service.beta.kubernetes.io/aws-load-balancer-nlb-target-type: ip
+  #   service.beta.kubernetes.io/aws-load-balancer-healthcheck-protocol: http
+  #   service.beta.kubernetes.io/aws-load-balancer-healthcheck-port: "10094"
+  #   service.beta.kubernetes.io/aws-load-balancer-healthcheck-path: /health/ready
   annotations: {}
 
 serviceAccount:
