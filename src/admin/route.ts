@@ -65,7 +65,16 @@ export type Route<Q extends QueryParameters = QueryParameters> = {
   ) => HttpResponse | Promise<HttpResponse>;
 };
 
-/** Gives the handler and the merge function of a route the types of its query parameters. */
+/**
+ * Gives the handler and the merge function of a route the types of its query parameters.
+ *
+ * `query` validates and documents the parameters. `scope` says whether this instance, the group's
+ * owner or every instance answers, and how to merge several answers. Relaying, the check that the
+ * shard is loaded and `/openapi.json` follow from these.
+ *
+ * Run work that grows with the data on `requestSlicer`, respond with `jsonInSlices`, and add the
+ * route's most expensive request to bench/checkout/admin/requests.ts.
+ */
 export function defineRoute<Q extends QueryParameters>(route: Route<Q>): Route {
   return route as unknown as Route;
 }

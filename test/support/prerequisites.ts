@@ -19,7 +19,7 @@ export function skipOrFail(test: Context, reason: string | undefined): void {
 export function missingTool(...tools: readonly string[]): string | undefined {
   const folders = (process.env['PATH'] ?? '').split(delimiter);
   const missing = tools.find((tool) => !folders.some((folder) => existsSync(join(folder, tool))));
-  return missing && `${missing} was not found (see "Required tools" in docs/contributing.md)`;
+  return missing && `${missing} was not found (see "Required tools" in test/README.md)`;
 }
 
 export function requireTools(test: Context, ...tools: readonly string[]): void {

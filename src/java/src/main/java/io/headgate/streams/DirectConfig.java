@@ -113,6 +113,13 @@ final class DirectConfig {
     return properties.getProperty("version", "an unknown version").trim();
   }
 
+  // Before the library accepts a new Kafka release:
+  // 1. Check each name in KafkaInternals against that release's source.
+  // 2. Check that Kafka Streams sends no further request to its group coordinator, also from its
+  //    admin client, and that it still treats INVALID_PRODUCER_EPOCH and PRODUCER_FENCED as the
+  //    loss of its tasks.
+  // 3. Add the release to SUPPORTED_VERSION, to the message below and to the tests in
+  //    test/interop/direct/, and run `.ci/run --extended interop/direct`.
   static void requireSupportedVersion(String version, Object check) {
     boolean isDisabled = String.valueOf(check).trim().equalsIgnoreCase("false");
     if (isDisabled || SUPPORTED_VERSION.matcher(version).matches()) {
