@@ -110,7 +110,7 @@ function filesIn(folder: string): string[] {
 }
 
 describe('documentation', () => {
-  for (const page of ['README.md', 'CHANGELOG.md', ...manual]) {
+  for (const page of ['README.md', 'CHANGELOG.md', 'test/README.md', ...manual]) {
     it(`${page} links only to files and headings that exist`, () => {
       expect(relativeLinks(page).filter((link) => !resolves(page, link))).to.deep.equal([]);
     });
