@@ -17,7 +17,7 @@ import { logEvents } from '../history/log-events.ts';
 import { logTopologyChanges } from '../history/log-topology-changes.ts';
 import { HistoryRecorder } from '../history/recorder.ts';
 import { systemClock } from '../lib/clock.ts';
-import { findHeapShortage } from '../lib/heap-limit.ts';
+import { findHeapPressure, findHeapShortage } from '../lib/heap-limit.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import type { Metrics } from '../observe/metrics.ts';
@@ -83,6 +83,7 @@ export async function startShards(
     log.warn({ durationMs }, 'The process was paused, so no client was served'),
   );
   closers.push(async () => stopWatching());
+  const heapWarnings = rateLimitedWarnings(log, systemClock);
   const shards = new ShardRegistry({
     ...shared,
     clock: systemClock,
@@ -108,8 +109,12 @@ export async function startShards(
     log,
     shardCount: config.shards.count,
     groupLimits: { ...config.limits.group, memory: dependencies.memory },
-    // A shard that exhausted the heap would move to the next instance and end that one too.
-    findHeapShortage: dependencies.ha && findHeapShortage,
+    findHeapShortage: () => {
+      const pressure = findHeapPressure();
+      if (pressure !== undefined) heapWarnings.warn({}, pressure);
+      // A shard that exhausted the heap would move to the next instance and end that one too.
+      return dependencies.ha && findHeapShortage();
+    },
     mailboxMax: config.shards.mailboxMax,
     commitTimeoutMs: config.shards.commitTimeoutMs,
     assignorRunTimeoutMs: config.assignor.runTimeoutMs,

@@ -36,6 +36,17 @@ export function findOversizedBudget(budgetBytes: number): string | undefined {
   return `group.state.max.bytes is ${budgetBytes}, which is too large to protect a heap of ${limitBytes} bytes. Lower it, or raise the heap limit with --max-old-space-size.`;
 }
 
+/**
+ * Returns a warning well before `findHeapShortage` refuses a load. It counts the young generation too,
+ * because one collection can promote enough of that to end the process between two checks.
+ */
+export function findHeapPressure(): string | undefined {
+  const usedBytes = getHeapStatistics().used_heap_size;
+  const oldBytesMax = oldGenerationBytesMax();
+  if (usedBytes < NEARLY_FULL_SHARE * oldBytesMax) return undefined;
+  return `The heap is filling up while groups load, with ${usedBytes} of ${oldBytesMax} bytes in use. The process may run out of memory. Raise the limit with --max-old-space-size.`;
+}
+
 /** Returns a message if the heap is so full that loading more groups could end the process. */
 export function findHeapShortage(): string | undefined {
   const { used_heap_size: usedBytes, heap_size_limit: limitBytes } = getHeapStatistics();

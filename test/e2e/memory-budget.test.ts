@@ -54,7 +54,7 @@ describe('the memory budget', function () {
   this.timeout(120_000);
   afterEach(() => HeadgateProcess.killAll());
 
-  it('keeps a 512 MB heap from being exhausted, and everything loads again', () =>
+  it('keeps a 512 MB heap from being exhausted, and everything loads again, with a warning in a smaller heap', () =>
     inTemporaryFolder(async (folder) => {
       const serve = async () => {
         const server = new HeadgateProcess(
@@ -103,6 +103,16 @@ describe('the memory budget', function () {
       expect(members).to.equal(accepted + 1);
       const late = await join(second.connection, 'late', { clientTags: largeTags('x') });
       expect(errorName(late.errorCode)).to.equal('GROUP_MAX_SIZE_REACHED');
+      expect(second.server.err.join()).not.to.include('The heap is filling up');
+      await second.server.kill('SIGKILL');
+
+      const smaller = new HeadgateProcess(
+        ['serve', '--data-dir', folder, '--port', '0', '--admin-port', 'off'],
+        ['--max-old-space-size=160'],
+      );
+      await smaller.waitForLine(smaller.err, /The heap is filling up/);
+      await smaller.ready();
+      await smaller.kill('SIGKILL');
     }));
 
   it('warns about a budget that the heap cannot hold', () =>

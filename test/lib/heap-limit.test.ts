@@ -21,18 +21,24 @@ describe('oldGenerationBytesMax()', () => {
 });
 
 describe('the guards of a heap with a large young generation', () => {
-  it('budget the old generation, and refuse a shard only when that is nearly exhausted', () => {
+  it('budget the old generation, warn early, and refuse a shard only when that is nearly exhausted', () => {
     const script = `
       import * as guards from '${new URL('../../src/lib/heap-limit.js', import.meta.url)}';
       const kept = [];
-      const isShortAt = (mebibytes) => {
+      const checkAt = (mebibytes) => {
         for (gc(); process.memoryUsage().heapUsed < mebibytes * ${MIB}; ) kept.push(new Array(1 << 17).fill(0.5));
         gc();
-        return guards.findHeapShortage() !== undefined;
+        return [guards.findHeapPressure(), guards.findHeapShortage()].map(Boolean);
       };
-      console.log(JSON.stringify([guards.defaultGroupStateBytesMax(), isShortAt(122), isShortAt(126)]));`;
+      console.log(JSON.stringify([guards.defaultGroupStateBytesMax(), ...[90, 100, 122, 126].map(checkAt)]));`;
     const flags = ['--max-old-space-size=128', '--max-semi-space-size=64', '--expose-gc'];
     const output = execFileSync(process.execPath, [...flags, '--input-type=module', '-e', script]);
-    expect(JSON.parse(`${output}`)).to.deep.equal([Math.floor(0.4 * 128 * MIB), false, true]);
+    expect(JSON.parse(`${output}`)).to.deep.equal([
+      Math.floor(0.4 * 128 * MIB),
+      [false, false],
+      [true, false],
+      [true, false],
+      [true, true],
+    ]);
   }).timeout(30_000);
 });
