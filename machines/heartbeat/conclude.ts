@@ -18,7 +18,7 @@ import { sameTasksByRole } from '../model/task-list.ts';
 import type { TasksByRole } from '../model/tasks.ts';
 import { RESTORING_HEARTBEAT_INTERVAL_MS } from '../model/timing.ts';
 import type { MemberTransientState } from '../model/transient-state.ts';
-import type { HeartbeatResponse } from '../state/commands.ts';
+import type { HeartbeatResponse, Status } from '../state/commands.ts';
 import type { DeferredHeartbeat } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentOf } from '../state/member-fields.ts';
@@ -99,38 +99,21 @@ export function concludeHeartbeat(
     acknowledged: memberTransient.acknowledged,
     repeats: context.behaviour.repeatTasksUntilAcknowledged,
   });
-  const { handoverHeartbeatIntervalMs } = context.coordinator;
-  const heartbeatIntervalMs = Math.min(
-    remainingIntervalMs(builder, request, statuses),
-    intervalUntilRemovalMs(builder, after, transient.connectionLoss?.suspect),
-    intervalUntilRemovalMs(builder, after, transient.silenceWatch?.removal),
+  const { intervalMs, onShortInterval, isAwaited } = chooseInterval(
+    builder,
+    after,
+    heartbeat,
+    statuses,
+    delay,
   );
-  const { tracksLag, protectsHandovers, keepsStandbys } = context.behaviour.placement;
-  const expectsTasks =
-    expectsTasksSoon(builder, memberId) ||
-    client.direct?.asksForDrain === true ||
-    (protectsHandovers && delay === 'interval') ||
-    // The member keeps its tasks until their receivers have heard of the epoch.
-    (after.state === 'stable' && after.memberEpoch < builder.group.assignmentEpoch);
-  const isHandingOver = isInHandover(after, statuses, delay, expectsTasks);
-  const isAwaited = isRestoring(builder, memberId);
-  const onShortInterval =
-    handoverHeartbeatIntervalMs > 0 &&
-    (isHandingOver || (isAwaited && allowsProgress(statuses))) &&
-    (memberTransient.onShortInterval || context.mayShortenInterval);
-  const shortIntervalMs = isHandingOver
-    ? handoverIntervalOf(builder, after)
-    : Math.max(handoverHeartbeatIntervalMs, RESTORING_HEARTBEAT_INTERVAL_MS);
 
+  const { tracksLag, protectsHandovers, keepsStandbys } = context.behaviour.placement;
   // A static member that returns opens its tasks again, perhaps on an empty disk.
   const opensTasks = tasksChanged || heartbeat.joined;
   if (opensTasks && (tracksLag || protectsHandovers || keepsStandbys))
     recordTaskChange(builder, before, after);
   if (bumpsEndpointEpoch && storesEndpointEpoch) builder.updateTransient({ endpointEpoch });
   recordResponse(builder, memberId, { acknowledged, onShortInterval });
-  const intervalMs = onShortInterval
-    ? Math.min(shortIntervalMs, heartbeatIntervalMs)
-    : heartbeatIntervalMs;
   recordHeartbeat(builder, after, intervalMs);
   requestInternalTopics(builder, builder.transient.configured?.missingInternalTopics, client);
   return heartbeatResponse({
@@ -156,6 +139,44 @@ export function concludeHeartbeat(
           }),
     context,
   });
+}
+
+/** Chooses the time until the next heartbeat, which is short while the member hands over or restores tasks. */
+function chooseInterval(
+  builder: DecisionBuilder,
+  member: Member,
+  { request, client }: AcceptedHeartbeat,
+  statuses: readonly Status[],
+  delay: Delay | undefined,
+): { readonly intervalMs: number; readonly onShortInterval: boolean; readonly isAwaited: boolean } {
+  const { context, transient } = builder;
+  const { memberId } = member;
+  const { handoverHeartbeatIntervalMs } = context.coordinator;
+  const heartbeatIntervalMs = Math.min(
+    remainingIntervalMs(builder, request, statuses),
+    intervalUntilRemovalMs(builder, member, transient.connectionLoss?.suspect),
+    intervalUntilRemovalMs(builder, member, transient.silenceWatch?.removal),
+  );
+  const { protectsHandovers } = context.behaviour.placement;
+  const expectsTasks =
+    expectsTasksSoon(builder, memberId) ||
+    client.direct?.asksForDrain === true ||
+    (protectsHandovers && delay === 'interval') ||
+    // The member keeps its tasks until their receivers have heard of the epoch.
+    (member.state === 'stable' && member.memberEpoch < builder.group.assignmentEpoch);
+  const isHandingOver = isInHandover(member, statuses, delay, expectsTasks);
+  const isAwaited = isRestoring(builder, memberId);
+  const onShortInterval =
+    handoverHeartbeatIntervalMs > 0 &&
+    (isHandingOver || (isAwaited && allowsProgress(statuses))) &&
+    (builder.transientOf(memberId).onShortInterval || context.mayShortenInterval);
+  const shortIntervalMs = isHandingOver
+    ? handoverIntervalOf(builder, member)
+    : Math.max(handoverHeartbeatIntervalMs, RESTORING_HEARTBEAT_INTERVAL_MS);
+  const intervalMs = onShortInterval
+    ? Math.min(shortIntervalMs, heartbeatIntervalMs)
+    : heartbeatIntervalMs;
+  return { intervalMs, onShortInterval, isAwaited };
 }
 
 /** Reconciles the member. If it changed, writes its record and updates its rebalance timer. */

@@ -96,7 +96,18 @@ export function decideHeartbeat(
   return processHeartbeat(builder, member, request, client, admission);
 }
 
-/** Creates the group if necessary, then adds, resumes or replaces a member. */
+/**
+ * Creates the group if necessary, then adds, resumes or replaces a member.
+ *
+ * The checks that can end a join run in this order:
+ *
+ * 1. `awaitPatterns` is first, because it needs a builder without records.
+ * 2. `awaitStaticPredecessor` and `awaitAbsentCanary` ask for a retry where `classifyJoin` or the
+ *    check of the topology epoch would reject the join, which stops a Java thread.
+ * 3. `requestRepetition` or `confirmSuccessor`, depending on the kind of join, keeps a late request
+ *    from replacing a member or undoing a topology update.
+ * 4. `guardUpdate` is last, because it judges the members and the topology that remain after an undo.
+ */
 function decideJoin(
   entry: GroupEntry | undefined,
   request: HeartbeatRequest,
