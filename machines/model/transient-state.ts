@@ -13,7 +13,7 @@ import type { MovementIndex } from './movement-index.ts';
 import type { GroupPatterns, PatternSearch } from './patterns.ts';
 import type { Interruption, Refinement, RefinerLimits } from './refinement.ts';
 import type { TaskOffset } from './tasks.ts';
-import type { ConfiguredTopology, CreatableTopic } from './topology.ts';
+import type { ConfiguredTopology } from './topology.ts';
 
 /** The last heartbeat of a member that may receive a task. */
 export type RecordedHeartbeat = {
@@ -203,7 +203,6 @@ export type WaitingUpdate = {
   readonly topologyEpoch: number;
   /** What the topology lacks, in the words of a status. */
   readonly detail: string;
-  readonly missingInternalTopics: readonly CreatableTopic[];
   /** Wall-clock time of the latest join with this topology. */
   readonly atMs: number;
 };

@@ -4,7 +4,7 @@ import type { ErrorName } from '../model/errors.ts';
 import type { DirectFields, Endpoint } from '../model/member.ts';
 import type { PatternSearch } from '../model/patterns.ts';
 import type { TaskIds, TaskList, TaskOffset } from '../model/tasks.ts';
-import type { KeyValue, Topology } from '../model/topology.ts';
+import type { CreatableTopic, KeyValue, Topology } from '../model/topology.ts';
 
 /** The sender of a request, as identified by the server. */
 export type Client = {
@@ -91,6 +91,8 @@ export type HeartbeatResponse = {
   readonly endpointInformationEpoch: number;
   readonly partitionsByUserEndpoint: readonly EndpointToPartitions[] | null;
   readonly topologyDescriptionRequired: boolean;
+  /** The internal topics that the sender's topology update waits for. This field is not sent. */
+  readonly missingTopicsOfUpdate?: readonly CreatableTopic[];
 };
 
 /** One group in a StreamsGroupDescribe response. */

@@ -100,7 +100,7 @@ function fencingAdvice(builder: DecisionBuilder, join: RefusedJoin): string {
   if (ways.length > 0) sentences.push(`To undo the update, ${ways.join(', or ')}.`);
   if (ways.length > 0 && conflict?.fullStop === STOP_INPUT_FIRST)
     sentences.push(
-      'That can leave records in a repartition topic, so first stop the input, and wait until "headgate groups lag" says that the application is idle. See docs/deployment.md#rolling-back.',
+      'That can leave records in a repartition topic, so first stop the input, and wait until "headgate groups lag" says that the application is idle. See docs/application-changes.md#rolling-back.',
     );
   return sentences.join(' ');
 }

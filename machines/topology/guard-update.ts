@@ -1,12 +1,12 @@
 /** Keeps a topology update from harming the members that are running. */
 
 import { truncateList } from '../lib/truncate-list.ts';
-import { ApiError, type ErrorName, invariant } from '../model/errors.ts';
+import { ApiError, invariant } from '../model/errors.ts';
 import type { Group, GroupEntry } from '../model/group.ts';
 import { limitTasks } from '../model/group-limits.ts';
 import { STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { TopicsView } from '../model/topics.ts';
-import type { Topology } from '../model/topology.ts';
+import type { CreatableTopic, Topology } from '../model/topology.ts';
 import type { WaitingUpdate } from '../model/transient-state.ts';
 import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
@@ -63,7 +63,7 @@ export function guardUpdate(
   const { detail } = topologyStatus(configured, client, context);
   requestInternalTopics(builder, missingInternalTopics, client);
   explainOnce(builder, update, `is waiting: ${problem.detail}`);
-  return delay(builder, { topologyEpoch: next.epoch, detail, missingInternalTopics });
+  return delay(builder, { topologyEpoch: next.epoch, detail }, missingInternalTopics);
 }
 
 /**
@@ -82,7 +82,7 @@ export function decideDeniedUpdate(
   const update = builder && findUpdate(builder, request);
   if (!builder || !update) throw new ApiError('TOPIC_AUTHORIZATION_FAILED', detail);
   explainOnce(builder, update, `is waiting: ${detail}`);
-  return delay(builder, { topologyEpoch: update.next.epoch, detail, missingInternalTopics: [] });
+  return delay(builder, { topologyEpoch: update.next.epoch, detail }, []);
 }
 
 /** Returns the topology epochs of the members that run beside the given one, highest first. */
@@ -168,7 +168,7 @@ function partitioningRemedy(
     .map(({ name }) => name);
   return leftovers.length > 0
     ? `No running member uses ${truncateList(leftovers)}. Choose another name for each, or delete those topics. Both abandon the state and the unread records in them, so first compare "headgate groups offsets" with the end offsets of each repartition topic, which kafka-get-offsets.sh shows.`
-    : 'Do not change a topic that is in use. Keep the partition counts of the running version, or follow the full stop in docs/deployment.md#adding-partitions-to-an-input-topic.';
+    : 'Do not change a topic that is in use. Keep the partition counts of the running version, or follow the full stop in docs/application-changes.md#adding-partitions-to-an-input-topic.';
 }
 
 function reject(
@@ -181,18 +181,23 @@ function reject(
   // An update that has waited for a topic may be rejected once that exists.
   builder.updateTransient({ updates: { ...builder.transient.updates, waiting: undefined } });
   const text = `Cannot update the topology to epoch ${update.next.epoch} while other members run: ${problem}. ${remedy}`;
-  return respond(builder, 'STREAMS_INVALID_TOPOLOGY', text);
+  const value = heartbeatErrorResponse('STREAMS_INVALID_TOPOLOGY', text);
+  return builder.build({ kind: 'response', value });
 }
 
-function delay(builder: DecisionBuilder, update: Omit<WaitingUpdate, 'atMs'>): HeartbeatDecision {
+function delay(
+  builder: DecisionBuilder,
+  update: Omit<WaitingUpdate, 'atMs'>,
+  missingTopicsOfUpdate: readonly CreatableTopic[],
+): HeartbeatDecision {
   const waiting = { ...update, atMs: builder.context.nowMs };
   builder.updateTransient({ updates: { ...builder.transient.updates, waiting } });
   const text = `The update to topology epoch ${update.topologyEpoch} is waiting: ${update.detail}`;
-  return respond(builder, 'COORDINATOR_LOAD_IN_PROGRESS', text);
-}
-
-function respond(builder: DecisionBuilder, error: ErrorName, text: string): HeartbeatDecision {
-  return builder.build({ kind: 'response', value: heartbeatErrorResponse(error, text) });
+  const value = {
+    ...heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', text),
+    missingTopicsOfUpdate,
+  };
+  return builder.build({ kind: 'response', value });
 }
 
 function explainOnce(builder: DecisionBuilder, { current, next }: Update, outcome: string): void {

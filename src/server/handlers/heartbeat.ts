@@ -104,12 +104,12 @@ export function handleHeartbeat(
     const respond = (result: HeartbeatResponse) => {
       if (result.statuses.some(({ status }) => status === 'MISSING_INTERNAL_TOPICS')) {
         dependencies.memberTopicCreator?.createMissing(incoming, request.groupId);
-      } else if (
-        client.direct &&
-        request.topology &&
-        result.error === 'COORDINATOR_LOAD_IN_PROGRESS'
-      ) {
-        createTopicsOfUpdate(dependencies, incoming, request.groupId, result);
+      } else if (result.missingTopicsOfUpdate !== undefined) {
+        dependencies.memberTopicCreator?.createMissing(
+          incoming,
+          request.groupId,
+          result.missingTopicsOfUpdate,
+        );
       }
       return hasOwnRights && mayNameTopics(result)
         ? hideTopics(result, request, incoming, dependencies).then(encode)
@@ -149,18 +149,6 @@ export function handleHeartbeat(
     });
     return result.then(respond).catch(fail);
   };
-}
-
-/** Creates the internal topics of the waiting topology update, if the response is about that update. */
-function createTopicsOfUpdate(
-  { coordinator, memberTopicCreator }: HeartbeatDependencies,
-  incoming: IncomingRequest,
-  groupId: string,
-  { errorMessage }: HeartbeatResponse,
-): void {
-  const waiting = coordinator.view(groupId)?.transient.updates.waiting;
-  if (waiting !== undefined && errorMessage?.endsWith(waiting.detail) === true)
-    memberTopicCreator?.createMissing(incoming, groupId, waiting.missingInternalTopics);
 }
 
 /** Creating a topic requires the CREATE permission on either the cluster or the topic. */

@@ -232,7 +232,7 @@ describe('a join with an old topology epoch', () => {
     expect(fixture.joinWith('B', 0, OLD)).to.include({
       error: 'STREAMS_TOPOLOGY_FENCED',
       errorMessage:
-        'Cannot join with topology epoch 0: the group is already at topology epoch 1. If this is the old version, deploy the one with epoch 1 instead. To undo the update, stop every instance with a higher epoch. That can leave records in a repartition topic, so first stop the input, and wait until "headgate groups lag" says that the application is idle. See docs/deployment.md#rolling-back.',
+        'Cannot join with topology epoch 0: the group is already at topology epoch 1. If this is the old version, deploy the one with epoch 1 instead. To undo the update, stop every instance with a higher epoch. That can leave records in a repartition topic, so first stop the input, and wait until "headgate groups lag" says that the application is idle. See docs/application-changes.md#rolling-back.',
     });
   });
 

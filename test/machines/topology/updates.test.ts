@@ -224,6 +224,7 @@ describe('a topology update', () => {
         /Internal topics are missing: new-log; creation failed$/,
       );
       expect(coordinator.createdTopics).to.deep.equal(['new-log:2']);
+      expect(retry()?.missingTopicsOfUpdate?.map(({ name }) => name)).to.deep.equal(['new-log']);
     });
 
     it('is told to check the names of its stores before a full stop, and what follows that', () => {
