@@ -3,6 +3,7 @@
 
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
+import { tolerateClosedPipes } from '../src/lib/tolerate-closed-pipes.ts';
 import { parseProblemFile } from '../src/problem/read-problem-file.ts';
 import { ProblemFileError } from '../src/problem/validators.ts';
 import { AssignorPool } from '../workers/pool.ts';
@@ -36,6 +37,7 @@ async function parseOptions(): Promise<CaseOptions> {
 }
 
 async function main(options: CaseOptions): Promise<void> {
+  const outputClosed = tolerateClosedPipes();
   const { modules } = options;
   const pool = new AssignorPool({
     threads: 1,
@@ -43,9 +45,15 @@ async function main(options: CaseOptions): Promise<void> {
     log: { warn() {} },
     ...(modules && { modules }),
   });
+  const lines = createInterface({
+    input: process.stdin,
+    crlfDelay: Infinity,
+    signal: outputClosed,
+  });
   let lineNumber = 0;
   try {
-    for await (const line of createInterface({ input: process.stdin, crlfDelay: Infinity })) {
+    for await (const line of lines) {
+      if (outputClosed.aborted) break;
       lineNumber++;
       if (line.trim() === '') continue;
       console.log(JSON.stringify(await runCase(parseProblemFile(line), options, pool)));

@@ -203,7 +203,7 @@ function selectAssignors(
   };
 }
 
-async function main(flags: AssignFlags): Promise<void> {
+async function main(flags: AssignFlags, outputClosed: AbortSignal): Promise<void> {
   const { 'against-kafka': againstKafka, warm, measure, threads, json } = flags;
   const { workload, modules, warnings, chart } = await plan(flags);
   // A script may merge standard error into the JSON that it parses.
@@ -236,6 +236,7 @@ async function main(flags: AssignFlags): Promise<void> {
       workload,
       rounds,
       runHeadgate: async (problem) => {
+        if (chart === undefined) outputClosed.throwIfAborted();
         const used = modules.filter(({ name }) => name === problem.assignor);
         return checkCustom(await runInNewProcess([...timedRunner, ...moduleFlags(used)], problem));
       },

@@ -6,6 +6,7 @@ import { runCommand } from './cli/run-command.ts';
 import { promptPassword } from './cli/users/prompt-password.ts';
 import { systemClock } from './lib/clock.ts';
 import { limitHeapGrowth } from './lib/limit-heap-growth.ts';
+import { tolerateClosedPipes } from './lib/tolerate-closed-pipes.ts';
 import { createLogger } from './observe/logger.ts';
 
 // Many objects allocated during joins are long-lived, so V8 would start allocating them directly in
@@ -15,11 +16,7 @@ limitHeapGrowth();
 
 const EXIT_GRACE_MS = 2_000;
 
-// Exit quietly when a reader such as `head` closes the pipe.
-process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-  if (error.code !== 'EPIPE') throw error;
-  process.exit();
-});
+const outputClosed = tolerateClosedPipes();
 
 const code = await runCommand(process.argv.slice(2), {
   input: () => process.stdin,
@@ -29,6 +26,12 @@ const code = await runCommand(process.argv.slice(2), {
   },
   err: (text) => {
     process.stderr.write(text);
+  },
+  outputClosed,
+  requireCompleteOutput: () => {
+    process.once('exit', () => {
+      if (outputClosed.aborted) process.exitCode ||= 1;
+    });
   },
   isTerminal: process.stderr.isTTY === true,
   environment: process.env,
@@ -46,5 +49,8 @@ const code = await runCommand(process.argv.slice(2), {
   exit: (exitCode) => process.exit(exitCode),
 });
 process.exitCode = code;
+// The forced exit would discard the output that a slow reader has not yet taken.
+if (process.stdout.writableLength > 0)
+  await new Promise((resolve) => process.stdout.write('', resolve));
 // Force the exit if a hung system call keeps the process alive after the command has finished.
 setTimeout(() => process.exit(), EXIT_GRACE_MS).unref();

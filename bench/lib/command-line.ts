@@ -7,6 +7,7 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { CommandError, EXIT_USAGE } from '../../src/cli/command-io.ts';
 import { parseDurationMs } from '../../src/cli/parse-time.ts';
 import { escapeLine, escapeText } from '../../src/lib/escape.ts';
+import { tolerateClosedPipes } from '../../src/lib/tolerate-closed-pipes.ts';
 
 const EXIT_FAILURE = 1;
 /** Limits the timing samples that one measurement keeps in memory. */
@@ -125,22 +126,20 @@ export function choiceOption<const Choice extends string, Default extends Choice
  * `--help` prints `notes` below the options.
  *
  * @param name A subcommand of `headgate bench`, or an npm script such as `bench:compare`.
+ * @param run May throw the reason of `outputClosed` to end quietly once the reader has gone.
  */
 export async function runBench<O extends Options>(
   name: string,
   { options, notes }: { readonly options: O; readonly notes: string },
-  run: (values: OptionValues<O>) => Promise<void>,
+  run: (values: OptionValues<O>, outputClosed: AbortSignal) => Promise<void>,
 ): Promise<void> {
-  // Exit quietly when a reader such as `head` closes the pipe.
-  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EPIPE') throw error;
-    process.exit();
-  });
+  const outputClosed = tolerateClosedPipes();
   try {
     const command = parseCommandLine(name, process.argv.slice(2), options, notes);
     if (command.kind === 'help') process.stdout.write(command.text);
-    else await run(command.values);
+    else await run(command.values, outputClosed);
   } catch (error) {
+    if (outputClosed.aborted && error === outputClosed.reason) return;
     // Other errors can quote the output of a process, which has several lines.
     const escapeMessage = error instanceof CommandError ? escapeLine : escapeText;
     console.error(escapeMessage(errorMessage(error)));

@@ -23,6 +23,10 @@ export type CommandIo = {
   readonly out: (text: string) => void;
   /** Writes diagnostics to standard error. */
   readonly err: (text: string) => void;
+  /** Aborts when a write finds that the reader of standard output has gone. */
+  readonly outputClosed?: AbortSignal;
+  /** Declares the output a backup, so that the exit code is 1 if a part of it cannot be written. */
+  readonly requireCompleteOutput?: () => void;
   /** Whether standard error is a terminal. */
   readonly isTerminal: boolean;
   readonly environment: Readonly<Record<string, string | undefined>>;

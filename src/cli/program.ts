@@ -46,6 +46,7 @@ import { addInstancesCommand } from './instances.ts';
 import type { ConfigFlags } from './load-config.ts';
 import { type PrintConfigFlags, printConfig } from './print-config.ts';
 import { serve } from './serve.ts';
+import { exitWhenOutputCloses } from './stop-signal.ts';
 import { addStoreCommand } from './store.ts';
 import { addTopicsCommand } from './topics.ts';
 import { addUsageAdvice } from './usage-advice.ts';
@@ -83,6 +84,7 @@ export function buildProgram(io: CommandIo): Command {
     .description('convert Kafka messages between bytes and JSON lines (reads standard input)')
     .option('--keys', 'print the supported API keys')
     .action(async ({ keys }: { keys?: true }) => {
+      exitWhenOutputCloses(io);
       if (keys === true) io.out(`${JSON.stringify(codecKeys())}\n`);
       else await runCodec(process.stdin, process.stdout);
     });

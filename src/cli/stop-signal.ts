@@ -13,6 +13,11 @@ export function stopSignal({ onStop, exit }: Pick<CommandIo, 'onStop' | 'exit'>)
   return controller.signal;
 }
 
+/** Ends a command that only prints, and could do so forever, once its reader has gone. */
+export function exitWhenOutputCloses({ outputClosed, exit }: CommandIo): void {
+  outputClosed?.addEventListener('abort', () => exit(0));
+}
+
 export function waitForAbort(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve();

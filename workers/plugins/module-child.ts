@@ -63,6 +63,8 @@ async function main(memoryMaxBytes: number): Promise<void> {
  */
 function configureProcess(): void {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => {});
+  // A module that prints must keep working after the reader of the server's log has gone.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
   lowerPriority();
   try {
     writeFileSync('/proc/self/oom_score_adj', '1000');

@@ -505,6 +505,7 @@ export async function showOffsets(
   groupId: string,
   { json, io }: OutputOptions,
 ): Promise<void> {
+  if (json) io.requireCompleteOutput?.();
   const committed = await client.committedOffsets(groupId);
   const sources = await fetchSourcePartitions(client, groupId, {
     hasCommittedOffsets: committed.length > 0,

@@ -51,6 +51,7 @@ async function resetOffsets(groupId: string, flags: Flags, io: CommandIo): Promi
     const plan = await planReset(client, groupId, request, warn);
     if (flags.exportUndo === undefined) warnOfFirstCommits(plan, io);
     else saveUndoFile(flags.exportUndo, plan, io);
+    if (flags.export || flags.json) io.requireCompleteOutput?.();
     // Print first, so that the old offsets are known even if only some partitions are committed.
     io.out(formatPlan(plan, flags));
     if (flags.execute) await executePlan(client, groupId, plan, io);

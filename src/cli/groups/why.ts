@@ -13,7 +13,7 @@ import { parsePositiveInteger, parseTaskId } from '../flags.ts';
 import { formatJournal, formatMoves, formatPruned, formatTime } from '../output/journal.ts';
 import { formatJson } from '../output/table.ts';
 import { DURATION_FORMS, parsePastTime } from '../parse-time.ts';
-import { stopSignal } from '../stop-signal.ts';
+import { exitWhenOutputCloses, stopSignal } from '../stop-signal.ts';
 import { type AdminCommandFlags, addAdminCommand, findAdmin } from './client-command.ts';
 import {
   fetchJournal,
@@ -110,6 +110,7 @@ function fetchState(group: string, admin: AdminEndpoint): Promise<GroupStateResp
 }
 
 async function follow(group: string, options: WhyOptions, io: CommandIo): Promise<void> {
+  exitWhenOutputCloses(io);
   const signal = stopSignal(io);
   try {
     const first = await unlessAborted(printLatest(group, options, io), signal);
