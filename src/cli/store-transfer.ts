@@ -26,6 +26,7 @@ export function addTransferCommands(store: Command, io: CommandIo): void {
           folder,
           clusterId,
           journalBounds: config.journal,
+          log: { warn: (_, message) => io.err(`Warning: ${message}\n`) },
         });
         const { stateTopic, journalTopic } = client.names;
         io.out(
