@@ -1,45 +1,70 @@
-// Draws paused task-seconds as one cluster of bars for each operation.
+// Draws the paused task-seconds of everyday events, with the best arms of Kafka and Headgate side by side.
 
 import { CARD, drawCard, text } from '../lib/svg.ts';
-import type { Arm, Comparison } from './comparison.ts';
-import { formatCell, UNBALANCED_NOTE } from './table.ts';
+import { type Arm, type Comparison, leastPaused } from './comparison.ts';
+import { formatCell, OPERATIONS, UNBALANCED_NOTE } from './table.ts';
 
 const { width: WIDTH, margin: MARGIN } = CARD;
-const PLOT = { left: 370, width: 420, top: 76 };
-const BAR = { height: 13, pitch: 17 };
-const HEADING_HEIGHT = 28;
+const PLOT = { left: 210, width: 500, top: 76 };
+const BAR = { height: 18, pitch: 23 };
+const HEADING_HEIGHT = 32;
 const ROW_GAP = 6;
-const TITLE = 'How long tasks pause during deployments and failures';
-const SUBTITLE =
-  'Paused task-seconds of a Kafka Streams application with 12 stateful tasks. Lower is better.';
+const TITLE = 'How long tasks pause in everyday events';
+const SUBTITLE = 'Seconds of pauses over 1 s, added up over 12 stateful tasks. Lower is better.';
 const STYLES = {
-  light: '.headgate{fill:#0969da}.baseline{fill:#59636e}.kafka{fill:#afb8c1}',
-  dark: '.headgate{fill:#4493f8}.baseline{fill:#b7bdc8}.kafka{fill:#656c76}',
+  light: '.headgate{fill:#0969da}.kafka{fill:#818b98}',
+  dark: '.headgate{fill:#4493f8}.kafka{fill:#9198a1}',
 };
 
-function classOf(arm: Arm, { baseline }: Comparison): string {
-  if (arm.spec.coordinator === 'headgate') return 'headgate';
-  return arm === baseline ? 'baseline' : 'kafka';
+/** The headings of the scenarios that the chart shows, in its order. */
+const EVENTS: Readonly<Record<string, string>> = {
+  surge: 'A deployment replaces all three instances, and their disks',
+  replace: 'One instance is replaced after a notice, as a spot instance is',
+  freeze: 'A host fails without notice',
+  'rolling-restart': 'All three instances restart, and keep their disks',
+};
+
+type ChartEvent = { readonly heading: string; readonly arms: readonly [kafka: Arm, headgate: Arm] };
+
+function eventsOf(comparisons: readonly Comparison[]): ChartEvent[] {
+  return Object.entries(EVENTS).flatMap(([scenario, heading]) => {
+    const { arms = [], baseline } =
+      comparisons.find(({ operation }) => operation === OPERATIONS[scenario]) ?? {};
+    const own = leastPaused(
+      arms.filter(({ spec }) => spec.coordinator === 'headgate' && !spec.release),
+    );
+    return baseline && own ? [{ heading, arms: [baseline, own] }] : [];
+  });
+}
+
+function labelOf({ spec }: Arm): string {
+  if (spec.coordinator !== 'headgate') return spec.isTuned ? 'Tuned Kafka' : 'Kafka';
+  return spec.drain ? 'Headgate, with a drain' : 'Headgate';
 }
 
 export function drawChart(comparisons: readonly Comparison[], caption: string): string {
-  const arms = comparisons.flatMap((comparison) => comparison.arms);
+  const events = eventsOf(comparisons);
+  if (events.length === 0)
+    throw new Error(
+      `Cannot draw the chart: it needs results of both Kafka and Headgate for one of ${Object.keys(EVENTS).join(', ')}`,
+    );
+  const arms = events.flatMap((event) => event.arms);
   const longest = Math.max(1, ...arms.map(({ pauseTaskS }) => pauseTaskS ?? 0));
   const elements: string[] = [];
   let top = PLOT.top;
-  for (const comparison of comparisons) {
+  for (const event of events) {
     elements.push(
       `<path d="M${MARGIN} ${top}H${WIDTH - MARGIN}"/>`,
-      text(MARGIN, top + 20, comparison.operation, 'font-size="14" font-weight="bold"'),
+      text(MARGIN, top + 22, event.heading, 'font-size="15" font-weight="bold"'),
     );
     top += HEADING_HEIGHT;
-    for (const arm of comparison.arms) {
-      const width = Math.max(1, Math.round((PLOT.width * (arm.pauseTaskS ?? 0)) / longest));
-      const best = arm === comparison.baseline ? ", Kafka's best" : '';
+    for (const arm of event.arms) {
+      const width = Math.max(2, Math.round((PLOT.width * (arm.pauseTaskS ?? 0)) / longest));
+      const side = arm.spec.coordinator === 'headgate' ? 'headgate' : 'kafka';
       elements.push(
-        text(MARGIN, top + 11, arm.name, 'font-size="12"'),
-        `<rect class="${classOf(arm, comparison)}" x="${PLOT.left}" y="${top}" width="${width}" height="${BAR.height}"/>`,
-        text(PLOT.left + width + 6, top + 11, formatCell(arm) + best, 'font-size="12"'),
+        text(MARGIN, top + 14, labelOf(arm), 'font-size="14"'),
+        `<rect class="${side}" x="${PLOT.left}" y="${top}" width="${width}" height="${BAR.height}"/>`,
+        text(PLOT.left + width + 6, top + 14, formatCell(arm), 'font-size="14"'),
       );
       top += BAR.pitch;
     }

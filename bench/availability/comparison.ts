@@ -37,6 +37,11 @@ const COORDINATOR_NAMES: Readonly<Record<Coordinator, string>> = {
   headgate: 'Headgate',
 };
 
+const isPatient = ({ scenario }: Case): boolean => scenario === 'patient-surge';
+
+/** A team can choose how long its deployment waits, so both surges are arms of one operation. */
+const scenarioOf = (spec: Case): string => (isPatient(spec) ? 'surge' : spec.scenario);
+
 /** Names the coordinator and every setting in which an arm differs from the defaults. */
 export function nameOf(spec: Case): string {
   const { coordinator, isTuned, standbys, drain } = spec;
@@ -52,6 +57,7 @@ export function nameOf(spec: Case): string {
     COORDINATOR_NAMES[coordinator] + (spec.release ? ` ${spec.release}` : ''),
     spec.isDirect && 'direct mode',
     settings.join(', ') || 'defaults',
+    isPatient(spec) && 'waiting for balance',
     drain && (drain === 'active-only' ? 'with a drain of active tasks' : 'with a drain'),
   ]
     .filter(Boolean)
@@ -61,7 +67,9 @@ export function nameOf(spec: Case): string {
 /** Returns the comparisons of several runs. One comparison never mixes figures of different runs. */
 export function comparisonsOf(runs: readonly (readonly Outcome[])[]): Comparison[] {
   return runs
-    .flatMap((outcomes) => groupBy(entriesOf(outcomes), workloadOf))
+    .flatMap((outcomes) =>
+      groupBy(entriesOf(outcomes), (spec) => workloadOf({ ...spec, scenario: scenarioOf(spec) })),
+    )
     .sort(
       ([a], [b]) =>
         applicationOf(a.spec).localeCompare(applicationOf(b.spec), 'en') ||
@@ -73,12 +81,17 @@ export function comparisonsOf(runs: readonly (readonly Outcome[])[]): Comparison
       const arms = groupBy(entries, nameOf)
         .map((own) => ({ ...cellOf(own), name: nameOf(own[0].spec), spec: own[0].spec }))
         .sort(compareArms);
-      const [baseline] = arms
-        .filter((arm) => arm.spec.coordinator !== 'headgate' && arm.pauseTaskS !== undefined)
-        .sort((a, b) => (a.pauseTaskS ?? 0) - (b.pauseTaskS ?? 0));
-      const operation = (OPERATIONS[spec.scenario] ?? spec.scenario) + suffix;
+      const baseline = leastPaused(arms.filter((arm) => arm.spec.coordinator !== 'headgate'));
+      const operation = (OPERATIONS[scenarioOf(spec)] ?? spec.scenario) + suffix;
       return { operation, variant: applicationOf(spec), arms, baseline };
     });
+}
+
+/** Returns the first of the arms that paused least, or undefined if none has a result. */
+export function leastPaused(arms: readonly Arm[]): Arm | undefined {
+  return arms
+    .filter(({ pauseTaskS }) => pauseTaskS !== undefined)
+    .sort((a, b) => (a.pauseTaskS ?? 0) - (b.pauseTaskS ?? 0))[0];
 }
 
 /** If Headgate ran with both kinds of members, each kind is compared with the same kind on Kafka. */
@@ -109,6 +122,7 @@ function compareArms(a: Arm, b: Arm): number {
     Number(spec.drain !== undefined),
     Number(spec.isTuned),
     spec.standbys,
+    Number(isPatient(spec)),
   ];
   const other = order(b);
   const differences = order(a).map((value, index) => value - (other[index] ?? 0));

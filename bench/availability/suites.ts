@@ -56,6 +56,11 @@ const HEADGATE = { standby: 'headgate+standbys=1', tuned: 'headgate+tuned=true' 
 /** An instance that returns with its disk needs no replacement for its standbys. */
 const RESTART_DRAIN = '+drain=active-only';
 
+/** A new instance then warms up all its tasks at once, so the group needs fewer probing rebalances. */
+const CLASSIC_WARMUPS = `${CLASSIC.tuned}+max.warmup.replicas=12`;
+const STREAMS_TUNED = 'kafka-streams+tuned=true';
+const TUNED_DRAIN = `${HEADGATE.tuned}+drain=true`;
+
 const TUNED = [CLASSIC.tuned, HEADGATE.tuned];
 /** The tuned classic arm still leaves on close, because a restart outlasts its session. */
 const TUNED_STATIC = TUNED.map((arm) => `${arm}+static=true`);
@@ -65,10 +70,16 @@ const DEFAULT_STATIC = ['kafka-classic+static=true', 'headgate+static=true'];
 type Operation = readonly [scenario: string, arms: readonly string[]];
 
 /** The longest operations come first, so that the others fill the room that they leave. */
-const TUNED_OPERATIONS: readonly Operation[] = [
+const REPLACEMENT_OPERATIONS: readonly Operation[] = [
   // With the default probing interval, the classic protocol would take hours.
-  ['patient-surge', [...TUNED, `${HEADGATE.tuned}+drain=true`]],
-  ['surge', [CLASSIC.tuned, 'kafka-streams+tuned=true', HEADGATE.tuned, 'headgate+drain=true']],
+  ['patient-surge', [...TUNED, CLASSIC_WARMUPS]],
+  ['surge', [STREAMS_TUNED, ...TUNED, 'headgate+drain=true', TUNED_DRAIN]],
+  // A spot instance's notice can be too short to replace its standbys.
+  ['replace', [CLASSIC.tuned, CLASSIC_WARMUPS, `${HEADGATE.tuned}+drain=active-only`]],
+];
+
+const TUNED_OPERATIONS: readonly Operation[] = [
+  ...REPLACEMENT_OPERATIONS,
   ['kill', [...Object.values(CLASSIC), ...Object.values(HEADGATE)]],
   [
     'rolling-restart',
@@ -105,9 +116,9 @@ function threeRounds(operations: readonly Operation[]): string[] {
 }
 
 const quickCases = [
-  ...['kafka-streams', CLASSIC.defaults, CLASSIC.tuned],
-  ...[HEADGATE.tuned, HEADGATE.tuned + RESTART_DRAIN],
-].map((arm) => timed('rolling-restart', arm));
+  timed('patient-surge', CLASSIC_WARMUPS),
+  ...[STREAMS_TUNED, TUNED_DRAIN].map((arm) => timed('surge', arm)),
+];
 
 const LAST_RELEASE = '5cdea609';
 
@@ -156,6 +167,7 @@ const crashCases = [
 export const SUITES: Readonly<Record<string, readonly string[]>> = {
   quick: quickCases,
   tuned: threeRounds(TUNED_OPERATIONS),
+  replacements: threeRounds(REPLACEMENT_OPERATIONS),
   takeovers: threeRounds(TAKEOVER_OPERATIONS),
   headline: [
     ...casesOf(ROWS, '', HEADGATE_GROUPS),

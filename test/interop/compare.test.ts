@@ -97,19 +97,17 @@ describe('npm run compare', () => {
       await expectNothingLeft();
     });
 
-    it("shows Kafka's defaults beside its tuned arm, and a shorter pause with a drain", async () => {
+    it("shows Kafka's plain and patient surges, and a shorter pause with a drain", async () => {
       const run = compare();
       expect((await run.closed)[0], run.stderr + run.stdout).to.equal(0);
       const rows = [...run.stdout.matchAll(/^((?:Kafka|Headgate), .*?) {2,}([\d,]+) /gm)];
       expect(rows.map(([, name]) => name)).to.deep.equal([
-        'Kafka, streams protocol, defaults',
-        'Kafka, classic protocol, defaults',
-        'Kafka, classic protocol, tuned',
-        'Headgate, tuned',
-        'Headgate, tuned, with a drain of active tasks',
+        'Kafka, streams protocol, tuned',
+        'Kafka, classic protocol, tuned, max.warmup.replicas=12, waiting for balance',
+        'Headgate, tuned, with a drain',
       ]);
-      expect(Number(rows[4]?.[2]), run.stdout).to.be.below(Number(rows[2]?.[2]) / 2);
-      expect(run.stdout).to.match(/\nTasks paused for .*\(classic protocol, tuned\).*\.\n$/);
+      expect(Number(rows[2]?.[2]), run.stdout).to.be.below(Number(rows[1]?.[2]) / 2);
+      expect(run.stdout).to.match(/\nTasks paused for .*\(classic protocol, tuned, .*\).*\.\n$/);
       expect(run.stderr).to.include('Restoration is slowed on purpose');
       await expectNothingLeft();
     });

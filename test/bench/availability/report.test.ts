@@ -94,7 +94,7 @@ describe('the availability report', () => {
           .filter((arm) => arm.spec.coordinator === 'headgate' && !ratioOf(arm, comparison))
           .map(() => comparison.operation),
       );
-    for (const suite of ['quick', 'tuned', 'takeovers', 'headline', 'parallel'])
+    for (const suite of ['quick', 'tuned', 'replacements', 'takeovers', 'headline', 'parallel'])
       expect(without(suite), suite).to.deep.equal([]);
     for (const suite of ['exactly-once', 'static', 'memory'])
       expect(without(suite), suite).to.deep.equal(['Scale-in', 'Surge deployment']);
@@ -171,11 +171,55 @@ describe('the availability report', () => {
     ]);
   });
 
-  it('draws all bars to one linear scale, and escapes text', () => {
-    const svg = drawChart(comparisonsOf([restarts]), '<caption>');
-    const widths = [...svg.matchAll(/x="370" y="\d+" width="(\d+)"/g)].map(([, width]) => width);
-    expect(widths.join(' ')).to.equal('420 126 336 42 84 1');
-    expect(svg).to.include('&#60;caption&#62; † Not balanced').and.include("50, Kafka's best");
+  const surges = [
+    outcome('patient-surge:kafka-classic+tuned=true', 40),
+    outcome('surge:kafka-classic+tuned=true', 700),
+    outcome('surge:headgate+drain=true', 2),
+  ];
+
+  it('compares a surge with a patient one, if Kafka pauses less in that', () => {
+    expect(bodyOf(surges)).to.deep.equal([
+      '| Kafka, classic protocol, tuned | 700 | - | - | - | - | 60 s |',
+      '| Kafka, classic protocol, tuned, waiting for balance | 40 | baseline | - | - | - | 60 s |',
+      '| Headgate, defaults, with a drain | 2 | 0.05 | - | - | - | 60 s |',
+    ]);
+  });
+
+  const barsOf = (svg: string) =>
+    [...svg.matchAll(/>([^<]+)<\/text>\n<rect .* width="(\d+)".*\n.*">([^<]+)</g)].map((bar) =>
+      bar.slice(1).join(' | '),
+    );
+
+  it('draws the best arm of each side to one linear scale, and escapes text', () => {
+    const freezes = [
+      outcome('freeze:kafka-classic', 10, { balancedS: null }),
+      outcome('freeze:headgate', 20),
+      outcome('freeze:headgate+release=5cdea609', 5),
+    ];
+    const svg = drawChart(comparisonsOf([restarts, surges, freezes]), '<caption>');
+    expect(barsOf(svg)).to.deep.equal([
+      ...['Tuned Kafka | 400 | 40', 'Headgate, with a drain | 20 | 2'],
+      ...['Kafka | 100 | 10†', 'Headgate | 200 | 20'],
+      ...['Tuned Kafka | 500 | 50', 'Headgate, with a drain | 2 | 0'],
+    ]);
+    expect(svg).to.include('&#60;caption&#62; † Not balanced');
+  });
+
+  it('draws four events from the published suites', () => {
+    const svg = drawChart(['replacements', 'takeovers'].flatMap(comparisonsIn), '');
+    expect(barsOf(svg)).to.have.lengthOf(8);
+  });
+
+  it('draws no chart unless both sides have a result', () => {
+    const failed = outcome('freeze:headgate', 0, { error: 'Interrupted.' });
+    const comparisons = comparisonsOf([[failed, outcome('freeze:kafka-classic', 30)]]);
+    expect(() => drawChart(comparisons, '')).to.throw('results of both Kafka and Headgate');
+  });
+
+  it('runs only published arms in the quick suite', () => {
+    expect(SUITES['replacements']).to.include.members(
+      SUITES['quick']?.map((title) => `${title}#1`) ?? [],
+    );
   });
 });
 
