@@ -88,11 +88,16 @@ export type Case = {
   readonly properties: Settings;
 };
 
+export const isPatient = ({ scenario }: Case): boolean => scenario === 'patient-surge';
+
+/** A team can choose how long its deployment waits, so both surges are arms of one operation. */
+export const scenarioOf = (spec: Case): string => (isPatient(spec) ? 'surge' : spec.scenario);
+
 /** Cases with equal workloads can be compared. Standbys and other settings are properties of the arm. */
 export function workloadOf(spec: Case): string {
-  const { scenario, threads, subtopologies, inMemory, exactlyOnce, rate } = spec;
+  const { threads, subtopologies, inMemory, exactlyOnce, rate } = spec;
   const topology = [subtopologies, inMemory, spec.repartitions];
-  return JSON.stringify([scenario, threads, ...topology, exactlyOnce, rate]);
+  return JSON.stringify([scenarioOf(spec), threads, ...topology, exactlyOnce, rate]);
 }
 
 /** Parses `SCENARIO:COORDINATOR+KEY=VALUE+…#LABEL`. */

@@ -1,11 +1,11 @@
 // Draws the paused task-seconds of everyday events, with the best arms of Kafka and Headgate side by side.
 
 import { CARD, drawCard, text } from '../lib/svg.ts';
-import { type Arm, type Comparison, leastPaused } from './comparison.ts';
+import { type Arm, type Comparison, formatSeconds, leastPaused } from './comparison.ts';
 import { formatCell, OPERATIONS, UNBALANCED_NOTE } from './table.ts';
 
 const { width: WIDTH, margin: MARGIN } = CARD;
-const PLOT = { left: 210, width: 500, top: 76 };
+const PLOT = { left: 250, width: 340, top: 76 };
 const BAR = { height: 18, pitch: 23 };
 const HEADING_HEIGHT = 32;
 const ROW_GAP = 6;
@@ -19,8 +19,8 @@ const STYLES = {
 /** The headings of the scenarios that the chart shows, in its order. */
 const EVENTS: Readonly<Record<string, string>> = {
   surge: 'A deployment replaces all three instances, and their disks',
-  replace: 'One instance is replaced after a notice, as a spot instance is',
   freeze: 'A host fails without notice',
+  kill: 'An instance crashes',
   'rolling-restart': 'All three instances restart, and keep their disks',
 };
 
@@ -28,8 +28,10 @@ type ChartEvent = { readonly heading: string; readonly arms: readonly [kafka: Ar
 
 function eventsOf(comparisons: readonly Comparison[]): ChartEvent[] {
   return Object.entries(EVENTS).flatMap(([scenario, heading]) => {
-    const { arms = [], baseline } =
-      comparisons.find(({ operation }) => operation === OPERATIONS[scenario]) ?? {};
+    const found = comparisons.filter(({ operation }) => operation === OPERATIONS[scenario]);
+    if (found.length > 1)
+      throw new Error(`Cannot draw the chart: several runs have the scenario ${scenario}`);
+    const { arms = [], baseline } = found[0] ?? {};
     const own = leastPaused(
       arms.filter(({ spec }) => spec.coordinator === 'headgate' && !spec.release),
     );
@@ -38,8 +40,15 @@ function eventsOf(comparisons: readonly Comparison[]): ChartEvent[] {
 }
 
 function labelOf({ spec }: Arm): string {
-  if (spec.coordinator !== 'headgate') return spec.isTuned ? 'Tuned Kafka' : 'Kafka';
-  return spec.drain ? 'Headgate, with a drain' : 'Headgate';
+  const side = spec.coordinator === 'headgate' ? 'Headgate' : 'Kafka';
+  return `${spec.isTuned ? 'Tuned ' : ''}${side}${spec.drain ? ', with a drain' : ''}`;
+}
+
+/** A bar leaves out pauses of up to 1 s, so it alone would overstate a gain near that limit. */
+function drawMedian({ moves }: Arm, y: number): string[] {
+  if (moves === undefined) return [];
+  const median = `median move: ${formatSeconds(moves.medianS, 1)}`;
+  return [text(WIDTH - MARGIN, y, median, 'class="note" text-anchor="end"')];
 }
 
 export function drawChart(comparisons: readonly Comparison[], caption: string): string {
@@ -65,6 +74,7 @@ export function drawChart(comparisons: readonly Comparison[], caption: string): 
         text(MARGIN, top + 14, labelOf(arm), 'font-size="14"'),
         `<rect class="${side}" x="${PLOT.left}" y="${top}" width="${width}" height="${BAR.height}"/>`,
         text(PLOT.left + width + 6, top + 14, formatCell(arm), 'font-size="14"'),
+        ...drawMedian(arm, top + 14),
       );
       top += BAR.pitch;
     }

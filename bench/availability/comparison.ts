@@ -1,7 +1,14 @@
 // Sets the arms of each operation side by side, and compares Headgate with the best of Kafka's.
 
 import { formatNumber } from '../lib/output.ts';
-import { type Case, COORDINATORS, type Coordinator, workloadOf } from './case.ts';
+import {
+  type Case,
+  COORDINATORS,
+  type Coordinator,
+  isPatient,
+  scenarioOf,
+  workloadOf,
+} from './case.ts';
 import {
   applicationOf,
   type Cell,
@@ -37,11 +44,6 @@ const COORDINATOR_NAMES: Readonly<Record<Coordinator, string>> = {
   headgate: 'Headgate',
 };
 
-const isPatient = ({ scenario }: Case): boolean => scenario === 'patient-surge';
-
-/** A team can choose how long its deployment waits, so both surges are arms of one operation. */
-const scenarioOf = (spec: Case): string => (isPatient(spec) ? 'surge' : spec.scenario);
-
 /** Names the coordinator and every setting in which an arm differs from the defaults. */
 export function nameOf(spec: Case): string {
   const { coordinator, isTuned, standbys, drain } = spec;
@@ -67,9 +69,7 @@ export function nameOf(spec: Case): string {
 /** Returns the comparisons of several runs. One comparison never mixes figures of different runs. */
 export function comparisonsOf(runs: readonly (readonly Outcome[])[]): Comparison[] {
   return runs
-    .flatMap((outcomes) =>
-      groupBy(entriesOf(outcomes), (spec) => workloadOf({ ...spec, scenario: scenarioOf(spec) })),
-    )
+    .flatMap((outcomes) => groupBy(entriesOf(outcomes), workloadOf))
     .sort(
       ([a], [b]) =>
         applicationOf(a.spec).localeCompare(applicationOf(b.spec), 'en') ||

@@ -132,6 +132,7 @@ async function main(): Promise<number> {
     restS: integer(flags, 'rest') ?? 70,
     restoreRate: integer(flags, 'restore-rate') ?? 6000,
     keep: flags.keep,
+    savesCpu: flags.summary === true,
     mainFile: flags.headgate ?? mainFile,
     releasedMainFiles,
     headgateSettings: flags.set ?? [],

@@ -56,8 +56,8 @@ const HEADGATE = { standby: 'headgate+standbys=1', tuned: 'headgate+tuned=true' 
 /** An instance that returns with its disk needs no replacement for its standbys. */
 const RESTART_DRAIN = '+drain=active-only';
 
-/** A new instance then warms up all its tasks at once, so the group needs fewer probing rebalances. */
-const CLASSIC_WARMUPS = `${CLASSIC.tuned}+max.warmup.replicas=12`;
+/** A new instance then warms up all its tasks at once, and has little left to restore when it gets them. */
+const CLASSIC_WARMUPS = `${CLASSIC.tuned}+max.warmup.replicas=12+acceptable.recovery.lag=1000`;
 const STREAMS_TUNED = 'kafka-streams+tuned=true';
 const TUNED_DRAIN = `${HEADGATE.tuned}+drain=true`;
 
@@ -70,16 +70,10 @@ const DEFAULT_STATIC = ['kafka-classic+static=true', 'headgate+static=true'];
 type Operation = readonly [scenario: string, arms: readonly string[]];
 
 /** The longest operations come first, so that the others fill the room that they leave. */
-const REPLACEMENT_OPERATIONS: readonly Operation[] = [
-  // With the default probing interval, the classic protocol would take hours.
-  ['patient-surge', [...TUNED, CLASSIC_WARMUPS]],
-  ['surge', [STREAMS_TUNED, ...TUNED, 'headgate+drain=true', TUNED_DRAIN]],
-  // A spot instance's notice can be too short to replace its standbys.
-  ['replace', [CLASSIC.tuned, CLASSIC_WARMUPS, `${HEADGATE.tuned}+drain=active-only`]],
-];
-
 const TUNED_OPERATIONS: readonly Operation[] = [
-  ...REPLACEMENT_OPERATIONS,
+  // With the default probing interval, the classic protocol would take hours.
+  ['patient-surge', [...TUNED, TUNED_DRAIN]],
+  ['surge', [CLASSIC.tuned, STREAMS_TUNED, HEADGATE.tuned, 'headgate+drain=true']],
   ['kill', [...Object.values(CLASSIC), ...Object.values(HEADGATE)]],
   [
     'rolling-restart',
@@ -92,6 +86,11 @@ const TUNED_OPERATIONS: readonly Operation[] = [
   ['kill', TUNED_STATIC],
   ['rolling-restart', TUNED_STATIC],
   ['kill-and-restart', DEFAULT_STATIC],
+];
+
+const REPLACEMENT_OPERATIONS: readonly Operation[] = [
+  ['patient-surge', [CLASSIC.tuned, CLASSIC_WARMUPS]],
+  ['surge', [STREAMS_TUNED, TUNED_DRAIN]],
 ];
 
 const TAKEOVER_OPERATIONS: readonly Operation[] = [

@@ -103,7 +103,7 @@ describe('npm run compare', () => {
       const rows = [...run.stdout.matchAll(/^((?:Kafka|Headgate), .*?) {2,}([\d,]+) /gm)];
       expect(rows.map(([, name]) => name)).to.deep.equal([
         'Kafka, streams protocol, tuned',
-        'Kafka, classic protocol, tuned, max.warmup.replicas=12, waiting for balance',
+        'Kafka, classic protocol, tuned, max.warmup.replicas=12, acceptable.recovery.lag=1000, waiting for balance',
         'Headgate, tuned, with a drain',
       ]);
       expect(Number(rows[2]?.[2]), run.stdout).to.be.below(Number(rows[1]?.[2]) / 2);

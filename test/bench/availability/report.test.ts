@@ -198,9 +198,9 @@ describe('the availability report', () => {
     ];
     const svg = drawChart(comparisonsOf([restarts, surges, freezes]), '<caption>');
     expect(barsOf(svg)).to.deep.equal([
-      ...['Tuned Kafka | 400 | 40', 'Headgate, with a drain | 20 | 2'],
-      ...['Kafka | 100 | 10†', 'Headgate | 200 | 20'],
-      ...['Tuned Kafka | 500 | 50', 'Headgate, with a drain | 2 | 0'],
+      ...['Tuned Kafka | 272 | 40', 'Headgate, with a drain | 14 | 2'],
+      ...['Kafka | 68 | 10†', 'Headgate | 136 | 20'],
+      ...['Tuned Kafka | 340 | 50', 'Headgate, with a drain | 2 | 0'],
     ]);
     expect(svg).to.include('&#60;caption&#62; † Not balanced');
   });
@@ -208,6 +208,16 @@ describe('the availability report', () => {
   it('draws four events from the published suites', () => {
     const svg = drawChart(['replacements', 'takeovers'].flatMap(comparisonsIn), '');
     expect(barsOf(svg)).to.have.lengthOf(8);
+  });
+
+  it('writes the median pause beside a bar, which leaves short pauses out', () => {
+    const own = outcome('kill:headgate+tuned=true+rate=10', 0, moved(0.2, 0.9, 1));
+    const svg = drawChart(comparisonsOf([[own, outcome('kill:kafka-classic+rate=10', 5)]]), '');
+    expect(svg).to.include('>Tuned Headgate<').and.include(': 0.9 s<');
+  });
+
+  it('draws no chart from two runs of one event', () => {
+    expect(() => drawChart(comparisonsOf([surges, surges]), '')).to.throw('several runs');
   });
 
   it('draws no chart unless both sides have a result', () => {
