@@ -56,7 +56,7 @@ export type TestbedOptions = {
   readonly records: number;
   /** The folder in which logs and journals are kept. */
   readonly keep: string | undefined;
-  /** The run measures no times, so the JVMs get no optimizing compiler and a low priority. */
+  /** The run is short or measures no times, so the JVMs get no optimizing compiler and a low priority. */
   readonly savesCpu?: boolean;
 };
 
