@@ -45,10 +45,10 @@ function labelOf({ spec }: Arm): string {
 }
 
 /** A bar leaves out pauses of up to 1 s, so it alone would overstate a gain near that limit. */
-function drawMedian({ moves }: Arm, y: number): string[] {
+function drawLongestPause({ moves }: Arm, y: number): string[] {
   if (moves === undefined) return [];
-  const median = `median move: ${formatSeconds(moves.medianS, 1)}`;
-  return [text(WIDTH - MARGIN, y, median, 'class="note" text-anchor="end"')];
+  const label = `longest pause: ${formatSeconds(moves.longestS, 1)}`;
+  return [text(WIDTH - MARGIN, y, label, 'class="note" text-anchor="end"')];
 }
 
 export function drawChart(comparisons: readonly Comparison[], caption: string): string {
@@ -74,7 +74,7 @@ export function drawChart(comparisons: readonly Comparison[], caption: string): 
         text(MARGIN, top + 14, labelOf(arm), 'font-size="14"'),
         `<rect class="${side}" x="${PLOT.left}" y="${top}" width="${width}" height="${BAR.height}"/>`,
         text(PLOT.left + width + 6, top + 14, formatCell(arm), 'font-size="14"'),
-        ...drawMedian(arm, top + 14),
+        ...drawLongestPause(arm, top + 14),
       );
       top += BAR.pitch;
     }

@@ -210,10 +210,10 @@ describe('the availability report', () => {
     expect(barsOf(svg)).to.have.lengthOf(8);
   });
 
-  it('writes the median pause beside a bar, which leaves short pauses out', () => {
-    const own = outcome('kill:headgate+tuned=true+rate=10', 0, moved(0.2, 0.9, 1));
+  it('writes the longest pause beside a bar, which leaves short pauses out', () => {
+    const own = outcome('kill:headgate+tuned=true+rate=10', 0, moved(0.2, 0.3, 0.9));
     const svg = drawChart(comparisonsOf([[own, outcome('kill:kafka-classic+rate=10', 5)]]), '');
-    expect(svg).to.include('>Tuned Headgate<').and.include(': 0.9 s<');
+    expect(svg).to.include('>Tuned Headgate<').and.include('longest pause: 0.9 s');
   });
 
   it('draws no chart from two runs of one event', () => {
