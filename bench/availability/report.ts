@@ -51,7 +51,7 @@ try {
   if (values.chart !== undefined) {
     // The chart shows one application.
     const shown = comparisons.filter(({ variant }) => variant === comparisons[0]?.variant);
-    const caption = `The best measured set-up of each, on Kafka ${runs[0]?.kafka}. Restoration is slowed to imitate large state.`;
+    const caption = `Kafka ${runs[0]?.kafka} has its best measured set-up in each event. Restoration is slowed to imitate large state.`;
     writeFileSync(values.chart, drawChart(shown, caption));
   }
 } catch (error) {
