@@ -18,7 +18,7 @@ A tuned application has a standby and short client waits. With the classic proto
 Both it and Headgate's send a heartbeat every second. A drain moves an instance's tasks before it stops, and Kafka has none.
 A surge deployment replaces each instance by one with an empty disk. The old one is drained or stopped 15 s after the new one runs,
 unless the deployment is waiting for balance, that is, until the new instance has its share of the tasks and all standbys have caught up.
-With its default of two warm-ups, the classic protocol pauses less than with twelve, but takes too long for a short run.
+With its default of two warm-ups, the classic protocol tends to pause less than with twelve, but takes too long for a short run.
 Each row is one group, and the tuned ones vary severalfold between runs. docs/performance.md has medians, all settings and other operations.
 `;
 
