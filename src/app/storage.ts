@@ -99,7 +99,12 @@ async function openKafkaStorage(
       cluster: new StoredCluster(keyValues, client.names.stateTopic),
       async *backup() {
         const reader = new StoreClient({ ...options, retryTimeoutMsMax: BACKUP_RETRY_MS });
-        yield* encodeBackup(await readAsLevelEntries(reader, clusterId));
+        // The journal is read only when the backup reaches it, so the two waits need not add up.
+        const [entries] = await Promise.all([
+          readAsLevelEntries(reader, clusterId),
+          store.journal.flush(),
+        ]);
+        yield* encodeBackup(entries);
       },
       close: () => store.close().finally(disconnect),
     };
@@ -139,6 +144,10 @@ async function openLocalStorage(config: Config, log: Log): Promise<Storage> {
     );
     const bounds = config.journal;
     const journal = await LevelJournal.open({ keyValues, clock: systemClock, log, bounds });
+    async function* backup(): AsyncGenerator<Buffer> {
+      await journal.flush();
+      yield* streamBackup(keyValues, config.store.dataDir);
+    }
     return {
       keyValues,
       recordLog,
@@ -147,10 +156,7 @@ async function openLocalStorage(config: Config, log: Log): Promise<Storage> {
       identity,
       storeId: await loadStoreId(keyValues, randomBytes),
       addresses: new StoredAddresses(keyValues),
-      backup:
-        config.store.kind === 'memory'
-          ? undefined
-          : () => streamBackup(keyValues, config.store.dataDir),
+      backup: config.store.kind === 'memory' ? undefined : backup,
       cluster: new StoredCluster(keyValues, config.store.dataDir),
       async close() {
         await journal.close();

@@ -96,13 +96,18 @@ export class KafkaJournal implements JournalPort, JournalReader {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    await this.flush();
+  }
+
+  /** Waits a limited time for the buffered entries to be stored or dropped. Never rejects. */
+  async flush(): Promise<void> {
     await withTimeout(this.#options.client.clock, FLUSH_TIMEOUT_MS, this.#flush());
   }
 
   async #partitionOf(groupId: string): Promise<JournalPartition> {
     const { clock, names, shardCount } = this.#options.client;
     const shard = shardOf(groupId, shardCount);
-    await withTimeout(clock, FLUSH_TIMEOUT_MS, this.#flush());
+    await this.flush();
     const deadline = new AbortController();
     const cancelTimer = clock.after(READ_TIMEOUT_MS, () => {
       const text = `Cannot read ${names.journalTopic}-${shard} within ${READ_TIMEOUT_MS} ms`;
