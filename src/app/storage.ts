@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { JournalPort, Log, RecordLog } from '../../actors/ports.ts';
 import type { Config, UpstreamConfig } from '../config/config.ts';
 import { sleep, systemClock } from '../lib/clock.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
 import { ConfigOverrides } from '../store/config-overrides.ts';
 import { type Identity, loadIdentity, loadStoreId } from '../store/identity.ts';
 import type { JournalReader } from '../store/journal/journal-reader.ts';
@@ -27,6 +28,8 @@ import { StoredCluster } from '../store/stored-cluster.ts';
 const LINGER_MS = 5;
 /** A backup must report an unavailable partition before the admin request times out. */
 const BACKUP_RETRY_MS = 8_000;
+/** A journal that is being pruned, or whose writes stall, must not make a backup time out. */
+const BACKUP_FLUSH_MS = 2_000;
 
 /** All persistent state. */
 export type Storage = {
@@ -145,7 +148,7 @@ async function openLocalStorage(config: Config, log: Log): Promise<Storage> {
     const bounds = config.journal;
     const journal = await LevelJournal.open({ keyValues, clock: systemClock, log, bounds });
     async function* backup(): AsyncGenerator<Buffer> {
-      await journal.flush();
+      await withTimeout(systemClock, BACKUP_FLUSH_MS, journal.flush());
       yield* streamBackup(keyValues, config.store.dataDir);
     }
     return {

@@ -34,4 +34,24 @@ describe('the backup of a running server', () => {
 
   it('includes the buffered journal entries of a Kafka store', () =>
     withGateway((settings) => expectLatestEntry({ ...settings, store: 'kafka' })));
+
+  it('completes while the journal of a LevelDB store cannot be written', () =>
+    inTemporaryFolder(async (folder) => {
+      const { config } = resolveConfig({ flags: { 'data.dir': folder } });
+      const storage = await openStorage(config, new RecordingLogger());
+      const write = storage.keyValues.write.bind(storage.keyValues);
+      let resume = () => {};
+      const stall = new Promise<void>((resolve) => {
+        resume = resolve;
+      });
+      storage.keyValues.write = (...args) => stall.then(() => write(...args));
+      try {
+        storage.journal.write({ ...journalEntry('g', 1, 'Not written'), atMs: Date.now() });
+        const backup = `${await buffer(storage.backup?.() ?? expect.fail('No backup'))}`;
+        expect(backup).to.include(storage.storeId).and.not.to.include('Not written');
+      } finally {
+        resume();
+        await storage.close();
+      }
+    }));
 });

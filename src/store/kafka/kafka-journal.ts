@@ -31,7 +31,7 @@ const CACHE_BYTES_MAX = 64 * 1024 * 1024;
 /** The maximum number of entries that are encoded without yielding. */
 const WRITE_MAX = 250;
 const FLUSH_AFTER_MS = 100;
-/** How long a read or a shutdown waits for buffered entries to be written. */
+/** How long a read, a backup or a shutdown waits for buffered entries to be written. */
 const FLUSH_TIMEOUT_MS = 2_000;
 const READ_TIMEOUT_MS = 15_000;
 const DROPPED_GROUPS_MAX = 10_000;
