@@ -42,7 +42,7 @@ const NO_TASKS: MemberTasks = { activeTasks: [], standbyTasks: [], warmupTasks: 
 
 /**
  * A streams group member that sends heartbeats on demand and processes no records. Like a real
- * client, it omits its owned tasks from a heartbeat unless they have changed.
+ * client, it omits its owned tasks from a heartbeat unless they have changed or it has received an error.
  */
 export class ScriptedMember {
   readonly memberId: string;
@@ -52,7 +52,7 @@ export class ScriptedMember {
   #memberEpoch = JOIN_EPOCH;
   #owned: MemberTasks = NO_TASKS;
   #assigned: MemberTasks = NO_TASKS;
-  #ownedChanged = false;
+  #mustReportOwned = false;
 
   constructor(connection: ClientConnection, options: MemberOptions) {
     this.#connection = connection;
@@ -100,14 +100,14 @@ export class ScriptedMember {
     return this.#send({
       memberEpoch: this.#memberEpoch,
       ...report,
-      ...(this.#ownedChanged ? this.#owned : {}),
+      ...(this.#mustReportOwned ? this.#owned : {}),
     });
   }
 
   /** Takes ownership of exactly the assigned tasks. The next heartbeat reports them. */
   applyAssignment(): void {
     this.#owned = this.#assigned;
-    this.#ownedChanged = true;
+    this.#mustReportOwned = true;
   }
 
   /** Applies the assignment and reports it in a heartbeat. */
@@ -138,8 +138,11 @@ export class ScriptedMember {
       endpointInformationEpoch: -1,
       ...fields,
     });
-    if (response.errorCode !== ERROR_CODES.NONE) return response;
-    if (fields.activeTasks !== undefined) this.#ownedChanged = false;
+    if (response.errorCode !== ERROR_CODES.NONE) {
+      this.#mustReportOwned = true;
+      return response;
+    }
+    if (fields.activeTasks !== undefined) this.#mustReportOwned = false;
     this.#memberEpoch = response.memberEpoch;
     const { activeTasks, standbyTasks, warmupTasks } = response;
     if (activeTasks !== null && standbyTasks !== null && warmupTasks !== null) {

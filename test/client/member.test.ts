@@ -76,6 +76,14 @@ describe('ScriptedMember', () => {
     ]);
   });
 
+  it('reports unchanged tasks once after an error', async () => {
+    responses.push({ memberEpoch: 2 }, { errorCode: ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS });
+    responses.push({ memberEpoch: 2 }, { memberEpoch: 2 });
+    await member.join();
+    for (let count = 0; count < 3; count++) await member.heartbeat();
+    expect(sentHeartbeats().map((sent) => sent.activeTasks)).to.deep.equal([[], null, [], null]);
+  });
+
   it('keeps its epoch and resends its owned tasks after an error', async () => {
     responses.push(
       { memberEpoch: 2, ...NO_TASKS },

@@ -94,6 +94,28 @@ describe("the demo's sandbox", function () {
     );
   });
 
+  it('resumes a process that was frozen before it acknowledged its assignment', async () => {
+    const added = { process: 'sandbox-4' };
+    const sandbox = () => get<SandboxResponse>('sandbox');
+    const member = async () => (await sandbox()).processes[3]?.member;
+    const config = ['groups', 'config', 'sandbox', '--set', 'streams.session.timeout.ms=60000'];
+    expect(await new FakeIo().run(...config, bootstrap())).to.equal(0);
+    await waitFor('running tasks', async () => (await sandbox()).tasks.every((t) => !t.isPaused));
+    expect(await post('start')).to.equal(200);
+    await waitFor('an assignment', async () => (await member())?.tasks[0]);
+    expect(await post('freeze', added)).to.equal(200);
+    await waitFor(
+      'an overdue acknowledgement',
+      async () => ((await member())?.removalInMs ?? 60_000) < 56_000,
+    );
+    expect(await post('resume', added)).to.equal(200);
+    await waitFor(
+      'an active task',
+      async () => (await member())?.tasks.some(({ role }) => role === 'active'),
+      { timeoutMs: 60_000 },
+    );
+  });
+
   it('refuses to drain the last process, and resumes it after its group was deleted', async () => {
     const last = { process: 'sandbox-3' };
     for (const process of ['sandbox-1', 'sandbox-2'])
