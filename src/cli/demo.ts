@@ -52,6 +52,8 @@ const SETTINGS = {
   'journal.max.bytes': String(16 * 1_024 * 1_024),
   port: '0',
   'admin.port': '0',
+  // The scripted groups do not reconnect, so their connections must outlast a suspension.
+  'connection.idle.ms': String(2 ** 31 - 1),
   'lag.sample.interval.ms': '5000',
   'log.level': 'warn',
   'assignor.threads': '1',

@@ -95,7 +95,7 @@ export class ScriptedMember {
     });
   }
 
-  /** Sends a heartbeat, including the owned tasks if they have not been reported yet. */
+  /** Sends a heartbeat, including the owned tasks after a change or an error. */
   heartbeat(report: OffsetReport = {}): Promise<HeartbeatResponse> {
     return this.#send({
       memberEpoch: this.#memberEpoch,

@@ -1,7 +1,9 @@
+import { connect } from 'node:net';
 import { expect } from 'chai';
 import type { OverviewResponse, RebalancesResponse } from '../../src/admin/api/types.ts';
 import { startCoordinator } from '../../src/app/coordinator.ts';
 import { runCommand } from '../../src/cli/run-command.ts';
+import { systemClock } from '../../src/lib/clock.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { waitFor } from '../support/wait-for.ts';
 
@@ -57,5 +59,38 @@ describe('headgate demo --keep', function () {
       io.requestStop();
       expect(await running).to.equal(0);
     }
+  });
+
+  it('continues after it was suspended for hours', async () => {
+    const io = new FakeIo();
+    const { monotonicMs } = systemClock;
+    let skippedMs = 0;
+    systemClock.monotonicMs = () => monotonicMs() + skippedMs;
+    const running = runCommand(['demo', '--keep'], { ...io, startCoordinator });
+    try {
+      const port = await waitFor(
+        'the port',
+        async () => /--bootstrap \S+:(\d+)/.exec(io.output)?.[1],
+      );
+      // An incomplete frame shows when the server has checked the timeouts of its connections.
+      const probe = connect(Number(port), '127.0.0.1').on('error', () => {});
+      probe.resume().write(Buffer.from([0, 0, 0, 20, 0]));
+      const isChecked = async () => {
+        skippedMs += 600_000;
+        return probe.closed;
+      };
+      await waitFor('the check of the connections', isChecked, { timeoutMs: 45_000 });
+      const before = io.output;
+      const hasContinued = async () => {
+        await io.clock.advance(500);
+        return io.output !== before;
+      };
+      await waitFor('the next step', hasContinued, { timeoutMs: 45_000, details: () => io.errors });
+    } finally {
+      io.requestStop();
+      await running;
+      systemClock.monotonicMs = monotonicMs;
+    }
+    expect(await running).to.equal(0);
   });
 });

@@ -128,7 +128,7 @@ export class Sandbox {
     return this.#inTurn(async (address) => {
       for (const [name, { instance, connection, status }] of this.#processes) {
         if (status !== 'running') continue;
-        // The coordinator closes the idle connection of a process that stays frozen for minutes.
+        // The coordinator closes the idle connection of a process that stays frozen for weeks.
         await (connection.isOpen ? instance.tick() : this.#launch(name, address));
         this.onHeartbeat?.();
       }
