@@ -11,6 +11,7 @@ import { startMeasuredServer } from '../support/measured-server.ts';
 import { parseSamples } from '../support/server/metric-samples.ts';
 import { createTopics } from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 type Heartbeat = RequestInput<'StreamsGroupHeartbeat'>;
 type Result = { readonly errorCode: number; readonly errorMessage?: string | null };
@@ -137,17 +138,32 @@ describe('the memory budget', function () {
         for (const topic of topics) deployment.cluster.setTopic(topic, 100 + count);
         expect(errorName((await reader.join()).errorCode)).to.equal('NONE');
       };
+      const sampling = (topic: string) =>
+        waitFor(
+          `a lag sample of ${topic}`,
+          async () =>
+            [1, 2]
+              .flatMap((id) => deployment.cluster.broker(id).requests('ListOffsets'))
+              .some((request) => request.topics.some(({ name }) => name === topic)),
+          { timeoutMs: 45_000 },
+        );
       let beforeBytes = 0;
       for (let index = 0; index < WARM_UP_GROUPS + GROUPS; index++) {
-        if (index === WARM_UP_GROUPS) beforeBytes = await liveHeapBytes();
+        // The wide group's lag takes several MiB, so its first sample must precede the baseline.
+        if (index === 1) await sampling('wide0');
+        if (index === WARM_UP_GROUPS) {
+          await sampling(`own${index - 1}`);
+          beforeBytes = await liveHeapBytes();
+        }
         if (index % 10 === 0) await addPartitions(index / 10);
         deployment.cluster.setTopic(`own${index}`, 1);
-        const { partitionsByUserEndpoint } = await join(connection, `g${index}`, {
+        const response = await join(connection, `g${index}`, {
           topology: { subtopologies: [{ subtopologyId: '0', sourceTopics: [`own${index}`] }] },
           userEndpoint: { host: 'app', port: 8080 },
           endpointInformationEpoch: -1,
         });
-        expect(partitionsByUserEndpoint).to.have.length(1);
+        expect(errorName(response.errorCode), `${response.errorMessage}`).to.equal('NONE');
+        expect(response.partitionsByUserEndpoint).to.have.length(1);
       }
       expect(((await liveHeapBytes()) - beforeBytes) / GROUPS).to.be.below(50 << 10);
     } finally {
