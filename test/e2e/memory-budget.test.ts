@@ -138,7 +138,7 @@ describe('the memory budget', function () {
         for (const topic of topics) deployment.cluster.setTopic(topic, 100 + count);
         expect(errorName((await reader.join()).errorCode)).to.equal('NONE');
       };
-      const sampling = (topic: string) =>
+      const waitForLagRequest = (topic: string) =>
         waitFor(
           `a lag sample of ${topic}`,
           async () =>
@@ -150,9 +150,10 @@ describe('the memory budget', function () {
       let beforeBytes = 0;
       for (let index = 0; index < WARM_UP_GROUPS + GROUPS; index++) {
         // The wide group's lag takes several MiB, so its first sample must precede the baseline.
-        if (index === 1) await sampling('wide0');
+        if (index === 1) await waitForLagRequest('wide0');
         if (index === WARM_UP_GROUPS) {
-          await sampling(`own${index - 1}`);
+          // This group is sampled in a later round, which gives that sample time to finish.
+          await waitForLagRequest(`own${index - 1}`);
           beforeBytes = await liveHeapBytes();
         }
         if (index % 10 === 0) await addPartitions(index / 10);
