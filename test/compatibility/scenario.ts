@@ -177,7 +177,7 @@ export async function runScenario(server: Server, mode: Mode, { failAssignor = t
 }
 
 /** Returns a function that sends a heartbeat acknowledging the member's latest assignment. */
-function createMember({ client }: Server, identity: Heartbeat) {
+export function createMember({ client }: Server, identity: Heartbeat) {
   let state: Heartbeat = { memberEpoch: 0, activeTasks: [], standbyTasks: [], warmupTasks: [] };
   return async (fields: Heartbeat) => {
     const request = { ...identity, ...state, ...fields };
@@ -192,7 +192,7 @@ function createMember({ client }: Server, identity: Heartbeat) {
   };
 }
 
-async function configure(
+export async function configure(
   { client }: Server,
   type: keyof typeof RESOURCE_TYPE,
   resourceName: string,
@@ -204,7 +204,7 @@ async function configure(
   expect(responses[0]?.errorCode, responses[0]?.errorMessage ?? type).to.equal(0);
 }
 
-function topology(source: string) {
+export function topology(source: string) {
   const topicConfigs = [{ key: 'cleanup.policy', value: 'compact' }];
   const stateChangelogTopics = [{ name: 'changelog', topicConfigs }];
   return {
@@ -213,7 +213,7 @@ function topology(source: string) {
   };
 }
 
-function progress(restoredOffset: bigint): Heartbeat {
+export function progress(restoredOffset: bigint): Heartbeat {
   const allTasksAt = (offset: bigint) =>
     [0, 1, 2, 3].map((partition) => ({ subtopologyId: '0', partition, offset }));
   return { taskOffsets: allTasksAt(restoredOffset), taskEndOffsets: allTasksAt(90_000n) };

@@ -8,7 +8,7 @@ import { toWire } from '../../src/description/wire-format.ts';
 import { decodeRecordBatches, encodeRecordBatches } from '../../src/wire/record-batch.ts';
 import type { FakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { ScriptedGroup } from '../support/migration/scripted-group.ts';
-import type { Release } from '../support/released-build.ts';
+import { isSince, type Release, TAKEOVER_RELEASE } from '../support/released-build.ts';
 import { plainLogin } from '../support/security/plain-login.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { counting } from '../topology-view/samples.ts';
@@ -25,6 +25,7 @@ import {
   SECOND_RELEASE,
   shapeOf,
 } from './snapshot.ts';
+import { readTakeover, storeTakeover } from './stored-takeover.ts';
 
 /** LevelDB's diagnostic log is excluded because it can contain local paths. */
 const EXCLUDED_FILES = ['LOG', 'LOG.old', 'LOCK'];
@@ -39,13 +40,13 @@ export const storedDataProbes = (release: Release): Record<string, Probe> => ({
   'standalone-level': (build) =>
     withDeployment('standalone', async (settings, dataDir) => {
       await cp(fixture(release, 'standalone'), dataDir, { recursive: true });
-      return build.serve(settings, (server) => readAllData(server, 'standalone'));
+      return build.serve(settings, (server) => readAllData(server, 'standalone', release));
     }),
 
   'gateway-level': (build) =>
     withGateway(async (settings, dataDir) => {
       await cp(fixture(release, 'gateway'), dataDir, { recursive: true });
-      return build.serve(settings, (server) => readAllData(server, 'gateway'));
+      return build.serve(settings, (server) => readAllData(server, 'gateway', release));
     }),
 
   'kafka-store': (build) =>
@@ -53,7 +54,7 @@ export const storedDataProbes = (release: Release): Record<string, Probe> => ({
       await loadTopics(kafka, release);
       return build.serve({ ...settings, ...KAFKA_STORE }, async (server) => ({
         // The Kafka store holds no ports.
-        data: { ...(await readAllData(server, 'gateway')), ports: undefined },
+        data: { ...(await readAllData(server, 'gateway', release)), ports: undefined },
         routes: await readRoutes(server, [
           '/instances',
           '/health/ready',
@@ -105,7 +106,7 @@ const SECOND_RELEASE_PROBES: Record<string, Probe> = {
 export function probeBackup(build: Build, release: Release) {
   return withDeployment('standalone', async (settings, dataDir) => {
     await build.run(['store', 'restore', fixture(release, 'standalone.backup'), dataDir]);
-    return build.serve(settings, (server) => readAllData(server, 'standalone'));
+    return build.serve(settings, (server) => readAllData(server, 'standalone', release));
   });
 }
 
@@ -115,18 +116,20 @@ export async function recordStoredData(build: Build, release: Release): Promise<
   await rm(recorded('standalone.backup'), { force: true });
   await withDeployment('standalone', async (settings, dataDir) => {
     await build.serve(settings, async (server) => {
-      await storeAllData(server, 'standalone');
+      await storeAllData(server, 'standalone', release);
       const admin = `--admin=${server.admin}`;
       await build.run(['store', 'backup', recorded('standalone.backup'), admin]);
     });
     await copyStore(dataDir, recorded('standalone'));
   });
   await withGateway(async (settings, dataDir) => {
-    await build.serve(settings, (server) => storeAllData(server, 'gateway'));
+    await build.serve(settings, (server) => storeAllData(server, 'gateway', release));
     await copyStore(dataDir, recorded('gateway'));
   });
   await withGateway(async (settings, _, kafka) => {
-    await build.serve({ ...settings, ...KAFKA_STORE }, (server) => storeAllData(server, 'gateway'));
+    await build.serve({ ...settings, ...KAFKA_STORE }, (server) =>
+      storeAllData(server, 'gateway', release),
+    );
     await saveTopics(kafka, release);
   });
   if (release !== SECOND_RELEASE) return;
@@ -154,8 +157,8 @@ export function withGateway<T>(
   });
 }
 
-/** Adds topology descriptions and a group in migration to the scenario. */
-async function storeAllData(server: Server, mode: Mode): Promise<void> {
+/** Adds topology descriptions, a takeover and a group in migration to the scenario. */
+async function storeAllData(server: Server, mode: Mode, release: Release): Promise<void> {
   // An assignor failure would write a local path to the journal.
   await runScenario(server, mode, { failAssignor: false });
   for (const [groupId, memberId, topologyEpoch] of [
@@ -167,6 +170,7 @@ async function storeAllData(server: Server, mode: Mode): Promise<void> {
     const response = await server.client.call('StreamsGroupTopologyDescriptionUpdate', 0, request);
     expect(response.errorCode, response.errorMessage ?? groupId).to.equal(0);
   }
+  if (isSince(release, TAKEOVER_RELEASE)) await storeTakeover(server);
   if (mode === 'standalone') return;
   const group = new ScriptedGroup(
     { port: server.port, adminPort: Number(server.admin.split(':')[1]) },
@@ -183,12 +187,13 @@ async function storeAllData(server: Server, mode: Mode): Promise<void> {
   }
 }
 
-async function readAllData(server: Server, mode: Mode) {
+async function readAllData(server: Server, mode: Mode, release: Release) {
   const data = {
     ...(await readStoredData(server, mode)),
     topologies: await collect(['orders', 'fallback'], (group) =>
       server.get(`/groups/${group}/topology?format=json`),
     ),
+    ...(isSince(release, TAKEOVER_RELEASE) && { takeover: await readTakeover(server) }),
   };
   if (mode === 'standalone') return data;
   // `pending` is not stored, and depends on when the group's topics are first fetched.

@@ -5,6 +5,7 @@ import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { extended } from '../support/extended.ts';
 import {
   ALL_RELEASES,
+  isSince,
   RETURNS_RELEASE,
   type Release,
   releasedBuild,
@@ -159,7 +160,7 @@ class Application {
 }
 
 async function passThrough(release: Release, serve: Serve): Promise<void> {
-  const hasReturns = ALL_RELEASES.indexOf(release) >= ALL_RELEASES.indexOf(RETURNS_RELEASE);
+  const hasReturns = isSince(release, RETURNS_RELEASE);
   const mixed = new Application('mixed');
   const returned = new Application('returned');
   const updated = new Application('updated');

@@ -46,6 +46,11 @@ const SOURCES = ['package.json', 'tsconfig.json', 'actors', 'machines', 'src', '
 
 const run = promisify(execFile);
 
+/** Whether `release` is `first` or a later release. */
+export function isSince(release: Release, first: Release): boolean {
+  return ALL_RELEASES.indexOf(release) >= ALL_RELEASES.indexOf(first);
+}
+
 /** Skips the test or suite, with a notice, in a shallow clone or a source archive. */
 export function skipWithoutRelease(test: Context, release: Release = OLDEST): void {
   const found = spawnSync('git', ['cat-file', '-e', COMMITS[release]], { cwd: PROJECT_ROOT });
