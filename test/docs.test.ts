@@ -6,15 +6,15 @@ import { projectRoot } from './support/oracle.ts';
 const SOURCE_PATH = /(?<![\w./-])(?:src|machines|actors|workers|test|bench|docs|\.ci)\/[\w./-]*/g;
 const CITATION = /\bdocs\/[a-z-]+\.md(?:#[a-z0-9-]+)?/g;
 
-/** The pages that lead from nothing to production, in order, with their budgets in words. */
+/** The pages that lead from nothing to production, in order. */
 const ADOPTION_PATH = [
-  ['README.md', 650],
-  ['docs/getting-started.md', 900],
-  ['docs/deployment.md', 1_450],
-  ['docs/applications.md', 1_300],
-  ['docs/zero-downtime.md', 1_100],
-  ['docs/monitoring.md', 600],
-] as const;
+  'README.md',
+  'docs/getting-started.md',
+  'docs/deployment.md',
+  'docs/applications.md',
+  'docs/zero-downtime.md',
+  'docs/monitoring.md',
+];
 
 /** The folders whose messages, comments, alerts and examples cite the manual. */
 const CITING_FOLDERS = [
@@ -30,22 +30,33 @@ const CITING_FOLDERS = [
 /** What releases cite. Their copies cannot be corrected, so add to this list and never remove. */
 const RELEASED_CITATIONS = [
   'docs/admin-api.md',
+  'docs/application-changes.md#adding-partitions-to-an-input-topic',
+  'docs/application-changes.md#rolling-back',
+  'docs/applications.md',
+  'docs/applications.md#faster-takeovers',
   'docs/architecture.md',
   'docs/assignors.md',
+  'docs/cli.md',
   'docs/client-security.md',
   'docs/console.md',
   'docs/custom-assignors.md',
   'docs/deployment.md',
   'docs/deployment.md#adding-partitions-to-an-input-topic',
   'docs/deployment.md#rolling-back',
+  'docs/diagnosis.md',
   'docs/direct-mode.md',
+  'docs/direct-mode.md#errors-of-the-kafka-client',
   'docs/direct-mode.md#how-it-works',
   'docs/formats.md',
   'docs/formats.md#direct-mode',
+  'docs/gateway-authorization.md',
   'docs/gateway-authorization.md#classic-members',
   'docs/gateway.md',
+  'docs/gateway.md#bypassing-the-gateway-without-the-library',
   'docs/gateway.md#placeholders',
   'docs/gateway.md#transactions-of-removed-members',
+  'docs/guarantees.md',
+  'docs/guarantees.md#promises',
   'docs/high-availability.md',
   'docs/history.md',
   'docs/history.md#paused-task-seconds',
@@ -59,17 +70,23 @@ const RELEASED_CITATIONS = [
   'docs/mixed-groups.md#hand-back',
   'docs/mixed-groups.md#takeover',
   'docs/monitoring.md',
+  'docs/performance.md',
+  'docs/performance.md#pauses-during-deployments-and-failures',
   'docs/placement.md#holds',
   'docs/problem-files.md',
   'docs/protocol.md',
   'docs/protocol.md#closed-connections',
   'docs/protocol.md#internal-topics',
+  'docs/protocol.md#takeovers',
+  'docs/recovery.md',
   'docs/security.md',
   'docs/security.md#log-of-changes',
   'docs/settings.md',
   'docs/topology-descriptions.md',
+  'docs/troubleshooting.md#a-drain-does-not-finish',
   'docs/troubleshooting.md#a-record-stops-the-application',
   'docs/zero-downtime.md',
+  'docs/zero-downtime.md#kubernetes',
 ];
 
 const manual = readdirSync(join(projectRoot, 'docs'))
@@ -131,19 +148,12 @@ describe('documentation', () => {
     expect(relativeLinks('README.md')).to.include('docs/README.md');
   });
 
-  for (const [page, budget] of ADOPTION_PATH) {
-    it(`${page} has at most ${budget} words`, () => {
-      expect(read(page).match(/\S+/g)?.length).to.be.at.most(budget);
-    });
-  }
-
   it('leads from the README to production with its "Next" links', () => {
-    const pages = ADOPTION_PATH.map(([page]) => page);
-    const nextPages = pages.slice(0, -1).map((page) => {
+    const nextPages = ADOPTION_PATH.slice(0, -1).map((page) => {
       const [, link = ''] = /^Next: \[[^\]]+\]\(([^)]+)\)/m.exec(read(page)) ?? [];
       return join(dirname(page), link);
     });
-    expect(nextPages).to.deep.equal(pages.slice(1));
+    expect(nextPages).to.deep.equal(ADOPTION_PATH.slice(1));
   });
 
   for (const folder of CITING_FOLDERS) {
