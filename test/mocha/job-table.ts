@@ -3,7 +3,7 @@ import { matchesGlob } from 'node:path';
 import { PARTS } from './parts.ts';
 
 export const TABLE = 'test/mocha/jobs.tsv';
-const ROW = /^(\S+)\t(yes|no)\t(\d+)\t(\d+)\t(.+)$/;
+const ROW = /^(\S+)\t(yes|long|no)\t(\d+)\t(\d+)\t(.+)$/;
 const SUITES = ['unit', 'slow', 'model', 'recorded', 'install', 'e2e', 'browser', 'interop'];
 
 /** The name of a job is an npm command, or a pattern for the names of test files. */
@@ -20,10 +20,11 @@ export const nameOf = (file: string): string => file.replace(/^dist\/test\/|\.\w
 function parseRow(line: string) {
   const [, part = '', timers, elapsed, cpu, name = ''] = ROW.exec(line) ?? [];
   if (!PARTS.includes(part))
-    throw new Error(`Expected a step or an area, yes or no, two times and tests: ${line}`);
+    throw new Error(`Expected a step or an area, yes, long or no, two times and tests: ${line}`);
   const times = { elapsedSeconds: Number(elapsed), cpuSeconds: Number(cpu) };
-  const hasRealTimers = timers === 'yes';
-  return { part, name, hasRealTimers, ...times, suite: 'unit', files: [] as string[] };
+  // A job whose real timeouts are all long tolerates a neighbour, like a job without any.
+  const hasShortTimers = timers === 'yes';
+  return { part, name, timers, hasShortTimers, ...times, suite: 'unit', files: [] as string[] };
 }
 
 /** Gives each test file to `npm test`, or to the row with the longest pattern that matches it. */
@@ -53,7 +54,7 @@ export function formatTable(rows: readonly Row[], measured: readonly Times[]): s
   const lines = rows.map((row) => {
     const { elapsedSeconds, cpuSeconds } = measured.find(({ name }) => name === row.name) ?? row;
     const times = [elapsedSeconds, cpuSeconds].map(Math.ceil);
-    return [row.part, row.hasRealTimers ? 'yes' : 'no', ...times, row.name].join('\t');
+    return [row.part, row.timers, ...times, row.name].join('\t');
   });
   return `part\ttimers\telapsed\tcpu\ttests\n${lines.join('\n')}\n`;
 }

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
-/** The core. These steps run one after another, and before the areas. */
+/** The core, which `--since` runs whatever has changed. */
 export const STEPS = ['check', 'unit', 'processes', 'applications', 'direct-mode'];
 
 /** Each area with the paths that it tests. */

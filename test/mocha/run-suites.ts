@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { IS_EXTENDED } from '../support/extended.ts';
 import { configOf, formatTable, nameOf, parseTable, type Row, TABLE } from './job-table.ts';
-import { AREAS, affectedAreas, PARTS, STEPS } from './parts.ts';
+import { affectedAreas, PARTS, STEPS } from './parts.ts';
 import { type Job, killJobs, runJob } from './run-job.ts';
 import { schedule } from './schedule.ts';
 import { formatCounts, type JobResult, summarize, tallyOf } from './summary.ts';
@@ -51,7 +51,7 @@ function jobsOf(row: Row): (Row & Job)[] {
     name: spec.length === row.files.length ? row.name : spec.map(nameOf).join(', '),
     work: { ...configOf(suite), timeout, spec, parallel: false, 'forbid-only': true },
   });
-  if (!IS_EXTENDED || !job.hasRealTimers) return files.length > 0 ? [jobOf(files)] : [];
+  if (!IS_EXTENDED || job.timers === 'no') return files.length > 0 ? [jobOf(files)] : [];
   // The table does not measure the long cases, so each file runs alone.
   return files.map((file) => ({ ...jobOf([file]), elapsedSeconds: 0 }));
 }
@@ -75,9 +75,11 @@ async function run(job: Job, worker: number): Promise<void> {
   console.log(`=== ${job.name} (${progress}): ${formatCounts(tallyOf(result))} in ${times}`);
   console.log(result.output);
 }
-const jobsIn = (stage: readonly string[]) => jobs.filter(({ part }) => stage.includes(part));
-for (const step of STEPS) await schedule(jobsIn([step]), run);
-await schedule(jobsIn(Object.keys(AREAS)), run);
+// The linter, the type checker and `npm test` come first, because they find most mistakes soonest.
+const commands = jobs.filter(({ name }) => name.startsWith('npm '));
+const others = jobs.filter((job) => !commands.includes(job));
+for (const command of commands) await run(command, 0);
+await schedule(others, run);
 
 const passed = results.filter((result) => tallyOf(result).failed === 0);
 if (options.measure) writeFileSync(TABLE, formatTable(rows, passed));

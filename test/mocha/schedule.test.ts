@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import { ManualClock } from '../support/manual-clock.ts';
 import { type Load, schedule } from './schedule.ts';
 
-function job(name: string, elapsedSeconds: number, cores: number, hasRealTimers = true): Load {
-  return { name, elapsedSeconds, cpuSeconds: cores * elapsedSeconds, hasRealTimers };
+function job(name: string, elapsedSeconds: number, cores: number, hasShortTimers = true): Load {
+  return { name, elapsedSeconds, cpuSeconds: cores * elapsedSeconds, hasShortTimers };
 }
 
 /** Returns when and on which worker each job started. An unmeasured job takes a second. */
@@ -20,7 +20,7 @@ async function startsOf(...jobs: Load[]): Promise<string[]> {
 }
 
 describe('the schedule of a CI run', () => {
-  it('runs jobs with real timers together only within 1.4 cores', async () => {
+  it('runs jobs with short timers together only within 1.4 cores', async () => {
     expect(await startsOf(job('a', 30, 0.9), job('b', 20, 0.6), job('c', 10, 0.4))).to.deep.equal([
       'a at 0 on 0',
       'c at 0 on 1',
@@ -28,7 +28,7 @@ describe('the schedule of a CI run', () => {
     ]);
   });
 
-  it('runs no model beside a job with real timers, however little that needs', async () => {
+  it('runs no model beside a job with short timers, however little that needs', async () => {
     const models = [20, 10, 5].map((seconds) => job(`model ${seconds}`, seconds, 1.1, false));
     expect(await startsOf(job('idle', 30, 0.01), ...models, job('short', 2, 0.9))).to.deep.equal([
       'idle at 0 on 0',
@@ -39,9 +39,9 @@ describe('the schedule of a CI run', () => {
     ]);
   });
 
-  for (const alone of [job('busy', 5, 1.9), job('new', 0, 0), job('npm test', 5, 0.1, false)]) {
+  for (const alone of [job('busy', 5, 1.9), job('new', 0, 0)]) {
     it(`runs the job "${alone.name}" alone`, async () => {
-      const other = job('other', 10, 0.1, alone.hasRealTimers);
+      const other = job('other', 10, 0.1, alone.hasShortTimers);
       expect(await startsOf(other, alone)).to.deep.equal([
         'other at 0 on 0',
         `${alone.name} at 10 on 0`,

@@ -5,12 +5,12 @@ const REAL_TIME_CORES_MAX = 1.4;
 /** Each worker has its own range of ports. */
 const WORKERS = [0, 1, 2, 3];
 
-export type Load = Pick<Row, 'name' | 'hasRealTimers' | 'elapsedSeconds' | 'cpuSeconds'>;
+export type Load = Pick<Row, 'name' | 'hasShortTimers' | 'elapsedSeconds' | 'cpuSeconds'>;
 
-/** A job without real timers takes one core. Commands and unmeasured jobs run alone. */
-function shareOf({ name, elapsedSeconds, cpuSeconds, hasRealTimers }: Load): number {
-  if (elapsedSeconds === 0 || name.startsWith('npm ')) return 1;
-  return hasRealTimers ? Math.min(1, cpuSeconds / elapsedSeconds / REAL_TIME_CORES_MAX) : 0.5;
+/** A job without short timers takes one core. An unmeasured job runs alone. */
+function shareOf({ elapsedSeconds, cpuSeconds, hasShortTimers }: Load): number {
+  if (elapsedSeconds === 0) return 1;
+  return hasShortTimers ? Math.min(1, cpuSeconds / elapsedSeconds / REAL_TIME_CORES_MAX) : 0.5;
 }
 
 /** Starts the longest job that fits beside those that are running, until all have run. */
@@ -25,7 +25,7 @@ export async function schedule<Job extends Load>(
     const worker = WORKERS.find((index) => !running.has(index));
     const job = waiting.find(
       (next) =>
-        others.every(({ hasRealTimers }) => hasRealTimers === next.hasRealTimers) &&
+        others.every(({ hasShortTimers }) => hasShortTimers === next.hasShortTimers) &&
         others.reduce((sum, other) => sum + shareOf(other), shareOf(next)) <= 1,
     );
     if (job === undefined || worker === undefined) {
