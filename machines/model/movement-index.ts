@@ -31,6 +31,8 @@ export type RefinerMember = {
   readonly reportDueAtMs: number;
   /** Whether the member's process is being drained. */
   readonly isDraining: boolean;
+  /** When the member's drain expires. All drains have the same lifetime, so this orders them by their start. */
+  readonly drainExpiresAtMs?: number | undefined;
   /** Whether the member may be given a task of which it has no replica. */
   readonly acceptsNewTasks: boolean;
   /** Whether the member's next heartbeat is imminent, so that it would pick up a task at once. */

@@ -144,26 +144,33 @@ function rankClaims(
 }
 
 /**
- * Returns the movement in `rank` with the least loaded target process, or `NONE`. Ties go to the
- * runner with the most loaded process, and then to the first task.
+ * Returns the next movement in `rank`, or `NONE`. The drain that began first is served first,
+ * because its process is the nearest to being killed. Ties go to the least loaded target process,
+ * then to the runner with the most loaded process, and then to the first task.
  */
 function findBest(
-  { holders, targetOwners }: MovementIndex,
+  { members, holders, targetOwners }: MovementIndex,
   plans: readonly MovementPlan[],
   loads: ProcessLoads,
   { ranks, rank }: { readonly ranks: Uint8Array; readonly rank: number },
 ): number {
   let best = NONE;
+  let bestExpiryMs = Number.POSITIVE_INFINITY;
   let bestOwnerLoad = Number.POSITIVE_INFINITY;
   let bestRunnerLoad = Number.NEGATIVE_INFINITY;
   for (let movement = 0; movement < ranks.length; movement++) {
     if (ranks[movement] !== rank) continue;
+    const expiryMs =
+      members[holders[movement] ?? NONE]?.drainExpiresAtMs ?? Number.POSITIVE_INFINITY;
+    if (expiryMs > bestExpiryMs) continue;
+    const isTie = expiryMs === bestExpiryMs;
     const load = loads.loadOf(targetOwners[movement] ?? NONE);
-    if (load > bestOwnerLoad) continue;
+    if (isTie && load > bestOwnerLoad) continue;
     const runner = plans[movement]?.interim?.member ?? holders[movement];
     const runnerLoad = loads.loadOf(runner ?? NONE);
-    if (load === bestOwnerLoad && runnerLoad <= bestRunnerLoad) continue;
+    if (isTie && load === bestOwnerLoad && runnerLoad <= bestRunnerLoad) continue;
     best = movement;
+    bestExpiryMs = expiryMs;
     bestOwnerLoad = load;
     bestRunnerLoad = runnerLoad;
   }

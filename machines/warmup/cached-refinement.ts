@@ -249,6 +249,7 @@ function toRefinerMember(
         ? Number.POSITIVE_INFINITY
         : (state.tasksChangedAtMs ?? Number.NEGATIVE_INFINITY) + reportDelayMs,
     isDraining,
+    drainExpiresAtMs: isDraining ? group.drainMarks.get(memberId)?.expiresAtMs : undefined,
     acceptsNewTasks: !isDraining && !isAway && !isStale && group.targets.has(memberId),
     isAttentive:
       state?.onShortInterval === true ||

@@ -37,6 +37,36 @@ function expectRefusal(fixture: DrainFixture, ids: string[], reason: string, tex
   expect(fixture.coordinator.entry).to.deep.equal(entry);
 }
 
+describe('overlapping drains', () => {
+  for (const order of ['ABC', 'CBA', 'BCA']) {
+    it(`finish in the order in which they began (${order})`, () => {
+      const names = [...'ABCD'];
+      const fixture = new DrainFixture({
+        topology: 'T',
+        in: 12,
+        settings: { numWarmupReplicas: 1 },
+      });
+      fixture.start(...names);
+      for (const name of order) {
+        fixture.drain(`p${name}`);
+        fixture.runWithLag(FAR_BEHIND, ...names);
+      }
+      const count = (name: string) =>
+        fixture.group.members.get(name)?.assigned.active.flatMap((t) => t.partitions).length ?? 0;
+      let releases = '';
+      for (let round = 0; round < 200; round++) {
+        fixture.coordinator.advance(10);
+        for (const name of names) {
+          const before = count(name);
+          fixture.heartbeat(name, 'told', { with: fixture.member(name).offsetReport(0) });
+          releases += name.repeat(Math.max(0, before - count(name)));
+        }
+      }
+      expect(releases).to.equal([...order].map((name) => name.repeat(3)).join(''));
+    });
+  }
+});
+
 describe('a drain', () => {
   it('marks every member of the process and assigns without waiting for a heartbeat', () => {
     const fixture = new DrainFixture({ in: 4 });

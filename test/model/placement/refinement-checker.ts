@@ -116,6 +116,7 @@ function inputOf(
           reportsOffsets: memberState.heartbeatVersion === undefined ? 'unknown' : 'yes',
           reportDueAtMs,
           isDraining: draining.has(processId),
+          drainExpiresAtMs: seen?.drainExpiresAtMs,
           acceptsNewTasks: !hasLeft && !draining.has(processId) && targets.has(memberId),
           isAttentive,
         };
