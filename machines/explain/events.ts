@@ -125,6 +125,8 @@ export type Rebalance = {
   /** The first few of `triggerCount` triggers. */
   readonly triggers: readonly Trigger[];
   readonly triggerCount: number;
+  /** The `text` of its first few `drainUnfinished` events. Absent if it has none. */
+  readonly unfinishedDrains?: readonly string[];
   /** The number of completed moves of active tasks. */
   readonly movedTasks: number;
   /** Absent if it is unknown, as in classic groups and in entries from earlier versions. */
@@ -140,6 +142,8 @@ export type JournalEvent =
       readonly text: string;
       readonly isInferred?: true;
     }
+  /** A draining member was removed, or left temporarily, while it had active tasks. */
+  | { readonly type: 'drainUnfinished'; readonly member: MemberRef; readonly text: string }
   | { readonly type: 'epochBumped'; readonly trigger: Trigger }
   /** A target assignment was installed. The entry's `report` lists the planned moves. */
   | { readonly type: 'targetPlanned'; readonly cause: string | null }

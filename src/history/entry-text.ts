@@ -41,6 +41,8 @@ function eventLines(event: JournalEvent): string[] {
       const change = from === null ? `was created as ${to}` : `changed from ${from} to ${to}`;
       return trigger === undefined ? [] : [`The group ${change} because ${trigger.text}`];
     }
+    case 'drainUnfinished':
+      return [event.text];
     case 'tasksMoved':
       return [moveText(event)];
     case 'tasksReturned':

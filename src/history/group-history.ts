@@ -8,6 +8,7 @@ import type {
 import { flatMap } from '../../machines/lib/flat-map.ts';
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { phaseOf } from '../../machines/membership/migration-phase.ts';
+import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
 import { subtractTasks, taskKeys, unionTasks } from '../../machines/model/task-list.ts';
@@ -20,6 +21,7 @@ import { PauseTracker } from './pause-tracker.ts';
 import { advanceRebalance, type OpenRebalance } from './rebalances.ts';
 import { recordFailures, recordStaticLeave } from './record-failures.ts';
 import { describeRemoval, findTrigger, isWarmupStep, removalCause } from './triggers.ts';
+import { unfinishedDrainEvents } from './unfinished-drains.ts';
 
 type MutableEntry = { -readonly [Key in keyof UnwordedEntry]: UnwordedEntry[Key] };
 
@@ -89,6 +91,7 @@ export class GroupHistory {
       const { reason, predicate } = describeRemoval(cause, before, settings);
       events.push(...taskEvents(names.refOf(memberId), before, undefined));
       events.push({ type: 'memberRemoved', member, reason, text: `${member.name} ${predicate}` });
+      events.push(...unfinishedDrainEvents(change.before, before, member.name, predicate));
     }
     names.update(newMembers, changes);
     for (const { memberId, before, after } of changes) {
@@ -96,6 +99,10 @@ export class GroupHistory {
       const member = names.refOf(memberId);
       if (before === undefined)
         events.push({ type: 'memberJoined', member: names.identityOf(after) });
+      else if (hasTemporarilyLeft(after))
+        events.push(
+          ...unfinishedDrainEvents(change.before, before, member.name, 'left temporarily'),
+        );
       events.push(...taskEvents(member, before, after));
       const from = before?.state ?? 'stable';
       if (from !== after.state)

@@ -9,6 +9,7 @@ export type OpenRebalance = { readonly rebalance: Rebalance; readonly state: Gro
 type MutableRebalance = { -readonly [Key in keyof Rebalance]: Rebalance[Key] };
 
 const TRIGGERS_MAX = 10;
+const UNFINISHED_DRAINS_MAX = 10;
 
 /**
  * Lists the rebalances in a group's journal entries, oldest first. A rebalance in progress is
@@ -71,6 +72,13 @@ export function advanceRebalance(
   const rebalance = open === undefined ? startAt(entry) : extendTo(open, entry.atMs);
   for (const event of entry.events ?? []) {
     if (event.type === 'tasksMoved') rebalance.movedTasks += event.tasks.length;
+    if (event.type === 'drainUnfinished') {
+      const { unfinishedDrains = [] } = rebalance;
+      rebalance.unfinishedDrains = [...unfinishedDrains, event.text].slice(
+        0,
+        UNFINISHED_DRAINS_MAX,
+      );
+    }
     if (event.type !== 'epochBumped') continue;
     // Warm-up steps continue a rebalance rather than cause it.
     if (event.trigger.kind === 'warmup' && rebalance.triggerCount > 0) continue;
@@ -120,6 +128,7 @@ function extendTo({ rebalance, state }: OpenRebalance, atMs: number): MutableReb
     triggerCount: rebalance.triggerCount,
     movedTasks: rebalance.movedTasks,
   };
+  if (rebalance.unfinishedDrains) extended.unfinishedDrains = rebalance.unfinishedDrains;
   extended[phase] += elapsedMs;
   return extended;
 }

@@ -46,20 +46,38 @@ export async function fetchRebalances(
 
 /** Formats one line for each of the latest rebalances. The trigger is last, because it can be long. */
 export function formatRebalances(rebalances: readonly AnyRebalance[]): string {
-  const rows = rebalances
-    .slice(-REBALANCES_SHOWN_MAX)
-    .map((rebalance) => [
-      formatTime(rebalance.startedAtMs).replace(/\.\d+ UTC$/, ''),
-      formatOutcome(rebalance),
-      formatNumber(rebalance.movedTasks),
-      formatPause(rebalance),
-      formatTrigger(rebalance),
-    ]);
+  const shown = rebalances.slice(-REBALANCES_SHOWN_MAX);
+  const rows = shown.map((rebalance) => [
+    formatStart(rebalance.startedAtMs),
+    formatOutcome(rebalance),
+    formatNumber(rebalance.movedTasks),
+    formatPause(rebalance),
+    formatTrigger(rebalance),
+  ]);
   const omitted = rebalances.length - rows.length;
   return (
     (omitted > 0 ? `Not shown: ${formatCount(omitted, 'earlier rebalance')}.\n` : '') +
-    formatTable(['STARTED (UTC)', 'TOOK', 'MOVED', 'PAUSED', 'TRIGGER'], rows)
+    formatTable(['STARTED (UTC)', 'TOOK', 'MOVED', 'PAUSED', 'TRIGGER'], rows) +
+    formatUnfinishedDrains(shown)
   );
+}
+
+/** A whole rollout can be one rebalance, whose line shows only the first of its triggers. */
+function formatUnfinishedDrains(rebalances: readonly Rebalance[]): string {
+  const sections = rebalances.flatMap(({ startedAtMs, unfinishedDrains }) =>
+    unfinishedDrains === undefined
+      ? []
+      : [
+          `\nUnfinished drains in the rebalance of ${formatStart(startedAtMs)}:\n`,
+          ...unfinishedDrains.map((text) => `  ${escapeLine(text)}\n`),
+        ],
+  );
+  if (sections.length === 0) return '';
+  return `${sections.join('')}The application's log says why a drain ended. If it ran out of time, raise its timeout and the grace period together.\n`;
+}
+
+function formatStart(atMs: number): string {
+  return formatTime(atMs).replace(/\.\d+ UTC$/, '');
 }
 
 /** Returns the verdict and the first findings, or nothing for a group that has no diagnosis. */
