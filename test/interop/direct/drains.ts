@@ -48,7 +48,7 @@ const TRANSACTION_ABORTED_MS = 22_000;
 const LARGE_STATE_KEYS = 30_000;
 
 /** Runs without the admin port, and kills the processes that `run` has started. */
-function scenario(
+export function scenario(
   { flags = [], ...fields }: Omit<Scenario, 'run'>,
   run: (context: Context) => Promise<void>,
 ): Scenario {
@@ -347,7 +347,7 @@ const DOWN = scenario(
     await gateway.kill();
     const { isSafe, ms, message } = await a.terminate();
     expect(isSafe).to.equal(false);
-    expect(message).to.contain('The timeout has passed');
+    expect(message).to.contain('The timeout has passed, and Headgate was not answering');
     expect(ms).to.be.within(drainMs, drainMs + PROMPT_MS);
     await app.progresses();
   },

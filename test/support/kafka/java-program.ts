@@ -100,6 +100,10 @@ export class JavaProgram<Line> {
 
   async kill(): Promise<void> {
     this.#child.kill('SIGKILL');
+    await this.exited();
+  }
+
+  async exited(): Promise<void> {
     await this.waitFor('the program to exit', () => this.#hasExited);
   }
 }

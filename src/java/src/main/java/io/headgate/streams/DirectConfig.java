@@ -151,11 +151,13 @@ final class DirectConfig {
       throw new ConfigException(
           "Direct mode needs its consumer wrapper, but found "
               + (wrapper == null ? "none" : wrapper)
-              + ". Set "
+              + ". Call Headgate.configure() on the final properties, or set "
               + KafkaInternals.CONSUMER_WRAPPER_CONFIG
               + "="
               + DirectConsumer.class.getName()
-              + ", or call Headgate.configure().");
+              + ". Some frameworks rewrite the underscores in that name, so that only"
+              + " Headgate.configure() can set it. If the code cannot change, connect through the"
+              + " gateway.");
     }
   }
 

@@ -2,6 +2,7 @@ package io.headgate.streams;
 
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -28,6 +29,9 @@ final class Drain {
   /** Time alone can end a membership, so the caller polls. */
   private static final long POLL_MS = 20;
 
+  /** Reading the stacks of all threads briefly stops the JVM, so it is done less often. */
+  private static final long EXIT_CHECK_MS = 1_000;
+
   /** The open stream threads and the waiting calls of all applications in this JVM. */
   private static final Set<Member> MEMBERS = ConcurrentHashMap.newKeySet();
 
@@ -38,9 +42,10 @@ final class Drain {
   /** For each thread that has asked, whether its latest response said that its process is safe. */
   private final Map<Member, Boolean> answers = new ConcurrentHashMap<>();
 
+  private volatile boolean wasAnswered;
   private volatile String refusal;
 
-  private Drain(String applicationId) {
+  Drain(String applicationId) {
     this.applicationId = applicationId;
   }
 
@@ -57,7 +62,7 @@ final class Drain {
     String failure =
         KafkaInternals.isStreamThread()
             ? "It was requested on a stream thread, which must keep polling. Use another thread."
-            : new Drain(applicationId).await(startNanos, timeout);
+            : new Drain(applicationId).await(timeout);
     long elapsedMs = since(startNanos).toMillis();
     if (failure == null) {
       LOG.info("[{}] The drain ended after {} ms. It is safe to stop.", applicationId, elapsedMs);
@@ -103,6 +108,7 @@ final class Drain {
     if (value == null || value.length == 0) {
       refusal = "Headgate ignored the request. It must be a gateway of a release after 0.3.0.";
     } else if (value[0] == DRAINING || value[0] == SAFE) {
+      wasAnswered = true;
       answers.put(member, value[0] == SAFE);
     } else {
       String message = new String(value, 1, value.length - 1, StandardCharsets.UTF_8);
@@ -111,7 +117,9 @@ final class Drain {
   }
 
   /** Returns why the process is not safe to stop, or null if it is. */
-  private String await(long startNanos, Duration timeout) {
+  String await(Duration timeout) {
+    long startNanos = System.nanoTime();
+    long exitCheckDueMs = 0;
     WAITING.add(this);
     try {
       while (refusal == null) {
@@ -126,8 +134,17 @@ final class Drain {
         if (members.stream().allMatch(member -> answers.getOrDefault(member, false))) {
           return null;
         }
+        if (since(startNanos).toMillis() >= exitCheckDueMs) {
+          Thread exiting = findExitingThread();
+          if (exiting != null) {
+            return "Thread "
+                + exiting.getName()
+                + " has called System.exit, so tasks may stand still.";
+          }
+          exitCheckDueMs = since(startNanos).toMillis() + EXIT_CHECK_MS;
+        }
         if (since(startNanos).compareTo(timeout) >= 0) {
-          return "The timeout has passed.";
+          return describeTimeout(members);
         }
         Thread.sleep(POLL_MS);
       }
@@ -138,5 +155,38 @@ final class Drain {
     } finally {
       WAITING.remove(this);
     }
+  }
+
+  /** A longer timeout would not help while Headgate is silent, because no task can move then. */
+  private String describeTimeout(List<Member> members) {
+    if (!wasAnswered || members.stream().anyMatch(member -> member.silenceMs() >= 0)) {
+      return "The timeout has passed, and Headgate was not answering. Check that it is running and"
+          + " reachable, and that it reaches the brokers.";
+    }
+    return "The timeout has passed, although Headgate was answering. \"headgate groups why "
+        + applicationId
+        + "\" shows what held the tasks up. If their state was still being restored, raise the"
+        + " drain's timeout and the platform's grace period together.";
+  }
+
+  /**
+   * Returns a thread that works for Kafka and has called {@code System.exit}, or null. That call
+   * blocks until the shutdown hooks have ended, so a stream thread can neither process nor release
+   * its tasks. The same happens if a handler or listener blocks its producer or its state updater.
+   * Only the stack distinguishes this from a slow record, which must not end a drain.
+   *
+   * <p>The threads of other applications count too, because their tasks wait for the JVM to end.
+   */
+  private static Thread findExitingThread() {
+    return Thread.getAllStackTraces().entrySet().stream()
+        .filter(entry -> Arrays.stream(entry.getValue()).anyMatch(Drain::isExit))
+        .filter(entry -> KafkaInternals.worksForKafka(entry.getKey(), entry.getValue()))
+        .map(Map.Entry::getKey)
+        .findAny()
+        .orElse(null);
+  }
+
+  private static boolean isExit(StackTraceElement call) {
+    return call.getClassName().equals("java.lang.Runtime") && call.getMethodName().equals("exit");
   }
 }

@@ -62,14 +62,15 @@ public final class Headgate {
    * so a process that keeps running stays idle until {@code drain.expiry.ms}, by default a day.
    *
    * <p>The wait also ends if Headgate refuses or does not support the drain, if no stream thread is
-   * a member of the group, and on an interrupt, which stays set. On a stream thread, the call
-   * returns false at once. The reason is logged.
+   * a member of the group, and on an interrupt, which stays set. It ends if a stream thread or a
+   * callback of Kafka has called {@code System.exit}, because tasks then stand still. On a stream
+   * thread, the call returns false at once. The reason is logged.
    *
    * <p>The library installs no signal handler or shutdown hook of its own.
    *
    * @param applicationId the {@code application.id} of an application in direct mode
    * @param timeout the longest wait, which must leave time for {@code close()} before the process
-   *     is killed
+   *     is killed. The call returns as soon as the drain is done, so allow minutes for large state.
    * @return whether Headgate has confirmed that the process is safe to stop
    */
   public static boolean drain(String applicationId, Duration timeout) {

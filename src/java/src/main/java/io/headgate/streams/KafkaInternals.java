@@ -7,6 +7,7 @@ import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.lang.reflect.Proxy;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
@@ -40,6 +41,13 @@ final class KafkaInternals {
 
   static boolean isStreamThread() {
     return Thread.currentThread() instanceof StreamThread;
+  }
+
+  /** Whether the thread is a stream thread, or Kafka has called the code that the thread runs. */
+  static boolean worksForKafka(Thread thread, StackTraceElement[] stack) {
+    return thread instanceof StreamThread
+        || Arrays.stream(stack)
+            .anyMatch(call -> call.getClassName().startsWith("org.apache.kafka."));
   }
 
   /** Puts a router between a producer and its network client. */

@@ -157,6 +157,35 @@ final class DrainTest extends RoutedClients {
     assertTrue(Thread.interrupted());
   }
 
+  @Test
+  void advisesALongerTimeoutIfHeadgateWasAnswering() throws Exception {
+    String message = timeOutAfter(() -> answer(DRAINING));
+    assertTrue(message.matches(".*was answering.*groups why app.*grace period.*"), message);
+  }
+
+  @Test
+  void advisesNoLongerTimeoutIfHeadgateNeverAnsweredOrFellSilent() throws Exception {
+    String message = new Drain("app").await(Duration.ZERO);
+    assertTrue(message.contains("was not answering"), message);
+    assertFalse(message.matches(".*(groups why|raise).*"), message);
+    Runnable fallSilent =
+        () -> {
+          answer(DRAINING);
+          advance(SILENT_AFTER_MS);
+        };
+    assertEquals(message, timeOutAfter(fallSilent));
+  }
+
+  private String timeOutAfter(Runnable events) throws Exception {
+    var reason = new FutureTask<>(() -> new Drain("app").await(Duration.ofSeconds(2)));
+    new Thread(reason).start();
+    while (!Drain.isHeartbeatDue(member) && !reason.isDone()) {
+      Thread.yield();
+    }
+    events.run();
+    return reason.get(60, TimeUnit.SECONDS);
+  }
+
   private void joinOther(String groupId) {
     other.attach(groupId, () -> {});
     other.sending(heartbeat(0).build().data()).accept(accepted(1, "first").data());

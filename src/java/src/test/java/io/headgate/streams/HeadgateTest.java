@@ -90,6 +90,15 @@ final class HeadgateTest {
   }
 
   @Test
+  void namesConfigureIfAFrameworkHasRewrittenThePropertyOfTheWrapper() {
+    for (String name : List.of("-internal.consumer.wrapper", "..internal.consumer.wrapper..")) {
+      assertRejected(
+          "rewrite the underscores in that name, so that only Headgate.configure()",
+          () -> new DirectClientSupplier().getAdmin(Map.of(name, DirectConsumer.class.getName())));
+    }
+  }
+
+  @Test
   void parsesAddresses() {
     List<InetSocketAddress> expected =
         List.of(
