@@ -1,5 +1,5 @@
 # A Kafka Streams application in direct mode, which calls Headgate.drain before it closes.
-# See docs/zero-downtime.md.
+# docs/applications.md#a-new-application has its code.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -19,8 +19,9 @@ spec:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: state
     spec:
-      # This covers the timeouts of Headgate.drain and KafkaStreams.close.
-      terminationGracePeriodSeconds: 50
+      # This covers DRAIN_SECONDS and the timeout of KafkaStreams.close, so change both values together.
+      # A pod stops as soon as its drain is done. See docs/zero-downtime.md#the-costs-of-a-long-drain.
+      terminationGracePeriodSeconds: 600
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -32,6 +33,10 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
+            # The timeout of Headgate.drain. Old pods drain at the same time, so it must cover the
+            # restoration of most of the application's state.
+            - name: DRAIN_SECONDS
+              value: "540"
             # Pass these properties in whichever way the application reads its configuration.
             - name: STREAMS_PROPERTIES
               value: |
@@ -39,8 +44,9 @@ spec:
                 client.id=$(POD_NAME)
                 state.dir=/var/lib/streams/state
                 bootstrap.servers=broker1:9092,broker2:9092
-                group.protocol=streams
                 headgate.bootstrap.servers=headgate:9092
+                # An application that calls Headgate.configure does not need the remaining three.
+                group.protocol=streams
                 default.client.supplier=io.headgate.streams.DirectClientSupplier
                 __internal.consumer.wrapper__=io.headgate.streams.DirectConsumer
           # The application must answer with status 200 only in the state RUNNING.

@@ -7,12 +7,16 @@ kind: StatefulSet
 metadata:
   name: inventory
 spec:
-  # One pod stops at a time, so a standby needs at least two.
+  # A pod stops before its replacement starts, so a standby needs at least two pods.
   replicas: 3
   serviceName: inventory
-  # A restarted pod has this long to catch up before the next one stops.
+  # A restarted pod has this long to catch up before the next one stops. Older releases of Kubernetes
+  # ignore this field under the policy Parallel; 1.34 honours it.
   minReadySeconds: 30
-  # Only the first start and scaling are parallel. A rollout still replaces one pod at a time.
+  # With the default policy, a stuck pod would keep later ones from being recreated, and after a full
+  # stop pod 0 would restore all state alone. With this policy, a rollout stops a pod even while
+  # another is unready, so a task can lose both its owner and its standby.
+  # Start a rollout only while all pods are ready.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: inventory }
