@@ -9,7 +9,7 @@ import type { Release } from '../../test/support/released-build.ts';
 import type { Case } from './case.ts';
 import { Gateway } from './gateway.ts';
 import type { Host } from './host.ts';
-import { type Figures, Measurement, seconds, TASKS } from './measurement.ts';
+import { type Figures, Measurement, seconds } from './measurement.ts';
 import type { Steps } from './scenarios.ts';
 import { INITIAL_DELAY_MS, type Testbed, type TestbedOptions } from './testbed.ts';
 
@@ -48,6 +48,8 @@ export type Batch = {
   readonly id: string;
   /** The input topic of each subtopology. */
   readonly inputs: readonly string[];
+  /** The number of partitions of each input topic. */
+  readonly partitions: number;
   readonly applications: readonly Application[];
 };
 
@@ -59,10 +61,14 @@ export type CaseResult = Figures & {
   readonly capS: number;
   /** The time from the first step until the last one had ended. Null if the cap came first. */
   readonly operationS: number | null;
+  /** The duration of each drain, in the order in which they began. */
+  readonly drainsS: readonly number[];
   /** Headgate's own figure for `pauseTaskS`. Null if the coordinator has none. */
   readonly reportedPauseTaskS: number | null;
   readonly setup: Pick<Figures, 'placement' | 'moves'>;
 };
+
+type DrainPeriod = { readonly startMs: number; endMs?: number };
 
 /** Runs one case: a Kafka Streams application with its own group and changelogs. */
 export class Application implements Steps {
@@ -72,6 +78,7 @@ export class Application implements Steps {
   readonly #batch: Batch;
   readonly #run: Run;
   readonly #measurement: Measurement;
+  readonly #drains: DrainPeriod[] = [];
   #gateway: Gateway | undefined;
   /** The instance that still runs in the JVM of the batch's victims. */
   #victim: string | undefined;
@@ -91,6 +98,7 @@ export class Application implements Steps {
     this.#run = run;
     this.#measurement = new Measurement({
       seededRecords: run.options.records,
+      tasks: spec.tasks,
       subtopologies: spec.subtopologies,
       balancedThreads: spec.coordinator === 'kafka-streams' ? spec.threads : 1,
     });
@@ -100,24 +108,23 @@ export class Application implements Steps {
   get status(): string {
     if (this.#isFinished) return 'finished';
     if (this.#step === undefined) return this.#preparation ?? this.#testbed.status;
-    return `${this.#step}, ${this.#measurement.processing} of ${TASKS} tasks working`;
+    return `${this.#step}, ${this.#measurement.processing} of ${this.case.tasks} tasks working`;
   }
 
   /** Starts the gateway, fills the changelogs and creates the instances. */
   async prepare(): Promise<void> {
     const { coordinator, groupConfig, standbys, plan } = this.case;
     const host = this.#testbed.host();
+    const { partitions } = this.#batch;
     this.#preparation = 'writing its state';
     if (coordinator === 'headgate') this.#gateway = this.#findGateway();
     await this.#gateway?.ready();
     for (const store of this.#batch.inputs.keys()) {
-      const partitions = TASKS / this.#batch.inputs.length;
       const changelog = { name: `${this.id}-${store}-changelog`, partitions };
       await host.call('topic', { ...changelog, config: { 'cleanup.policy': 'compact' } });
       await host.call('seed', changelog);
     }
-    for (const name of this.#repartitionTopics)
-      await host.call('topic', { name, partitions: TASKS / this.#batch.inputs.length });
+    for (const name of this.#repartitionTopics) await host.call('topic', { name, partitions });
     const config = {
       'streams.num.standby.replicas': standbys,
       'streams.initial.rebalance.delay.ms': INITIAL_DELAY_MS,
@@ -154,11 +161,11 @@ export class Application implements Steps {
     await Promise.all(this.case.plan.instances.map((instance) => this.#call('start', instance)));
     await this.#testbed.until(() => this.#isSettled || this.#hasFailed, SETUP_TIMEOUT_MS);
     if (!this.#isSettled) this.#error = 'The group did not become balanced during setup.';
-    if (this.#setupFigures.moves > TASKS)
+    if (this.#setupFigures.moves > this.case.tasks)
       this.#error ??= 'Tasks moved during setup, which leaves copies of their state behind.';
     const throttle = { name: this.id, rate: this.#run.options.restoreRate };
     const hosts = new Set(this.case.plan.instances.map((instance) => this.#hostOf(instance)));
-    for (const host of hosts) await host.call('throttle', throttle);
+    for (const host of hosts.add(this.#testbed.host())) await host.call('throttle', throttle);
     this.#reportedInSetupS = await this.#reportedPauseS();
     this.#step = 'waiting for a quiet machine';
   }
@@ -206,7 +213,8 @@ export class Application implements Steps {
       before === null || after === null ? null : Math.round(after - before);
     const identity = { scenario, arm, group: this.id };
     const operationS = isComplete ? seconds(actedAt - figures.startedAt) : null;
-    const outcome = { error: this.#error, capS, operationS, setup, reportedPauseTaskS };
+    const drainsS = this.#drains.map(({ startMs, endMs = Date.now() }) => seconds(endMs - startMs));
+    const outcome = { error: this.#error, capS, operationS, drainsS, setup, reportedPauseTaskS };
     return { ...identity, ...outcome, ...figures };
   }
 
@@ -217,7 +225,7 @@ export class Application implements Steps {
     return (
       coordinator === 'kafka-classic' &&
       Number(intervalMs) > capS * 1000 &&
-      this.#measurement.processing === TASKS
+      this.#measurement.processing === this.case.tasks
     );
   }
 
@@ -299,6 +307,17 @@ export class Application implements Steps {
     return this.#testbed.until(() => this.#measurement.states.get(instance) === 'RUNNING');
   }
 
+  async available(instance: string): Promise<void> {
+    const { example, minReadyS } = this.case;
+    const passesProbe = () =>
+      example.probe === 'joined'
+        ? this.#gateway?.hasJoined(this.id, `${this.id}-${instance}`)
+        : this.#measurement.states.get(instance) === 'RUNNING';
+    await this.wait(example.probeDelayS);
+    while (!this.#isFinished && !(await passesProbe())) await this.wait(example.probePeriodS);
+    await this.wait(minReadyS);
+  }
+
   balanced(): Promise<boolean> {
     return this.#testbed.until(() => this.#isSettled || this.#isFinished);
   }
@@ -344,10 +363,15 @@ export class Application implements Steps {
     return [...this.#measurement.states.values()].includes('ERROR');
   }
 
-  /** `Headgate.drain` covers all of a group's instances in a JVM, so such a batch separates them. */
+  /**
+   * Returns an instance's JVM. `Headgate.drain` covers all of a group's instances in a JVM, so a batch
+   * that calls it separates the original instances. Their replacements are never drained.
+   */
   #hostOf(instance: string): Host {
     if (instance === this.#victim) return this.#victimHost;
-    const isSeparate = this.#batch.applications.some((other) => other.case.drain === 'call');
+    const isSeparate =
+      this.case.plan.instances.includes(instance) &&
+      this.#batch.applications.some((other) => other.case.drain === 'call');
     return isSeparate ? this.#testbed.host(`instance-${instance}`) : this.#testbed.host();
   }
 
@@ -391,18 +415,26 @@ export class Application implements Steps {
   }
 
   async #drain(instance: string): Promise<void> {
-    const { drain } = this.case;
+    const { drain, drainTimeoutS, plan } = this.case;
     if (drain === undefined || this.#gateway === undefined) return;
     this.#step = `draining ${instance}`;
+    const period: DrainPeriod = { startMs: Date.now() };
+    this.#drains.push(period);
     if (drain === 'call') {
       this.#measurement.note(`${instance} DRAIN`);
-      return this.#call('drain', instance, { group: this.id, timeoutS: this.case.drainTimeoutS });
+      await this.#call('drain', instance, { group: this.id, timeoutS: drainTimeoutS });
+    } else {
+      await this.#runCommand(instance, 'drain', process.execPath, [
+        ...[this.#mainFile, 'groups', 'drain', this.id],
+        ...['--client-id', `${this.id}-${instance}`, '--admin', this.#gateway.admin],
+        ...(drain === 'active-only' ? ['--active-only'] : []),
+        ...(plan.isDeployment ? ['--timeout', `${drainTimeoutS}s`] : []),
+      ]).catch((error) => {
+        // A pod stops when its drain times out, and the pauses then show what that costs.
+        if (!plan.isDeployment || Date.now() - period.startMs < drainTimeoutS * 1000) throw error;
+      });
     }
-    await this.#runCommand(instance, 'drain', process.execPath, [
-      ...[this.#mainFile, 'groups', 'drain', this.id],
-      ...['--client-id', `${this.id}-${instance}`, '--admin', this.#gateway.admin],
-      ...(drain === 'active-only' ? ['--active-only'] : []),
-    ]);
+    period.endMs = Date.now();
   }
 
   async #runHook(instance: string): Promise<void> {

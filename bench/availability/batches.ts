@@ -6,7 +6,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { Application, type Batch, type CaseResult, type Run } from './application.ts';
 import { type Case, DEFAULT_RATE, workloadOf } from './case.ts';
-import { TASKS } from './measurement.ts';
 import type { Testbed } from './testbed.ts';
 
 const HOT_FACTOR = 10;
@@ -17,9 +16,9 @@ const SPARE_CPU = { percentMax: 70, windowMs: 1000 };
 const APPEND_TIME = { 'message.timestamp.type': 'LogAppendTime' };
 
 /** Estimates the CPU use of a case, in stream threads. Standbys, transactions and input cost extra. */
-function loadOf({ threads, standbys, exactlyOnce, rate }: Case): number {
+function loadOf({ threads, standbys, exactlyOnce, rate, plan }: Case): number {
   const extra = standbys * 0.3 + (exactlyOnce ? 0.5 : 0) + (rate - DEFAULT_RATE) * 0.25;
-  return INSTANCES * threads * (1 + extra);
+  return Math.max(INSTANCES, plan.instances.length) * threads * (1 + extra);
 }
 
 const totalLoad = (applications: Iterable<Application>) =>
@@ -87,7 +86,8 @@ function formBatches(cases: readonly Case[], run: Run): Batch[] {
     const id = `batch${batches.size}`;
     const inputs = Array.from({ length: spec.subtopologies }, (_, input) => `${id}-input-${input}`);
     const key = workloadOf(spec) + spec.label;
-    const batch = batches.get(key) ?? { id, inputs, applications: [] };
+    const partitions = spec.tasks / spec.subtopologies;
+    const batch = batches.get(key) ?? { id, inputs, partitions, applications: [] };
     batch.applications.push(new Application(spec, index, batch, run));
     batches.set(key, batch);
   }
@@ -96,12 +96,12 @@ function formBatches(cases: readonly Case[], run: Run): Batch[] {
 }
 
 /** Starts the input and the applications one by one. Returns each application's pending setup. */
-async function startBatch({ id, inputs, applications }: Batch, { testbed, log }: Run) {
+async function startBatch(batch: Batch, { testbed, log }: Run) {
+  const { id, inputs, partitions, applications } = batch;
   log(`Starting ${id}: ${applications.map((application) => application.id).join(' ')}`);
-  const partitions = TASKS / inputs.length;
   for (const name of inputs)
     await testbed.host().call('topic', { name, partitions, config: APPEND_TIME });
-  await setInput({ id, inputs, applications }, [], testbed);
+  await setInput(batch, [], testbed);
   const setUps: Promise<void>[] = [];
   for (const application of applications) {
     if (testbed.isInterrupted) break;
@@ -114,11 +114,10 @@ async function startBatch({ id, inputs, applications }: Batch, { testbed, log }:
 
 /** Starts the batch's input, or replaces its rates. */
 function setInput(
-  { id, inputs, applications }: Batch,
+  { id, inputs, partitions, applications }: Batch,
   hotTasks: readonly number[],
   testbed: Testbed,
 ): Promise<void> {
-  const partitions = TASKS / inputs.length;
   const perTick = inputs.map((name, index) => [
     name,
     Array.from({ length: partitions }, (_, partition) =>
@@ -131,18 +130,19 @@ function setInput(
 }
 
 async function measureBatch(
-  { id, inputs, applications }: Batch,
+  batch: Batch,
   setUps: readonly Promise<void>[],
   { testbed, options, log }: Run,
   measure: (application: Application) => Promise<void>,
 ): Promise<void> {
+  const { id, applications } = batch;
   await Promise.all(setUps);
   await testbed.until(() => false, options.restS * 1000);
   await spareCpu(testbed, 60_000);
   if (testbed.isInterrupted) return;
   log(`Measuring ${id}`);
   const hotTasks = applications[0]?.case.plan.hotTasks;
-  if (hotTasks !== undefined) await setInput({ id, inputs, applications }, hotTasks, testbed);
+  if (hotTasks !== undefined) await setInput(batch, hotTasks, testbed);
   await Promise.all(
     applications.map(async (application, index) => {
       // Victims are killed together.

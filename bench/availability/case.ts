@@ -1,5 +1,7 @@
 import { ALL_RELEASES, type Release } from '../../test/support/released-build.ts';
 import { UsageError } from '../lib/command-line.ts';
+import { DIRECT_EXAMPLE, type ExampleDeployment, GATEWAY_EXAMPLE } from './example-deployment.ts';
+import { TASKS } from './measurement.ts';
 import { SCENARIOS, type Scenario } from './scenarios.ts';
 
 export const COORDINATORS = ['kafka-streams', 'kafka-classic', 'headgate'] as const;
@@ -10,6 +12,7 @@ const MODIFIERS: Readonly<Record<string, RegExp>> = {
   direct: /^true$/,
   drain: /^(true|active-only|call)$/,
   timeout: /^[1-9]\d*$/,
+  ready: /^\d+$/,
   standbys: /^[0-2]$/,
   threads: /^[1-9]$/,
   subtopologies: /^([1-46]|12)$/,
@@ -23,7 +26,7 @@ const MODIFIERS: Readonly<Record<string, RegExp>> = {
   release: new RegExp(`^(${ALL_RELEASES.join('|')})$`),
 };
 
-/** The client settings that docs/deployment.md recommends for short handovers. */
+/** The client settings that docs/applications.md recommends for short handovers. */
 export const SHORT_HANDOVERS = ['poll.ms=20', 'fetch.max.wait.ms=100', 'linger.ms=10'];
 
 /** The group config that docs/applications.md recommends for a group with standbys. */
@@ -50,8 +53,7 @@ const TUNING: Readonly<Record<Coordinator, readonly string[]>> = {
   ],
   headgate: headgateTuning(TAKEOVER_TIMEOUT),
 };
-/** No release that an arm can name has the takeover timeout. */
-const RELEASE_TUNING = headgateTuning(SHORT_HEARTBEATS);
+const RELEASES_WITHOUT_TAKEOVERS = ALL_RELEASES.slice(0, ALL_RELEASES.indexOf('ac2a8417'));
 
 /** Input records per second and task. */
 export const DEFAULT_RATE = 2;
@@ -73,8 +75,13 @@ export type Case = {
   readonly isDirect: boolean;
   readonly rate: number;
   readonly drain: 'true' | 'active-only' | 'call' | undefined;
-  /** The timeout of `Headgate.drain`. */
+  /** The timeout of `Headgate.drain`, and in a Deployment also that of `groups drain`. */
   readonly drainTimeoutS: number;
+  /** The example for the arm's mode. Kafka has no route for the gateway's probe, so it gets the direct one. */
+  readonly example: ExampleDeployment;
+  /** A Deployment's `minReadySeconds`. */
+  readonly minReadyS: number;
+  readonly tasks: number;
   readonly standbys: number;
   readonly threads: number;
   readonly subtopologies: number;
@@ -90,8 +97,9 @@ export type Case = {
 
 export const isPatient = ({ scenario }: Case): boolean => scenario === 'patient-surge';
 
-/** A team can choose how long its deployment waits, so both surges are arms of one operation. */
-export const scenarioOf = (spec: Case): string => (isPatient(spec) ? 'surge' : spec.scenario);
+/** A team can choose how long its deployment waits, so these replacements are arms of one operation. */
+export const scenarioOf = (spec: Case): string =>
+  isPatient(spec) || spec.scenario === 'deployment' ? 'surge' : spec.scenario;
 
 /** Cases with equal workloads can be compared. Standbys and other settings are properties of the arm. */
 export function workloadOf(spec: Case): string {
@@ -116,8 +124,10 @@ export function parseCase(title: string): Case {
   const headgateSettings: Record<string, string> = {};
   const properties: Record<string, string> = {};
   const isTuned = modifiers.includes('tuned=true');
-  const isRelease = modifiers.some((modifier) => modifier.startsWith('release='));
-  const tuning = isRelease ? RELEASE_TUNING : TUNING[coordinator];
+  const lacksTakeovers = RELEASES_WITHOUT_TAKEOVERS.some((id) =>
+    modifiers.includes(`release=${id}`),
+  );
+  const tuning = lacksTakeovers ? headgateTuning(SHORT_HEARTBEATS) : TUNING[coordinator];
   for (const modifier of [...(isTuned ? tuning : []), ...modifiers]) {
     const [key = '', value] = modifier.split(/=(.*)/);
     if (value === undefined) throw invalid(`expected KEY=VALUE instead of "${modifier}"`);
@@ -140,8 +150,13 @@ export function parseCase(title: string): Case {
       'only the headgate arm has a drain, a release, direct mode and Headgate settings',
     );
   if (drain === 'call' && !isDirect) throw invalid('drain=call needs direct=true');
-  if (drain === 'call' && !['rolling-restart', 'scale-in'].includes(scenario))
-    throw invalid('drain=call runs only with rolling-restart and scale-in');
+  if (drain === 'call' && !plan.isDeployment && !['rolling-restart', 'scale-in'].includes(scenario))
+    throw invalid('drain=call runs only with rolling-restart, scale-in and the deployments');
+  if ('ready' in own && !plan.isDeployment) throw invalid('only the deployments have ready');
+  const { tasks = TASKS } = plan;
+  const subtopologies = Number(own['subtopologies'] ?? 1);
+  if (tasks % subtopologies !== 0) throw invalid(`subtopologies must divide the ${tasks} tasks`);
+  const example = coordinator === 'headgate' && !isDirect ? GATEWAY_EXAMPLE : DIRECT_EXAMPLE;
 
   // A shorthand and its application property mean the same.
   const {
@@ -160,10 +175,15 @@ export function parseCase(title: string): Case {
     isDirect,
     rate: Number(own['rate'] ?? DEFAULT_RATE),
     drain,
-    drainTimeoutS: Number(own['timeout'] ?? DRAIN_TIMEOUT_S),
+    drainTimeoutS: Number(
+      own['timeout'] ?? (plan.isDeployment ? example.drainTimeoutS : DRAIN_TIMEOUT_S),
+    ),
+    example,
+    minReadyS: Number(own['ready'] ?? example.minReadyS),
+    tasks,
     standbys: Number(own['standbys'] ?? plan.standbys ?? 0),
     threads: Number(threads),
-    subtopologies: Number(own['subtopologies'] ?? 1),
+    subtopologies,
     inMemory: own['store'] === 'memory',
     repartitions: 'repartition' in own,
     exactlyOnce: 'eos' in own || plan.isExactlyOnce === true || guarantee === 'exactly_once_v2',

@@ -60,7 +60,19 @@ export function nameOf(spec: Case): string {
     spec.isDirect && 'direct mode',
     settings.join(', ') || 'defaults',
     isPatient(spec) && 'waiting for balance',
+    spec.plan.isDeployment && deploymentOf(spec),
     drain && (drain === 'active-only' ? 'with a drain of active tasks' : 'with a drain'),
+  ]
+    .filter(Boolean)
+    .join(', ');
+}
+
+/** Names the waits in which an arm differs from its example Deployment. */
+function deploymentOf({ example, minReadyS, drainTimeoutS }: Case): string {
+  return [
+    'in a Deployment',
+    minReadyS !== example.minReadyS && `ready=${minReadyS}`,
+    drainTimeoutS !== example.drainTimeoutS && `timeout=${drainTimeoutS}`,
   ]
     .filter(Boolean)
     .join(', ');

@@ -52,6 +52,14 @@ export class Gateway {
     this.#child.kill('SIGKILL');
   }
 
+  /** Asks what the startup probe of the gateway's example asks. Any failure fails the probe. */
+  async hasJoined(groupId: string, clientId: string): Promise<boolean> {
+    const body = await this.#fetch(`/groups/${groupId}/joined?clientId=${clientId}`).catch(
+      () => '',
+    );
+    return body.startsWith('{"joined":true');
+  }
+
   /** Returns the pause that Headgate has counted for a group, or null if this build counts none. */
   async pausedTaskS(groupId: string): Promise<number | null> {
     const series = `headgate_group_paused_task_seconds_total{group="${groupId}"} `;

@@ -51,6 +51,8 @@ export type Figures = ReturnType<Measurement['result']>;
 
 export type Shape = {
   readonly seededRecords: number;
+  /** The default is {@link TASKS}. */
+  readonly tasks?: number;
   readonly subtopologies: number;
   /** The number of threads per instance, if the coordinator balances threads and not instances. */
   readonly balancedThreads?: number;
@@ -83,8 +85,9 @@ export class Measurement {
     this.#shape = shape;
     this.#now = now;
     this.#period = newPeriod(now());
-    const partitions = TASKS / shape.subtopologies;
-    this.#tasks = Array.from({ length: TASKS }, (_, index) => ({
+    const { tasks = TASKS } = shape;
+    const partitions = tasks / shape.subtopologies;
+    this.#tasks = Array.from({ length: tasks }, (_, index) => ({
       id: `${Math.floor(index / partitions)}_${index % partitions}`,
       offset: -1,
       at: 0,
@@ -221,10 +224,11 @@ export class Measurement {
   get isBalanced(): boolean {
     const counts = Object.values(this.placement).map(({ length }) => length);
     const threads = this.#shape.balancedThreads ?? 1;
-    const share = TASKS / (counts.length * threads);
+    const tasks = this.#tasks.length;
+    const share = tasks / (counts.length * threads);
     return (
-      this.processing === TASKS &&
-      sum(counts) === TASKS &&
+      this.processing === tasks &&
+      sum(counts) === tasks &&
       Math.min(...counts) >= threads * Math.floor(share) &&
       Math.max(...counts) <= threads * Math.ceil(share)
     );

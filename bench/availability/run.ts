@@ -35,7 +35,8 @@ Options:
   --summary              show progress and a table of pauses instead of JSON, for a few cases
   --keep DIR             keep logs, timelines and journals in this folder
   --concurrency N        stream threads that may run at once (default: 30 per core)
-  --cap SECONDS          longest measurement of a case (default: 700 with a drain, otherwise 300)
+  --cap SECONDS          longest measurement of a case (default: 1800 for a deployment or a patient
+                         surge, 700 with a drain, otherwise 300)
   --rest SECONDS         wait after setup until offset reports are current (default: 70)
   --records N            changelog records per task (default: 100000)
   --restore-rate N       records restored per second and thread (default: 6000)
@@ -107,7 +108,8 @@ function describeResult(result: CaseResult): string {
     handovers.length === 0
       ? ''
       : `, ${handovers.length} handovers with a median of ${medianHandoverS?.toFixed(2)} s and at most ${longestHandoverS?.toFixed(2)} s`;
-  return `${group} ${scenario}:${arm}: ${error ?? figures + moved + (scenario === 'skew' ? load : '')}`;
+  const drains = result.drainsS.length === 0 ? '' : `, drains of ${result.drainsS.join(', ')} s`;
+  return `${group} ${scenario}:${arm}: ${error ?? figures + moved + drains + (scenario === 'skew' ? load : '')}`;
 }
 
 async function main(): Promise<number> {

@@ -10,6 +10,8 @@ export type Steps = {
   freezeVictim(): void;
   wait(seconds: number): Promise<unknown>;
   running(instance: string): Promise<unknown>;
+  /** Waits until the example Deployment would count the instance as available. */
+  available(instance: string): Promise<unknown>;
   /** Waits until the tasks are evenly spread, and each has a caught-up standby if the arm has standbys. */
   balanced(): Promise<unknown>;
   othersFinished(): Promise<unknown>;
@@ -18,6 +20,10 @@ export type Steps = {
 /** A scenario starts from a balanced group of `instances`. */
 export type Scenario = {
   readonly instances: readonly string[];
+  /** The number of stateful tasks, if it is not the usual 12. */
+  readonly tasks?: number;
+  /** The waits and the drain's timeout are those of an example Deployment. */
+  readonly isDeployment?: true;
   readonly standbys?: number;
   readonly isExactlyOnce?: true;
   /** This instance runs in a separate JVM, so that it can be killed or frozen. */
@@ -44,6 +50,27 @@ async function replace(steps: Steps, name: string): Promise<void> {
   await steps.stop(name);
 }
 
+/** A Kubernetes Deployment does not wait for a terminating pod, so the stops overlap. */
+function deployment(instances: readonly string[]): Scenario {
+  return {
+    instances,
+    isDeployment: true,
+    capS: 1800,
+    async act(steps) {
+      const stops: Promise<void>[] = [];
+      for (const name of instances) {
+        await steps.start(`${name}2`);
+        await steps.available(`${name}2`);
+        const stop = steps.stop(name);
+        // A failure is reported below, and must not end the process as an unhandled rejection first.
+        stop.catch(() => {});
+        stops.push(stop);
+      }
+      await Promise.all(stops);
+    },
+  };
+}
+
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   steady: { instances: THREE, act: (steps) => steps.othersFinished() },
   'scale-out': { instances: ['a', 'b'], act: (steps) => steps.start('c') },
@@ -66,6 +93,8 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       }
     },
   },
+  deployment: deployment(THREE),
+  'large-deployment': { ...deployment([...'abcdefghij']), tasks: 40 },
   'rolling-restart': {
     instances: THREE,
     async act(steps) {

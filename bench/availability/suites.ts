@@ -93,6 +93,24 @@ const REPLACEMENT_OPERATIONS: readonly Operation[] = [
   ['surge', [STREAMS_TUNED, TUNED_DRAIN]],
 ];
 
+/** The manual's two examples, without any tuning. */
+const DIRECT_RECIPE = 'headgate+direct=true+drain=call';
+const GATEWAY_RECIPE = 'headgate+drain=true';
+const withAndWithoutStandby = (arm: string) => [arm, `${arm}+standbys=1`];
+
+const DEPLOYMENT_OPERATIONS: readonly Operation[] = [
+  ['patient-surge', [CLASSIC.tuned]],
+  [
+    'deployment',
+    [CLASSIC.tuned, ...[DIRECT_RECIPE, GATEWAY_RECIPE].flatMap(withAndWithoutStandby)],
+  ],
+];
+
+/** The manual advises one warm-up for each instance. */
+const largeDeploymentCases = withAndWithoutStandby(
+  `large-deployment:${DIRECT_RECIPE}+streams.num.warmup.replicas=10`,
+);
+
 const TAKEOVER_OPERATIONS: readonly Operation[] = [
   ['freeze', TUNED],
   ['kill', TUNED_STATIC],
@@ -119,7 +137,7 @@ const quickCases = [
   ...[STREAMS_TUNED, TUNED_DRAIN].map((arm) => timed('surge', arm)),
 ];
 
-const LAST_RELEASE = '5cdea609';
+const LAST_RELEASE = 'ac2a8417';
 
 /**
  * Cases that run on this build and on the last release, with the number of groups on each. The longest
@@ -167,6 +185,8 @@ export const SUITES: Readonly<Record<string, readonly string[]>> = {
   quick: quickCases,
   tuned: threeRounds(TUNED_OPERATIONS),
   replacements: threeRounds(REPLACEMENT_OPERATIONS),
+  deployments: threeRounds(DEPLOYMENT_OPERATIONS),
+  'large-deployments': largeDeploymentCases,
   takeovers: threeRounds(TAKEOVER_OPERATIONS),
   headline: [
     ...casesOf(ROWS, '', HEADGATE_GROUPS),

@@ -64,6 +64,8 @@ export const OPERATIONS: Readonly<Record<string, string>> = {
   replace: 'Replacement of one instance',
   surge: 'Surge deployment',
   'patient-surge': 'Patient surge',
+  deployment: 'Kubernetes Deployment',
+  'large-deployment': 'Kubernetes Deployment of ten instances',
   'rolling-restart': 'Rolling restart',
   kill: 'Crash',
   freeze: 'Frozen process',

@@ -333,6 +333,9 @@ describe('an availability case', () => {
       'kill:headgate+tuned=true',
       'kill:headgate+tuned=true+release=5cdea609',
     ];
+    expect(parseCase(`${own}+release=ac2a8417`).groupConfig).to.deep.equal({
+      'streams.takeover.timeout.ms': '4000',
+    });
     expect(parseCase(released).groupConfig).to.deep.equal({
       'streams.heartbeat.interval.ms': '1000',
       'streams.disconnect.timeout.ms': '3000',

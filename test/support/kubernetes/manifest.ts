@@ -16,6 +16,11 @@ export type Container = {
       readonly secretKeyRef?: { readonly name: string; readonly key: string };
     };
   }[];
+  readonly startupProbe?: {
+    readonly httpGet?: object;
+    readonly initialDelaySeconds?: number;
+    readonly periodSeconds?: number;
+  };
   readonly volumeMounts?: readonly { readonly mountPath: string }[];
 };
 
@@ -39,6 +44,7 @@ type PodSpec = {
 type Specs = {
   readonly Deployment: Selecting & {
     readonly replicas: number;
+    readonly minReadySeconds?: number;
     readonly template: { readonly metadata: Metadata; readonly spec: PodSpec };
   };
   readonly Service: {
