@@ -108,7 +108,7 @@ export type KeptStandby = {
   readonly hasTimedOut: boolean;
 };
 
-/** Tracks the progress of a replica on the target process, to detect a stalled warm-up. */
+/** Tracks the progress of the replica that a task waits for, to detect a stalled warm-up. */
 export type WarmupWait = {
   /** The process that hosts the replica. */
   readonly processId: string;

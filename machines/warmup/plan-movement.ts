@@ -10,6 +10,7 @@ import type { HandoverState } from '../model/handover.ts';
 import { indexedOffsets, isLagAcceptable } from '../model/lag.ts';
 import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
 import type {
+  Approach,
   GrantReason,
   Interim,
   MovementOutcome,
@@ -55,6 +56,9 @@ const NEVER_REPORTS = plan('neverReports');
 
 /** A lag of at most this fraction of the acceptable lag takes no noticeable time to restore. */
 const NEGLIGIBLE_LAG_DIVISOR = 100n;
+
+/** The progress of a wait that only measures time. */
+const NO_PROGRESS = { lag: 0n, restoringLag: 0n, sample: undefined, acceptableRecoveryLag: 0n };
 
 /** The inputs that all movements of a refinement share. */
 export type Planner = {
@@ -122,6 +126,46 @@ export function adjustForSize(
 export function dependsOnSize({ outcome, warming }: MovementPlan): boolean {
   if (outcome !== 'staged') return false;
   return warming !== 'ownerGone' && warming !== 'handover' && warming !== 'replanning';
+}
+
+/**
+ * Keeps a task on its draining holder until the replica that would relieve it is near the end of its
+ * changelogs, as {@link planHandover} does for a target owner. In a rollout that replica is often
+ * still restoring. It becomes acceptable 10,000 records before the end, for which the task would pause.
+ *
+ * @param before The wait that the previous refinement recorded for this task.
+ */
+export function awaitInterimRunner(
+  { index, reports, limits }: Planner,
+  movement: number,
+  original: MovementPlan,
+  before: WarmupWait | undefined,
+): MovementPlan {
+  const { interim } = original;
+  if (interim?.reason !== 'drain' || !limits.rules.protectsHandovers) return original;
+  const { processId } = index.members[interim.member] as RefinerMember;
+  // A task has only one wait, and a small task may be using it for its target owner.
+  if (original.wait !== undefined && original.wait.processId !== processId) return original;
+  const [replica = NONE] = replicasOn(index, movement, processOf(index, interim.member));
+  const lag = reports.lagOf(movement, replica) ?? 0n;
+  const started = updateWait(before, processId, NO_PROGRESS, limits.nowMs);
+  const approach = updateApproach(
+    started.approach,
+    reports.offsetOf(replica) ?? 0n,
+    lag,
+    limits.nowMs,
+  );
+  const wait = withApproach(started, approach);
+  const deadlineMs = handoverDeadlineMs(approach.sinceMs, limits);
+  if (isNearEnd(lag, approach, limits) || deadlineMs <= limits.nowMs)
+    return plan('staged', { ...original, wait });
+  const expiresAtMs = Math.min(original.expiresAtMs, deadlineMs);
+  return plan('staged', { ...original, interim: undefined, wait, expiresAtMs });
+}
+
+/** Whether a replica has nothing noticeable left to restore, or is getting no closer to the end. */
+function isNearEnd(lag: bigint, approach: Approach, limits: RefinerLimits): boolean {
+  return lag <= limits.acceptableRecoveryLag / NEGLIGIBLE_LAG_DIVISOR || approach.hasLevelledOff;
 }
 
 /** Whether a plan takes a task from a holder that is processing it. */
@@ -260,8 +304,7 @@ function awaitOwner(
   const { limits } = planner;
   const { processId, isAttentive } = ownerOf(planner, movement);
   if (!limits.rules.protectsHandovers || isAttentive) return undefined;
-  const progress = { lag: 0n, restoringLag: 0n, sample: undefined, acceptableRecoveryLag: 0n };
-  const wait = updateWait(before, processId, progress, limits.nowMs);
+  const wait = updateWait(before, processId, NO_PROGRESS, limits.nowMs);
   const expiresAtMs = handoverDeadlineMs(wait.sinceMs, limits);
   return expiresAtMs <= limits.nowMs
     ? plan('waited', { wait })
@@ -402,10 +445,11 @@ function planHandover(
   }
   const approach = updateApproach(before.approach, reports.offsetOf(own) ?? 0n, lag, limits.nowMs);
   const wait = withApproach(before, approach);
-  const isNearEnd =
-    lag <= limits.acceptableRecoveryLag / NEGLIGIBLE_LAG_DIVISOR || approach.hasLevelledOff;
   const expiresAtMs = handoverDeadlineMs(approach.sinceMs, limits);
-  if ((isAttentive && isNearEnd && reports.isOpen(own)) || expiresAtMs <= limits.nowMs)
+  if (
+    (isAttentive && isNearEnd(lag, approach, limits) && reports.isOpen(own)) ||
+    expiresAtMs <= limits.nowMs
+  )
     return plan('caughtUp', { lag, wait });
   // A caught-up warm-up that loses its slot continues as a standby.
   const standbyHost = targetOwner;

@@ -71,6 +71,7 @@ import { findMovements } from './find-movements.ts';
 import { type KeptStandbys, keepStandbys, NONE_KEPT } from './keep-standbys.ts';
 import {
   adjustForSize,
+  awaitInterimRunner,
   awaitTransaction,
   deferWarmup,
   dependsOnSize,
@@ -177,11 +178,12 @@ function planMovements(
     const size = dependsOnSize(plan) ? sizeOf?.(subtopologyId, partition) : undefined;
     lacksSize ||= size === 'unmeasured';
     const sized = adjustForSize(planner, movement, plan, wait, size);
-    const isChecked = transactionOf !== undefined && movesRunningTask(planner, movement, sized);
+    const paced = awaitInterimRunner(planner, movement, sized, wait);
+    const isChecked = transactionOf !== undefined && movesRunningTask(planner, movement, paced);
     const transaction = isChecked ? transactionOf(subtopologyId, partition) : undefined;
     if (isChecked) reports.withEnd.add(movement);
     lacksSize ||= transaction === 'unmeasured';
-    const checked = isChecked ? awaitTransaction(planner, movement, sized, transaction) : sized;
+    const checked = isChecked ? awaitTransaction(planner, movement, paced, transaction) : paced;
     plans[movement] = deferWarmup(planner, movement, checked);
   });
   return { planner, plans, lacksSize };

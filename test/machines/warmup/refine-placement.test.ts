@@ -55,6 +55,40 @@ describe('refine(): a drain that has waited for a stalled replica', () => {
   });
 });
 
+describe('refine(): a standby that is still restoring when it could relieve a draining holder', () => {
+  const A = { ...HOLDER, isDraining: true };
+
+  for (const [target, T] of [
+    ['no replica', OWNER],
+    ['a replica', { ...OWNER, ...standby(1000) }],
+  ] as const) {
+    /** Returns who runs the task after each report of the standby. */
+    function runnersAfter(...reports: [nowMs: number, offset: number, end?: number][]) {
+      const rules = resolveBehaviour('kip').placement;
+      let waits: RefinerInput['waits'] = new Map();
+      return reports
+        .map(([nowMs, offset, end]) => {
+          const specs = { A, B: standby(offset, end), T };
+          const [move = ''] = place(specs, { nowMs, waits }).moves;
+          waits = refineOrThrow(refinerInput(specs, { rules, nowMs, waits })).waits;
+          return /(\w),/.exec(move)?.[1];
+        })
+        .join('');
+    }
+
+    it(`gets the task only at the end of its changelog, if the target owner has ${target}`, () => {
+      expect(runnersAfter([0, 8900], [1000, 8950], [2000, 9000])).to.equal('AAB');
+    });
+
+    it(`gets it when its lag stops falling, or at the deadline, if the target owner has ${target}`, () => {
+      expect(runnersAfter([0, 8950], [1000, 9000, 9050], [2000, 9020, 9050])).to.equal('ABB');
+      expect(runnersAfter([0, 8950], [9999, 8950], [10_000, 8950], [11_000, 8950])).to.equal(
+        'AABB',
+      );
+    });
+  }
+});
+
 describe('refine(): standbys without an end offset', () => {
   it('compares a replacement with the most advanced of the dropped ones', () => {
     const { slices } = place({

@@ -36,7 +36,11 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     rule: 'the handover wait',
-    edit: ['warmup/plan-movement', 'isAttentive && isNearEnd && reports.isOpen(own)', 'true'],
+    edit: [
+      'warmup/plan-movement',
+      'isAttentive && isNearEnd(lag, approach, limits) && reports.isOpen(own)',
+      'true',
+    ],
     start: ['planned', 1],
     expectedFailure: /paused for \d+ ms/,
   },
