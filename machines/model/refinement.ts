@@ -108,7 +108,7 @@ export type KeptStandby = {
   readonly hasTimedOut: boolean;
 };
 
-/** Tracks the progress of the replica that a task waits for, to detect a stalled warm-up. */
+/** Tracks the progress of a replica on the target process, to detect a stalled warm-up. */
 export type WarmupWait = {
   /** The process that hosts the replica. */
   readonly processId: string;
@@ -130,6 +130,11 @@ export type WarmupWait = {
   readonly baseline: { readonly offset: bigint; readonly atMs: number | undefined };
   /** Present while the lag is acceptable. */
   readonly approach?: Approach | undefined;
+  /**
+   * The approach of the standby that is to relieve this draining holder. If the task waits for
+   * nothing else, `processId` is the holder's, so that no other rule continues the wait.
+   */
+  readonly relief?: { readonly holderId: string; readonly approach: Approach };
 };
 
 /** Tracks a replica from the time at which its lag became acceptable. */

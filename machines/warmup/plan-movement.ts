@@ -21,7 +21,14 @@ import type {
 import { hasTask, taskKey } from '../model/task-list.ts';
 import { INTERVALS } from '../model/timing.ts';
 import { isStateOffset } from './defer-replicas.ts';
-import { membersIn, processOf, replicasOn, siblingWith, taskOf } from './find-movements.ts';
+import {
+  membersIn,
+  membersOf,
+  processOf,
+  replicasOn,
+  siblingWith,
+  taskOf,
+} from './find-movements.ts';
 import { pickRunner, type Runner } from './pick-runner.ts';
 import type { Reports } from './reports.ts';
 import { mayLoseState, reportDeadlineMs } from './thread-moves.ts';
@@ -142,25 +149,29 @@ export function awaitInterimRunner(
   before: WarmupWait | undefined,
 ): MovementPlan {
   const { interim } = original;
-  if (interim?.reason !== 'drain' || !limits.rules.protectsHandovers) return original;
-  const { processId } = index.members[interim.member] as RefinerMember;
-  // A task has only one wait, and a small task may be using it for its target owner.
-  if (original.wait !== undefined && original.wait.processId !== processId) return original;
+  if (interim?.reason !== 'drain' && before?.relief === undefined) return original;
+  const holder = index.members[index.holders[movement] ?? NONE];
+  if (holder?.isDraining !== true || !limits.rules.protectsHandovers) return original;
+  const earlier = before?.relief?.holderId === holder.memberId ? before.relief.approach : undefined;
+  const withRelief = (approach: Approach, changes: Partial<MovementPlan> = {}): MovementPlan => {
+    const wait = original.wait ?? updateWait(before, holder.processId, NO_PROGRESS, limits.nowMs);
+    const relief = { holderId: holder.memberId, approach };
+    return plan(original.outcome, { ...original, ...changes, wait: { ...wait, relief } });
+  };
+  // A replica that the target drops could be revoked during the wait, so it takes the task at once.
+  const isAwaited =
+    interim?.reason === 'drain' &&
+    membersOf(index.standbyTargets, movement).includes(interim.member);
+  // A busy replica may be caught up only now and then, which must not restart the deadline.
+  if (!isAwaited) return earlier === undefined ? original : withRelief(earlier);
   const [replica = NONE] = replicasOn(index, movement, processOf(index, interim.member));
   const lag = reports.lagOf(movement, replica) ?? 0n;
-  const started = updateWait(before, processId, NO_PROGRESS, limits.nowMs);
-  const approach = updateApproach(
-    started.approach,
-    reports.offsetOf(replica) ?? 0n,
-    lag,
-    limits.nowMs,
-  );
-  const wait = withApproach(started, approach);
+  const approach = updateApproach(earlier, reports.offsetOf(replica) ?? 0n, lag, limits.nowMs);
+  if (isNearEnd(lag, approach, limits)) return withRelief({ ...approach, hasLevelledOff: true });
   const deadlineMs = handoverDeadlineMs(approach.sinceMs, limits);
-  if (isNearEnd(lag, approach, limits) || deadlineMs <= limits.nowMs)
-    return plan('staged', { ...original, wait });
+  if (deadlineMs <= limits.nowMs) return withRelief(approach);
   const expiresAtMs = Math.min(original.expiresAtMs, deadlineMs);
-  return plan('staged', { ...original, interim: undefined, wait, expiresAtMs });
+  return withRelief(approach, { interim: undefined, expiresAtMs });
 }
 
 /** Whether a replica has nothing noticeable left to restore, or is getting no closer to the end. */

@@ -57,36 +57,49 @@ describe('refine(): a drain that has waited for a stalled replica', () => {
 
 describe('refine(): a standby that is still restoring when it could relieve a draining holder', () => {
   const A = { ...HOLDER, isDraining: true };
+  const at = (offset: number, end?: number) => ({
+    B: { ...standby(offset, end), target: '[]|0:[0]' },
+  });
+  const ownerAt = (offset: number) => ({ T: { ...OWNER, ...standby(offset) } });
 
-  for (const [target, T] of [
-    ['no replica', OWNER],
-    ['a replica', { ...OWNER, ...standby(1000) }],
-  ] as const) {
-    /** Returns who runs the task after each report of the standby. */
-    function runnersAfter(...reports: [nowMs: number, offset: number, end?: number][]) {
-      const rules = resolveBehaviour('kip').placement;
-      let waits: RefinerInput['waits'] = new Map();
-      return reports
-        .map(([nowMs, offset, end]) => {
-          const specs = { A, B: standby(offset, end), T };
-          const [move = ''] = place(specs, { nowMs, waits }).moves;
-          waits = refineOrThrow(refinerInput(specs, { rules, nowMs, waits })).waits;
-          return /(\w),/.exec(move)?.[1];
-        })
-        .join('');
-    }
-
-    it(`gets the task only at the end of its changelog, if the target owner has ${target}`, () => {
-      expect(runnersAfter([0, 8900], [1000, 8950], [2000, 9000])).to.equal('AAB');
+  /** Returns who runs the task after each round of reports. The rounds are 2.5 s apart. */
+  function runnersAfter(...rounds: Specs[]): string {
+    const rules = resolveBehaviour('kip').placement;
+    let waits: RefinerInput['waits'] = new Map();
+    const runners = rounds.map((round, count) => {
+      const [specs, nowMs] = [{ A, T: OWNER, ...round }, count * 2500];
+      const [move = ''] = place(specs, { nowMs, waits }).moves;
+      waits = refineOrThrow(refinerInput(specs, { rules, nowMs, waits })).waits;
+      return /(\w),/.exec(move)?.[1];
     });
-
-    it(`gets it when its lag stops falling, or at the deadline, if the target owner has ${target}`, () => {
-      expect(runnersAfter([0, 8950], [1000, 9000, 9050], [2000, 9020, 9050])).to.equal('ABB');
-      expect(runnersAfter([0, 8950], [9999, 8950], [10_000, 8950], [11_000, 8950])).to.equal(
-        'AABB',
-      );
-    });
+    return runners.join('');
   }
+
+  it('gets the task only at the end of its changelog', () => {
+    const rounds = [at(8900), at(8950), at(9000)];
+    expect(runnersAfter(...rounds)).to.equal('AAB');
+    expect(runnersAfter(...rounds.map((round) => ({ ...round, ...ownerAt(1000) })))).to.equal(
+      'AAB',
+    );
+  });
+
+  it('gets the task when its lag stops falling', () => {
+    expect(runnersAfter(at(8950), at(9000, 9050), at(9020, 9050))).to.equal('ABB');
+  });
+
+  it('does not wait again if the changelog grows before the task has moved', () => {
+    expect(runnersAfter(at(9000), at(9000, 9050))).to.equal('BB');
+  });
+
+  it("gets the task at the deadline, even if its own lag or the target owner's fluctuates", () => {
+    const near = at(8950);
+    for (const other of [near, at(8950, 9500), { ...near, ...ownerAt(8950) }])
+      expect(runnersAfter(near, other, near, other, near)).to.equal('AAAAB');
+  });
+
+  it('gets the task at once if the target drops it, because it would be revoked meanwhile', () => {
+    expect(runnersAfter({ B: standby(8950) })).to.equal('B');
+  });
 });
 
 describe('refine(): standbys without an end offset', () => {
