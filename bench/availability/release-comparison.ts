@@ -24,7 +24,7 @@ export function compareWithReleases(rows: readonly Row[]): {
     return [compare(['Headgate', release], pairs), ...compareHandovers(release, pairs)];
   });
   const direct = rows
-    .filter((row) => row.direct.groups > 0)
+    .filter((row) => row.direct.groups > 0 && row.headgate.groups > 0)
     .map((row) => ({
       row,
       subject: row.direct,

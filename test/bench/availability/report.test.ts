@@ -263,6 +263,11 @@ describe('the comparison with a release', () => {
     expect(isWithinLimits).to.equal(false);
   });
 
+  it('sets no limit for a direct arm that did not run through the gateway', () => {
+    const rows = rowsOf([[outcome('deployment:headgate+direct=true+drain=call', 1)]]);
+    expect(compareWithReleases(rows)).to.deep.equal({ text: '', isWithinLimits: true });
+  });
+
   for (const [title, released, limit] of [
     ['kill:headgate', 40, 50],
     ['scale-out:headgate', 2, 7],
