@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { DIRECT_EXAMPLE, GATEWAY_EXAMPLE } from '../bench/availability/example-deployment.ts';
 import type { Config } from '../src/config/config.ts';
 import { settingNames, settingsByName } from '../src/config/definitions.ts';
 import { resolveConfig } from '../src/config/resolve.ts';
@@ -76,12 +77,48 @@ describe('the deployment examples', () => {
 
   it('give the applications through the gateway the settings that the manual advises for a lost node', () => {
     const page = readFileSync(join(projectRoot, 'docs/applications.md'), 'utf8');
-    const advised = /^```properties\n(.*?)\n```$/ms.exec(page)?.[1]?.match(/^.*timeout.*$/gm);
+    const advised = /^## Through the gateway$.*?^```properties\n(.*?)\n```$/ms
+      .exec(page)?.[1]
+      ?.match(/^.*timeout.*$/gm);
     expect(advised).not.to.be.empty;
     for (const file of ['application.yaml', 'static-application.yaml']) {
       const lines = read(file).split('\n');
       expect(lines.map((line) => line.trim())).to.include.members(advised ?? []);
     }
+  });
+
+  describe('and the recipe for a new application', () => {
+    const page = readFileSync(join(projectRoot, 'docs/applications.md'), 'utf8');
+    const code = /^```java\n(.*?)\n```$/ms.exec(page)?.[1] ?? '';
+    const numberIn = (text: string, pattern: RegExp) => Number(pattern.exec(text)?.[1]);
+    const closeS = numberIn(code, /streams\.close\(Duration\.ofSeconds\((\d+)\)\)/);
+
+    it('fit the drain and close() into the grace period in direct mode', () => {
+      expect(code).to.contain('"DRAIN_SECONDS"');
+      expect(DIRECT_EXAMPLE.drainTimeoutS + closeS).to.be.below(DIRECT_EXAMPLE.gracePeriodS);
+    });
+
+    it('fit the stop hook, its last request and close() into the grace period', () => {
+      const requestS = numberIn(read('application.yaml'), /--max-time (\d+) "\$DRAIN_URL"/);
+      expect(GATEWAY_EXAMPLE.drainTimeoutS + requestS + closeS).to.be.below(
+        GATEWAY_EXAMPLE.gracePeriodS,
+      );
+    });
+
+    it('fit close() into the grace period of static members', () => {
+      expect(closeS).to.be.below(
+        numberIn(read('static-application.yaml'), /terminationGracePeriodSeconds: (\d+)/),
+      );
+    });
+
+    it('have the code that the tests run in pods', () => {
+      const program = readFileSync(
+        join(projectRoot, 'test/interop/deployment/pods/PodApplication.java'),
+        'utf8',
+      );
+      const statements = code.match(/^ *[^ /\n].*/gm) ?? expect.fail('The recipe has no code');
+      expect(statements.filter((line) => !program.includes(line.trim()))).to.deep.equal([]);
+    });
   });
 
   it('give the chart the type of every setting', () => {

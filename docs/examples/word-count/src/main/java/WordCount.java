@@ -40,12 +40,14 @@ public final class WordCount {
                 System.out.println("Active tasks: " + activeTasks(streams));
             }
         });
+        Duration drainTimeout =
+            Duration.ofSeconds(Long.parseLong(System.getenv().getOrDefault("DRAIN_SECONDS", "20")));
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
             // In direct mode, hand the tasks over to the other instances before stopping.
             if (config.containsKey(Headgate.BOOTSTRAP_SERVERS_CONFIG)) {
-                Headgate.drain("word-count", Duration.ofSeconds(20));
+                Headgate.drain("word-count", drainTimeout);
             }
-            streams.close();
+            streams.close(Duration.ofSeconds(20));
         }));
         streams.start();
     }
