@@ -8,6 +8,7 @@ import java.util.Properties;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.Serdes;
+import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.Topology;
 import org.apache.kafka.streams.processor.StandbyUpdateListener;
@@ -24,13 +25,21 @@ import org.apache.kafka.streams.state.Stores;
 public class PodApplication {
     /** The active tasks that are running or being restored. */
     static final AtomicInteger activeTasks = new AtomicInteger();
+    /** With large state, a task's first records write 100,000 keys, and a pod needs 67 s to restore two tasks. */
+    static final boolean HAS_LARGE_STATE = System.getenv("LARGE_STATE") != null;
+    static final int FILLING_RECORDS = 50;
+    static final int KEYS_PER_RECORD = 2_000;
+    static final int RESTORED_PER_MS = 3;
 
     public static void main(String[] args) throws Exception {
         Properties properties = new Properties();
         properties.put("processing.guarantee", "exactly_once_v2");
         properties.load(new StringReader(System.getenv("STREAMS_PROPERTIES")));
-        String id = properties.getProperty("application.id");
-        KafkaStreams streams = new KafkaStreams(topology(id), properties);
+        String applicationId = properties.getProperty("application.id");
+        boolean isDirect = properties.containsKey(Headgate.BOOTSTRAP_SERVERS_CONFIG);
+        if (isDirect) Headgate.configure(properties, properties.getProperty("headgate.bootstrap.servers"));
+        Topology topology = topology(applicationId);
+        KafkaStreams streams = new KafkaStreams(topology, properties);
         streams.setGlobalStateRestoreListener(new Restorations());
         streams.setStandbyUpdateListener(new Restorations());
         streams.setStateListener((state, previous) -> {
@@ -44,9 +53,11 @@ public class PodApplication {
         });
         server.start();
 
+        Duration drainTimeout = Duration.ofSeconds(Long.parseLong(System.getenv().getOrDefault("DRAIN_SECONDS", "20")));
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
-            if (properties.containsKey(Headgate.BOOTSTRAP_SERVERS_CONFIG)) Headgate.drain(id, Duration.ofSeconds(20));
-            System.out.println("{\"type\":\"stop\",\"activeTasks\":" + activeTasks + "}");
+            long startMs = System.currentTimeMillis();
+            if (isDirect) Headgate.drain(applicationId, drainTimeout);
+            System.out.println("{\"type\":\"stop\",\"activeTasks\":" + activeTasks + ",\"drainMs\":" + (System.currentTimeMillis() - startMs) + "}");
             streams.close(Duration.ofSeconds(20));
         }));
         System.out.println("{\"type\":\"start\"}");
@@ -78,6 +89,8 @@ public class PodApplication {
             long count = Objects.requireNonNullElse(store.get(record.key()), 0L) + 1;
             store.put(record.key(), count);
             long offset = context().recordMetadata().orElseThrow().offset();
+            if (HAS_LARGE_STATE && offset < FILLING_RECORDS)
+                for (int key = 0; key < KEYS_PER_RECORD; key++) store.put(offset + "-" + key, 0L);
             context().forward(record.withValue("\"offset\":" + offset + ",\"count\":" + count));
         }
     }
@@ -85,6 +98,10 @@ public class PodApplication {
     static class Restorations implements StateRestoreListener, StandbyUpdateListener {
         static void report(TopicPartition partition, long offset) {
             System.out.println("{\"type\":\"restore\",\"partition\":\"" + partition + "\",\"offset\":" + offset + "}");
+        }
+
+        static void throttle(long records) {
+            if (HAS_LARGE_STATE) Utils.sleep(records / RESTORED_PER_MS);
         }
 
         public void onRestoreStart(TopicPartition partition, String store, long start, long end) {
@@ -95,8 +112,8 @@ public class PodApplication {
         public void onRestoreEnd(TopicPartition partition, String store, long total) { activeTasks.decrementAndGet(); }
         public void onRestoreSuspended(TopicPartition partition, String store, long total) { activeTasks.decrementAndGet(); }
         public void onUpdateStart(TopicPartition partition, String store, long start) { report(partition, start); }
-        public void onBatchRestored(TopicPartition partition, String store, long offset, long records) {}
-        public void onBatchLoaded(TopicPartition partition, String store, TaskId task, long offset, long records, long end) {}
+        public void onBatchRestored(TopicPartition partition, String store, long offset, long records) { throttle(records); }
+        public void onBatchLoaded(TopicPartition partition, String store, TaskId task, long offset, long records, long end) { throttle(records); }
         public void onUpdateSuspended(TopicPartition partition, String store, long offset, long end, SuspendReason reason) {}
     }
 }

@@ -62,8 +62,8 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
   });
 
   it('deploys both examples', async () => {
-    await follow('zero-downtime', 'groups config payments');
-    await follow('zero-downtime', 'direct-application.yaml');
+    await follow('zero-downtime', 'streams.num.standby.replicas');
+    await follow('applications', 'direct-application.yaml');
     await follow('zero-downtime', 'orders-drain');
     await Promise.all(APPLICATIONS.map((id) => progress.catchUp(id, 0)));
     await settle('headgate');
@@ -187,10 +187,11 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
     console.log(`      longest wait: ${(waitMs / 1_000).toFixed(1)} s in direct mode`);
   });
 
-  it('stops the applications within a minute without Headgate, and logs why the drain failed', async () => {
+  it('stops the applications within a minute without Headgate, as the manual says, and logs why the hook failed', async () => {
     const startMs = Date.now();
     await cluster.shell(`
-      kubectl scale deployment orders payments --replicas=0
+      kubectl scale deployment orders --replicas=0
+      ${commandsOf('zero-downtime', '--grace-period')}
       kubectl wait --for=delete pod --selector 'app in (orders, payments)' --timeout=60s`);
     console.log(`      stopped after ${Math.round((Date.now() - startMs) / 1_000)} s`);
     const failures = cluster.logs

@@ -9,7 +9,7 @@ const TIMEOUT_MS = 240_000;
 /** A line of PodApplication.java or PodTraffic.java. */
 export type PodEvent = { readonly pod: string; readonly atMs: number } & (
   | { readonly type: 'ready' | 'start' }
-  | { readonly type: 'stop'; readonly activeTasks: number }
+  | { readonly type: 'stop'; readonly activeTasks: number; readonly drainMs: number }
   | { readonly type: 'restore'; readonly partition: string; readonly offset: number }
   | {
       readonly type: 'output';
