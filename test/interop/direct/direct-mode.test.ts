@@ -55,7 +55,7 @@ describe('direct mode on Kafka 3.9, with Kafka Streams 4.4 and 4.2', () => {
     [
       'without the wrapper',
       { '__internal.consumer.wrapper__': null },
-      /Set __internal.consumer.wrapper__=/,
+      /Call Headgate.configure.* or set __internal.consumer.wrapper__=/,
     ],
     [
       'without the supplier',
