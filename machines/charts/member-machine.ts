@@ -7,6 +7,21 @@ import type { Transition } from './transitions.ts';
 
 export type { MemberAction, RemovalEvent };
 
+/**
+ * The removals that Headgate adds to KIP-1071, so that a dead member does not keep its tasks for its
+ * whole session. The public event types omit them, because a program may switch over those types.
+ */
+export type EarlyRemovalEvent =
+  | { readonly type: 'DISCONNECTED' }
+  | { readonly type: 'SILENT' }
+  | {
+      readonly type: 'REPLACED';
+      /** Set if the member has closed its connection without leaving. */
+      readonly hasCrashed?: true;
+      /** Set if the successor keeps the member's tasks and endpoint, as a static member does. */
+      readonly isInherited?: true;
+    };
+
 const REVOKE = ['revokeTasks', 'startRebalanceTimer'] as const;
 const ASSIGN = ['advanceEpoch', 'assignTasks'] as const;
 const REMOVE = { target: 'removed', actions: 'removeMember' } as const;
@@ -15,6 +30,9 @@ const REMOVALS = {
   LEAVE: { ...REMOVE, description: 'left the group' },
   FENCED: { ...REMOVE, description: 'was fenced' },
   SESSION_EXPIRED: { ...REMOVE, description: 'session expired' },
+  DISCONNECTED: { ...REMOVE, description: 'crashed' },
+  SILENT: { ...REMOVE, description: 'fell silent' },
+  REPLACED: { ...REMOVE, description: 'was replaced' },
 } as const;
 
 /**
@@ -23,10 +41,10 @@ const REMOVALS = {
  *
  * A static member keeps its state during a temporary leave, and its replacement inherits it.
  * Epochs and task sets are stored in the member's records, not in the machine. `reconcile`,
- * `rebalanceTimerEffect` and `handleRemovalEvent` execute the actions.
+ * `rebalanceTimerEffect` and `removeMember` execute the actions.
  */
 export const memberMachine = setup({
-  types: { events: {} as MemberEvent },
+  types: { events: {} as MemberEvent | EarlyRemovalEvent },
   guards: {
     revocationIsPending: ({ event }) => event.type === 'HEARTBEAT' && !event.revocationConfirmed,
     mustRevoke: ({ event }) => event.type === 'HEARTBEAT' && event.mustRevoke,
@@ -146,7 +164,7 @@ export function heartbeatTransition(
 /** Returns the actions to execute for any other event, or none if the state does not handle it. */
 export function memberActions(
   current: MemberState,
-  event: Exclude<MemberEvent, HeartbeatEvent>,
+  event: Exclude<MemberEvent, HeartbeatEvent> | EarlyRemovalEvent,
 ): readonly MemberAction[] {
   return (
     stepWithActions<MemberState, MemberAction>(memberMachine, current, event)?.actions ?? NO_ACTIONS

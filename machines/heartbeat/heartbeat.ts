@@ -9,11 +9,8 @@ import { ownedTasks } from '../membership/owned.ts';
 import { removePredecessor } from '../membership/predecessor.ts';
 import { dropDuplicateReplicas } from '../membership/process-change.ts';
 import { handleRemovalEvent } from '../membership/remove-member.ts';
-import {
-  hasTemporarilyLeft,
-  replaceMember,
-  resumeStaticMember,
-} from '../membership/static-member.ts';
+import { replaceMember } from '../membership/replace-member.ts';
+import { hasTemporarilyLeft, resumeStaticMember } from '../membership/static-member.ts';
 import { copyMember } from '../model/copy.ts';
 import { newGroup, newMember, newTransientState } from '../model/empty.ts';
 import { ApiError, unreachable } from '../model/errors.ts';

@@ -6,7 +6,7 @@ import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../s
 import type { HeartbeatDecision } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { mayReturn } from '../topology/topology-return.ts';
-import { deleteMember } from './remove-member.ts';
+import { removeMember } from './remove-member.ts';
 import { hasTemporarilyLeft } from './static-member.ts';
 
 /**
@@ -43,7 +43,7 @@ export function removeReplacedCanary(
   const { instanceId, topology } = request;
   const newer = newerMembers(builder, request);
   if (!replaces(request, newer)) return undefined;
-  for (const { memberId } of newer) deleteMember(builder, memberId);
+  for (const { memberId } of newer) removeMember(builder, memberId, { type: 'REPLACED' });
   if (builder.group.members.size === 0) builder.updateTransient({ shutdownRequestedBy: undefined });
   return `Instance ${instanceId} came back with topology epoch ${topology?.epoch}, so the absent members of later epochs were removed`;
 }

@@ -130,7 +130,7 @@ export function decideSuspectCheck(
   if (obstacle === undefined) {
     watch(builder, { ...loss, suspect: undefined });
     const cause = `its process closed its connections and did not reconnect within ${disconnectTimeoutOf(settings)} ms`;
-    removeProcess(builder, memberIds, cause);
+    removeProcess(builder, memberIds, 'DISCONNECTED', cause);
   } else {
     if (suspect.obstacle === undefined) {
       builder.explain(

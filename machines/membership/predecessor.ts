@@ -14,7 +14,7 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import { abandonTransaction } from './abandoned-transaction.ts';
 import { disconnectTimeoutOf } from './closed-connections.ts';
-import { deleteMember } from './remove-member.ts';
+import { removeMember } from './remove-member.ts';
 import { leaveTemporarily } from './static-member.ts';
 
 /** Returns the disconnected classic members that have the process id of a streams member. */
@@ -49,7 +49,7 @@ export function removePredecessor(
 ): string[] {
   const [predecessor] = findPredecessors(builder.group, successor, disconnectedMemberIds);
   if (predecessor === undefined) return supersedeThread(builder, successor, client);
-  deleteMember(builder, predecessor.memberId);
+  removeMember(builder, predecessor.memberId, { type: 'REPLACED' });
   return [`it replaces classic member ${predecessor.memberId} of the same process`];
 }
 
@@ -75,8 +75,7 @@ function supersedeThread(builder: DecisionBuilder, successor: Member, client: Cl
     else builder.addEffect({ type: 'armPredecessor', memberId, silenceMs });
   }
   if (closedId === undefined) return [];
-  abandonTransaction(builder, builder.member(closedId));
-  deleteMember(builder, closedId);
+  removeMember(builder, closedId, { type: 'REPLACED', hasCrashed: true });
   return [`it replaces ${closedId}, whose process has restarted`];
 }
 

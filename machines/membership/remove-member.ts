@@ -1,4 +1,14 @@
-import { memberActions, type RemovalEvent } from '../charts/member-machine.ts';
+/**
+ * The one path by which a member is removed from a group. The table in
+ * docs/architecture.md#removal-of-a-member says who sends each event, and on what evidence.
+ */
+
+import {
+  type EarlyRemovalEvent,
+  memberActions,
+  type RemovalEvent,
+} from '../charts/member-machine.ts';
+import type { Member } from '../model/member.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
 import { extensionTombstones, memberTombstones } from '../state/tombstones.ts';
@@ -9,7 +19,37 @@ import { forgetMember } from './forget-member.ts';
 import { sendMigrationEvent } from './migration-phase.ts';
 
 /**
- * Sends an event to the member machine and executes its `removeMember` action.
+ * Sends an event to the member machine and executes its `removeMember` action. The caller bumps the
+ * group epoch, because a decision bumps it only once, however many members it removes or adds.
+ *
+ * @returns Whether the member was removed.
+ */
+export function removeMember(
+  builder: DecisionBuilder,
+  memberId: string,
+  event: RemovalEvent | EarlyRemovalEvent,
+): boolean {
+  const member = builder.member(memberId);
+  if (!memberActions(member.state, event).includes('removeMember')) return false;
+  const hasLeft = event.type === 'LEAVE';
+  const isInherited = event.type === 'REPLACED' && event.isInherited === true;
+  if (hasLeft) vouchForThreads(builder, member);
+  if (mayHaveOpenTransaction(event)) abandonTransaction(builder, member);
+  // After an expired session, the group has already waited long enough for the process.
+  if (event.type !== 'SESSION_EXPIRED' && !isInherited) awaitReturn(builder, member);
+  const mark = builder.group.drainMarks.get(memberId);
+  deleteMember(builder, member);
+  if (member.userEndpoint !== null && builder.context.behaviour.mergeEndpoints && !isInherited)
+    builder.updateTransient({ endpointEpoch: builder.transient.endpointEpoch + 1 });
+  // A draining process may be alive, and must then get no tasks when it rejoins. A restart ends a drain.
+  if (mark !== undefined && event.type !== 'REPLACED')
+    recordDeparture(builder, member, mark, hasLeft);
+  return true;
+}
+
+/**
+ * Removes one member and bumps the group epoch. The assignor runs on a later heartbeat. An empty
+ * group has nothing to assign, so its assignment epoch advances immediately.
  *
  * @param reason The journal text for the removal.
  * @returns Whether the member was removed.
@@ -20,57 +60,33 @@ export function handleRemovalEvent(
   event: RemovalEvent,
   reason: string,
 ): boolean {
-  const member = builder.member(memberId);
-  if (!memberActions(member.state, event).includes('removeMember')) return false;
-  const hasLeft = event.type === 'LEAVE';
-  if (hasLeft) vouchForThreads(builder, member);
-  // A member that leaves or is fenced has just sent a request, so it can end its own transaction.
-  else if (event.type !== 'FENCED') abandonTransaction(builder, member);
-  const mark = builder.group.drainMarks.get(memberId);
-  removeMember(builder, memberId, reason, event.type !== 'SESSION_EXPIRED');
-  if (mark !== undefined) recordDeparture(builder, member, mark, hasLeft);
-  return true;
-}
-
-/**
- * Deletes the member and bumps the group epoch. The assignor runs on a later heartbeat. An empty
- * group has nothing to assign, so its assignment epoch advances immediately.
- */
-function removeMember(
-  builder: DecisionBuilder,
-  memberId: string,
-  reason: string,
-  mayReturn: boolean,
-): void {
-  const { groupId } = builder.group;
-  deleteMember(builder, memberId, mayReturn);
+  if (!removeMember(builder, memberId, event)) return false;
   bumpGroupEpoch(builder, [reason]);
-  const { group } = builder;
-  if (group.members.size === 0) {
+  const { groupId, groupEpoch, members } = builder.group;
+  if (members.size === 0) {
     builder.write({
       type: 'targetMetadata',
       groupId,
-      value: { assignmentEpoch: group.groupEpoch, assignmentTimestampMs: 0 },
+      value: { assignmentEpoch: groupEpoch, assignmentTimestampMs: 0 },
     });
     sendMigrationEvent(builder, { type: 'EMPTIED' }, { reason: 'The group is empty' });
     builder.updateTransient({ shutdownRequestedBy: undefined });
   }
+  return true;
 }
 
 /**
- * Deletes the member's records and transient state. The caller must bump the group epoch.
- *
- * @param mayReturn False if the group has already waited for the member's whole session.
+ * Whether the member may leave a transaction behind. A member that leaves or is fenced has just sent a
+ * request, so it can end its own transaction.
  */
-export function deleteMember(builder: DecisionBuilder, memberId: string, mayReturn = true): void {
-  const { behaviour } = builder.context;
-  const member = builder.member(memberId);
-  const { groupId } = builder.group;
-  if (mayReturn) awaitReturn(builder, member);
+function mayHaveOpenTransaction(event: RemovalEvent | EarlyRemovalEvent): boolean {
+  if (event.type === 'REPLACED') return event.hasCrashed === true;
+  return event.type !== 'LEAVE' && event.type !== 'FENCED';
+}
+
+/** Deletes the member's records, transient state and timers. */
+function deleteMember(builder: DecisionBuilder, { memberId }: Member): void {
   for (const record of extensionTombstones(builder.group, memberId)) builder.write(record);
-  for (const record of memberTombstones(groupId, memberId)) builder.write(record);
+  for (const record of memberTombstones(builder.group.groupId, memberId)) builder.write(record);
   forgetMember(builder, memberId);
-  if (member.userEndpoint !== null && behaviour.mergeEndpoints) {
-    builder.updateTransient({ endpointEpoch: builder.transient.endpointEpoch + 1 });
-  }
 }

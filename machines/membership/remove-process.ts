@@ -12,9 +12,7 @@ import { ASSIGNMENT_MARGIN_MS, SUSPECT_CHECK_INTERVAL_MS } from '../model/timing
 import type { DueRemoval } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
-import { abandonTransaction } from './abandoned-transaction.ts';
-import { recordDeparture } from './drain-succession.ts';
-import { deleteMember } from './remove-member.ts';
+import { removeMember } from './remove-member.ts';
 import { tasksWithoutStandby } from './standby-lag.ts';
 
 /** `text` is a clause that follows "because". */
@@ -94,17 +92,11 @@ export function intervalUntilRemovalMs(
 export function removeProcess(
   builder: DecisionBuilder,
   memberIds: readonly string[],
+  type: 'DISCONNECTED' | 'SILENT',
   cause: string,
 ): void {
   const { settings, behaviour } = builder.context;
-  for (const memberId of memberIds) {
-    const member = builder.member(memberId);
-    const mark = builder.group.drainMarks.get(memberId);
-    abandonTransaction(builder, member);
-    deleteMember(builder, memberId);
-    // The process may be alive, and must then get no tasks when it rejoins.
-    if (mark !== undefined) recordDeparture(builder, member, mark, false);
-  }
+  for (const memberId of memberIds) removeMember(builder, memberId, { type });
   bumpGroupEpoch(
     builder,
     memberIds.map((memberId) => `${memberId} was removed because ${cause}`),

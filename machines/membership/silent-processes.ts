@@ -105,7 +105,12 @@ export function decideSilenceCheck(
   explainObstacles(builder, obstacles, watch.obstacles);
   schedule(builder, { ...watch, obstacles, removal: nextRemoval(builder, suspects) });
   if (removedIds.length > 0)
-    removeProcess(builder, removedIds, `its process was silent for ${watch.timeoutMs} ms`);
+    removeProcess(
+      builder,
+      removedIds,
+      'SILENT',
+      `its process was silent for ${watch.timeoutMs} ms`,
+    );
   return builder.build(NO_RESPONSE);
 }
 

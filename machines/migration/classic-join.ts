@@ -4,7 +4,8 @@ import {
   rejectIfFrozen,
   sendMigrationEvent,
 } from '../membership/migration-phase.ts';
-import { hasTemporarilyLeft, replaceMember } from '../membership/static-member.ts';
+import { replaceMember } from '../membership/replace-member.ts';
+import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import { newMember } from '../model/empty.ts';
 import { ApiError, invariant } from '../model/errors.ts';
 import type { Group, GroupEntry } from '../model/group.ts';

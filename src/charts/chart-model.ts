@@ -53,6 +53,9 @@ const LEGACY_NAMES: Readonly<Record<string, string>> = {
   FENCED: 'REMOVED',
   SESSION_EXPIRED: 'REMOVED',
   REBALANCE_TIMEOUT: 'REMOVED',
+  DISCONNECTED: 'REMOVED',
+  SILENT: 'REMOVED',
+  REPLACED: 'REMOVED',
   membersAreReconciling: 'membersAreMoving',
   revocationIsPending: 'hasNotLetGo',
 };

@@ -15,6 +15,7 @@ import { rebalanceTimeline } from '../../../src/history/rebalances.ts';
 import { TimeSlicer } from '../../../src/lib/time-slicer.ts';
 import type { Pruned } from '../../../src/store/journal/pruned-entries.ts';
 import { RecordedGroup, twoMembers } from '../../history/recorded-group.ts';
+import { startGroup } from '../../support/actors/threaded-group.ts';
 import { topologyOf } from '../../support/machines/group-fixture.ts';
 import { SimulatedMember } from '../../support/machines/simulated-member.ts';
 
@@ -108,16 +109,39 @@ describe('the transitions of an event', () => {
     ]);
   });
 
-  it('name no event for a static member that is replaced', async () => {
+  it('name the replacement of a static member', async () => {
     const group = await twoMembers({ instanceId: 'i' });
     await group.stop(2, { memberEpoch: -2, instanceId: 'i' });
     await group.join(2, { instanceId: 'i' });
     const event = group.entries.findLastIndex(({ cause }) => cause === 'join');
     expect((await stepsAt(group, event)).slice(1)).to.deep.equal([
-      'stable removed without an event',
+      'stable REPLACED [] removed / removeMember',
       'null stable without an event',
     ]);
   });
+
+  for (const type of ['DISCONNECTED', 'SILENT', 'REPLACED']) {
+    it(`name the event ${type}, which the member machine got`, async () => {
+      const threads = await startGroup();
+      if (type === 'SILENT')
+        await threads.changeSettings({ takeoverTimeoutMs: 4_000, heartbeatIntervalMs: 1_000 });
+      await threads.run(1_000);
+      const taken: string[] = [];
+      observeTransitions(memberMachine, (transition) => taken.push(notation(transition)));
+      await threads.close('a1');
+      if (type === 'REPLACED') threads.add('a2', 'a1');
+      await threads.run(11_000);
+      const { entries } = threads;
+      const event = entries.findIndex(({ events }) =>
+        events?.some((e) => e.type === 'memberRemoved'),
+      );
+      const shown = await stepsAt(await RecordedGroup.start(), event, entries);
+      for (const steps of [taken, shown])
+        expect(steps.filter((text) => text.includes('removed'))).to.deep.equal([
+          `stable ${type} [] removed / removeMember`,
+        ]);
+    });
+  }
 
   it('include those of a takeover that an earlier release recorded', async () => {
     const file = 'test/compatibility/fixtures/ee3d0091/gateway-level.json';

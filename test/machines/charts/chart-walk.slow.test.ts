@@ -2,9 +2,11 @@ import { expect } from 'chai';
 import { type Chart, charts } from '../../../machines/charts/index.ts';
 import { observeTransitions } from '../../../machines/charts/step.ts';
 import { transitionsOf } from '../../../machines/charts/transitions.ts';
+import { removeMember } from '../../../machines/membership/remove-member.ts';
 import { emptyGroupEntry } from '../../../machines/model/empty.ts';
 import type { MemberState } from '../../../machines/model/member.ts';
 import { apply } from '../../../machines/state/apply.ts';
+import { DecisionBuilder } from '../../../machines/state/decision-builder.ts';
 import { arrangeChart } from '../../../src/charts/chart-drawing.ts';
 import { readChartModel } from '../../../src/charts/chart-model.ts';
 import { PLANS } from '../../model/plans.ts';
@@ -193,11 +195,19 @@ function removeInEveryState(): void {
     (fixture) => fixture.heartbeat('A', 'told', { with: { memberEpoch: 99 } }),
     (fixture) => fixture.coordinator.fire('session A'),
   ];
+  // The evidence for these events needs connections and timers, which only a shard has.
+  const earlyRemovals = ['DISCONNECTED', 'SILENT', 'REPLACED'] as const;
   for (const state of ['stable', 'unrevokedTasks', 'unreleasedTasks', 'unknown'] as const) {
     for (const remove of removals) {
       const fixture = groupWithMemberIn(state);
       remove(fixture);
       expect(fixture.coordinator.entry.group?.members.has('A'), state).to.equal(false);
+    }
+    for (const type of earlyRemovals) {
+      const { coordinator } = groupWithMemberIn(state);
+      const builder = new DecisionBuilder(coordinator.entry, coordinator.context());
+      removeMember(builder, 'A', { type });
+      expect(builder.hasMember('A'), `${state} ${type}`).to.equal(false);
     }
   }
 }

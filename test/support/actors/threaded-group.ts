@@ -95,6 +95,7 @@ export async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Option
     log,
     threadOf,
     aborts,
+    entries,
     /** The lag that every replica reports, by partition. */
     lagOf: (_partition: number): number => 0,
     reportsEnds: true,

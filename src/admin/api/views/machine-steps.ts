@@ -5,14 +5,17 @@
 
 import type { DecisionCause, JournalEntry } from '../../../../actors/ports.ts';
 import { charts } from '../../../../machines/charts/index.ts';
-import type { RemovalEvent } from '../../../../machines/charts/machines-api.d.ts';
+import type {
+  EarlyRemovalEvent,
+  RemovalEvent,
+} from '../../../../machines/charts/member-machine.ts';
 import { type DefinedTransition, definitionOf } from '../../../charts/chart-definition.ts';
 import { readChartModel } from '../../../charts/chart-model.ts';
 import type { StateChange } from '../../../history/machine-events.ts';
 import type { Moment } from '../../../history/moment.ts';
 
 export type MachineStep = StateChange & {
-  /** Null if the coordinator created or deleted the member without sending an event. */
+  /** Null if the member was created, or was deleted together with its group. */
   readonly transition: DefinedTransition | null;
 };
 
@@ -20,13 +23,16 @@ const DEFINITIONS = new Map(
   charts.map((chart) => [chart.name, definitionOf(readChartModel(chart))]),
 );
 
-/** Any other decision that removes a member does so without the member machine. */
-const REMOVAL_EVENTS: Partial<Record<DecisionCause, RemovalEvent['type']>> = {
+/** The event with which each kind of decision removes a member. */
+const REMOVAL_EVENTS: Partial<Record<DecisionCause, (RemovalEvent | EarlyRemovalEvent)['type']>> = {
+  join: 'REPLACED',
   leave: 'LEAVE',
   heartbeat: 'FENCED',
   migration: 'FENCED',
   'session expired': 'SESSION_EXPIRED',
   'process restarted': 'SESSION_EXPIRED',
+  'connection closed': 'DISCONNECTED',
+  'process silent': 'SILENT',
   'rebalance timed out': 'REBALANCE_TIMEOUT',
 };
 

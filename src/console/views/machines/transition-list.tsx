@@ -108,10 +108,9 @@ export function eventType({ event, trigger }: DefinedTransition): string {
   return trigger.kind === 'after' ? `after ${trigger.delay}` : `${trigger.actor} ${trigger.kind}`;
 }
 
-function withoutEvent({ machine, to, removal }: MachineStep): string {
+function withoutEvent({ machine, to }: MachineStep): string {
   if (machine !== 'member') return 'the phase changed with the deletion or creation of the group';
-  if (to !== 'removed') return 'the member starts in this state';
-  return removal === 'disconnected' || removal === 'silent'
-    ? `the coordinator deletes the members of a ${removal} process directly`
-    : 'the coordinator deletes the member directly';
+  return to === 'removed'
+    ? 'the member is deleted with its group'
+    : 'the member starts in this state';
 }
