@@ -20,7 +20,7 @@ import {
   STREAM_THREAD,
   type ThreadIdentity,
 } from '../model/stream-thread.ts';
-import { isWithin, REPLACEMENT_MS } from '../model/timing.ts';
+import { isWithin, REPLACEMENT_JOIN_MS } from '../model/timing.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { markedProcesses } from '../state/draining.ts';
 import { membersOfProcess } from '../state/process-members.ts';
@@ -108,7 +108,7 @@ function inheritMark(builder: DecisionBuilder, instance: ThreadIdentity): void {
   );
   if (threads.length === 0) return;
   const isReplacementDue = departures.some(
-    ({ mayHaveFailed, atMs }) => mayHaveFailed && context.nowMs - atMs < REPLACEMENT_MS,
+    ({ mayHaveFailed, atMs }) => mayHaveFailed && context.nowMs - atMs < REPLACEMENT_JOIN_MS,
   );
   // A thread keeps its member id when it rejoins after a timeout.
   const isSameThread = threads.some(({ memberId }) => group.drainDepartures.has(memberId));

@@ -37,7 +37,7 @@ type OverdueProcess = {
 };
 
 const NO_RESPONSE = { kind: 'response', value: undefined } as const;
-const NONE_OVERDUE = { overdueIds: new Set<string>(), calmMs: 0 };
+const NONE_OVERDUE = { overdueIds: new Set<string>(), msUntilOverdue: 0 };
 const LAPSE = 'Headgate stalled or its clock was set';
 const NO_OBSTACLES: SilenceWatch['obstacles'] = new Map();
 /** While no process is about to be overdue, checks are skipped for up to this long. */
@@ -52,9 +52,9 @@ const OVERLAP_MS = 100;
 export function recordAcceptance(builder: DecisionBuilder, memberId: string): void {
   const period = currentWatch(builder)?.period;
   if (period === undefined) return;
-  const { heardIn, extendedAtMs } = builder.transientOf(memberId);
-  if (heardIn !== period || extendedAtMs !== undefined)
-    builder.updateMemberTransient(memberId, { heardIn: period, extendedAtMs: undefined });
+  const { lastHeartbeatPeriod, extendedAtMs } = builder.transientOf(memberId);
+  if (lastHeartbeatPeriod !== period || extendedAtMs !== undefined)
+    builder.updateMemberTransient(memberId, { lastHeartbeatPeriod: period, extendedAtMs: undefined });
 }
 
 /** Exempts every process until its next heartbeat. `disturbance` is a clause that follows "since". */
@@ -75,11 +75,11 @@ export function decideSilenceCheck(
   if (current !== entry.transient.silenceWatch) return builder.build(NO_RESPONSE);
   // The heartbeats of classic members follow their own interval, and are not recorded.
   const migration = isMigrating(entry.group) ? 'the group was migrating' : undefined;
-  const { overdueIds, calmMs } = migration ? NONE_OVERDUE : findOverdue(builder, reachability);
+  const { overdueIds, msUntilOverdue } = migration ? NONE_OVERDUE : findOverdue(builder, reachability);
   const disturbance = migration ?? findDisturbance(builder, current, overdueIds.size, reachability);
   const watch = disturbance === undefined ? current : disturb(current, disturbance);
   if (overdueIds.size === 0) {
-    const skippedMs = disturbance === undefined ? calmMs : 0;
+    const skippedMs = disturbance === undefined ? msUntilOverdue : 0;
     schedule(builder, { ...watch, obstacles: NO_OBSTACLES, removal: undefined }, skippedMs);
     return builder.build(NO_RESPONSE);
   }
@@ -187,16 +187,16 @@ function schedule(
 function findOverdue(
   builder: DecisionBuilder,
   { silenceMs }: Reachability,
-): { readonly overdueIds: ReadonlySet<string>; readonly calmMs: number } {
+): { readonly overdueIds: ReadonlySet<string>; readonly msUntilOverdue: number } {
   const { nowMs, settings } = builder.context;
   const allowedMs = INTERVALS.overdue * settings.heartbeatIntervalMs;
   const overdueIds = new Set<string>();
-  let calmMs = allowedMs;
+  let msUntilOverdue = allowedMs;
   for (const [processId, memberIds] of builder.group.processMembers.entries()) {
     let remainingMs = 0;
     for (const memberId of memberIds) {
-      const { heardIn, extendedAtMs } = builder.transientOf(memberId);
-      if (heardIn === undefined) continue;
+      const { lastHeartbeatPeriod, extendedAtMs } = builder.transientOf(memberId);
+      if (lastHeartbeatPeriod === undefined) continue;
       const retryMs =
         extendedAtMs === undefined
           ? allowedMs
@@ -204,9 +204,9 @@ function findOverdue(
       remainingMs = Math.max(remainingMs, Math.min(allowedMs - silenceMs(memberId), retryMs));
     }
     if (remainingMs === 0) overdueIds.add(processId);
-    calmMs = Math.min(calmMs, remainingMs);
+    msUntilOverdue = Math.min(msUntilOverdue, remainingMs);
   }
-  return { overdueIds, calmMs };
+  return { overdueIds, msUntilOverdue };
 }
 
 /** Such a process may be cut off, so it is no heir even if it is not overdue yet. */
@@ -245,12 +245,12 @@ function examine(
   const states = members.map(({ memberId }) => builder.transientOf(memberId));
   const sessionSilenceMs = Math.min(...members.map(({ memberId }) => silenceMs(memberId)));
   const remainingMs = timeoutMs - Math.ceil(sessionSilenceMs);
-  const isHeard = states.some(({ heardIn }) => heardIn === period);
+  const isHeard = states.some(({ lastHeartbeatPeriod }) => lastHeartbeatPeriod === period);
   const isExtended =
     remainingMs > 0 && states.some(({ extendedAtMs = nowMs }) => nowMs - extendedAtMs >= timeoutMs);
   // A process that has not been heard yet may still be on a longer heartbeat interval.
   const mayBeIdle =
-    !states.some(({ heardIn }) => heardIn?.startedAtMs === period.startedAtMs) &&
+    !states.some(({ lastHeartbeatPeriod }) => lastHeartbeatPeriod?.startedAtMs === period.startedAtMs) &&
     nowMs - period.startedAtMs < timeoutMs + flooredIntervalMs(settings);
   const isDue = (remainingMs <= 0 || isExtended) && !mayBeIdle;
   const findDoubt = (): string | undefined => {

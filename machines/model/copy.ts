@@ -134,7 +134,7 @@ export function copyMemberTransient(
     heartbeatVersion: state.heartbeatVersion,
     connection: state.connection,
     heard: state.heard,
-    heardIn: state.heardIn,
+    lastHeartbeatPeriod: state.lastHeartbeatPeriod,
     extendedAtMs: state.extendedAtMs,
     unconfirmedConnectionId: state.unconfirmedConnectionId,
     successorConnectionIds: state.successorConnectionIds,

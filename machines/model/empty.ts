@@ -85,7 +85,7 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   heartbeatVersion: undefined,
   connection: undefined,
   heard: undefined,
-  heardIn: undefined,
+  lastHeartbeatPeriod: undefined,
   extendedAtMs: undefined,
   unconfirmedConnectionId: undefined,
   successorConnectionIds: undefined,

@@ -33,7 +33,7 @@ export const DISTURBING_DELAY_MS = 1_000;
 /** A busy client's heartbeat, or the close of a killed JVM's connections, can be this late. */
 const CLIENT_DELAY_MS = 2_500;
 /** A replacement thread joins within this time of the failed thread's leave. A new JVM takes longer. */
-export const REPLACEMENT_MS = 1_000;
+export const REPLACEMENT_JOIN_MS = 1_000;
 
 /**
  * At least this much of the initial delay remains after a wait in the gateway is subtracted, so that

@@ -48,7 +48,7 @@ export type MemberTransientState = {
   readonly onShortInterval: boolean;
   readonly heard?: RecordedHeartbeat | undefined;
   /** The period of the last accepted heartbeat, if the group has a takeover timeout. */
-  readonly heardIn?: CalmPeriod | undefined;
+  readonly lastHeartbeatPeriod?: CalmPeriod | undefined;
   /** Wall-clock time at which the session was first extended since then, by anything else. */
   readonly extendedAtMs?: number | undefined;
   /** Present once a classic member has sent JoinGroup. */
