@@ -10,7 +10,7 @@ import { isEpochUnconfirmed } from '../membership/epoch.ts';
 import { ownedTasks } from '../membership/owned.ts';
 import { rebalanceTimerEffect } from '../membership/rebalance-timer.ts';
 import { intervalUntilRemovalMs } from '../membership/remove-process.ts';
-import { recordAcceptance } from '../membership/silent-processes.ts';
+import { recordAcceptance } from '../membership/silence-watch.ts';
 import { resumeStaticMember } from '../membership/static-member.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
@@ -155,7 +155,7 @@ function chooseInterval(
   const heartbeatIntervalMs = Math.min(
     remainingIntervalMs(builder, request, statuses),
     intervalUntilRemovalMs(builder, member, transient.connectionLoss?.suspect),
-    intervalUntilRemovalMs(builder, member, transient.silenceWatch?.removal),
+    intervalUntilRemovalMs(builder, member, transient.silenceWatch?.findings.removal),
   );
   const { protectsHandovers } = context.behaviour.placement;
   const expectsTasks =

@@ -10,7 +10,7 @@
 import { isOverdue } from '../handover/receivers.ts';
 import { ownedTasks } from '../membership/owned.ts';
 import { findSupersededMembers, releaseCrashedHolder } from '../membership/predecessor.ts';
-import { recordDisturbance } from '../membership/silent-processes.ts';
+import { recordDisturbance } from '../membership/silence-watch.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import { LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';

@@ -12,6 +12,7 @@ import type { GroupEntry } from '../model/group.ts';
 import { NOTE } from '../model/line-facts.ts';
 import { isClosedByClient } from '../model/presence.ts';
 import type { GroupSettings } from '../model/settings.ts';
+import { NO_TASKS } from '../model/tasks.ts';
 import {
   hasMissedHeartbeat,
   INTERVALS,
@@ -25,8 +26,9 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import { isFrozen } from './migration-phase.ts';
-import { findCosts, findHeirs, removeProcess } from './remove-process.ts';
+import { findHeirs, findUnprotectedTasks, removeProcess } from './remove-process.ts';
 import { hasTemporarilyLeft } from './static-member.ts';
+import { findTaskObstacle, type Obstacle } from './takeover-obstacles.ts';
 
 /** The end of a connection on which a member has sent heartbeats. */
 export type ClosedConnection = {
@@ -118,15 +120,23 @@ export function decideSuspectCheck(
   const deadlineMs =
     suspect.deadlineMs + (Math.abs(lateMs) > SUSPECT_CHECK_INTERVAL_MS ? lateMs : 0);
   const members = memberIds.map((memberId) => builder.member(memberId));
-  // This starts early, so that the changelogs that it needs are measured by the deadline.
+  // The tasks are examined before the deadline too, so that their changelogs are measured by then.
   const isNear = deadlineMs - nowMs <= MEASUREMENT_LEAD_MS;
-  const [cost] = isNear ? findCosts(builder, [members], (id) => id !== loss.processId) : [];
+  const unprotected = isNear
+    ? findUnprotectedTasks(builder, members, (id) => id !== loss.processId)
+    : NO_TASKS;
   if (nowMs < deadlineMs) {
     watch(builder, { ...loss, suspect: { ...suspect, deadlineMs } });
     return builder.build(NO_RESPONSE);
   }
-  const doubt = findDoubt(builder, loss.processId, { ...suspect, memberIds }, reachability);
-  const obstacle = doubt ?? cost?.text;
+  const text = findConnectionObstacle(
+    builder,
+    loss.processId,
+    { ...suspect, memberIds },
+    reachability,
+  );
+  const obstacle: Obstacle | undefined =
+    text === undefined ? findTaskObstacle({ members, unprotected }, builder) : { text };
   if (obstacle === undefined) {
     watch(builder, { ...loss, suspect: undefined });
     const cause = `its process closed its connections and did not reconnect within ${disconnectTimeoutOf(settings)} ms`;
@@ -134,11 +144,11 @@ export function decideSuspectCheck(
   } else {
     if (suspect.obstacle === undefined) {
       builder.explain(
-        `Process ${loss.processId} has disconnected but stays, because ${obstacle}`,
-        doubt === undefined && cost?.task ? { kind: 'note', tasks: [cost.task] } : NOTE,
+        `Process ${loss.processId} has disconnected but stays, because ${obstacle.text}`,
+        obstacle.task === undefined ? NOTE : { kind: 'note', tasks: [obstacle.task] },
       );
     }
-    watch(builder, { ...loss, suspect: { ...suspect, deadlineMs, obstacle } });
+    watch(builder, { ...loss, suspect: { ...suspect, deadlineMs, obstacle: obstacle.text } });
   }
   return builder.build(NO_RESPONSE);
 }
@@ -195,7 +205,7 @@ function findSuspect(
 }
 
 /** Returns why the suspect may be alive and merely unable to reconnect, if there is a reason. */
-function findDoubt(
+function findConnectionObstacle(
   builder: DecisionBuilder,
   processId: string,
   { memberIds, membersAtClose }: Suspect,

@@ -6,17 +6,15 @@
 import { startRun } from '../assignment/assignment-run.ts';
 import type { Group } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
-import { forEachTask, intersectTasks, taskKey, taskKeys, unionTasks } from '../model/task-list.ts';
+import { forEachTask, taskKey, unionTasks } from '../model/task-list.ts';
 import { NO_TASKS, type TaskList } from '../model/tasks.ts';
 import { ASSIGNMENT_MARGIN_MS, SUSPECT_CHECK_INTERVAL_MS } from '../model/timing.ts';
+import type { ConfiguredTopology } from '../model/topology.ts';
 import type { DueRemoval } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
 import { removeMember } from './remove-member.ts';
 import { tasksWithoutStandby } from './standby-lag.ts';
-
-/** `text` is a clause that follows "because". */
-export type Cost = { readonly text: string; readonly task?: string };
 
 /** Returns the processes with a replica of one of the members' active tasks. */
 export function findHeirs({ holders }: Group, members: readonly Member[]): ReadonlySet<string> {
@@ -31,38 +29,20 @@ export function findHeirs({ holders }: Group, members: readonly Member[]): Reado
 }
 
 /**
- * Returns, for each process, why a false removal would be expensive or a true one of little use. A fenced
- * exactly-once member wipes the state of all its active tasks, so each needs a replica that can take over.
+ * Returns the members' stateful active tasks that no other process could continue at once.
  *
- * @param processes The members of each process.
+ * @param mayInherit Whether a process is evidently alive, so that its replicas count.
  */
-export function findCosts(
+export function findUnprotectedTasks(
   builder: DecisionBuilder,
-  processes: readonly (readonly Member[])[],
+  members: readonly Member[],
   mayInherit: (processId: string) => boolean,
-): (Cost | undefined)[] {
+): TaskList {
   const { configured } = builder.transient;
-  if (configured === undefined || configured.problem !== undefined)
-    return processes.map(() => ({ text: 'the topology is not ready' }));
-  const statefulOf = (tasks: TaskList): TaskList =>
-    tasks.filter(({ subtopologyId }) =>
-      configured.subtopologies.some(
-        (entry) => entry.subtopologyId === subtopologyId && entry.stateful,
-      ),
-    );
-  const stateful = statefulOf(activeTasksOf(processes.flat()));
-  const unprotected =
-    stateful.length === 0
-      ? NO_TASKS
-      : tasksWithoutStandby(builder, configured, stateful, mayInherit);
-  return processes.map((members) => {
-    const active = activeTasksOf(members);
-    // Such a process has nothing to wipe, and its share of the target would hold up other moves.
-    if (active.length === 0) return undefined;
-    if (statefulOf(active).length === 0) return { text: 'its active tasks are all stateless' };
-    const [task] = taskKeys(intersectTasks(active, unprotected), 1);
-    return task === undefined ? undefined : { text: `task ${task} has no caught-up standby`, task };
-  });
+  const stateful = statefulTasksOf(members, configured);
+  if (stateful.length === 0 || configured === undefined || configured.problem !== undefined)
+    return stateful;
+  return tasksWithoutStandby(builder, configured, stateful, mayInherit);
 }
 
 /**
@@ -107,7 +87,19 @@ export function removeProcess(
   startRun(builder, configured, stored, undefined);
 }
 
-function activeTasksOf(members: readonly Member[]): TaskList {
+export function statefulTasksOf(
+  members: readonly Member[],
+  configured: ConfiguredTopology | undefined,
+): TaskList {
+  return activeTasksOf(members).filter(({ subtopologyId }) =>
+    configured?.subtopologies.some(
+      (entry) => entry.subtopologyId === subtopologyId && entry.stateful,
+    ),
+  );
+}
+
+/** Returns the members' active tasks, including those that they have yet to revoke. */
+export function activeTasksOf(members: readonly Member[]): TaskList {
   return members
     .flatMap(({ assigned, pendingRevocation }) => [assigned.active, pendingRevocation.active])
     .reduce<TaskList>(unionTasks, NO_TASKS);

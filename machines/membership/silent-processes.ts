@@ -1,67 +1,44 @@
 /**
- * Removes a process that has been silent for the takeover timeout, if caught-up standbys can take over
- * its tasks. A failed host closes no connection, so silence is the only evidence. See docs/protocol.md#takeovers.
+ * Removes a process that has been silent for the takeover timeout, so that its standbys take over long
+ * before its session ends. A failed host closes no connection, so silence is the only evidence. But a
+ * live process can be silent too, and its removal is an outage. In doubt, the session timeout applies.
  *
- * A false removal is an outage. A process that was silent across a disturbance may still be
- * reconnecting, and clients return many seconds apart, so only its session counts until it is heard again.
+ * - A process is *heard* when a heartbeat of one of its members is accepted. It is *overdue* after two
+ *   heartbeat intervals without one.
+ * - A *disturbance* is anything that can silence a live process, such as an unreachable broker or a
+ *   stall of Headgate. `findDisturbance` looks for one at every check.
+ * - An *obstacle* is a reason why a process stays beyond the timeout. `takeover-obstacles.ts` lists all.
+ * - A *suspect* is an overdue process whose silence has no other explanation than a failure.
+ * - The *heirs* of a process are the processes that have a replica of one of its active tasks.
+ *
+ * For example, the timeout is 4 s and the interval 1 s, and process A is last heard at 0 s. At 2 s it is
+ * overdue and a suspect, so its changelogs are measured and its heirs are asked for their offsets. At
+ * 4 s the heirs have shown that they are caught up, and all members of A are removed in one epoch. If a
+ * broker had been unreachable at 1 s, A might be reconnecting, and would stay.
  */
 
 import type { GroupEntry } from '../model/group.ts';
 import { NOTE } from '../model/line-facts.ts';
-import type { Member } from '../model/member.ts';
-import { isJavaClient } from '../model/presence.ts';
-import { isTakeoverInEffect } from '../model/takeover.ts';
-import {
-  DISTURBING_DELAY_MS,
-  flooredIntervalMs,
-  INTERVALS,
-  SUSPECT_CHECK_INTERVAL_MS,
-} from '../model/timing.ts';
-import type { DueRemoval, SilenceWatch, TakeoverObstacle } from '../model/transient-state.ts';
+import { DISTURBING_DELAY_MS, flooredIntervalMs, INTERVALS } from '../model/timing.ts';
+import type { DueRemoval, SilenceWatch } from '../model/transient-state.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
-import { membersOfProcess } from '../state/process-members.ts';
 import type { Reachability } from './closed-connections.ts';
 import { isMigrating } from './migration-phase.ts';
-import { findCosts, findHeirs, removeProcess } from './remove-process.ts';
-
-type OverdueProcess = {
-  readonly processId: string;
-  readonly members: readonly Member[];
-  /** The time until no session of its members has been extended for the timeout. */
-  readonly remainingMs: number;
-  /** Whether it would have been removed by now without a doubt or a cost. */
-  readonly isDue: boolean;
-  /** Why the process may be alive. */
-  readonly doubt: string | undefined;
-};
+import { measureSilence, msUntilOverdue, type ProcessSilence } from './process-silence.ts';
+import { findHeirs, findUnprotectedTasks, removeProcess } from './remove-process.ts';
+import {
+  currentWatch,
+  NO_FINDINGS,
+  recordDisturbance,
+  STALL,
+  scheduleCheck,
+} from './silence-watch.ts';
+import { findObstacle, isSuspect, type Obstacle } from './takeover-obstacles.ts';
 
 const NO_RESPONSE = { kind: 'response', value: undefined } as const;
-const NONE_OVERDUE = { overdueIds: new Set<string>(), msUntilOverdue: 0 };
-const LAPSE = 'Headgate stalled or its clock was set';
-const NO_OBSTACLES: SilenceWatch['obstacles'] = new Map();
-/** While no process is about to be overdue, checks are skipped for up to this long. */
-const IDLE_CHECK_INTERVAL_MS = 2_000;
-/** The periods of two checks overlap by this much, because they are measured on another clock. */
+/** Each check looks back this much further than to the previous one, because the server has another clock. */
 const OVERLAP_MS = 100;
-
-/**
- * Records an accepted heartbeat, and starts the checks if they are not running. The session timer
- * keeps its time, so an idle heartbeat changes no state.
- */
-export function recordAcceptance(builder: DecisionBuilder, memberId: string): void {
-  const period = currentWatch(builder)?.period;
-  if (period === undefined) return;
-  const { lastHeartbeatPeriod, extendedAtMs } = builder.transientOf(memberId);
-  if (lastHeartbeatPeriod !== period || extendedAtMs !== undefined)
-    builder.updateMemberTransient(memberId, { lastHeartbeatPeriod: period, extendedAtMs: undefined });
-}
-
-/** Exempts every process until its next heartbeat. `disturbance` is a clause that follows "since". */
-export function recordDisturbance(builder: DecisionBuilder, disturbance: string): void {
-  const watch = builder.transient.silenceWatch;
-  if (watch !== undefined) builder.updateTransient({ silenceWatch: disturb(watch, disturbance) });
-}
 
 /** Removes the processes whose deadline has passed, explains the others, and schedules the next check. */
 export function decideSilenceCheck(
@@ -71,39 +48,49 @@ export function decideSilenceCheck(
 ): GroupDecision<undefined> | undefined {
   if (entry?.group === undefined || entry.transient.silenceWatch === undefined) return undefined;
   const builder = new DecisionBuilder(entry, context);
-  const current = currentWatch(builder);
-  if (current !== entry.transient.silenceWatch) return builder.build(NO_RESPONSE);
-  // The heartbeats of classic members follow their own interval, and are not recorded.
-  const migration = isMigrating(entry.group) ? 'the group was migrating' : undefined;
-  const { overdueIds, msUntilOverdue } = migration ? NONE_OVERDUE : findOverdue(builder, reachability);
-  const disturbance = migration ?? findDisturbance(builder, current, overdueIds.size, reachability);
-  const watch = disturbance === undefined ? current : disturb(current, disturbance);
-  if (overdueIds.size === 0) {
-    const skippedMs = disturbance === undefined ? msUntilOverdue : 0;
-    schedule(builder, { ...watch, obstacles: NO_OBSTACLES, removal: undefined }, skippedMs);
-    return builder.build(NO_RESPONSE);
+  const previous = entry.transient.silenceWatch;
+  if (currentWatch(builder) !== previous) return builder.build(NO_RESPONSE);
+  const { overdueIds, nextOverdueInMs } = findOverdue(builder, reachability);
+  const disturbance = findDisturbance(builder, previous, overdueIds.length, reachability);
+  if (disturbance !== undefined) recordDisturbance(builder, disturbance);
+  const { silenceWatch: watch = previous } = builder.transient;
+  // A classic member always looks overdue, because its heartbeats are not recorded.
+  if (overdueIds.length === 0 || isMigrating(entry.group)) {
+    scheduleCheck(builder, watch, NO_FINDINGS, disturbance === undefined ? nextOverdueInMs : 0);
+  } else {
+    const overdue = overdueIds.map((id) => measureSilence(builder, id, reachability.silenceMs));
+    judgeOverdue(builder, watch, overdue);
   }
-  const overdue = [...overdueIds].map((id) => examine(builder, id, watch, reachability));
-  const suspects = overdue.filter(({ doubt }) => doubt === undefined);
-  // This starts before the deadline, so that the changelogs are measured by then.
-  const costs = findCosts(
+  return builder.build(NO_RESPONSE);
+}
+
+function judgeOverdue(
+  builder: DecisionBuilder,
+  watch: SilenceWatch,
+  overdue: readonly ProcessSilence[],
+): void {
+  const overdueIds = new Set(overdue.map(({ processId }) => processId));
+  const suspects = new Set(overdue.filter((process) => isSuspect(process, builder)));
+  // The tasks are examined before the deadline too, so that their changelogs are measured by then.
+  const unprotected = findUnprotectedTasks(
     builder,
-    suspects.map(({ members }) => members),
+    [...suspects].flatMap(({ members }) => members),
     (processId) => !overdueIds.has(processId) && !isOnlyExtended(builder, processId),
   );
-  const costOf = new Map(suspects.map((suspect, index) => [suspect, costs[index]]));
-  const obstacles = new Map<string, TakeoverObstacle>();
+  const obstacles = new Map<string, Obstacle>();
   const removedIds: string[] = [];
   for (const process of overdue) {
-    const { processId, members, remainingMs, isDue, doubt } = process;
-    const cost = costOf.get(process);
-    if (doubt !== undefined) obstacles.set(processId, { text: doubt, isDue });
-    else if (remainingMs > 0) continue;
-    else if (cost !== undefined) obstacles.set(processId, { ...cost, isDue: true });
-    else removedIds.push(...members.map(({ memberId }) => memberId));
+    const isDue = suspects.has(process)
+      ? process.remainingMs <= 0
+      : isLate(builder, watch, process);
+    if (!isDue) continue;
+    const obstacle = findObstacle(process, unprotected, builder);
+    if (obstacle !== undefined) obstacles.set(process.processId, obstacle);
+    else removedIds.push(...process.members.map(({ memberId }) => memberId));
   }
-  explainObstacles(builder, obstacles, watch.obstacles);
-  schedule(builder, { ...watch, obstacles, removal: nextRemoval(builder, suspects) });
+  explainObstacles(builder, obstacles, watch.findings.journaledIds);
+  const removal = nextRemoval(builder, [...suspects]);
+  scheduleCheck(builder, watch, { journaledIds: new Set(obstacles.keys()), unprotected, removal });
   if (removedIds.length > 0)
     removeProcess(
       builder,
@@ -111,118 +98,41 @@ export function decideSilenceCheck(
       'SILENT',
       `its process was silent for ${watch.timeoutMs} ms`,
     );
-  return builder.build(NO_RESPONSE);
 }
 
-function disturb(watch: SilenceWatch, disturbance: string): SilenceWatch {
-  return { ...watch, period: { disturbance, startedAtMs: watch.period.startedAtMs } };
-}
-
-/** Returns the group's watch, after starting, restarting or ending it as necessary. */
-function currentWatch(builder: DecisionBuilder): SilenceWatch | undefined {
-  const { group, transient, context } = builder;
-  const { settings, nowMs } = context;
-  const watch = transient.silenceWatch;
-  const isWatched =
-    isTakeoverInEffect(group, settings) &&
-    transient.configured !== undefined &&
-    transient.configured.problem === undefined;
-  if (!isWatched) {
-    if (watch !== undefined) builder.updateTransient({ silenceWatch: undefined });
-    return undefined;
-  }
-  const { takeoverTimeoutMs: timeoutMs, heartbeatIntervalMs: intervalMs } = settings;
-  const isUnchanged = watch?.timeoutMs === timeoutMs && watch.intervalMs === intervalMs;
-  if (isUnchanged && nowMs - watch.checkAtMs <= DISTURBING_DELAY_MS) return watch;
-  const disturbance = isUnchanged ? LAPSE : 'the takeover timeout took effect';
-  schedule(builder, {
-    timeoutMs,
-    intervalMs,
-    period: { disturbance, startedAtMs: nowMs },
-    obstacles: NO_OBSTACLES,
-    removal: undefined,
-  });
-  return builder.transient.silenceWatch;
-}
-
-/**
- * Regular checks fall on the same instants in all groups, so that they share one wake-up.
- *
- * @param skippedMs The time for which no check is needed.
- */
-function schedule(
-  builder: DecisionBuilder,
-  watch: Omit<SilenceWatch, 'checkedAtMs' | 'checkAtMs'>,
-  skippedMs = 0,
-): void {
-  const { nowMs } = builder.context;
-  const earliestMs = Math.min(
-    Math.floor(skippedMs),
-    IDLE_CHECK_INTERVAL_MS - SUSPECT_CHECK_INTERVAL_MS,
-  );
-  const regularMs =
-    earliestMs + SUSPECT_CHECK_INTERVAL_MS - ((nowMs + earliestMs) % SUSPECT_CHECK_INTERVAL_MS);
-  const remainingMs = (watch.removal?.deadlineMs ?? nowMs) - nowMs;
-  const delayMs = remainingMs > 0 ? Math.min(remainingMs, regularMs) : regularMs;
-  builder.addEffect({ type: 'armSilenceCheck', delayMs });
-  const { timeoutMs, intervalMs, period, obstacles, removal } = watch;
-  const [checkedAtMs, checkAtMs] = [nowMs, nowMs + delayMs];
-  builder.updateTransient({
-    silenceWatch: {
-      timeoutMs,
-      intervalMs,
-      checkedAtMs,
-      checkAtMs,
-      period,
-      obstacles,
-      removal,
-    },
-  });
-}
-
-/**
- * Returns the processes from which no heartbeat has been accepted lately, and the time until another
- * can be overdue. If anything else has extended a session, its member has one interval for a retry.
- */
+/** Returns the overdue processes, and the time until any process can be overdue. */
 function findOverdue(
   builder: DecisionBuilder,
   { silenceMs }: Reachability,
-): { readonly overdueIds: ReadonlySet<string>; readonly msUntilOverdue: number } {
-  const { nowMs, settings } = builder.context;
-  const allowedMs = INTERVALS.overdue * settings.heartbeatIntervalMs;
-  const overdueIds = new Set<string>();
-  let msUntilOverdue = allowedMs;
+): { readonly overdueIds: readonly string[]; readonly nextOverdueInMs: number } {
+  const overdueIds: string[] = [];
+  let nextOverdueInMs = INTERVALS.overdue * builder.context.settings.heartbeatIntervalMs;
   for (const [processId, memberIds] of builder.group.processMembers.entries()) {
-    let remainingMs = 0;
-    for (const memberId of memberIds) {
-      const { lastHeartbeatPeriod, extendedAtMs } = builder.transientOf(memberId);
-      if (lastHeartbeatPeriod === undefined) continue;
-      const retryMs =
-        extendedAtMs === undefined
-          ? allowedMs
-          : settings.heartbeatIntervalMs - Math.abs(nowMs - extendedAtMs);
-      remainingMs = Math.max(remainingMs, Math.min(allowedMs - silenceMs(memberId), retryMs));
-    }
-    if (remainingMs === 0) overdueIds.add(processId);
-    msUntilOverdue = Math.min(msUntilOverdue, remainingMs);
+    const remainingMs = msUntilOverdue(builder, memberIds, silenceMs);
+    if (remainingMs === 0) overdueIds.push(processId);
+    nextOverdueInMs = Math.min(nextOverdueInMs, remainingMs);
   }
-  return { overdueIds, msUntilOverdue };
+  return { overdueIds, nextOverdueInMs };
 }
 
-/** Such a process may be cut off, so it is no heir even if it is not overdue yet. */
+/**
+ * Whether all sessions of the process were last extended without an accepted heartbeat. The process may
+ * then be cut off too, so its standbys must not justify the removal of another process.
+ */
 function isOnlyExtended(builder: DecisionBuilder, processId: string): boolean {
   const memberIds = builder.group.processMembers.get(processId) ?? [];
   return memberIds.every((memberId) => builder.transientOf(memberId).extendedAtMs !== undefined);
 }
 
-/** Returns a disturbance since the previous check. */
+/** Returns a disturbance since the previous check, as a clause that follows "since". */
 function findDisturbance(
   { group, context }: DecisionBuilder,
   { checkedAtMs, checkAtMs }: SilenceWatch,
   overdueCount: number,
   reachability: Reachability,
 ): string | undefined {
-  if (checkAtMs - context.nowMs > DISTURBING_DELAY_MS) return LAPSE;
+  if (isMigrating(group)) return 'the group was migrating';
+  if (checkAtMs - context.nowMs > DISTURBING_DELAY_MS) return STALL;
   const periodMs = Math.max(context.nowMs, checkAtMs) - checkedAtMs + OVERLAP_MS;
   if (reachability.msSinceOutage <= periodMs) return 'a broker was unreachable';
   if ((context.ownDelayMs?.(periodMs) ?? 0) > DISTURBING_DELAY_MS)
@@ -234,42 +144,30 @@ function findDisturbance(
   );
 }
 
-function examine(
-  builder: DecisionBuilder,
-  processId: string,
-  { timeoutMs, period }: SilenceWatch,
-  { silenceMs }: Reachability,
-): OverdueProcess {
-  const { nowMs, settings } = builder.context;
-  const members = membersOfProcess(builder.group, processId);
-  const states = members.map(({ memberId }) => builder.transientOf(memberId));
-  const sessionSilenceMs = Math.min(...members.map(({ memberId }) => silenceMs(memberId)));
-  const remainingMs = timeoutMs - Math.ceil(sessionSilenceMs);
-  const isHeard = states.some(({ lastHeartbeatPeriod }) => lastHeartbeatPeriod === period);
-  const isExtended =
-    remainingMs > 0 && states.some(({ extendedAtMs = nowMs }) => nowMs - extendedAtMs >= timeoutMs);
-  // A process that has not been heard yet may still be on a longer heartbeat interval.
+/**
+ * Whether a process has been unheard for so long that the journal should say why it stays. A process
+ * that has not been heard since the checks started gets more time, because it may still have the longer
+ * heartbeat interval of a group without a takeover timeout.
+ */
+function isLate(
+  { context }: DecisionBuilder,
+  { period, timeoutMs }: SilenceWatch,
+  { states, remainingMs, isExtended }: ProcessSilence,
+): boolean {
+  const { startedAtMs } = period;
   const mayBeIdle =
-    !states.some(({ lastHeartbeatPeriod }) => lastHeartbeatPeriod?.startedAtMs === period.startedAtMs) &&
-    nowMs - period.startedAtMs < timeoutMs + flooredIntervalMs(settings);
-  const isDue = (remainingMs <= 0 || isExtended) && !mayBeIdle;
-  const findDoubt = (): string | undefined => {
-    if (!isHeard) return `it has not been heard since ${period.disturbance}`;
-    if (!states.every(isJavaClient)) return 'it has a member that is not a Java client';
-    if (states.some(({ connection }) => connection?.state === 'lost'))
-      return 'it has lost a connection and may be reconnecting';
-    // A rejected heartbeat extends the session, as does the outage of a group in direct mode.
-    if (isExtended && remainingMs > INTERVALS.overdue * settings.heartbeatIntervalMs)
-      return 'its session has been extended';
-    return undefined;
-  };
-  return { processId, members, remainingMs, isDue, doubt: findDoubt() };
+    !states.some(({ lastHeartbeatPeriod }) => lastHeartbeatPeriod?.startedAtMs === startedAtMs) &&
+    context.nowMs - startedAtMs < timeoutMs + flooredIntervalMs(context.settings);
+  return (remainingMs <= 0 || isExtended) && !mayBeIdle;
 }
 
-/** A deadline that has just passed still counts, because a late report may complete the evidence. */
+/**
+ * Returns the suspects' next deadline and their heirs. If all deadlines have passed, the latest one
+ * counts, because a late report of an heir may still allow that removal.
+ */
 function nextRemoval(
   { group, context }: DecisionBuilder,
-  suspects: readonly OverdueProcess[],
+  suspects: readonly ProcessSilence[],
 ): DueRemoval | undefined {
   if (suspects.length === 0) return undefined;
   const upcoming = suspects.filter(({ remainingMs }) => remainingMs > 0);
@@ -281,15 +179,15 @@ function nextRemoval(
   return { deadlineMs: context.nowMs + remainingMs, heirProcessIds: findHeirs(group, members) };
 }
 
-/** Journals each process once. Those that stay for the same reason share a line. */
+/** Journals why each process stays, once per silence. Processes with the same obstacle share a line. */
 function explainObstacles(
   builder: DecisionBuilder,
-  obstacles: SilenceWatch['obstacles'],
-  previous: SilenceWatch['obstacles'],
+  obstacles: ReadonlyMap<string, Obstacle>,
+  journaledIds: ReadonlySet<string>,
 ): void {
-  const lines = new Map<string, TakeoverObstacle & { readonly processIds: string[] }>();
+  const lines = new Map<string, Obstacle & { readonly processIds: string[] }>();
   for (const [processId, obstacle] of obstacles) {
-    if (!obstacle.isDue || previous.get(processId)?.isDue) continue;
+    if (journaledIds.has(processId)) continue;
     const line = lines.get(obstacle.text) ?? { ...obstacle, processIds: [] };
     lines.set(obstacle.text, line);
     line.processIds.push(processId);

@@ -12,7 +12,7 @@ import type { ClassicOffer } from './migration.ts';
 import type { MovementIndex } from './movement-index.ts';
 import type { GroupPatterns, PatternSearch } from './patterns.ts';
 import type { Interruption, Refinement, RefinerLimits } from './refinement.ts';
-import type { TaskOffset } from './tasks.ts';
+import type { TaskList, TaskOffset } from './tasks.ts';
 import type { ConfiguredTopology } from './topology.ts';
 
 /** The last heartbeat of a member that may receive a task. */
@@ -47,9 +47,12 @@ export type MemberTransientState = {
   /** Whether the last response shortened the heartbeat interval. */
   readonly onShortInterval: boolean;
   readonly heard?: RecordedHeartbeat | undefined;
-  /** The period of the last accepted heartbeat, if the group has a takeover timeout. */
+  /** The calm period in which the last heartbeat was accepted, if the group has a takeover timeout. */
   readonly lastHeartbeatPeriod?: CalmPeriod | undefined;
-  /** Wall-clock time at which the session was first extended since then, by anything else. */
+  /**
+   * Wall-clock time at which the session was first extended without an accepted heartbeat, for example
+   * by a heartbeat that had to be repeated. The next accepted heartbeat clears it.
+   */
   readonly extendedAtMs?: number | undefined;
   /** Present once a classic member has sent JoinGroup. */
   readonly offer?: ClassicOffer;
@@ -58,7 +61,7 @@ export type MemberTransientState = {
     | {
         readonly id: number;
         readonly state: 'open' | 'closedByClient' | 'lost';
-        /** Wall-clock time. */
+        /** Wall-clock time at which the connection ended. */
         readonly endedAtMs?: number;
       }
     | undefined;
@@ -102,33 +105,37 @@ export type Suspect = DueRemoval & {
   readonly obstacle: string | undefined;
 };
 
-/** The time since a group's last disturbance. Periods are compared by identity, which no clock can change. */
+/**
+ * The time from one disturbance of a group to the next. Periods are compared by identity, so a step of
+ * the clock cannot reorder a heartbeat and a disturbance. `silent-processes.ts` defines the terms.
+ */
 export type CalmPeriod = {
+  /** The disturbance that began the period, as a clause that follows "since". */
   readonly disturbance: string;
   /** Wall-clock time at which the checks were last started, in this period or an earlier one. */
   readonly startedAtMs: number;
 };
 
-/** Why a process stays beyond the takeover timeout. */
-export type TakeoverObstacle = {
-  /** A clause that follows "because". */
-  readonly text: string;
-  readonly task?: string;
-  /** Whether the timeout has passed, at which the obstacle is journaled. */
-  readonly isDue: boolean;
+/** What the latest check found out about the overdue processes. */
+export type SilenceFindings = {
+  /** The ids of the processes whose obstacle the journal already has. */
+  readonly journaledIds: ReadonlySet<string>;
+  /** The active tasks of the suspects that no other process could continue at once. */
+  readonly unprotected: TaskList;
+  /** The next deadline of a suspect. Undefined if there is no suspect. */
+  readonly removal: DueRemoval | undefined;
 };
 
-/** The state of the checks for silent processes. Times are wall-clock times. */
+/** The state of the checks for silent processes. */
 export type SilenceWatch = {
+  /** The takeover timeout and the heartbeat interval. A change of either restarts the checks. */
   readonly timeoutMs: number;
   readonly intervalMs: number;
+  /** The wall-clock times of the latest check and of the next one. */
   readonly checkedAtMs: number;
   readonly checkAtMs: number;
   readonly period: CalmPeriod;
-  /** By the id of an overdue process. */
-  readonly obstacles: ReadonlyMap<string, TakeoverObstacle>;
-  /** Present while an overdue process may be removed. */
-  readonly removal: DueRemoval | undefined;
+  readonly findings: SilenceFindings;
 };
 
 /** An assignor run that has started and not yet finished. */
@@ -247,9 +254,12 @@ export type GroupTransientState = {
   readonly connectionLoss: ConnectionLoss | undefined;
   /** Present while the takeover timeout is in effect. */
   readonly silenceWatch: SilenceWatch | undefined;
-  /** Wall-clock time of the latest departure whose process may return, until a new member joins. */
+  /**
+   * Wall-clock time at which the group began to wait for a departed process, and to defer new replicas.
+   * The join of a new member clears it. See `defer-replicas.ts`.
+   */
   readonly returnAwaitedSinceMs: number | undefined;
-  /** Wall-clock times of the recent joins from the end of that wait on, by process id. */
+  /** When each process that has recently returned did so, as wall-clock times by process id. */
   readonly returns: ReadonlyMap<string, number> | undefined;
   /** Whether the initial rebalance delay is running. */
   readonly inInitialDelay: boolean;

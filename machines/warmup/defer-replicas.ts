@@ -3,6 +3,14 @@
  * dropped again, and its restoration would compete with the tasks that were taken over. Only a group
  * with a takeover timeout waits. `refine.ts` defines the terms.
  *
+ * The *wait* begins when a member goes before its session has ended. It ends when a new member joins, or
+ * after one session timeout. A replica that the target assignment asks for meanwhile is *deferred*,
+ * unless its process already has a copy of the task.
+ *
+ * For example, A runs task 0_1 with a standby on B, and restarts at 0 s. B takes over, and the new
+ * target puts a standby on C, which would restore the whole changelog. A returns with its disk at 20 s
+ * and becomes the standby, so C has restored nothing. If A stays away, C starts its standby at 45 s.
+ *
  * The wait is an input of the refinement and changes no target, so its end needs no timer.
  */
 
@@ -34,15 +42,19 @@ type Snapshot = { readonly group: Group; readonly transient: GroupTransientState
 export function awaitReturn(builder: DecisionBuilder, { memberId, processId }: Member): void {
   const { group, context } = builder;
   if (!isTakeoverInEffect(group, context.settings) || group.drainMarks.has(memberId)) return;
-  // The next run of the process has already joined.
+  // There is nothing to wait for if the restarted process has already joined.
   if (findRivals(membersOfProcess(group, processId)) !== undefined) return;
-  // A process that keeps failing would otherwise leave the group without standbys for good.
+  // Do not wait for a process that fails again soon after its return. A crash loop would otherwise
+  // prevent all new standbys.
   const returnedAtMs = builder.transient.returns?.get(processId);
   const hasJustReturned = isWithin(context.settings.sessionTimeoutMs, returnedAtMs, context.nowMs);
   if (!hasJustReturned) builder.updateTransient({ returnAwaitedSinceMs: context.nowMs });
 }
 
-/** Any new member ends the wait, because a process that returns without its disk has another id. */
+/**
+ * Ends the wait at the join of a new member, and records the return of its process. Any new member
+ * counts, because a process that returns without its disk has another process id.
+ */
 export function endReturnWait(builder: DecisionBuilder, { processId }: Member): void {
   const { returnAwaitedSinceMs, returns } = builder.transient;
   if (returnAwaitedSinceMs === undefined && returns === undefined) return;
@@ -50,7 +62,7 @@ export function endReturnWait(builder: DecisionBuilder, { processId }: Member): 
   const recent = [...(returns ?? [])].filter(([, atMs]) =>
     isWithin(settings.sessionTimeoutMs, atMs, nowMs),
   );
-  // Processes that have gone together return one after the other.
+  // A join soon after a return is a return too: processes that went together return one by one.
   const isReturn = returnAwaitedSinceMs !== undefined || recent.length > 0;
   builder.updateTransient({
     returnAwaitedSinceMs: undefined,
@@ -124,7 +136,7 @@ export function isStateOffset(offset: bigint | undefined): boolean {
   return offset !== undefined && offset > 0n && offset !== NOT_STARTED;
 }
 
-/** Leaves the other slices unbuilt until they are read. */
+/** Replaces some members' slices. The others are built on demand, so they are not copied. */
 function overlay(slices: Slices, replaced: ReadonlyMap<string, TasksByRole>): Slices {
   return {
     has: (memberId) => replaced.has(memberId) || slices.has(memberId),

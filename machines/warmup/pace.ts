@@ -111,7 +111,7 @@ export function taskOffsetIntervalOf(
     group.holders.standby.size > 0 &&
     (group.offTarget.size > 0 ||
       transient.connectionLoss?.suspect !== undefined ||
-      transient.silenceWatch?.removal !== undefined);
+      transient.silenceWatch?.findings.removal !== undefined);
   return usesProgress(context) && (isAwaited || hasLaggingReplica || hasNewTasks || isCompared)
     ? Math.min(RESTORING_REPORT_INTERVAL_MS, taskOffsetIntervalMs)
     : taskOffsetIntervalMs;

@@ -203,7 +203,11 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     rule: 'the need for caught-up standbys in a takeover',
-    edit: ['membership/silent-processes', 'costOf.get(process)', 'undefined'],
+    edit: [
+      'membership/silent-processes',
+      '(process, unprotected, builder)',
+      '(process, [], builder)',
+    ],
     start: ['takeovers', 1],
     expectedFailure: /was removed although task .* has no caught-up standby/,
   },

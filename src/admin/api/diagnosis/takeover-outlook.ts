@@ -1,5 +1,7 @@
 import { sessionKey } from '../../../../actors/shard/shard-timers.ts';
-import { isMigrating } from '../../../../machines/membership/migration-phase.ts';
+import { measureSilence } from '../../../../machines/membership/process-silence.ts';
+import { findObstacle } from '../../../../machines/membership/takeover-obstacles.ts';
+import { NO_TASKS } from '../../../../machines/model/tasks.ts';
 import type { Context } from './finding.ts';
 
 export type TakeoverOutlook = {
@@ -11,28 +13,18 @@ export type TakeoverOutlook = {
 /** Returns what the takeover timeout means for a process that seems dead, or undefined if the group has none. */
 export function takeoverOutlook(
   processId: string,
-  { group, transient, timers, settings }: Context,
+  context: Pick<Context, 'group' | 'transient' | 'timers' | 'settings' | 'nowMs'>,
 ): TakeoverOutlook | undefined {
-  const { takeoverTimeoutMs, heartbeatIntervalMs } = settings;
-  if (takeoverTimeoutMs === 0) return undefined;
-  const silencesMs = (group.processMembers.get(processId) ?? []).map(
+  const { group, transient, timers, settings } = context;
+  if (settings.takeoverTimeoutMs === 0) return undefined;
+  const view = { group, transient, context };
+  const process = measureSilence(
+    view,
+    processId,
     (memberId) => timers.elapsedMs(sessionKey(group.groupId, memberId)) ?? 0,
   );
-  const silenceMs = Math.min(...silencesMs);
-  const remainingMs = Math.max(0, takeoverTimeoutMs - silenceMs);
-  if (isMigrating(group)) return { remainingMs, obstacle: 'the group is migrating' };
-  const watch = transient.silenceWatch;
-  if (watch === undefined) {
-    const isUpdating = group.membersByTopologyEpoch.size > 1;
-    const obstacle = isUpdating
-      ? 'the topology is being updated'
-      : 'no heartbeat has been accepted since the group was loaded or its topics became ready';
-    return { remainingMs, obstacle };
-  }
-  // The threads of a dead process fall silent within one interval of each other.
-  const isPartial = Math.max(...silencesMs) - silenceMs > 1.5 * heartbeatIntervalMs;
-  const obstacle =
-    watch.obstacles.get(processId)?.text ??
-    (isPartial ? 'another thread of its process has been heard' : undefined);
-  return { remainingMs, obstacle };
+  const remainingMs = Math.max(0, process.remainingMs);
+  // Until the deadline, a task may only look unprotected because its measurement is under way.
+  const unprotected = remainingMs > 0 ? undefined : transient.silenceWatch?.findings.unprotected;
+  return { remainingMs, obstacle: findObstacle(process, unprotected ?? NO_TASKS, view)?.text };
 }

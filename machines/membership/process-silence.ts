@@ -1,0 +1,91 @@
+/** Measures the silence of a process against the takeover timeout. `silent-processes.ts` defines the terms. */
+
+import { INITIAL_MEMBER_TRANSIENT } from '../model/empty.ts';
+import type { Group } from '../model/group.ts';
+import type { Member } from '../model/member.ts';
+import { INTERVALS } from '../model/timing.ts';
+import type { GroupTransientState, MemberTransientState } from '../model/transient-state.ts';
+import type { DecisionContext } from '../state/decision.ts';
+import { membersOfProcess } from '../state/process-members.ts';
+
+/** The part of a group that both a decision and a diagnosis can see. */
+export type SilenceView = {
+  readonly group: Group;
+  readonly transient: GroupTransientState;
+  readonly context: Pick<DecisionContext, 'settings' | 'nowMs'>;
+};
+
+/** Returns the time since a member's session was last extended. */
+type SilenceLookup = (memberId: string) => number;
+
+export type ProcessSilence = {
+  readonly processId: string;
+  readonly members: readonly Member[];
+  /** The transient state of each member. */
+  readonly states: readonly MemberTransientState[];
+  readonly isOverdue: boolean;
+  /** The time until no session of the process has been extended for the timeout. It can be negative. */
+  readonly remainingMs: number;
+  /** The difference between the longest and the shortest silence of the members. */
+  readonly spreadMs: number;
+  /** Whether the timeout would have passed, had a session not been extended without a heartbeat. */
+  readonly isExtended: boolean;
+  /** The group's last disturbance, if the process has not been heard since. */
+  readonly disturbance: string | undefined;
+};
+
+export function measureSilence(
+  view: SilenceView,
+  processId: string,
+  silenceMs: SilenceLookup,
+): ProcessSilence {
+  const { nowMs, settings } = view.context;
+  const { takeoverTimeoutMs } = settings;
+  const members = membersOfProcess(view.group, processId);
+  const memberIds = members.map(({ memberId }) => memberId);
+  const states = memberIds.map((memberId) => stateOf(view, memberId));
+  const silencesMs = memberIds.map(silenceMs);
+  const remainingMs = takeoverTimeoutMs - Math.ceil(Math.min(...silencesMs));
+  const period = view.transient.silenceWatch?.period;
+  const isHeard = states.some(({ lastHeartbeatPeriod }) => lastHeartbeatPeriod === period);
+  return {
+    processId,
+    members,
+    states,
+    isOverdue: msUntilOverdue(view, memberIds, silenceMs) === 0,
+    remainingMs,
+    spreadMs: Math.max(...silencesMs) - Math.min(...silencesMs),
+    isExtended:
+      remainingMs > 0 &&
+      states.some(({ extendedAtMs = nowMs }) => nowMs - extendedAtMs >= takeoverTimeoutMs),
+    disturbance: isHeard ? undefined : period?.disturbance,
+  };
+}
+
+/**
+ * Returns the time until the process with these members is overdue, or 0. A member whose session was
+ * extended without an accepted heartbeat has one interval in which to repeat the heartbeat.
+ */
+export function msUntilOverdue(
+  view: SilenceView,
+  memberIds: readonly string[],
+  silenceMs: SilenceLookup,
+): number {
+  const { nowMs, settings } = view.context;
+  const allowedMs = INTERVALS.overdue * settings.heartbeatIntervalMs;
+  let remainingMs = 0;
+  for (const memberId of memberIds) {
+    const { lastHeartbeatPeriod, extendedAtMs } = stateOf(view, memberId);
+    if (lastHeartbeatPeriod === undefined) continue;
+    const retryMs =
+      extendedAtMs === undefined
+        ? allowedMs
+        : settings.heartbeatIntervalMs - Math.abs(nowMs - extendedAtMs);
+    remainingMs = Math.max(remainingMs, Math.min(allowedMs - silenceMs(memberId), retryMs));
+  }
+  return remainingMs;
+}
+
+function stateOf({ transient }: SilenceView, memberId: string): MemberTransientState {
+  return transient.members.get(memberId) ?? INITIAL_MEMBER_TRANSIENT;
+}

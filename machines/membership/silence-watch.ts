@@ -1,0 +1,101 @@
+/**
+ * Starts, schedules and ends a group's checks for silent processes, and records which members have been
+ * heard since the last disturbance. `silent-processes.ts` runs the checks and defines the terms.
+ *
+ * Each disturbance begins a new calm period, and each accepted heartbeat stamps its member with the
+ * current period. A member with an earlier stamp has not been heard since the disturbance.
+ */
+
+import { isTakeoverInEffect } from '../model/takeover.ts';
+import { NO_TASKS } from '../model/tasks.ts';
+import { DISTURBING_DELAY_MS, SUSPECT_CHECK_INTERVAL_MS } from '../model/timing.ts';
+import type { SilenceFindings, SilenceWatch } from '../model/transient-state.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
+
+/** The disturbance that a check shows by running much too late or too early. */
+export const STALL = 'Headgate stalled or its clock was set';
+/** The findings of a check at which no process is overdue. */
+export const NO_FINDINGS: SilenceFindings = {
+  journaledIds: new Set(),
+  unprotected: NO_TASKS,
+  removal: undefined,
+};
+/** While no process is about to be overdue, checks are skipped for up to this long. */
+const IDLE_CHECK_INTERVAL_MS = 2_000;
+
+/**
+ * Records an accepted heartbeat, and starts the checks if they are not running. The time of the
+ * heartbeat is read from the session timer, so an idle heartbeat changes no state.
+ */
+export function recordAcceptance(builder: DecisionBuilder, memberId: string): void {
+  const period = currentWatch(builder)?.period;
+  if (period === undefined) return;
+  const { lastHeartbeatPeriod, extendedAtMs } = builder.transientOf(memberId);
+  if (lastHeartbeatPeriod !== period || extendedAtMs !== undefined)
+    builder.updateMemberTransient(memberId, {
+      lastHeartbeatPeriod: period,
+      extendedAtMs: undefined,
+    });
+}
+
+/**
+ * Begins a new calm period, in which no process has been heard yet.
+ *
+ * @param disturbance A clause that follows "since".
+ */
+export function recordDisturbance(builder: DecisionBuilder, disturbance: string): void {
+  const watch = builder.transient.silenceWatch;
+  if (watch === undefined) return;
+  const period = { disturbance, startedAtMs: watch.period.startedAtMs };
+  builder.updateTransient({ silenceWatch: { ...watch, period } });
+}
+
+/** Returns the group's watch, after starting, restarting or ending it as necessary. */
+export function currentWatch(builder: DecisionBuilder): SilenceWatch | undefined {
+  const { group, transient, context } = builder;
+  const { settings, nowMs } = context;
+  const watch = transient.silenceWatch;
+  const isWatched =
+    isTakeoverInEffect(group, settings) &&
+    transient.configured !== undefined &&
+    transient.configured.problem === undefined;
+  if (!isWatched) {
+    if (watch !== undefined) builder.updateTransient({ silenceWatch: undefined });
+    return undefined;
+  }
+  const { takeoverTimeoutMs: timeoutMs, heartbeatIntervalMs: intervalMs } = settings;
+  const isUnchanged = watch?.timeoutMs === timeoutMs && watch.intervalMs === intervalMs;
+  if (isUnchanged && nowMs - watch.checkAtMs <= DISTURBING_DELAY_MS) return watch;
+  const disturbance = isUnchanged ? STALL : 'the takeover timeout took effect';
+  const period = { disturbance, startedAtMs: nowMs };
+  scheduleCheck(builder, { timeoutMs, intervalMs, period }, NO_FINDINGS);
+  return builder.transient.silenceWatch;
+}
+
+/**
+ * Stores the findings of a check, and schedules the next check: at the next removal's deadline, or at a
+ * regular instant. The regular instants are the same in all groups, so that the groups share one wake-up.
+ *
+ * @param skippedMs The time for which no check is needed.
+ */
+export function scheduleCheck(
+  builder: DecisionBuilder,
+  { timeoutMs, intervalMs, period }: Pick<SilenceWatch, 'timeoutMs' | 'intervalMs' | 'period'>,
+  findings: SilenceFindings,
+  skippedMs = 0,
+): void {
+  const { nowMs } = builder.context;
+  const earliestMs = Math.min(
+    Math.floor(skippedMs),
+    IDLE_CHECK_INTERVAL_MS - SUSPECT_CHECK_INTERVAL_MS,
+  );
+  const regularMs =
+    earliestMs + SUSPECT_CHECK_INTERVAL_MS - ((nowMs + earliestMs) % SUSPECT_CHECK_INTERVAL_MS);
+  const remainingMs = (findings.removal?.deadlineMs ?? nowMs) - nowMs;
+  const delayMs = remainingMs > 0 ? Math.min(remainingMs, regularMs) : regularMs;
+  builder.addEffect({ type: 'armSilenceCheck', delayMs });
+  const [checkedAtMs, checkAtMs] = [nowMs, nowMs + delayMs];
+  builder.updateTransient({
+    silenceWatch: { timeoutMs, intervalMs, checkedAtMs, checkAtMs, period, findings },
+  });
+}
