@@ -1,6 +1,6 @@
 import { renewDescription } from '../description/solicit.ts';
 import { updateDrainMarks } from '../drain/marks.ts';
-import { awaitAbsentCanary, removeReplacedCanary } from '../membership/absent-canary.ts';
+import { awaitAbsentCanary, removeReplacedCanary } from '../membership/absent-members.ts';
 import { recordConnection } from '../membership/closed-connections.ts';
 import { ownsOnlyAssigned, rejectUnknownState, validateMemberEpoch } from '../membership/epoch.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
