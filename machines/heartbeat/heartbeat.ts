@@ -1,6 +1,10 @@
 import { renewDescription } from '../description/solicit.ts';
 import { updateDrainMarks } from '../drain/marks.ts';
-import { awaitAbsentCanary, removeReplacedCanary } from '../membership/absent-members.ts';
+import {
+  awaitAbsentCanary,
+  awaitFullStop,
+  removeReplacedCanary,
+} from '../membership/absent-members.ts';
 import { recordConnection } from '../membership/closed-connections.ts';
 import { ownsOnlyAssigned, rejectUnknownState, validateMemberEpoch } from '../membership/epoch.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
@@ -99,8 +103,8 @@ export function decideHeartbeat(
  * The checks that can end a join run in this order:
  *
  * 1. `awaitPatterns` is first, because it needs a builder without records.
- * 2. `awaitStaticPredecessor` and `awaitAbsentCanary` ask for a retry where `classifyJoin` or the
- *    check of the topology epoch would reject the join, which stops a Java thread.
+ * 2. `awaitStaticPredecessor`, `awaitAbsentCanary` and `awaitFullStop` ask for a retry where `classifyJoin`
+ *    or the check of the topology epoch would reject the join, which stops a Java thread.
  * 3. `requestRepetition` or `confirmSuccessor`, depending on the kind of join, keeps a late request
  *    from replacing a member or undoing a topology update.
  * 4. `guardUpdate` is last, because it judges the members and the topology that remain after an undo.
@@ -126,7 +130,8 @@ function decideJoin(
   const waiting =
     awaitPatterns(builder, request) ??
     awaitStaticPredecessor(builder, request, client) ??
-    awaitAbsentCanary(builder, request, client);
+    awaitAbsentCanary(builder, request, client) ??
+    awaitFullStop(builder, request, client);
   if (waiting !== undefined) return waiting;
   let join = classifyJoin(builder.group, request, context);
   if (join.kind === 'rejoin' || join.kind === 'resume') {

@@ -1,10 +1,16 @@
-/** Handles a join with an earlier topology while only absent members have later ones. */
+/**
+ * Handles a join whose topology would be refused only because of members that have gone without leaving.
+ * The refusal would stop a Java thread, and by default its instance.
+ */
 
 import type { Member } from '../model/member.ts';
 import { isConnected, presenceOf } from '../model/presence.ts';
 import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
 import type { HeartbeatDecision } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { conflictOf } from '../topology/epoch-errors.ts';
+import { isUpdateEpoch } from '../topology/stored-topologies.ts';
+import { replacesTopologyIfEmpty } from '../topology/topology.ts';
 import { mayReturn } from '../topology/topology-return.ts';
 import { removeMember } from './remove-member.ts';
 import { hasTemporarilyLeft } from './static-member.ts';
@@ -28,6 +34,44 @@ export function awaitAbsentCanary(
   const text = `The members with a topology epoch above ${request.topology?.epoch} are absent, but stay in the group until their sessions end`;
   const value = heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', text);
   return builder.build({ kind: 'response', value });
+}
+
+/**
+ * Asks a Java member to repeat a join with a changed topology while all members have stopped, because the
+ * group will adopt that topology when their sessions have ended. A conflicting change is still refused:
+ * it can lose state or records, and the wait would let it in unnoticed.
+ *
+ * @returns Undefined if the join may be processed.
+ */
+export function awaitFullStop(
+  builder: DecisionBuilder,
+  request: HeartbeatRequest,
+  { connectionId }: Client,
+): HeartbeatDecision | undefined {
+  const { group, context } = builder;
+  const { topology } = request;
+  const current = group.topology;
+  if (connectionId === undefined || topology === null || current === undefined) return undefined;
+  const mustWait =
+    topology.epoch >= current.epoch &&
+    !isUpdateEpoch(group, topology.epoch) &&
+    haveAllStopped(builder) &&
+    replacesTopologyIfEmpty(current, topology, context.behaviour) &&
+    conflictOf(builder, { request, current, topology }) === undefined;
+  if (!mustWait) return undefined;
+  const text = `The members of the previous topology have stopped without leaving. The group adopts the changed topology when their sessions end (${context.settings.sessionTimeoutMs} ms)`;
+  const value = heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', text);
+  return builder.build({ kind: 'response', value });
+}
+
+/** A member that is `lost` or `unheard` has not evidently stopped, and could not rejoin after the change. */
+function haveAllStopped(builder: DecisionBuilder): boolean {
+  const { members } = builder.group;
+  for (const member of members.values()) {
+    const presence = presenceOf(member, builder.transientOf(member.memberId));
+    if (presence !== 'closed' && presence !== 'left') return false;
+  }
+  return members.size > 0;
 }
 
 /**

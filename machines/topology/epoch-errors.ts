@@ -106,9 +106,9 @@ function fencingAdvice(builder: DecisionBuilder, join: RefusedJoin): string {
 }
 
 /** An update of a group without running members is not checked, but it should not be advised either. */
-function conflictOf(
+export function conflictOf(
   { group }: DecisionBuilder,
-  { request, current, topology }: RefusedJoin,
+  { request, current, topology }: Omit<RefusedJoin, 'isDirect'>,
 ): Conflict | undefined {
   const conflict = findDanger(group, topology, request.memberId);
   if (conflict !== undefined || dueEpoch(group) !== undefined) return conflict;
