@@ -91,6 +91,10 @@ describe('the sandbox in the console', () => {
       await see(member().locator('.node.current'), 'Removed');
       await see(page.getByLabel('Selected moment'), 'sandbox-2-t1');
       await see(page.getByRole('list', { name: 'Transitions' }), 'RECORD_APPLIED');
+      await see(page.getByRole('list', { name: 'Transitions' }), 'DISCONNECTED');
+      expect((await member().locator('title').allTextContents()).join()).to.contain(
+        'crashed, or fell silent, or was replaced',
+      );
       await expectAccessibleAtBothWidths(page, 'sandbox');
 
       await page.setViewportSize({ width: 390, height: 800 });

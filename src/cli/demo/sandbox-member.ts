@@ -1,6 +1,7 @@
 import { sessionKey } from '../../../actors/shard/shard-timers.ts';
 import { taskKeys } from '../../../machines/model/task-list.ts';
 import { ROLES, type TasksByRole } from '../../../machines/model/tasks.ts';
+import { takeoverOutlook } from '../../admin/api/diagnosis/takeover-outlook.ts';
 import { type AdminDependencies, shardFor } from '../../admin/dependencies.ts';
 import { SANDBOX_GROUP, type SandboxMember, type SandboxProcess } from './sandbox-api.ts';
 
@@ -21,6 +22,15 @@ export function sandboxMember(
   const suspect = view.transient.connectionLoss?.suspect;
   if (suspect?.memberIds.includes(memberId) && suspect.obstacle === undefined)
     remainingMs.push(suspect.deadlineMs - clock.nowMs());
+  const context = {
+    ...view,
+    timers,
+    settings: settings.group(SANDBOX_GROUP),
+    nowMs: clock.nowMs(),
+  };
+  const takeover = takeoverOutlook(processId, context);
+  if (takeover !== undefined && takeover.obstacle === undefined)
+    remainingMs.push(takeover.remainingMs);
   return {
     state,
     tasks: [...listTasks(assigned, false), ...listTasks(pendingRevocation, true)],

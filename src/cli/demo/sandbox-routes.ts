@@ -130,6 +130,10 @@ function explanations(
     settings.disconnectTimeoutMs < 0
       ? `The coordinator removes it when its session expires after ${session}.`
       : `The coordinator gives it ${disconnectTimeoutOf(settings) / 1_000} s to reconnect and then removes it. If it was frozen, or no standby can take over its tasks, the coordinator waits for the session timeout of ${session} instead.`;
+  const takeover =
+    settings.takeoverTimeoutMs > 0
+      ? ` If standbys can take over, a silence of ${settings.takeoverTimeoutMs / 1_000} s is enough.`
+      : '';
   const rebalance =
     'The removal starts a rebalance, in which the remaining members take over its tasks.';
   return {
@@ -143,15 +147,15 @@ function explanations(
     ],
     kill: [
       'killed',
-      `Its connection closes, but its member has not left the group, as after a crash. ${removal} ${rebalance}`,
+      `Its connection closes, but its member has not left the group, as after a crash. ${removal}${takeover} ${rebalance}`,
     ],
     freeze: [
       'froze',
-      `It stays connected but sends no heartbeats, as in a long garbage collection. Unless you resume it, the coordinator removes it when its session expires after ${session}. ${rebalance}`,
+      `It stays connected but sends no heartbeats, as in a long garbage collection. Unless you resume it, the coordinator removes it when its session expires after ${session}.${takeover} ${rebalance}`,
     ],
     resume: [
       'resumed',
-      'It sends heartbeats again. If its session has not expired, it keeps its tasks and no state changes. Otherwise it learns that it was removed, drops its tasks and joins again, which starts a rebalance.',
+      'It sends heartbeats again. If it is still in the group, it keeps its tasks and no state changes. Otherwise it learns that it was removed, drops its tasks and joins again, which starts a rebalance.',
     ],
     drain: [
       'drained',
