@@ -7,6 +7,7 @@ import {
 } from '../membership/absent-members.ts';
 import { recordConnection } from '../membership/closed-connections.ts';
 import { ownsOnlyAssigned, rejectUnknownState, validateMemberEpoch } from '../membership/epoch.ts';
+import { recognizeFalseRemoval } from '../membership/false-removals.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
 import { classifyJoin } from '../membership/join.ts';
 import { ownedTasks } from '../membership/owned.ts';
@@ -235,6 +236,7 @@ export function processHeartbeat(
   if (isNew) {
     reasons.push(...removePredecessor(builder, member, request, client));
     endReturnWait(builder, member);
+    recognizeFalseRemoval(builder, member);
   }
   if (joined && !isNew && member.processId !== stored.processId)
     dropDuplicateReplicas(builder, memberId);

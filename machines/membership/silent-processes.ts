@@ -24,6 +24,7 @@ import type { DueRemoval, SilenceWatch } from '../model/transient-state.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import type { Reachability } from './closed-connections.ts';
+import { extendExemptions, rememberRemovals } from './false-removals.ts';
 import { isMigrating } from './migration-phase.ts';
 import { measureSilence, msUntilOverdue, type ProcessSilence } from './process-silence.ts';
 import { findHeirs, findUnprotectedTasks, removeProcess } from './remove-process.ts';
@@ -59,6 +60,10 @@ export function decideSilenceCheck(
     scheduleCheck(builder, watch, NO_FINDINGS, disturbance === undefined ? nextOverdueInMs : 0);
   } else {
     const overdue = overdueIds.map((id) => measureSilence(builder, id, reachability.silenceMs));
+    extendExemptions(
+      builder,
+      overdue.flatMap(({ members }) => members),
+    );
     judgeOverdue(builder, watch, overdue);
   }
   return builder.build(NO_RESPONSE);
@@ -91,13 +96,9 @@ function judgeOverdue(
   explainObstacles(builder, obstacles, watch.findings.journaledIds);
   const removal = nextRemoval(builder, [...suspects]);
   scheduleCheck(builder, watch, { journaledIds: new Set(obstacles.keys()), unprotected, removal });
-  if (removedIds.length > 0)
-    removeProcess(
-      builder,
-      removedIds,
-      'SILENT',
-      `its process was silent for ${watch.timeoutMs} ms`,
-    );
+  if (removedIds.length === 0) return;
+  rememberRemovals(builder, removedIds);
+  removeProcess(builder, removedIds, 'SILENT', `its process was silent for ${watch.timeoutMs} ms`);
 }
 
 /** Returns the overdue processes, and the time until any process can be overdue. */

@@ -20,6 +20,7 @@ import { isJavaClient } from '../model/presence.ts';
 import { intersectTasks, taskKeys } from '../model/task-list.ts';
 import type { TaskList } from '../model/tasks.ts';
 import { hasMissedHeartbeat, INTERVALS } from '../model/timing.ts';
+import { isExempt } from './false-removals.ts';
 import { isMigrating } from './migration-phase.ts';
 import type { ProcessSilence, SilenceView } from './process-silence.ts';
 import { activeTasksOf, statefulTasksOf } from './remove-process.ts';
@@ -57,6 +58,10 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence, SilenceView>[] = [
     !isOverdue &&
     hasMissedHeartbeat(spreadMs, context.settings) &&
     'another thread of its process has been heard',
+  // `false-removals.ts` says for how long a false removal counts.
+  ({ members }, view) =>
+    members.some(({ memberId }) => isExempt(view, memberId)) &&
+    'it was alive when it was last removed for its silence',
   // Clients return from a disturbance many seconds apart.
   ({ disturbance }) => disturbance !== undefined && `it has not been heard since ${disturbance}`,
   // Only a Java client is known to send heartbeats while its thread is busy.

@@ -100,6 +100,7 @@ export function copyTransient(
     shutdownRequestedBy: state.shutdownRequestedBy,
     connectionLoss: state.connectionLoss,
     silenceWatch: state.silenceWatch,
+    silentRemovals: state.silentRemovals,
     returnAwaitedSinceMs: state.returnAwaitedSinceMs,
     returns: state.returns,
     inInitialDelay: state.inInitialDelay,

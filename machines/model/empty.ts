@@ -116,6 +116,7 @@ export function newTransientState(incarnation: number): GroupTransientState {
     shutdownRequestedBy: undefined,
     connectionLoss: undefined,
     silenceWatch: undefined,
+    silentRemovals: undefined,
     returnAwaitedSinceMs: undefined,
     returns: undefined,
     inInitialDelay: false,

@@ -138,6 +138,14 @@ export type SilenceWatch = {
   readonly findings: SilenceFindings;
 };
 
+/** The removal of a member for its silence. See `false-removals.ts`. */
+export type SilentRemoval = {
+  /** The takeover timeout that the member exceeded. */
+  readonly timeoutMs: number;
+  /** Wall-clock time at which the member returned, or was last overdue since. Undefined until it returns. */
+  readonly overdueAtMs: number | undefined;
+};
+
 /** An assignor run that has started and not yet finished. */
 export type RunInFlight = {
   readonly run: number;
@@ -254,6 +262,8 @@ export type GroupTransientState = {
   readonly connectionLoss: ConnectionLoss | undefined;
   /** Present while the takeover timeout is in effect. */
   readonly silenceWatch: SilenceWatch | undefined;
+  /** The latest removals for silence, by member id and oldest first. */
+  readonly silentRemovals: ReadonlyMap<string, SilentRemoval> | undefined;
   /**
    * Wall-clock time at which the group began to wait for a departed process, and to defer new replicas.
    * The join of a new member clears it. See `defer-replicas.ts`.

@@ -4,46 +4,35 @@ import { Stalls } from '../../actors/runtime/stalls.ts';
 import { NOT_MEASURED } from '../../machines/model/changelog-sizes.ts';
 import { taskKeys } from '../../machines/model/task-list.ts';
 import {
-  type Options,
-  SETTINGS,
-  StallingClock,
-  startGroup,
-  TASKS,
-} from '../support/actors/threaded-group.ts';
+  findingOf,
+  freeze,
+  type Group,
+  start,
+  TAKEOVER,
+} from '../support/actors/takeover-group.ts';
+import { SETTINGS, StallingClock, startGroup, TASKS } from '../support/actors/threaded-group.ts';
 import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import { SimulatedMember } from '../support/machines/simulated-member.ts';
 import { STATEFUL, STATELESS } from '../support/machines/topology-samples.ts';
 
-const TAKEOVER = { takeoverTimeoutMs: 4_000, heartbeatIntervalMs: 1_000 };
 const FIVE = ['a1', 'b1', 'c1', 'd1', 'e1'];
-
-type Group = Awaited<ReturnType<typeof startGroup>>;
-
-async function start(memberIds?: string[], options?: Options) {
-  const group = await startGroup(memberIds, options);
-  await group.changeSettings(TAKEOVER);
-  await group.run(1_000);
-  return group;
-}
 
 async function nextResponse(group: Group, memberId: string) {
   await group.heartbeat(memberId);
   return group.threadOf(memberId).response ?? expect.fail();
 }
 
-/** Stops the members just after a heartbeat. Returns the function that resumes them. */
-async function freeze(group: Group, ...memberIds: string[]) {
-  for (const memberId of memberIds) await group.heartbeat(memberId);
-  const connections = memberIds.map((memberId) => [memberId, group.silence(memberId)] as const);
-  return () => {
-    for (const [memberId, id] of connections) group.threadOf(memberId).connectionId = id;
-  };
-}
-
 async function expectStay(group: Group, reason: string) {
   await group.run(22_000);
   expect(group.removals()).to.deep.equal([]);
   expect(group.refusals()).to.deep.equal([`Process a is overdue but stays, because ${reason}`]);
+  expectDiagnosis(group, reason);
+}
+
+function expectDiagnosis(group: Group, reason: string) {
+  expect(findingOf(group, 'silentMember')?.text).to.contain(
+    `stays beyond the takeover timeout because ${reason}`,
+  );
 }
 
 describe('a process that falls silent in a group with a takeover timeout', () => {
@@ -173,6 +162,7 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
       const group = await start(['a1', 'a2', 'b1', 'b2']);
       await freeze(group, 'a1');
       await group.expectNoRemoval();
+      expectDiagnosis(group, 'another thread of its process has been heard');
     });
 
     it('if it is not a Java client', async () => {
@@ -243,6 +233,7 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
       expect(group.harness.router.view(GROUP_ID)?.group.membersByTopologyEpoch.size).to.equal(2);
       await freeze(group, 'a1');
       await group.expectNoRemoval();
+      expectDiagnosis(group, 'the topology is being updated');
     });
 
     it('if the timeout is turned off before the deadline', async () => {

@@ -41,6 +41,7 @@ export type FindingKind =
   | 'assigning'
   | 'disconnectedProcess'
   | 'silentMember'
+  | 'falseRemoval'
   | 'staticMemberAway'
   | 'revocation'
   | 'release'

@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { transactionalIdOf } from '../../../machines/model/stream-thread.ts';
-import { type Cluster, EXACTLY_ONCE } from '../../support/direct/direct-application.ts';
+import { type Cluster, EXACTLY_ONCE, SLOW_FEED } from '../../support/direct/direct-application.ts';
 import { extendedSuite } from '../../support/extended.ts';
 import { LONG_TRANSACTIONS } from '../../support/ha/failover-rig.ts';
 import { INSTANCE_HOSTS } from '../../support/ha/instance-set.ts';
+import { waitForResponse } from '../../support/kafka/lag-api.ts';
 import { requireKafka, requireTools } from '../../support/prerequisites.ts';
 import {
   RETURNS_RELEASE,
@@ -196,6 +197,78 @@ extendedSuite('takeovers from real applications', function () {
         expect(pauseMs, `the pause of ${id}`).to.be.below(SESSION_TIMEOUT_MS / 2);
         await app.expectExactOutput();
         group.expectNoThreadDeath();
+      });
+    });
+
+    /** One group for each mode and guarantee, with the default exception handler. */
+    function everyKind(name: string, survivors: readonly string[]): WatchedGroup[] {
+      return MODES.flatMap((mode) =>
+        Object.entries({ alo: { 'commit.interval.ms': 1_000 }, eos: EXACTLY_ONCE }).map(
+          ([guarantee, config]) =>
+            new WatchedGroup(site, {
+              mode,
+              name: `${name}-${guarantee}`,
+              isStatic: false,
+              survivors,
+              options: { config, ...SLOW_FEED },
+            }),
+        ),
+      );
+    }
+
+    it('remove a process that keeps falling silent once, and again after its restart', async () => {
+      groups = everyKind('backoff', ['b']);
+      const slow = { config: { 'retry.backoff.ms': 5_000, 'retry.backoff.max.ms': 30_000 } };
+      const removalsOf = (group: WatchedGroup) => group.journal(0, /process was silent/);
+      const warns = (group: WatchedGroup, isExpected: boolean) =>
+        waitForResponse(
+          `${group.id}: falseRemoval is ${isExpected}`,
+          `http://${site.admin}/api/group?group=${group.id}`,
+          (body) => JSON.stringify(body).includes('"falseRemoval"') === isExpected,
+        );
+      await inEach(groups, async (group) => {
+        await group.configure(TAKEOVER_CONFIGS);
+        await group.run(jvm, slow);
+        await warns(group, true);
+        await group.caughtUp();
+        await sleep(25_000);
+        expect(await removalsOf(group), group.id).to.have.length(1);
+        group.expectNoThreadDeath();
+      });
+      await jvm.client.kill();
+      jvm = site.startJvm('bob');
+      await inEach(groups, async (group) => {
+        await group.startVictim(jvm, slow);
+        await waitFor('the next removal', async () => (await removalsOf(group)).length === 2, {
+          timeoutMs: 120_000,
+          pause: () => sleep(500),
+        });
+        await warns(group, true);
+        // This is the finding's advice. The client's backoff has a jitter of 20%.
+        await group.configure({ 'streams.takeover.timeout.ms': 6_000 + 2_000 });
+        await warns(group, false);
+        await sleep(20_000);
+        await group.processes();
+        expect(await removalsOf(group), group.id).to.have.length(2);
+        group.expectNoThreadDeath();
+        if (group.id.includes('eos')) await group.app.expectExactOutput();
+      });
+    });
+
+    it('let a changed topology wait for the instances that stopped without leaving', async () => {
+      groups = everyKind('changed', []);
+      await inEach(groups, async (group) => {
+        await group.run(jvm);
+        await group.processes();
+      });
+      await jvm.client.kill();
+      jvm = site.startJvm('bob');
+      await inEach(groups, async (group) => {
+        await group.startVictim(jvm, { change: 'store' });
+        await group.processes();
+        expect(await group.journal(0, /adopted a changed topology/), group.id).to.have.length(1);
+        group.expectNoThreadDeath();
+        if (group.id.includes('eos')) await group.app.expectExactOutput();
       });
     });
 

@@ -74,10 +74,10 @@ export class WatchedGroup {
   }
 
   /** Creates the topics, and starts the input and all processes. */
-  async run(jvm: Cluster): Promise<void> {
+  async run(jvm: Cluster, victimOptions: Options = {}): Promise<void> {
     await this.app.createTopics();
     await this.feed();
-    await Promise.all([this.startVictim(jvm), this.startSurvivors()]);
+    await Promise.all([this.startVictim(jvm, victimOptions), this.startSurvivors()]);
   }
 
   feed(): Promise<void> {
@@ -85,9 +85,13 @@ export class WatchedGroup {
   }
 
   /** Starts process `a`, always with the same state directory. */
-  startVictim(jvm: Cluster): Promise<void> {
+  startVictim(jvm: Cluster, options: Options = {}): Promise<void> {
     this.#victim = new DirectApplication(this.id, jvm, this.#site, this.#options);
-    return this.#victim.start('a', { ...this.#identityOf('a'), stateDir: this.#stateDir });
+    return this.#victim.start('a', {
+      ...this.#identityOf('a'),
+      stateDir: this.#stateDir,
+      ...options,
+    });
   }
 
   async startSurvivors(): Promise<void> {

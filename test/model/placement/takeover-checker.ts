@@ -19,6 +19,8 @@ type Members = readonly StreamThread[];
 export class TakeoverChecker {
   /** The running threads that were rightly removed, until their excuse has been counted. */
   readonly removed = new Set<StreamThread>();
+  /** The ids of all members that were removed for silence. One that has rejoined may exempt its process. */
+  readonly #removedIds = new Set<string>();
   readonly #cluster: Cluster;
   readonly #promises: PromiseChecker;
   readonly #timeoutMs: number;
@@ -70,6 +72,7 @@ export class TakeoverChecker {
         throw new Error(`Promise 1: ${processId} was removed although ${objection}`);
       this.#promises.coverage.takeovers++;
     }
+    for (const { memberId } of threads) this.#removedIds.add(memberId);
     for (const thread of threads) if (!thread.hasStopped) this.removed.add(thread);
   }
 
@@ -100,6 +103,7 @@ export class TakeoverChecker {
   /** Whether nothing casts doubt on a process's silence, and each of its stateful tasks has an heir. */
   #isReplaceable(members: Members): boolean {
     if (members.some(({ hasLostConnection }) => hasLostConnection)) return false;
+    if (members.some(({ memberId }) => this.#removedIds.has(memberId))) return false;
     const active = members.flatMap(({ lastExchange: { owned, received } }) => [
       ...owned.active,
       ...received.active,

@@ -61,6 +61,7 @@ const PLACES = [
   'emptyGroup',
   // Conditions that stop no task
   'unsafeChangelog',
+  'falseRemoval',
   'warmup',
   'deferredReplica',
   'interimOwner',

@@ -17,7 +17,7 @@ import { PendingTasks } from '../../pending-tasks.ts';
 import { countAllRoles, countHeld } from '../views/members.ts';
 import { type Context, type Draft, duration, LISTED_MAX, reportDelayMs, who } from './finding.ts';
 import { holdFindings, THREAD_OVERDUE_MS, threadAdvice } from './hold-findings.ts';
-import { takeoverOutlook } from './takeover-outlook.ts';
+import { falseRemoval, takeoverOutlook } from './takeover-outlook.ts';
 
 const HEARTBEAT_GRACE_MIN_MS = 2_000;
 
@@ -65,6 +65,7 @@ export function* memberFindings(context: Context): Work<readonly (Draft | undefi
       context,
     ),
     drainedAbsence(select('away').filter(isDrained), context),
+    falseRemoval(context),
     revocation(select('revoking'), context),
     ...(yield* holdFindings([...holds.values()].flat(), absent, context)),
     ...(group.state === 'Reconciling' ? yield* handovers(behind, holds, context) : []),

@@ -1,0 +1,116 @@
+import { expect } from 'chai';
+import { findingOf, freeze, type Group, start } from '../support/actors/takeover-group.ts';
+import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
+
+const REASON = 'it was alive when it was last removed for its silence';
+
+/** Silences the members beyond the timeout. Returns whether they were removed, and lets them return. */
+async function pause(group: Group, memberIds = ['a1'], durationMs = 4_600): Promise<boolean> {
+  const { length } = group.removals();
+  const thaw = await freeze(group, ...memberIds);
+  await group.run(durationMs);
+  const isRemoved = group.removals().length > length;
+  if (isRemoved) for (const memberId of memberIds) group.add(memberId);
+  else thaw();
+  await group.run(8_000);
+  return isRemoved;
+}
+
+async function afterFalseRemoval(): Promise<Group> {
+  const group = await start();
+  expect(await pause(group)).to.equal(true);
+  return group;
+}
+
+describe('a process that returns after its removal for silence', function () {
+  this.timeout(20_000);
+
+  for (const isStatic of [false, true]) {
+    it(`is removed only once, with ${isStatic ? 'static' : 'dynamic'} members`, async () => {
+      const group = await start(['a1', 'a2', 'b1', 'b2', 'c1', 'c2'], { isStatic });
+      for (let round = 0; round < 3; round++) await pause(group, ['a1', 'a2']);
+      expect(group.removals()).to.deep.equal([['a1 silent', 'a2 silent']]);
+      expect(group.refusals()).to.deep.equal(
+        Array(2).fill(`Process a is overdue but stays, because ${REASON}`),
+      );
+    });
+
+    it(`has its takeover again after a restart, with ${isStatic ? 'static' : 'dynamic'} members`, async () => {
+      const group = await start(undefined, { isStatic });
+      await pause(group);
+      await group.close('a1');
+      group.add('a2', 'a1', isStatic ? { instanceId: 'a1' } : {});
+      await group.run(8_000);
+      expect(findingOf(group, 'falseRemoval')).to.equal(undefined);
+      expect(await pause(group, ['a2'])).to.equal(true);
+    });
+  }
+
+  it('does not exempt the other processes', async () => {
+    const group = await afterFalseRemoval();
+    expect([await pause(group, ['b1']), await pause(group)]).to.deep.equal([true, false]);
+  });
+
+  it('stays exempt if its thread leaves and joins again, as it does after a refused commit', async () => {
+    const group = await afterFalseRemoval();
+    Object.assign(group.threadOf('a1').fields, { memberEpoch: -1 });
+    await group.heartbeat('a1');
+    expect(group.removals().at(-1)).to.deep.equal(['a1 left']);
+    group.add('a1');
+    await group.run(8_000);
+    expect(await pause(group)).to.equal(false);
+  });
+
+  it('stays exempt until it has not been overdue for ten minutes', async () => {
+    const group = await afterFalseRemoval();
+    const wait = async (ms: number) => {
+      group.clock.wallStepMs += ms;
+      await group.run(4_000);
+    };
+    await wait(570_000);
+    await pause(group, ['a1'], 2_700);
+    await wait(570_000);
+    expect(await pause(group)).to.equal(false);
+    await wait(590_000);
+    expect(findingOf(group, 'falseRemoval')).to.equal(undefined);
+    expect([await pause(group), await pause(group)]).to.deep.equal([true, false]);
+  });
+
+  it('is diagnosed until the timeout is raised, which then applies', async () => {
+    const group = await afterFalseRemoval();
+    const finding = findingOf(group, 'falseRemoval');
+    expect(finding?.severity).to.equal('warning');
+    expect(finding?.advice).to.contain('Raise streams.takeover.timeout.ms');
+    await group.changeSettings({ takeoverTimeoutMs: 8_000 });
+    expect(findingOf(group, 'falseRemoval')).to.equal(undefined);
+    expect([await pause(group), await pause(group, ['a1'], 8_600)]).to.deep.equal([false, true]);
+  });
+
+  it('is not diagnosed once the timeout is off', async () => {
+    const group = await afterFalseRemoval();
+    await group.changeSettings({ takeoverTimeoutMs: 0 });
+    expect(findingOf(group, 'falseRemoval')).to.equal(undefined);
+  });
+
+  it('is removed after the disconnect timeout if it crashes', async () => {
+    const group = await afterFalseRemoval();
+    await group.close('a1');
+    await group.run(10_600);
+    expect(group.removals()).to.deep.equal([['a1 silent'], ['a1 disconnected']]);
+  });
+
+  it('is remembered while the ids of many dead processes are forgotten', async () => {
+    const group = await afterFalseRemoval();
+    group.lagOf = () => 1_000_000;
+    const memberIds = Array.from({ length: 8 }, (_, index) => `d${index}`);
+    for (let round = 0; round < 8; round++) {
+      for (const memberId of memberIds) group.add(memberId + round);
+      await freeze(group, ...memberIds.map((memberId) => memberId + round));
+      await group.run(4_600);
+    }
+    expect(group.removals().flat()).to.have.length(65);
+    const { transient } = group.harness.router.view(GROUP_ID) ?? expect.fail();
+    expect(transient.silentRemovals?.size).to.be.below(32);
+    expect(findingOf(group, 'falseRemoval')?.members?.map((m) => m.memberId)).to.deep.equal(['a1']);
+  });
+});
