@@ -20,7 +20,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The check uses only Metadata, which needs no right on the group. It asks a broker first. If
  * the hash in Headgate's response to the probe differs, it asks Headgate too, because a proxy may
- * have rewritten the cluster id.
+ * have rewritten the cluster id. If the proxy also hides the topic ids, nothing can be compared,
+ * and the thread uses the first gateway that lists one of its source topics.
  */
 final class ClusterCheck {
   private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
@@ -71,9 +72,19 @@ final class ClusterCheck {
       if (!server.servesAnotherCluster(brokers.clusterId())) {
         pass();
       }
-    } else if (brokers.clusterId().equals(metadata.clusterId())
+    } else {
+      compareWithBrokers(metadata);
+    }
+  }
+
+  private void compareWithBrokers(MetadataResponseData metadata) {
+    if (brokers.clusterId().equals(metadata.clusterId())
         || !Collections.disjoint(topicIds(brokers), topicIds(metadata))) {
       pass();
+    } else if (topicIds(brokers).isEmpty()
+        && !Collections.disjoint(topicNames(brokers), topicNames(metadata))
+        && member.cluster.acceptUnverified(server, brokers.clusterId())) {
+      passUnverified(metadata.clusterId());
     } else {
       refuse(metadata.clusterId());
     }
@@ -84,9 +95,22 @@ final class ClusterCheck {
     status = isAccepted ? Connection.Status.READY : Connection.Status.FAILED;
   }
 
+  private void passUnverified(String gatewaysClusterId) {
+    status = Connection.Status.READY;
+    warn(
+        String.format(
+            "Cannot verify that the Headgate in %s serves the brokers' cluster. It names the cluster"
+                + " \"%s\", while bootstrap.servers leads to \"%s\" and returns no topic ids, as some"
+                + " proxies do. This thread uses that Headgate. If the clusters differ, tasks can run"
+                + " twice: correct the addresses, and restart the application.",
+            Headgate.BOOTSTRAP_SERVERS_CONFIG,
+            printable(gatewaysClusterId),
+            printable(brokers.clusterId())));
+  }
+
   private void refuse(String gatewaysClusterId) {
     status = Connection.Status.FAILED;
-    String warning =
+    warn(
         String.format(
             "The Headgate in %s is a gateway for another cluster, \"%s\", while bootstrap.servers"
                 + " leads to \"%s\". This thread waits for the right gateway. Correct one of the"
@@ -94,10 +118,21 @@ final class ClusterCheck {
                 + " topic must exist, and the application must be allowed to describe it.",
             Headgate.BOOTSTRAP_SERVERS_CONFIG,
             printable(gatewaysClusterId),
-            printable(brokers.clusterId()));
+            printable(brokers.clusterId())));
+  }
+
+  private void warn(String warning) {
     if (member.cluster.report(warning)) {
       LOG.warn("[{}] {}", member.threadName(), warning);
     }
+  }
+
+  /** Returns the topics that exist and may be described. */
+  private static Set<String> topicNames(MetadataResponseData metadata) {
+    return metadata.topics().stream()
+        .filter(topic -> topic.errorCode() == Errors.NONE.code())
+        .map(MetadataResponseTopic::name)
+        .collect(Collectors.toSet());
   }
 
   /** A topic that is missing or may not be described has the id zero. */

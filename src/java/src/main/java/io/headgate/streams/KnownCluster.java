@@ -69,6 +69,14 @@ final class KnownCluster {
     return true;
   }
 
+  /**
+   * Accepts a gateway whose cluster cannot be compared with the brokers', unless the thread has
+   * found another gateway before. A concurrent check may just have accepted the same gateway.
+   */
+  synchronized boolean acceptUnverified(Server server, String brokersClusterId) {
+    return hasFoundGateway ? covers(server) : accept(server, brokersClusterId);
+  }
+
   /** Forgets the latest check if the brokers now name another cluster, and returns whether so. */
   synchronized boolean forgetUnless(String brokersClusterId) {
     if (headgate == null || brokersClusterId == null || brokersClusterId.equals(clusterId)) {

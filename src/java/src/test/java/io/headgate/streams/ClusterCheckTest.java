@@ -123,6 +123,49 @@ final class ClusterCheckTest extends RoutedClients {
   }
 
   @Test
+  void joinsWithOneWarningBehindAProxyThatHidesTopicIds() {
+    hideBothIds();
+    assertTrue(heartbeatIsSent(0));
+    advance(3_000);
+    Set<String> warnings = member.cluster.reported();
+    assertEquals(1, warnings.size(), warnings::toString);
+    assertTrue(warnings.iterator().next().startsWith("Cannot verify"), warnings::toString);
+  }
+
+  @Test
+  void waitsWithoutTopicIdsUntilBothSidesListASourceTopic() {
+    hideBothIds();
+    network.topicError = Errors.UNKNOWN_TOPIC_OR_PARTITION;
+    network.topicErrors.put("broker", Errors.NONE);
+    assertWaits(heartbeatIsSent(0));
+    network.topicErrors.put("broker", Errors.TOPIC_AUTHORIZATION_FAILED);
+    assertNull(advance(5_000));
+    network.topicError = Errors.NONE;
+    assertNull(advance(5_000));
+    network.topicErrors.clear();
+    assertNotNull(advance(2_000));
+  }
+
+  @Test
+  void keepsToItsFirstGatewayWithoutTopicIds() {
+    hideBothIds();
+    accept(0, 1, "first");
+    restartFor("other");
+    assertWaits(heartbeatIsSent(1));
+    restartFor(RIGHT);
+    assertNotNull(advance(2_000));
+  }
+
+  @Test
+  void leavesItsGatewayWithoutTopicIdsWhenTheBrokersNameAnotherCluster() {
+    hideBothIds();
+    accept(0, 1, "first");
+    network.rewrittenIds.put("broker", "other");
+    advance(61_000);
+    assertWaits(heartbeatIsSent(1));
+  }
+
+  @Test
   void sendsNoTransactionsOffsetsToAGatewayForAnotherCluster() {
     network.rewrittenIds.put("broker", "virtual");
     accept(0, 1, null);
@@ -177,6 +220,11 @@ final class ClusterCheckTest extends RoutedClients {
     restartFor("a\nb\u001b\u2028%s{}" + "x".repeat(30_000));
     assertWaits(heartbeatIsSent(0));
     assertWarned("a b  %s{}" + "x".repeat(191) + "...", RIGHT);
+  }
+
+  private void hideBothIds() {
+    network.rewrittenIds.put("broker", "virtual");
+    network.hiddenTopicIds.add("broker");
   }
 
   private void restartFor(String clusterId) {

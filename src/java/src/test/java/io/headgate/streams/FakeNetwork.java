@@ -128,6 +128,12 @@ final class FakeNetwork implements Time {
   /** The cluster id that a proxy writes into the metadata of a host. */
   final Map<String, String> rewrittenIds = new HashMap<>();
 
+  /** The hosts in whose metadata a proxy replaces every topic id with zero. */
+  final Set<String> hiddenTopicIds = new HashSet<>();
+
+  /** Overrides {@link #topicError} for a host. */
+  final Map<String, Errors> topicErrors = new HashMap<>();
+
   /** Every Metadata request so far. */
   final List<Sent> metadataRequests = new ArrayList<>();
 
@@ -343,14 +349,16 @@ final class FakeNetwork implements Time {
       return data;
     }
     String clusterId = clusters.getOrDefault(sent.host, CLUSTER_ID);
+    Errors error = topicErrors.getOrDefault(sent.host, topicError);
+    boolean hasIds = error == Errors.NONE && !hiddenTopicIds.contains(sent.host);
     for (String name : ((MetadataRequest) sent.body).topics()) {
       Uuid id = new Uuid(clusterId.hashCode(), name.hashCode());
       data.topics()
           .add(
               new MetadataResponseTopic()
                   .setName(name)
-                  .setErrorCode(topicError.code())
-                  .setTopicId(topicError == Errors.NONE ? id : Uuid.ZERO_UUID));
+                  .setErrorCode(error.code())
+                  .setTopicId(hasIds ? id : Uuid.ZERO_UUID));
     }
     return data.setClusterId(rewrittenIds.getOrDefault(sent.host, clusterId));
   }
