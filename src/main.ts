@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import { fstatSync, writeFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { setFlagsFromString } from 'node:v8';
 import { DEFAULT_ADMIN } from './cli/flags.ts';
@@ -15,13 +16,30 @@ setFlagsFromString('--no-allocation-site-pretenuring');
 limitHeapGrowth();
 
 const EXIT_GRACE_MS = 2_000;
+/** A server drops its standard output while this much is waiting for the reader. */
+const SERVER_BACKLOG_BYTES_MAX = 64 * 1_024;
 
-const outputClosed = tolerateClosedPipes();
+let isServer = false;
+const outputClosed = tolerateClosedPipes(() => isServer);
+
+// Node.js ignores a partial write to a file, so a result that fills the disk would be cut off
+// without an error. `writeFileSync` goes on to write the rest, which reports the error.
+if (fstatSync(process.stdout.fd).isFile()) {
+  process.stdout._write = (chunk: Buffer, _encoding, done) => {
+    try {
+      writeFileSync(process.stdout.fd, chunk);
+    } catch (error) {
+      return done(error as Error);
+    }
+    done();
+  };
+}
 
 const code = await runCommand(process.argv.slice(2), {
   input: () => process.stdin,
   promptPassword: isatty(0) ? promptPassword : undefined,
   out: (text) => {
+    if (isServer && process.stdout.writableLength > SERVER_BACKLOG_BYTES_MAX) return;
     process.stdout.write(text);
   },
   err: (text) => {
@@ -32,6 +50,9 @@ const code = await runCommand(process.argv.slice(2), {
     process.once('exit', () => {
       if (outputClosed.aborted) process.exitCode ||= 1;
     });
+  },
+  tolerateLostOutput: () => {
+    isServer = true;
   },
   isTerminal: process.stderr.isTTY === true,
   environment: process.env,
@@ -49,8 +70,8 @@ const code = await runCommand(process.argv.slice(2), {
   exit: (exitCode) => process.exit(exitCode),
 });
 process.exitCode = code;
-// The forced exit would discard the output that a slow reader has not yet taken.
-if (process.stdout.writableLength > 0)
+// The forced exit would discard a result that a slow reader has not yet taken.
+if (!isServer && process.stdout.writableLength > 0)
   await new Promise((resolve) => process.stdout.write('', resolve));
 // Force the exit if a hung system call keeps the process alive after the command has finished.
 setTimeout(() => process.exit(), EXIT_GRACE_MS).unref();

@@ -27,6 +27,8 @@ export type CommandIo = {
   readonly outputClosed?: AbortSignal;
   /** Declares the output a backup, so that the exit code is 1 if a part of it cannot be written. */
   readonly requireCompleteOutput?: () => void;
+  /** Declares the command a server, which keeps running if its output cannot be written. */
+  readonly tolerateLostOutput?: () => void;
   /** Whether standard error is a terminal. */
   readonly isTerminal: boolean;
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -35,7 +37,7 @@ export type CommandIo = {
   readonly createLogger: (
     config: LogConfig,
     options: { readonly isTerminal: boolean },
-  ) => { readonly log: Log; flush(): void };
+  ) => { readonly log: Log; print(text: string): void; flush(): void };
   /** If the signal aborts during startup, closes everything and rejects with its reason. */
   readonly startCoordinator: (
     config: Config,

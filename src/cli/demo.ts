@@ -82,6 +82,7 @@ export type DemoFlags = { readonly keep?: true };
  * @throws {ClientError} If a member receives a fatal error.
  */
 export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
+  if (keep) io.tolerateLostOutput?.();
   const { config } = resolveConfig({ flags: SETTINGS });
   const { log, flush } = io.createLogger(config.log, io);
   const records = new SimulatedRecords([APPLICATION, STATEFUL_APPLICATION, SANDBOX_APPLICATION]);

@@ -17,8 +17,9 @@ const CLOSE_GRACE_MS = 5_000;
  * A shutdown that exceeds its deadline exits with code 1.
  */
 export async function serve(flags: ConfigFlags, io: CommandIo): Promise<void> {
+  io.tolerateLostOutput?.();
   const { config, warnings } = loadConfig(flags, io);
-  const { log, flush } = io.createLogger(config.log, io);
+  const { log, print, flush } = io.createLogger(config.log, io);
   for (const warning of warnings) log.warn({}, warning);
   const signal = stopSignal(io);
   let cancelForcedExit = () => {};
@@ -39,7 +40,7 @@ export async function serve(flags: ConfigFlags, io: CommandIo): Promise<void> {
     try {
       io.out(`Headgate ready on ${formatHostPort(coordinator.address)}\n`);
       log.info(readyLogFields(config, coordinator), 'Ready');
-      if (io.isTerminal) io.err(formatNextSteps(config, coordinator));
+      if (io.isTerminal) print(formatNextSteps(config, coordinator));
       await waitForAbort(signal);
     } finally {
       await coordinator.stop();

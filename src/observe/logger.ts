@@ -6,7 +6,12 @@ import type { LogConfig } from '../config/config.ts';
 import { escapeLine, escapeText } from '../lib/escape.ts';
 
 /** A buffered log. Call `flush` before the process exits. */
-export type Logger = { readonly log: Log; flush(): void };
+export type Logger = {
+  readonly log: Log;
+  /** Writes text as it is, after the lines that have been logged so far. */
+  print(text: string): void;
+  flush(): void;
+};
 
 const STANDARD_ERROR = 2;
 /** Log lines are dropped while this many bytes are waiting to be written. */
@@ -14,6 +19,8 @@ const BUFFER_BYTES_MAX = 8 * 1_024 * 1_024;
 const FLUSH_TIMEOUT_MS = 1_000;
 
 /**
+ * Opens standard error for asynchronous writes, so that a slow reader cannot block the event loop.
+ *
  * Pino's `flushSync`, which also runs at exit, retries a failed write forever, for example after the
  * log's reader has exited. It blocks the event loop, so only a script timeout can interrupt it.
  */
@@ -23,6 +30,10 @@ function openBufferedDestination(): ReturnType<typeof pino.destination> {
     sync: false,
     maxLength: BUFFER_BYTES_MAX,
   });
+  // After a failed write, as on a full disk, the lines stay buffered and the next line retries them.
+  destination.on('error', () => {});
+  // A dropped line retries nothing by itself, so a full buffer would never be written again.
+  destination.on('drop', () => destination.write(''));
   const flush = destination.flushSync.bind(destination);
   destination.flushSync = () => {
     try {
@@ -57,16 +68,13 @@ export function createLogger(
   { isTerminal }: { readonly isTerminal: boolean },
 ): Logger {
   const isPretty = prettyMode === 'true' || (prettyMode === 'auto' && isTerminal);
-  // Write text logs synchronously, because someone is usually watching them. Write JSON logs
-  // asynchronously, so that logging does not block the event loop.
-  const destination = isPretty
-    ? pretty({ destination: STANDARD_ERROR, sync: true, colorize: isTerminal })
-    : openBufferedDestination();
+  const toText = pretty.prettyFactory({ colorize: isTerminal });
+  const destination = openBufferedDestination();
   const log = pino(
     {
       level,
       base: null,
-      hooks: { streamWrite: isPretty ? escapeFields : escapeText },
+      hooks: { streamWrite: isPretty ? (line) => toText(escapeFields(line)) : escapeText },
       timestamp: stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
       serializers: { err: stdSerializers.err, error: stdSerializers.err },
@@ -75,9 +83,7 @@ export function createLogger(
   );
   return {
     log,
-    flush: () => {
-      // Only the JSON destination is buffered.
-      if ('flushSync' in destination) destination.flushSync();
-    },
+    print: (text) => destination.write(escapeText(text)),
+    flush: () => destination.flushSync(),
   };
 }

@@ -37,6 +37,7 @@ export class FakeIo implements CommandIo {
   };
   readonly createLogger = () => ({
     log: this.log,
+    print: this.err,
     flush: () => {
       this.flushes++;
     },
