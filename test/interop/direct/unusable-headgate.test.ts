@@ -4,6 +4,7 @@ import { ALL_CUT_OFF, FAILOVER, ownerCutOff } from './balanced-instances.ts';
 import { defineScenarios } from './scenarios.ts';
 import {
   EMPTY_STORE,
+  HIDDEN_TOPIC_ID,
   OTHER_SHARD_COUNT,
   REWRITTEN_CLUSTER_ID,
   STANDALONE,
@@ -17,7 +18,7 @@ extendedSuite('an unusable Headgate, on Kafka 4.4 with Kafka Streams 4.4 and 4.3
   });
   const cluster = useCluster('4.4.0', '4.4.0', { version: '4.3.1', library: UPDATES_RELEASE });
   const released = [ownerCutOff('cut-owner-released', 'the library of 0.4.0'), ALL_CUT_OFF];
-  defineScenarios([OTHER_SHARD_COUNT, FAILOVER, ...released], (scenario) =>
+  defineScenarios([OTHER_SHARD_COUNT, FAILOVER, HIDDEN_TOPIC_ID, ...released], (scenario) =>
     cluster(released.includes(scenario) ? 1 : 0),
   );
 });

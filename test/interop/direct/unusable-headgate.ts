@@ -52,6 +52,7 @@ export function closeDuringOutage(id: string): Scenario {
     async run(app, gateway) {
       await app.run('a');
       await becomeBorrowers(app, gateway, 'a');
+      await app.progresses();
       gateway.meter.cutOff(`${app.id}-a`);
       await app.group('the group to expire', ({ state }) => state === 'Empty');
       await app.cluster.client.call('produce', { topic: app.input, now: true, ...MARKED });
@@ -173,6 +174,18 @@ async function clusterIdOf(port: number): Promise<string> {
   }
 }
 
+async function topicIdOf(port: number, name: string): Promise<string> {
+  const broker = await WireClient.connect(port);
+  try {
+    return await waitFor(`the topic ${name}`, async () => {
+      const { topics } = await broker.call('Metadata', 12, { topics: null });
+      return topics.find((topic) => topic.name === name)?.topicId;
+    });
+  } finally {
+    broker.destroy();
+  }
+}
+
 /** Starts instances while Headgate serves another cluster, which has the same input topic. */
 async function waitsForRightGateway(
   app: DirectApplication,
@@ -247,6 +260,46 @@ export const REWRITTEN_CLUSTER_ID: Scenario = {
     try {
       const config = { 'bootstrap.servers': `127.0.0.1:${port}` };
       await waitsForRightGateway(app, gateway, rewritten, { config });
+    } finally {
+      await app.stop().finally(() => proxy.close());
+    }
+  },
+};
+
+export const HIDDEN_TOPIC_ID: Scenario = {
+  id: 'hidden-topic-id',
+  title: 'joins with a warning behind a proxy that rewrites the cluster id and hides topic ids',
+  options: EOS,
+  async run(app, gateway) {
+    await app.createTopics();
+    await app.feed(2 * PARTITIONS);
+    const brokerPort = portOf(app.cluster);
+    const clusterId = await clusterIdOf(brokerPort);
+    const proxy = new TrafficMeter();
+    const port = await freePorts(1);
+    proxy.replaceText(clusterId, 'v'.repeat(clusterId.length));
+    proxy.hideTopicId(await topicIdOf(brokerPort, app.input));
+    await proxy.listenForBroker(port, brokerPort);
+    try {
+      const config = {
+        'bootstrap.servers': `127.0.0.1:${port}`,
+        // This proxy changes no requests, so the broker would reject the rewritten id (KIP-1242).
+        'metadata.cluster.check.enable': 'false',
+      };
+      await app.start('a', { config });
+      await app.settled(1);
+      await becomeBorrowers(app, gateway, 'a');
+      await app.progresses();
+      await gateway.kill();
+      await app.metricBecomes('a', 'headgate-available', 0);
+      await gateway.start();
+      await app.metricBecomes('a', 'headgate-available', 1);
+      await app.progresses();
+      await app.expectExactOutput();
+      const warnings = app.cluster.client.log.filter(
+        (line) => line.includes(`[${app.id}-a-`) && line.includes('Cannot verify'),
+      );
+      expect(warnings).to.have.length(1);
     } finally {
       await app.stop().finally(() => proxy.close());
     }

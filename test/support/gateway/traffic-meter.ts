@@ -40,7 +40,7 @@ export class TrafficMeter {
   #cutOffPid: number | undefined;
   #refusesConnections = false;
   readonly #brokerAddresses: Replacement[] = [];
-  #replacedTexts: readonly Replacement[] = [];
+  readonly #replacements: Replacement[] = [];
   #heldApi: string | undefined;
   #heldPrefix = '';
   #heartbeatError: number | undefined;
@@ -63,7 +63,13 @@ export class TrafficMeter {
 
   /** Makes a proxy for a broker replace a text in every response with one of the same length. */
   replaceText(from: string, to: string): void {
-    this.#replacedTexts = [[Buffer.from(from), Buffer.from(to)]];
+    this.#replacements.push([Buffer.from(from), Buffer.from(to)]);
+  }
+
+  /** Makes a proxy for a broker replace a topic id in every response with zeros. */
+  hideTopicId(topicId: string): void {
+    const bytes = Buffer.from(topicId, 'base64url');
+    this.#replacements.push([bytes, Buffer.alloc(bytes.length)]);
   }
 
   /** Returns an entry for each past or present connection of the matching clients. */
@@ -182,7 +188,7 @@ export class TrafficMeter {
     socket.pipe(server);
     const responses =
       this.#brokerAddresses.length > 0
-        ? server.pipe(replacing([...this.#brokerAddresses, ...this.#replacedTexts]))
+        ? server.pipe(replacing([...this.#brokerAddresses, ...this.#replacements]))
         : server;
     responses.pipe(socket);
   }
