@@ -44,7 +44,7 @@ import { type RecordedTransition, ShardLifecycle } from './shard-lifecycle.ts';
 import { ShardLog } from './shard-log.ts';
 import {
   armLoadedTimers,
-  deferAfterLockout,
+  deferAfterOutage,
   deferAfterStall,
   reachabilityOf,
   restoreTimers,
@@ -323,7 +323,7 @@ export class ShardActor implements Schedulable {
         this.#handleQuery(message);
         return;
       case 'timer':
-        if (deferAfterLockout(message.fired, this.#timers, this.#env)) return;
+        if (deferAfterOutage(message.fired, this.#timers, this.#env)) return;
         if (deferAfterStall(message.fired, this.#timers, this.#log, this.#env)) return;
         if (this.#timers.claim(message.fired)) this.#handleTimer(message.fired.payload);
         return;

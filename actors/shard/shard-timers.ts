@@ -15,7 +15,7 @@ const RECONNECT_MS = 3_000;
 /** Without this limit, a coordinator that stalls constantly would never remove a dead member. */
 const STALL_DEFERRALS_MAX = 3;
 /** How often an expired timer checks whether the cluster is reachable. */
-const LOCKOUT_CHECK_MS = 1_000;
+const OUTAGE_CHECK_MS = 1_000;
 
 /** The key of a session timer also serves as its payload. */
 export function sessionKey(
@@ -144,7 +144,7 @@ export function deferAfterStall(
  * Only the checks that find the cluster reachable count towards the limit. A dead member is therefore
  * removed after a session timeout of service, however often the cluster fails meanwhile.
  */
-export function deferAfterLockout(
+export function deferAfterOutage(
   fired: FiredTimer<TimerPurpose>,
   timers: Timers<TimerPurpose>,
   { msSinceLockout, settings }: Pick<ShardOptions, 'msSinceLockout' | 'settings'>,
@@ -153,9 +153,9 @@ export function deferAfterLockout(
   if (msSinceLockout === undefined || (payload.type !== 'session' && payload.type !== 'rebalance'))
     return false;
   const reachableMs = msSinceLockout();
-  if (reachableMs === 0) return timers.defer(fired, LOCKOUT_CHECK_MS);
+  if (reachableMs === 0) return timers.defer(fired, OUTAGE_CHECK_MS);
   const { sessionTimeoutMs } = settings.group(payload.groupId);
-  const delayMs = Math.min(sessionTimeoutMs - reachableMs, LOCKOUT_CHECK_MS);
-  const limit = { cause: 'lockout', max: sessionTimeoutMs / LOCKOUT_CHECK_MS };
+  const delayMs = Math.min(sessionTimeoutMs - reachableMs, OUTAGE_CHECK_MS);
+  const limit = { cause: 'outage', max: sessionTimeoutMs / OUTAGE_CHECK_MS };
   return delayMs > 0 && timers.defer(fired, delayMs, limit);
 }

@@ -6,14 +6,14 @@ const CHECK_INTERVAL_MS = 1_000;
 
 /** Remembers when and why the latest outage began, so that older faults are not blamed on it. */
 export function watchOutages(
-  gateway: Pick<Gateway, 'msSinceUnreachable' | 'isLockedOut'>,
+  gateway: Pick<Gateway, 'msSinceAllBrokersDown' | 'isLockedOut'>,
   clock: Pick<Clock, 'monotonicMs' | 'after'>,
 ): { readonly latest: () => Outage; close(): void } {
   let beganAtMs = Number.NEGATIVE_INFINITY;
   let wasDown = false;
   let isLockedOut = false;
   const latest = (): Outage => {
-    const endedMsAgo = gateway.msSinceUnreachable();
+    const endedMsAgo = gateway.msSinceAllBrokersDown();
     const isDown = endedMsAgo === 0;
     if (isDown && !wasDown) beganAtMs = clock.monotonicMs();
     if (isDown) isLockedOut = gateway.isLockedOut();

@@ -46,7 +46,7 @@ export class BrokerProblems {
   }
 
   /** Returns the time since a live broker was last found unreachable, which is 0 while one is. */
-  msSinceUnreachable(): number {
+  msSinceAnyBrokerDown(): number {
     const nowMs = this.#deps.clock.monotonicMs();
     if (this.list().some(({ reason }) => reason === 'unreachable')) this.#lastUnreachableMs = nowMs;
     return nowMs - this.#lastUnreachableMs;

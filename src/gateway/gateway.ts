@@ -110,9 +110,9 @@ export interface Gateway {
   isLockedOut(): boolean;
   readonly logins: UpstreamPool['logins'];
   /** The time since no broker was reachable. It is infinite if that has never been the case. */
-  msSinceUnreachable(): number;
+  msSinceAllBrokersDown(): number;
   /** How long the cluster and each of its live brokers have been reachable. */
-  msSinceOutage(): number;
+  msSinceAnyBrokerDown(): number;
   readonly brokerHealth: UpstreamPool['brokerHealth'];
   brokerProblems(): readonly BrokerProblem[];
   /** Counts the placeholders by status. */
@@ -291,8 +291,9 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     isReachable: () => monitor.isReachable,
     isLockedOut: () => monitor.isLockedOut,
     logins: () => pool.logins(),
-    msSinceUnreachable: () => monitor.msSinceUnreachable,
-    msSinceOutage: () => Math.min(monitor.reachableForMs, brokerProblems.msSinceUnreachable()),
+    msSinceAllBrokersDown: () => monitor.msSinceAllBrokersDown,
+    msSinceAnyBrokerDown: () =>
+      Math.min(monitor.reachableForMs, brokerProblems.msSinceAnyBrokerDown()),
     brokerHealth: () => pool.brokerHealth(),
     brokerProblems: () => brokerProblems.list(),
     placeholders: () => placeholders.counts(),

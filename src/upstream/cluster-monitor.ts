@@ -76,7 +76,7 @@ export class ClusterMonitor {
    * Unlike {@link reachableForMs}, this takes an unanswered poll for an outage, but not the start
    * of the process.
    */
-  get msSinceUnreachable(): number {
+  get msSinceAllBrokersDown(): number {
     const nowMs = this.#deps.clock.monotonicMs();
     const isUnanswered = nowMs - (this.#pollStartMs ?? nowMs) > UNANSWERED_POLL_MS_MAX;
     return this.#isReachable && !isUnanswered ? nowMs - this.#outageEndMs : 0;
@@ -138,7 +138,7 @@ export class ClusterMonitor {
     this.#pollStartMs = clock.monotonicMs();
     try {
       await pool.refresh();
-      if (this.msSinceUnreachable === 0) this.#outageEndMs = clock.monotonicMs();
+      if (this.msSinceAllBrokersDown === 0) this.#outageEndMs = clock.monotonicMs();
     } catch (error) {
       this.#isReachable = false;
       this.#isLockedOut = isLoginFailure(error);

@@ -29,16 +29,16 @@ describe('the monitor of a cluster whose brokers stop responding', () => {
   it('reports an outage before the poll has failed on every broker, and dates its end', async () => {
     const { clock, monitor } = await polling(60_000);
     await clock.advance(11_000);
-    expect(monitor.msSinceUnreachable).to.equal(0);
+    expect(monitor.msSinceAllBrokersDown).to.equal(0);
     await clock.advance(54_000);
-    expect(monitor.msSinceUnreachable).to.equal(5_000);
+    expect(monitor.msSinceAllBrokersDown).to.equal(5_000);
   });
 
   it('takes a slow poll for no outage', async () => {
     const { clock, monitor } = await polling(9_000);
     for (const ms of [8_000, 20_000]) {
       await clock.advance(ms);
-      expect(monitor.msSinceUnreachable).to.equal(Number.POSITIVE_INFINITY);
+      expect(monitor.msSinceAllBrokersDown).to.equal(Number.POSITIVE_INFINITY);
     }
   });
 });

@@ -41,7 +41,7 @@ describe('the diagnosis during an outage of the brokers', () => {
     it(title, async () => {
       const observed = await ObservedGroup.start([{}]);
       let endedMsAgo = Number.POSITIVE_INFINITY;
-      const gateway = { msSinceUnreachable: () => endedMsAgo, isLockedOut: () => isLockedOut };
+      const gateway = { msSinceAllBrokersDown: () => endedMsAgo, isLockedOut: () => isLockedOut };
       observed.restart({ outage: watchOutages(gateway, observed.group.harness.clock).latest });
       await pass(observed, 200, 0);
       endedMsAgo = 0;

@@ -34,12 +34,12 @@ describe('a secured gateway whose broker fails', () => {
     connection.session = { principal: 'User:alice', generation: 1 };
     expect(await prepare(connection)).to.equal(true);
     await clock.advance(90_000);
-    expect(running.gateway.msSinceUnreachable()).to.equal(Number.POSITIVE_INFINITY);
+    expect(running.gateway.msSinceAllBrokersDown()).to.equal(Number.POSITIVE_INFINITY);
     await cluster.stop();
     await waitFor('the client to be closed', async () => connection.closeReasons[0]);
     await waitFor('the outage to be noticed', async () => {
       await clock.advance(10_000);
-      return running.gateway.msSinceUnreachable() === 0 || undefined;
+      return running.gateway.msSinceAllBrokersDown() === 0 || undefined;
     });
   });
 
