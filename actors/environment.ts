@@ -12,6 +12,7 @@ import type {
   JournalPort,
   Log,
   PatternsPort,
+  ReachabilityPort,
   RecordLog,
   RuntimeMetrics,
   SettingsPort,
@@ -38,14 +39,8 @@ export type ShardOptions = {
   readonly changelogs?: ChangelogsPort | undefined;
   /** Absent in standalone mode, which has no transactions. */
   readonly transactions?: TransactionsPort | undefined;
-  /** Returns the time since no broker was reachable, which is 0 during an outage, in a gateway. */
-  readonly msSinceLockout?: (() => number) | undefined;
-  /** Returns the time since the cluster or one of its brokers was last unreachable, in a gateway. */
-  readonly msSinceOutage?: (() => number) | undefined;
-  /** Returns what may have silenced a live member of the group within the period, apart from an outage. */
-  readonly findDisturbance?:
-    | ((groupId: string, periodMs: number) => string | undefined)
-    | undefined;
+  /** If absent, the brokers count as always reachable, and the server reports no disturbance. */
+  readonly reachability?: ReachabilityPort | undefined;
   readonly grantObstacle?: DecisionContext['grantObstacle'];
   /** The pauses of this process. If absent, they count as silence of the members. */
   readonly pauses?: Pick<Stalls, 'remainingGraceMs' | 'recentMs'> | undefined;

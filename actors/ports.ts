@@ -330,3 +330,22 @@ export interface Log {
   warn(fields: object, text: string): void;
   error(fields: object, text: string): void;
 }
+
+/** Tells a shard whether a silent member could have been heard, had it been alive. */
+export interface ReachabilityPort {
+  /**
+   * Returns the time since no broker was reachable. It is 0 during such an outage, and infinite if
+   * there has been none.
+   */
+  msSinceAllBrokersDown(): number;
+  /**
+   * Returns how long every live broker has been reachable, counted from the first contact at the
+   * earliest. It is 0 while a broker is unreachable, and infinite in standalone mode.
+   */
+  msSinceAnyBrokerDown(): number;
+  /**
+   * Returns what may have silenced a live member of the group within the last `periodMs`, as a clause
+   * that follows "since". The caller must also check {@link msSinceAnyBrokerDown}.
+   */
+  findDisturbance(groupId: string, periodMs: number): string | undefined;
+}

@@ -110,12 +110,12 @@ function armGroup(entry: GroupEntry, timers: Timers<TimerPurpose>, context: Deci
 export function reachabilityOf(
   groupId: string,
   timers: Timers<TimerPurpose>,
-  { msSinceOutage, findDisturbance }: Pick<ShardOptions, 'msSinceOutage' | 'findDisturbance'>,
+  { reachability }: Pick<ShardOptions, 'reachability'>,
 ): Reachability {
   return {
     silenceMs: (memberId) => timers.elapsedMs(sessionKey(groupId, memberId)) ?? 0,
-    msSinceOutage: msSinceOutage?.() ?? Number.POSITIVE_INFINITY,
-    findDisturbance: (periodMs) => findDisturbance?.(groupId, periodMs),
+    msSinceOutage: reachability?.msSinceAnyBrokerDown() ?? Number.POSITIVE_INFINITY,
+    findDisturbance: (periodMs) => reachability?.findDisturbance(groupId, periodMs),
   };
 }
 
@@ -147,12 +147,12 @@ export function deferAfterStall(
 export function deferAfterOutage(
   fired: FiredTimer<TimerPurpose>,
   timers: Timers<TimerPurpose>,
-  { msSinceLockout, settings }: Pick<ShardOptions, 'msSinceLockout' | 'settings'>,
+  { reachability, settings }: Pick<ShardOptions, 'reachability' | 'settings'>,
 ): boolean {
   const { payload } = fired;
-  if (msSinceLockout === undefined || (payload.type !== 'session' && payload.type !== 'rebalance'))
+  if (reachability === undefined || (payload.type !== 'session' && payload.type !== 'rebalance'))
     return false;
-  const reachableMs = msSinceLockout();
+  const reachableMs = reachability.msSinceAllBrokersDown();
   if (reachableMs === 0) return timers.defer(fired, OUTAGE_CHECK_MS);
   const { sessionTimeoutMs } = settings.group(payload.groupId);
   const delayMs = Math.min(sessionTimeoutMs - reachableMs, OUTAGE_CHECK_MS);

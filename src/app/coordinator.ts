@@ -26,6 +26,7 @@ import { EffectiveGroupSettings } from './group-settings.ts';
 import { createHighAvailability } from './high-availability.ts';
 import { watchUpstreamCredentials } from './listener-security.ts';
 import { Listeners } from './listeners.ts';
+import { createReachability } from './reachability.ts';
 import { Relay } from './relay.ts';
 import { createRequestDispatch } from './request-dispatch.ts';
 import { startAdmin } from './start-admin.ts';
@@ -174,15 +175,12 @@ async function start(
     closers,
   );
   const disturbances = new Disturbances(settings, systemClock);
-  const findDisturbance = (groupId: string, periodMs: number): string | undefined => {
-    if (mode.gateway?.logins().isFailing) return 'a login to the cluster failed';
-    if ((mode.msSinceLockout?.() ?? Number.POSITIVE_INFINITY) <= periodMs)
-      return 'no broker was reachable';
-    if (relay?.remote?.hasSilentPeer(periodMs)) return 'another Headgate instance fell silent';
-    if (security.gate?.slowLogins.within(periodMs) || relay?.remote?.hasSlowLogin(periodMs))
-      return 'a client waited for its re-authentication';
-    return disturbances.find(groupId, periodMs);
-  };
+  const reachability = createReachability({
+    gateway: mode.gateway,
+    slowLogins: security.gate?.slowLogins,
+    remoteClients: () => relay?.remote,
+    disturbances,
+  });
   const { shards, router, descriptions, history, pool } = await startShards(
     {
       config,
@@ -196,7 +194,7 @@ async function start(
       patterns: visiblePatterns ?? patterns,
       memory,
       metrics,
-      findDisturbance,
+      reachability,
     },
     closers,
   );

@@ -33,9 +33,6 @@ export type DeploymentMode = {
   readonly saslBackend?: SaslBackend | undefined;
   /** Applies the upstream cluster's ACLs. */
   readonly authorizer?: Authorizer | undefined;
-  /** Returns the time since an outage of all brokers last kept clients from their coordinator. */
-  readonly msSinceLockout?: (() => number) | undefined;
-  readonly msSinceOutage?: (() => number) | undefined;
   readonly watcher: GroupWatcher;
   /** The node that the first listener represents. */
   readonly nodeId: ListenerInfo['nodeId'];
@@ -113,8 +110,6 @@ export function createGatewayMode(
     offsetSource: gateway.offsetSource,
     saslBackend: gateway.security?.saslBackend,
     authorizer: gateway.security?.authorizer,
-    msSinceLockout: gateway.msSinceAllBrokersDown,
-    msSinceOutage: gateway.msSinceAnyBrokerDown,
     watcher: gateway.groupWatcher,
     nodeId: 'bootstrap',
     versions: () => (listener) => gateway.versions(listener),

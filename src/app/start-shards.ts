@@ -1,7 +1,6 @@
 import { join } from 'node:path';
-import type { ShardOptions } from '../../actors/environment.ts';
 import type { MemoryBudget } from '../../actors/memory-budget.ts';
-import type { AssignorPort, Log, PatternsPort } from '../../actors/ports.ts';
+import type { AssignorPort, Log, PatternsPort, ReachabilityPort } from '../../actors/ports.ts';
 import { Router } from '../../actors/router.ts';
 import { Stalls } from '../../actors/runtime/stalls.ts';
 import { sessionKey } from '../../actors/shard/shard-timers.ts';
@@ -46,7 +45,7 @@ export async function startShards(
     patterns: PatternsPort;
     memory: MemoryBudget;
     metrics: Metrics;
-    findDisturbance: ShardOptions['findDisturbance'];
+    reachability: ReachabilityPort;
   },
   closers: (() => Promise<void>)[],
 ): Promise<{
@@ -92,9 +91,7 @@ export async function startShards(
     assignor,
     patterns,
     topicCreator: mode.topicCreator,
-    msSinceLockout: mode.msSinceLockout,
-    msSinceOutage: mode.msSinceOutage,
-    findDisturbance: dependencies.findDisturbance,
+    reachability: dependencies.reachability,
     grantObstacle: mode.gateway?.grantObstacle,
     pauses,
     changelogs: mode.changelogs,

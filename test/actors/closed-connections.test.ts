@@ -3,6 +3,7 @@ import type { ChangelogsPort } from '../../actors/ports.ts';
 import { NOT_MEASURED } from '../../machines/model/changelog-sizes.ts';
 import { resolveBehaviour } from '../../machines/model/profile.ts';
 import { taskKeys } from '../../machines/model/task-list.ts';
+import { fakeReachability } from '../support/actors/fake-reachability.ts';
 import {
   type Options,
   SETTINGS,
@@ -65,7 +66,9 @@ describe('a process that closes its connections', () => {
 
   it('costs extra heartbeats only around the deadline, and only of processes with its replicas', async () => {
     const others = [...'bcdefghijkl'].map((processId) => `${processId}1`);
-    const group = await startGroup(['a1', ...others], { overrides: { msSinceOutage: () => 0 } });
+    const group = await startGroup(['a1', ...others], {
+      overrides: { reachability: fakeReachability({ msSinceAnyBrokerDown: () => 0 }) },
+    });
     const shortIntervals = async () => {
       for (const memberId of others) await group.heartbeat(memberId);
       const nowMs = group.clock.monotonicMs();
@@ -358,7 +361,9 @@ describe('a process that closes its connections', () => {
 
     it('until the cluster has been reachable for the timeout', async () => {
       let msSinceOutage = 9_999;
-      const overrides = { msSinceOutage: () => msSinceOutage };
+      const overrides = {
+        reachability: fakeReachability({ msSinceAnyBrokerDown: () => msSinceOutage }),
+      };
       const group = await startGroup(undefined, { overrides });
       await group.close('a1');
       await group.expectNoRemoval('the cluster was not fully reachable');

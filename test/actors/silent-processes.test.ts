@@ -3,6 +3,7 @@ import type { ChangelogsPort } from '../../actors/ports.ts';
 import { Stalls } from '../../actors/runtime/stalls.ts';
 import { NOT_MEASURED } from '../../machines/model/changelog-sizes.ts';
 import { taskKeys } from '../../machines/model/task-list.ts';
+import { fakeReachability } from '../support/actors/fake-reachability.ts';
 import {
   findingOf,
   freeze,
@@ -339,9 +340,11 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
           clock,
           overrides: {
             pauses: env.pauses,
-            msSinceOutage: () => clock.monotonicMs() - env.outageEndMs,
-            findDisturbance: (_groupId, periodMs) =>
-              clock.monotonicMs() - env.throttleEndMs <= periodMs ? since : undefined,
+            reachability: fakeReachability({
+              msSinceAnyBrokerDown: () => clock.monotonicMs() - env.outageEndMs,
+              findDisturbance: (_groupId, periodMs) =>
+                clock.monotonicMs() - env.throttleEndMs <= periodMs ? since : undefined,
+            }),
           },
         });
         const thaw = await freeze(group, 'a1');

@@ -1,0 +1,66 @@
+/**
+ * Answers the shards' question about a silent member: could it have been heard, had it been alive?
+ *
+ * A live client also falls silent when a broker or Headgate keeps it waiting. For example, a broker
+ * throttles a commit for 8 s. The client's heartbeats share that connection, so a takeover timeout of
+ * 4 s would remove a healthy process. Such an event is a *disturbance*. A process that has not been
+ * heard since the last disturbance is exempt from the takeover timeout, but not from its session timeout.
+ *
+ * `findDisturbance` returns the first of these that applies:
+ *
+ * 1. Headgate's own login to a broker is failing. The cause, such as a failed identity provider, may
+ *    also keep clients from logging in, although established connections still work.
+ * 2. No broker was reachable. This includes a poll that has been unanswered for 10 s, even if no broker
+ *    has been marked as unreachable yet.
+ * 3. Another instance that relays requests to this one is silent or has disconnected. The heartbeats of
+ *    its clients may be stuck there.
+ * 4. A re-authentication has waited for 1 s, on this instance or on another. A client sends nothing else
+ *    on that connection meanwhile. A login names no group, so this protects all groups.
+ * 5. A request of the group was slow, was throttled, or made its client look up the coordinator.
+ *    `src/gateway/disturbances.ts` watches for these.
+ *
+ * Two more guards are durations, which each caller compares with its own period:
+ *
+ * - `msSinceAnyBrokerDown`: a client may be blocked on the one broker that is down, or may have closed
+ *   its connection in order to find its coordinator again. This suspends takeovers, and the removal of a
+ *   process whose connections have closed. Sessions still expire, because a broker can be down for days.
+ * - `msSinceAllBrokersDown`: without any broker, a client can neither log in nor find its coordinator.
+ *   This also defers session and rebalance timeouts.
+ *
+ * The disturbances that a shard sees for itself, such as its own stalls or the silence of most processes,
+ * are decided in `machines/membership/`. See docs/protocol.md#takeovers.
+ */
+
+import type { ReachabilityPort } from '../../actors/ports.ts';
+import type { Disturbances } from '../gateway/disturbances.ts';
+import type { Gateway } from '../gateway/gateway.ts';
+import type { RemoteClients } from '../ha/relay/remote-clients.ts';
+import type { SlowCalls } from '../lib/slow-calls.ts';
+
+type Sources = {
+  /** Undefined in standalone mode. */
+  readonly gateway: Gateway | undefined;
+  /** The re-authentications of this instance's clients. Undefined without SASL. */
+  readonly slowLogins: SlowCalls | undefined;
+  /** A getter, because the relay is created after the shards. A single instance has no relay. */
+  readonly remoteClients: () => Pick<RemoteClients, 'hasSilentPeer' | 'hasSlowLogin'> | undefined;
+  readonly disturbances: Disturbances;
+};
+
+export function createReachability(sources: Sources): ReachabilityPort {
+  const { gateway, slowLogins, remoteClients, disturbances } = sources;
+  const msSinceAllBrokersDown = () => gateway?.msSinceAllBrokersDown() ?? Number.POSITIVE_INFINITY;
+  return {
+    msSinceAllBrokersDown,
+    msSinceAnyBrokerDown: () => gateway?.msSinceAnyBrokerDown() ?? Number.POSITIVE_INFINITY,
+    findDisturbance(groupId, periodMs) {
+      if (gateway?.logins().isFailing) return 'a login to the cluster failed';
+      if (msSinceAllBrokersDown() <= periodMs) return 'no broker was reachable';
+      const remote = remoteClients();
+      if (remote?.hasSilentPeer(periodMs)) return 'another Headgate instance fell silent';
+      if (slowLogins?.within(periodMs) || remote?.hasSlowLogin(periodMs))
+        return 'a client waited for its re-authentication';
+      return disturbances.find(groupId, periodMs);
+    },
+  };
+}
