@@ -5,6 +5,7 @@
 
 import type { Clock } from '../../actors/ports.ts';
 import { DISTURBING_DELAY_MS } from '../../machines/model/timing.ts';
+import { SlowCalls } from '../lib/slow-calls.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../server/dispatch.ts';
 import type { HandlerEntry } from '../server/handler-table.ts';
 import type { Stage } from '../server/pipeline.ts';
@@ -39,8 +40,8 @@ const HEARTBEAT_ERROR_OFFSET = 13;
 export class Disturbances {
   readonly #settings: TakeoverSettings;
   readonly #clock: Clock;
-  /** Each group's unanswered requests, oldest first. */
-  readonly #pending = new Map<string, Set<{ readonly startMs: number }>>();
+  /** Each group's unanswered requests. A group without any has no entry. */
+  readonly #pending = new Map<string, SlowCalls>();
   /** Each group's latest disturbance, in the order of recording. */
   readonly #latest = new Map<string, { readonly endMs: number; readonly text: string }>();
 
@@ -51,9 +52,8 @@ export class Disturbances {
 
   /** Returns a disturbance of the group within the period, as a clause that follows "since". */
   find(groupId: string, periodMs: number): string | undefined {
+    if (this.#pending.get(groupId)?.hasSlowPendingCall) return UNANSWERED;
     const nowMs = this.#clock.monotonicMs();
-    const [oldest] = this.#pending.get(groupId) ?? [];
-    if (oldest !== undefined && nowMs - oldest.startMs >= DISTURBING_DELAY_MS) return UNANSWERED;
     const latest = this.#latest.get(groupId);
     return latest !== undefined && nowMs - latest.endMs <= periodMs ? latest.text : undefined;
   }
@@ -77,19 +77,18 @@ export class Disturbances {
     request: IncomingRequest,
     handler: Handler,
   ): Promise<HandlerResult> {
-    const entry = { startMs: this.#clock.monotonicMs() };
-    const pending = this.#pending.get(groupId) ?? new Set();
-    this.#pending.set(groupId, pending.add(entry));
+    const calls = this.#pending.get(groupId) ?? new SlowCalls(this.#clock, DISTURBING_DELAY_MS);
+    this.#pending.set(groupId, calls);
+    const endCall = calls.begin();
     try {
       const result = await handler(request);
       if (typeof result !== 'string' && !isAcceptedHeartbeat(api, result))
         this.#inspect(groupId, responseBody(api, request, result));
       return result;
     } finally {
-      pending.delete(entry);
-      if (pending.size === 0) this.#pending.delete(groupId);
-      if (this.#clock.monotonicMs() - entry.startMs >= DISTURBING_DELAY_MS)
-        this.#record(groupId, UNANSWERED);
+      const wasSlow = endCall();
+      if (calls.isIdle) this.#pending.delete(groupId);
+      if (wasSlow) this.#record(groupId, UNANSWERED);
     }
   }
 

@@ -13,22 +13,36 @@ export class SlowCalls {
     this.#thresholdMs = thresholdMs;
   }
 
-  watch<T>(call: Promise<T>): Promise<T> {
+  /** Whether no call is pending. */
+  get isIdle(): boolean {
+    return this.#pending.size === 0;
+  }
+
+  /** Whether a pending call has already reached the threshold. */
+  get hasSlowPendingCall(): boolean {
+    const [oldest] = this.#pending;
+    return oldest !== undefined && this.#clock.monotonicMs() - oldest.startMs >= this.#thresholdMs;
+  }
+
+  /** Starts timing a call. The returned function ends the call, and returns whether it was slow. */
+  begin(): () => boolean {
     const entry = { startMs: this.#clock.monotonicMs() };
     this.#pending.add(entry);
-    return call.finally(() => {
+    return () => {
       const nowMs = this.#clock.monotonicMs();
       this.#pending.delete(entry);
-      if (nowMs - entry.startMs >= this.#thresholdMs) this.#lastEndMs = nowMs;
-    });
+      const wasSlow = nowMs - entry.startMs >= this.#thresholdMs;
+      if (wasSlow) this.#lastEndMs = nowMs;
+      return wasSlow;
+    };
+  }
+
+  watch<T>(call: Promise<T>): Promise<T> {
+    return call.finally(this.begin());
   }
 
   /** Whether a slow call is pending, or has ended within the period. */
   within(periodMs: number): boolean {
-    const nowMs = this.#clock.monotonicMs();
-    const [oldest] = this.#pending;
-    return (
-      nowMs - (oldest?.startMs ?? nowMs) >= this.#thresholdMs || nowMs - this.#lastEndMs <= periodMs
-    );
+    return this.hasSlowPendingCall || this.#clock.monotonicMs() - this.#lastEndMs <= periodMs;
   }
 }
