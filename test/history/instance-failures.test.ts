@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { MemberIdentity } from '../../machines/explain/events.ts';
+import type { MemberIdentity, RemovalReason } from '../../machines/explain/events.ts';
 import { InstanceFailures, type Roster } from '../../src/history/instance-failures.ts';
 
 type Ids = (
@@ -21,7 +21,7 @@ const IDS: Readonly<Record<string, Ids>> = {
  * Plays steps such as `+a1` (thread 1 of instance a joins), `-a1` (it leaves), `!a` (the instance dies,
  * and is removed 45 s later) and `20` (seconds pass). Returns each change of the result with its time.
  */
-function play(script: string, ids = keptDisk): string[] {
+function play(script: string, ids = keptDisk, reason: RemovalReason = 'sessionTimeout'): string[] {
   const failures = new InstanceFailures();
   const members = new Map<MemberIdentity, { thread: string; diedAtMs?: number }>();
   const runs = new Map<string, number>();
@@ -35,7 +35,7 @@ function play(script: string, ids = keptDisk): string[] {
     for (const [member, { diedAtMs: seenAtMs = atMs }] of members) {
       if (atMs - seenAtMs < 45_000) continue;
       members.delete(member);
-      failures.removed(member, 'sessionTimeout', { atMs, seenAtMs }, roster);
+      failures.removed(member, reason, { atMs, seenAtMs }, roster);
     }
     const found = failures
       .find(atMs)
@@ -108,6 +108,12 @@ describe('InstanceFailures', () => {
       clientHost: run.join(),
     });
     expect(play(`+a1 ${'+b1 60 !b 10 '.repeat(4)}`, ids)).to.deep.equal([]);
+  });
+
+  it('does not count the removal of a fenced member, which is alive', () => {
+    const script = `+a1 ${'+b1 20 !b 10 '.repeat(5)}`;
+    expect(play(script)).to.deep.equal(['125: b removals', '276: none']);
+    expect(play(script, keptDisk, 'fenced')).to.deep.equal([]);
   });
 
   it('needs five crashes if no instance keeps running', () => {

@@ -134,6 +134,15 @@ for (const protocol of ['streams', 'classic']) {
       expect([named(), refusals.latest('other')?.clientId]).to.deep.equal([undefined, 'a-admin']);
     });
 
+    it('is only a claim in a re-authentication if applications share the client.id and the user', () => {
+      start('a', 'other');
+      reject('a-admin', { isReauthentication: true });
+      expect([named(), refusals.latest('other')]).to.deep.equal([undefined, undefined]);
+      // Only the instance of the other application keeps sending heartbeats.
+      pass(20);
+      expect([named(), refusals.latest('other')]).to.deep.equal(['a-admin', undefined]);
+    });
+
     it('is forgotten with its shard', () => {
       reject('a-admin', { isReauthentication: true });
       refusals.shardUnloaded(0, ['orders']);
