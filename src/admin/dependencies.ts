@@ -26,6 +26,7 @@ import type { HostPort } from '../lib/host-port.ts';
 import type { ConfigResources } from '../server/ports.ts';
 import type { JournalReader } from '../store/journal/journal-reader.ts';
 import type { TopicLookup } from '../topology-view/view.ts';
+import type { Outage } from '../upstream/cluster-monitor.ts';
 import type { GroupObserver } from './api/diagnosis/group-observer.ts';
 import type { LiveUpdates } from './api/live-updates.ts';
 import type { BackupSource } from './backup-stream.ts';
@@ -36,15 +37,7 @@ export type InspectedShard = Pick<
   'shard' | 'state' | 'timers' | 'transitions' | 'limits'
 >;
 
-/** The latest period in which no broker answered this instance. */
-export type Outage = {
-  /** If it is unknown, every fault counts as more recent. */
-  readonly beganMsAgo?: number;
-  /** 0 while it lasts, and infinite if there has been none. */
-  readonly endedMsAgo: number;
-  /** Whether a broker responded, but Headgate's own login failed. */
-  readonly isLockedOut: boolean;
-};
+export type { Outage };
 
 /** The components of this instance that the admin routes use. */
 export type AdminDependencies = {

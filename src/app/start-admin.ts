@@ -23,7 +23,6 @@ import type { Listeners } from './listeners.ts';
 import type { Relay } from './relay.ts';
 import { createConfigResources } from './request-dispatch.ts';
 import type { Storage } from './storage.ts';
-import { watchOutages } from './watch-outages.ts';
 
 type Components = Pick<
   AdminDependencies,
@@ -57,9 +56,10 @@ export async function startAdmin(
     clock: systemClock,
     log,
   });
-  const outages = components.mode.gateway && watchOutages(components.mode.gateway, systemClock);
-  closers.push(async () => outages?.close());
-  const sources = { ...toDependencies(config, components), outage: outages?.latest };
+  const sources = {
+    ...toDependencies(config, components),
+    outage: components.mode.gateway?.latestOutage,
+  };
   const observer = new GroupObserver({
     ...sources,
     rejoins: components.history.rejoins,

@@ -24,7 +24,7 @@ import type { SecurityRecorder } from '../security/security-recorder.ts';
 import type { ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import type { Stages } from '../server/pipeline.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
-import type { ClusterStore } from '../upstream/cluster-monitor.ts';
+import type { ClusterStore, Outage } from '../upstream/cluster-monitor.ts';
 import { createUpstream } from '../upstream/create-upstream.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
 import { GatewayApiVersions } from './api-versions.ts';
@@ -113,6 +113,7 @@ export interface Gateway {
   msSinceAllBrokersDown(): number;
   /** How long the cluster and each of its live brokers have been reachable. */
   msSinceAnyBrokerDown(): number;
+  latestOutage(): Outage;
   readonly brokerHealth: UpstreamPool['brokerHealth'];
   brokerProblems(): readonly BrokerProblem[];
   /** Counts the placeholders by status. */
@@ -294,6 +295,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     msSinceAllBrokersDown: () => monitor.msSinceAllBrokersDown,
     msSinceAnyBrokerDown: () =>
       Math.min(monitor.reachableForMs, brokerProblems.msSinceAnyBrokerDown()),
+    latestOutage: () => monitor.latestOutage,
     brokerHealth: () => pool.brokerHealth(),
     brokerProblems: () => brokerProblems.list(),
     placeholders: () => placeholders.counts(),

@@ -25,6 +25,16 @@ export interface GatewayListeners {
   findStartupFailure(): Promise<ListenFailure | undefined>;
 }
 
+/** The latest period in which no broker answered this instance. */
+export type Outage = {
+  /** If it is unknown, every fault counts as more recent. */
+  readonly beganMsAgo?: number;
+  /** 0 while it lasts, and infinite if there has been none. */
+  readonly endedMsAgo: number;
+  /** Whether a broker responded, but Headgate's own login failed. */
+  readonly isLockedOut: boolean;
+};
+
 export type ClusterMonitorDependencies = {
   readonly pool: UpstreamPool;
   readonly clusterMap: ClusterMap;
@@ -44,8 +54,11 @@ export class ClusterMonitor {
   readonly #warnings: Pick<Log, 'warn'>;
   #stored: KnownCluster | undefined;
   #isReachable = false;
+  /** Whether the last poll of the latest outage failed at the login. */
   #isLockedOut = false;
   #reachableSinceMs = 0;
+  /** When the latest outage was noticed. An unanswered poll sets this only when the poll ends. */
+  #outageStartMs: number;
   #outageEndMs = Number.NEGATIVE_INFINITY;
   /** Undefined unless a poll is waiting for a broker. */
   #pollStartMs: number | undefined;
@@ -55,6 +68,8 @@ export class ClusterMonitor {
   constructor(deps: ClusterMonitorDependencies) {
     this.#deps = deps;
     this.#warnings = rateLimitedWarnings(deps.log, deps.clock);
+    // The cluster counts as unreachable until the first contact.
+    this.#outageStartMs = deps.clock.monotonicMs();
   }
 
   /** Whether any broker of the cluster responded to the latest poll. */
@@ -77,9 +92,18 @@ export class ClusterMonitor {
    * of the process.
    */
   get msSinceAllBrokersDown(): number {
-    const nowMs = this.#deps.clock.monotonicMs();
-    const isUnanswered = nowMs - (this.#pollStartMs ?? nowMs) > UNANSWERED_POLL_MS_MAX;
-    return this.#isReachable && !isUnanswered ? nowMs - this.#outageEndMs : 0;
+    const isDown = !this.#isReachable || this.#unansweredOutageStartMs() !== undefined;
+    return isDown ? 0 : this.#deps.clock.monotonicMs() - this.#outageEndMs;
+  }
+
+  /** Says when and why the latest outage began, so that older faults are not blamed on it. */
+  get latestOutage(): Outage {
+    const unansweredStartMs = this.#unansweredOutageStartMs();
+    return {
+      beganMsAgo: this.#deps.clock.monotonicMs() - (unansweredStartMs ?? this.#outageStartMs),
+      endedMsAgo: this.msSinceAllBrokersDown,
+      isLockedOut: unansweredStartMs === undefined && this.#isLockedOut,
+    };
   }
 
   /**
@@ -101,6 +125,7 @@ export class ClusterMonitor {
         await pool.connectAll();
         await this.#saveBrokers();
         if (attempt > 0) this.#outageEndMs = this.#deps.clock.monotonicMs();
+        else this.#outageStartMs = Number.NEGATIVE_INFINITY;
         this.#markReachable();
         break;
       } catch (error) {
@@ -138,8 +163,15 @@ export class ClusterMonitor {
     this.#pollStartMs = clock.monotonicMs();
     try {
       await pool.refresh();
+      const unansweredStartMs = this.#unansweredOutageStartMs();
+      if (unansweredStartMs !== undefined) {
+        this.#outageStartMs = unansweredStartMs;
+        this.#isLockedOut = false;
+      }
       if (this.msSinceAllBrokersDown === 0) this.#outageEndMs = clock.monotonicMs();
     } catch (error) {
+      if (this.#isReachable)
+        this.#outageStartMs = this.#unansweredOutageStartMs() ?? clock.monotonicMs();
       this.#isReachable = false;
       this.#isLockedOut = isLoginFailure(error);
       this.#warn(error, 'Upstream cannot be reached');
@@ -153,6 +185,13 @@ export class ClusterMonitor {
     await this.#saveBrokers().catch((error: unknown) => {
       this.#warn(error, 'Cannot store the upstream broker addresses');
     });
+  }
+
+  /** Returns when the pending poll began a new outage by going unanswered, if it has done so. */
+  #unansweredOutageStartMs(): number | undefined {
+    if (!this.#isReachable || this.#pollStartMs === undefined) return undefined;
+    const startMs = this.#pollStartMs + UNANSWERED_POLL_MS_MAX;
+    return this.#deps.clock.monotonicMs() > startMs ? startMs : undefined;
   }
 
   async #saveBrokers(): Promise<void> {

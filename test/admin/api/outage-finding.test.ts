@@ -1,5 +1,9 @@
 import { expect } from 'chai';
-import { watchOutages } from '../../../src/app/watch-outages.ts';
+import {
+  CONNECTION_FAILURE,
+  LOGIN_FAILURE,
+  monitorCluster,
+} from '../../support/gateway/monitor-cluster.ts';
 import { ObservedGroup, pass } from './diagnosis-fixture.ts';
 
 describe('the diagnosis during an outage of the brokers', () => {
@@ -40,11 +44,10 @@ describe('the diagnosis during an outage of the brokers', () => {
   ] as const) {
     it(title, async () => {
       const observed = await ObservedGroup.start([{}]);
-      let endedMsAgo = Number.POSITIVE_INFINITY;
-      const gateway = { msSinceAllBrokersDown: () => endedMsAgo, isLockedOut: () => isLockedOut };
-      observed.restart({ outage: watchOutages(gateway, observed.group.harness.clock).latest });
+      const cluster = await monitorCluster(observed.group.harness.clock);
+      observed.restart({ outage: () => cluster.monitor.latestOutage });
       await pass(observed, 200, 0);
-      endedMsAgo = 0;
+      cluster.failure = isLockedOut ? LOGIN_FAILURE : CONNECTION_FAILURE;
       await pass(observed, seconds, 0);
       observed.setLag({ 0: ['stalled', 70] });
       expect(observed.findings.map((finding) => finding.split(/[ :]/)[1])).to.deep.equal(kinds);
