@@ -114,7 +114,7 @@ export function reachabilityOf(
 ): Reachability {
   return {
     silenceMs: (memberId) => timers.elapsedMs(sessionKey(groupId, memberId)) ?? 0,
-    msSinceOutage: reachability?.msSinceAnyBrokerDown() ?? Number.POSITIVE_INFINITY,
+    msSinceAnyBrokerDown: reachability?.msSinceAnyBrokerDown() ?? Number.POSITIVE_INFINITY,
     findDisturbance: (periodMs) => reachability?.findDisturbance(groupId, periodMs),
   };
 }

@@ -43,7 +43,7 @@ export type Reachability = {
   /** Returns the time since a member's session was last extended. */
   readonly silenceMs: (memberId: string) => number;
   /** The time since an upstream problem could last have kept a client from reconnecting. */
-  readonly msSinceOutage: number;
+  readonly msSinceAnyBrokerDown: number;
   /** Returns anything else that may have silenced a live member lately, as a clause that follows "since". */
   readonly findDisturbance?: (periodMs: number) => string | undefined;
 };
@@ -209,12 +209,13 @@ function findConnectionObstacle(
   builder: DecisionBuilder,
   processId: string,
   { memberIds, membersAtClose }: Suspect,
-  { silenceMs, msSinceOutage }: Reachability,
+  { silenceMs, msSinceAnyBrokerDown }: Reachability,
 ): string | undefined {
   const { settings } = builder.context;
   if (memberIds.some((memberId) => builder.member(memberId).instanceId !== null))
     return HAS_STATIC_MEMBER;
-  if (msSinceOutage < disconnectTimeoutOf(settings)) return 'the cluster was not fully reachable';
+  if (msSinceAnyBrokerDown < disconnectTimeoutOf(settings))
+    return 'the cluster was not fully reachable';
   // A heartbeat that is rejected or rolled back extends the session, but records no connection.
   if (memberIds.some((memberId) => !hasMissedHeartbeat(silenceMs(memberId), settings)))
     return 'it may still be sending heartbeats';

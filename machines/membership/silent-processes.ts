@@ -6,7 +6,7 @@
  * - A process is *heard* when a heartbeat of one of its members is accepted. It is *overdue* after two
  *   heartbeat intervals without one.
  * - A *disturbance* is anything that can silence a live process, such as an unreachable broker or a
- *   stall of Headgate. `findDisturbance` looks for one at every check.
+ *   stall of Headgate. Every check looks for one.
  * - An *obstacle* is a reason why a process stays beyond the timeout. `takeover-obstacles.ts` lists all.
  * - A *suspect* is an overdue process whose silence has no other explanation than a failure.
  * - The *heirs* of a process are the processes that have a replica of one of its active tasks.
@@ -52,7 +52,7 @@ export function decideSilenceCheck(
   const previous = entry.transient.silenceWatch;
   if (currentWatch(builder) !== previous) return builder.build(NO_RESPONSE);
   const { overdueIds, nextOverdueInMs } = findOverdue(builder, reachability);
-  const disturbance = findDisturbance(builder, previous, overdueIds.length, reachability);
+  const disturbance = disturbanceSinceLastCheck(builder, previous, overdueIds.length, reachability);
   if (disturbance !== undefined) recordDisturbance(builder, disturbance);
   const { silenceWatch: watch = previous } = builder.transient;
   // A classic member always looks overdue, because its heartbeats are not recorded.
@@ -126,7 +126,7 @@ function isOnlyExtended(builder: DecisionBuilder, processId: string): boolean {
 }
 
 /** Returns a disturbance since the previous check, as a clause that follows "since". */
-function findDisturbance(
+function disturbanceSinceLastCheck(
   { group, context }: DecisionBuilder,
   { checkedAtMs, checkAtMs }: SilenceWatch,
   overdueCount: number,
@@ -135,7 +135,7 @@ function findDisturbance(
   if (isMigrating(group)) return 'the group was migrating';
   if (checkAtMs - context.nowMs > DISTURBING_DELAY_MS) return STALL;
   const periodMs = Math.max(context.nowMs, checkAtMs) - checkedAtMs + OVERLAP_MS;
-  if (reachability.msSinceOutage <= periodMs) return 'a broker was unreachable';
+  if (reachability.msSinceAnyBrokerDown <= periodMs) return 'a broker was unreachable';
   if ((context.ownDelayMs?.(periodMs) ?? 0) > DISTURBING_DELAY_MS)
     return 'Headgate kept its clients waiting';
   const isMajority = 2 * overdueCount > group.processMembers.size;

@@ -360,14 +360,14 @@ describe('a process that closes its connections', () => {
     }
 
     it('until the cluster has been reachable for the timeout', async () => {
-      let msSinceOutage = 9_999;
+      let msSinceAnyBrokerDown = 9_999;
       const overrides = {
-        reachability: fakeReachability({ msSinceAnyBrokerDown: () => msSinceOutage }),
+        reachability: fakeReachability({ msSinceAnyBrokerDown: () => msSinceAnyBrokerDown }),
       };
       const group = await startGroup(undefined, { overrides });
       await group.close('a1');
       await group.expectNoRemoval('the cluster was not fully reachable');
-      msSinceOutage = 10_000;
+      msSinceAnyBrokerDown = 10_000;
       await group.run(500);
       expect(group.removals()).to.deep.equal([['a1 disconnected']]);
     });

@@ -415,7 +415,7 @@ export function contextOf(setup: Setup, coordinator: Coordinator): DecisionConte
 function reachability(silentIds: readonly string[], silenceMs: number): Reachability {
   return {
     silenceMs: (memberId) => (silentIds.includes(memberId) ? silenceMs : 0),
-    msSinceOutage: Number.POSITIVE_INFINITY,
+    msSinceAnyBrokerDown: Number.POSITIVE_INFINITY,
   };
 }
 

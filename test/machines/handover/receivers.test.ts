@@ -30,7 +30,7 @@ class ConnectedGroup extends DrainFixture {
   kill(memberId: string, isClosedByClient = true): void {
     const { coordinator } = this;
     const closed = { memberId, connectionId: memberId.charCodeAt(0), isClosedByClient };
-    const reachability = { silenceMs: () => 0, msSinceOutage: Number.POSITIVE_INFINITY };
+    const reachability = { silenceMs: () => 0, msSinceAnyBrokerDown: Number.POSITIVE_INFINITY };
     const decision = decideConnectionClosed(
       coordinator.entry,
       closed,
@@ -43,7 +43,7 @@ class ConnectedGroup extends DrainFixture {
   checkSuspect(deadId: string): void {
     const { coordinator } = this;
     const silenceMs = (memberId: string) => (memberId === deadId ? 10_000 : 0);
-    const reachability = { silenceMs, msSinceOutage: Number.POSITIVE_INFINITY };
+    const reachability = { silenceMs, msSinceAnyBrokerDown: Number.POSITIVE_INFINITY };
     const decision = decideSuspectCheck(coordinator.entry, reachability, coordinator.context());
     if (decision !== undefined) coordinator.execute(decision);
   }

@@ -144,7 +144,7 @@ describe('a late request', () => {
     coordinator.failOver();
     group.acknowledge(3);
     const closed = { memberId: 'A', connectionId: 3, isClosedByClient: false };
-    const reachability = { silenceMs: () => 0, msSinceOutage: 0 };
+    const reachability = { silenceMs: () => 0, msSinceAnyBrokerDown: 0 };
     coordinator.execute(
       decideConnectionClosed(coordinator.entry, closed, reachability, coordinator.context()) ??
         expect.fail(),

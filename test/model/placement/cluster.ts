@@ -111,7 +111,7 @@ export class Cluster {
   readonly #reachability: Reachability = {
     silenceMs: (memberId) =>
       this.nowMs - Math.max(this.loadedAtMs, this.threads.get(memberId)?.arrivedAtMs ?? 0),
-    msSinceOutage: Number.POSITIVE_INFINITY,
+    msSinceAnyBrokerDown: Number.POSITIVE_INFINITY,
   };
   /** The disturbances that are not over, from the time at which the server can notice them. */
   #disturbances: {
@@ -445,7 +445,7 @@ export class Cluster {
       this.nowMs - (this.#noticedAtMs.get(kind) ?? Number.NEGATIVE_INFINITY);
     return {
       ...this.#reachability,
-      msSinceOutage: msSince('brokerOutage'),
+      msSinceAnyBrokerDown: msSince('brokerOutage'),
       findDisturbance: (periodMs) =>
         Math.min(msSince('slowRequest'), msSince('throttledRequest')) <= periodMs
           ? 'a request was delayed'
