@@ -1,3 +1,4 @@
+import { fstatSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
 import { pino, stdSerializers, stdTimeFunctions } from 'pino';
 import pretty from 'pino-pretty';
@@ -19,15 +20,15 @@ const BUFFER_BYTES_MAX = 8 * 1_024 * 1_024;
 const FLUSH_TIMEOUT_MS = 1_000;
 
 /**
- * Opens standard error for asynchronous writes, so that a slow reader cannot block the event loop.
+ * Opens standard error, with a bounded buffer for the lines that cannot be written yet.
  *
  * Pino's `flushSync`, which also runs at exit, retries a failed write forever, for example after the
  * log's reader has exited. It blocks the event loop, so only a script timeout can interrupt it.
  */
-function openBufferedDestination(): ReturnType<typeof pino.destination> {
+function openBufferedDestination(sync: boolean): ReturnType<typeof pino.destination> {
   const destination = pino.destination({
     dest: STANDARD_ERROR,
-    sync: false,
+    sync,
     maxLength: BUFFER_BYTES_MAX,
   });
   // After a failed write, as on a full disk, the lines stay buffered and the next line retries them.
@@ -69,7 +70,10 @@ export function createLogger(
 ): Logger {
   const isPretty = prettyMode === 'true' || (prettyMode === 'auto' && isTerminal);
   const toText = pretty.prettyFactory({ colorize: isTerminal });
-  const destination = openBufferedDestination();
+  // Text logs are written synchronously, so that a crash loses no line, unless the reader of a pipe could
+  // block the event loop. JSON logs are for production, and never wait for a write.
+  const target = fstatSync(STANDARD_ERROR);
+  const destination = openBufferedDestination(isPretty && !target.isFIFO() && !target.isSocket());
   const log = pino(
     {
       level,

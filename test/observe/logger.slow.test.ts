@@ -42,6 +42,18 @@ describe('createLogger()', () => {
     expect(text).to.match(/^\[.*\] DEBUG: Seen\n {4}a: 1\n$/);
   });
 
+  it('loses no line of a text log in a file when the process is killed', () => {
+    const script = `
+      import { createLogger } from ${JSON.stringify(MODULE)};
+      const { log } = createLogger({ level: 'info', pretty: 'true' }, { isTerminal: false });
+      for (const line of ['one', 'two', 'three']) log.warn({}, line);
+      process.kill(process.pid, 'SIGKILL');`;
+    const command =
+      'log=$(mktemp); "$0" --input-type=module -e "$1" 2>"$log"; cat "$log"; rm "$log"';
+    const text = execFileSync('sh', ['-c', command, process.execPath, script], { stdio: 'pipe' });
+    expect(String(text).match(/(?<=WARN: )\w+/g)).to.deep.equal(['one', 'two', 'three']);
+  });
+
   it('escapes ids in the message and fields of a text log', () => {
     const text = captureStderr(
       { level: 'info', pretty: 'true' },
