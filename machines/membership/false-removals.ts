@@ -41,7 +41,10 @@ export function recognizeFalseRemoval(builder: DecisionBuilder, member: Member):
   const removal = builder.transient.silentRemovals?.get(member.memberId);
   if (removal === undefined || removal.overdueAtMs !== undefined) return;
   restartExemption(builder, [member]);
-  builder.explain(`${member.memberId} was alive when it was removed for its silence`);
+  if (isExempt(builder, member.memberId))
+    builder.explain(
+      `${member.memberId} returned after its removal for silence, so its process is exempt from the takeover timeout`,
+    );
 }
 
 /** Starts the ten minutes again for the exempt ones among the members of overdue processes. */

@@ -188,7 +188,7 @@ function explainObstacles(
 ): void {
   const lines = new Map<string, Obstacle & { readonly processIds: string[] }>();
   for (const [processId, obstacle] of obstacles) {
-    if (journaledIds.has(processId)) continue;
+    if (journaledIds.has(processId) || obstacle.isAnnounced) continue;
     const line = lines.get(obstacle.text) ?? { ...obstacle, processIds: [] };
     lines.set(obstacle.text, line);
     line.processIds.push(processId);

@@ -10,6 +10,9 @@
  * 3. Can other processes continue the tasks at once? Otherwise a removal gains little, and a false
  *    one is expensive, because a removed exactly-once member wipes the state of its active tasks.
  *
+ * No check reaches the list while the timeout does not apply, or while a thread of the process is heard.
+ * Only the diagnosis names those reasons.
+ *
  * For example, a process freezes just before a broker restarts, and one of its standbys is far behind.
  * It stays "because it has not been heard since a broker was unreachable". Without the restart, it
  * would stay "because task 0_3 has no caught-up standby", until that standby has caught up.
@@ -30,6 +33,8 @@ export type Obstacle = {
   readonly text: string;
   /** The task that the text names, if any. */
   readonly task?: string;
+  /** Set if the journal has said this in advance. A line for every silence would flood the journal. */
+  readonly isAnnounced?: true;
 };
 
 /** What the third question needs to know about a process. */
@@ -60,8 +65,10 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence, SilenceView>[] = [
     'another thread of its process has been heard',
   // `false-removals.ts` says for how long a false removal counts.
   ({ members }, view) =>
-    members.some(({ memberId }) => isExempt(view, memberId)) &&
-    'it was alive when it was last removed for its silence',
+    members.some(({ memberId }) => isExempt(view, memberId)) && {
+      text: 'it was alive when it was last removed for its silence',
+      isAnnounced: true,
+    },
   // Clients return from a disturbance many seconds apart.
   ({ disturbance }) => disturbance !== undefined && `it has not been heard since ${disturbance}`,
   // Only a Java client is known to send heartbeats while its thread is busy.

@@ -30,9 +30,12 @@ describe('a process that returns after its removal for silence', function () {
       const group = await start(['a1', 'a2', 'b1', 'b2', 'c1', 'c2'], { isStatic });
       for (let round = 0; round < 3; round++) await pause(group, ['a1', 'a2']);
       expect(group.removals()).to.deep.equal([['a1 silent', 'a2 silent']]);
-      expect(group.refusals()).to.deep.equal(
-        Array(2).fill(`Process a is overdue but stays, because ${REASON}`),
-      );
+      expect(group.refusals()).to.deep.equal([]);
+      const lines = group.entries.flatMap(({ because }) => because);
+      expect(lines.filter((line) => line.includes('is exempt'))).to.have.length(2);
+      await freeze(group, 'a1', 'a2');
+      await group.run(5_000);
+      expect(findingOf(group, 'silentMember')?.text).to.contain(`because ${REASON}`);
     });
 
     it(`has its takeover again after a restart, with ${isStatic ? 'static' : 'dynamic'} members`, async () => {
