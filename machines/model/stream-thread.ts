@@ -28,6 +28,16 @@ export function transactionalIdOf(
     : undefined;
 }
 
+/** Whether a transactional id has the form that {@link transactionalIdOf} returns. */
+export function isThreadTransactionalId(transactionalId: string): boolean {
+  return UUID.test(/-(.{36})-\d+$/.exec(transactionalId)?.[1] ?? '');
+}
+
+/** Whether a client id is that of a stream thread's producer. */
+export function isThreadProducer(clientId: string): boolean {
+  return /-StreamThread-\d+-producer$/.test(clientId);
+}
+
 /** Every run of a process starts with thread 1. */
 export function isFirstThread({ clientId }: ThreadIdentity): boolean {
   return STREAM_THREAD.exec(clientId)?.[1] === '1';

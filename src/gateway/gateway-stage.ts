@@ -13,12 +13,13 @@ import { offsetDeleteHandler } from './handlers/offset-deletes.ts';
 import { offsetFetchHandler } from './handlers/offset-fetches.ts';
 import { describeWaiting } from './migration/describe-waiting.ts';
 import type { Migrations } from './migration/migrations.ts';
+import { type EndTxnDependencies, endTxnHandler } from './proxy/end-txn.ts';
 import { telemetryHandler } from './proxy/telemetry.ts';
 import { type ApiHandledAs, routes } from './routing.ts';
 import type { ClusterAuthorizer } from './security/cluster-authorizer.ts';
 
 export type GatewayStageDependencies = Omit<
-  GroupAdminDependencies & GroupGuardDependencies & OffsetCommitsDependencies,
+  GroupAdminDependencies & GroupGuardDependencies & OffsetCommitsDependencies & EndTxnDependencies,
   'local' | 'authorizer' | 'topics'
 > & {
   readonly topics: Pick<UpstreamTopics, 'ensureCached' | 'refineError' | 'refresh'>;
@@ -63,7 +64,7 @@ export function gatewayStage(deps: GatewayStageDependencies): Stage {
     ...new GroupAdminHandlers({ ...deps, authorizer, local }).handlers(),
     ...new ConfigHandlers({ forwarder, local }).handlers(),
     ...new GroupGuards({ ...deps, local }).handlers(),
-    ...handlerEntries<ApiHandledAs<'rewrite' | 'stream' | 'features'>>({
+    ...handlerEntries<ApiHandledAs<'rewrite' | 'stream' | 'features' | 'fencing'>>({
       Metadata: forwarder.rewritingHandler('Metadata'),
       FindCoordinator: forwarder.findCoordinatorHandler(
         (id, client) =>
@@ -75,6 +76,7 @@ export function gatewayStage(deps: GatewayStageDependencies): Stage {
       ShareAcknowledge: forwarder.rewritingHandler('ShareAcknowledge'),
       Fetch: forwarder.streamingHandler(),
       UpdateFeatures: apiVersions.updateFeaturesHandler(forward),
+      EndTxn: endTxnHandler(deps),
     }),
     ...[...routes].flatMap(([key, { handling }]): HandlerEntry[] => {
       if (handling === 'observe') return [[key, forwardAndRefresh]];

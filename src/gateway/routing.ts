@@ -29,6 +29,8 @@ type Forwarding =
   | 'stream'
   /** A request that would change `streams.version` is rejected instead. */
   | 'features'
+  /** A stream thread whose commit meets an abort gets PRODUCER_FENCED. */
+  | 'fencing'
   /** Topic metadata is refreshed afterwards. */
   | 'observe'
   /** Forwarded unchanged, once the broker knows the client's software. */
@@ -116,6 +118,8 @@ const HANDLING = {
 
   UpdateFeatures: 'features',
 
+  EndTxn: 'fencing',
+
   CreateTopics: 'observe',
   DeleteTopics: 'observe',
   CreatePartitions: 'observe',
@@ -129,7 +133,6 @@ const HANDLING = {
   OffsetForLeaderEpoch: 'opaque',
   AddPartitionsToTxn: 'opaque',
   AddOffsetsToTxn: 'opaque',
-  EndTxn: 'opaque',
   WriteTxnMarkers: 'opaque',
   DescribeAcls: 'opaque',
   CreateAcls: 'opaque',

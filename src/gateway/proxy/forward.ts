@@ -253,7 +253,7 @@ export class Forwarder {
 }
 
 /** Returns the prefix as a separate buffer to avoid copying the response. */
-function withLengthPrefix(response: Buffer): readonly Buffer[] {
+export function withLengthPrefix(response: Buffer): readonly Buffer[] {
   return [lengthPrefix(response.length), response];
 }
 
