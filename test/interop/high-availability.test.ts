@@ -64,16 +64,10 @@ describe('an exactly-once application on three instances and three brokers', fun
       before(async () => {
         try {
           await deploy();
-          workload = await rig.startWorkload(
-            GROUP_ID,
-            instances.bootstrap,
-            {
-              ...config,
-              'num.stream.threads': THREADS,
-            },
-            // Only a transaction with the default timeout can expire during a failover.
-            { restartsAfterExpiredCommit: config !== LONG_TRANSACTIONS },
-          );
+          workload = await rig.startWorkload(GROUP_ID, instances.bootstrap, {
+            ...config,
+            'num.stream.threads': THREADS,
+          });
         } catch (error) {
           console.log(rig?.log);
           throw error;
@@ -89,9 +83,6 @@ describe('an exactly-once application on three instances and three brokers', fun
       scenarios();
       it('has counted every record exactly once', async () => {
         const { actual, expected } = await workload.finish();
-        console.log(
-          `      restarts after a commit of an expired transaction: ${workload.restarts}`,
-        );
         expect(actual).to.deep.equal(expected);
       });
     });

@@ -116,11 +116,11 @@ export const EXCEPTIONS = {
   replicaAfterDrain: placementGap('a replica is revoked before its member has opened it'),
 
   // The faults of Kafka that end a stream thread
-  commitMeetsAbort: threadDeath('UNKNOWN_SERVER_ERROR'),
-  expiredTransaction: threadDeath('INVALID_TXN_STATE'),
   noMetadata: threadDeath('Topic not present in metadata'),
   offsetsOfRemovedMember: threadDeath('Failed to initialize offsets'),
   pollWithoutSubscription: threadDeath('Consumer is not subscribed to any topics'),
+  assignmentWithoutSubscription: threadDeath('Attempt to dynamically assign partitions'),
+  topologyAfterJoin: threadDeath('Topology can only be sent with MemberEpoch 0'),
   missingTask: threadDeath('Task was unexpectedly missing'),
 
   joinedStandalone: {

@@ -3,33 +3,27 @@ import type { ApplicationCase } from './application-case.ts';
 import { findDisruption, type Observation, type ThreadFailure } from './observation.ts';
 import { findRemovalInFreeze } from './silent-removals.ts';
 
-/** The default of Kafka Streams. */
-const TRANSACTION_TIMEOUT_MS = 10_000;
 /** The producer's default, which only cases in direct mode vary. */
 const MAX_BLOCK_MS = 60_000;
-/** The interval at which a broker looks for expired transactions. */
-const ABORT_INTERVAL_MS = 10_000;
 /** A member that a fault has kept away learns of its removal within a session timeout. */
 const REMOVAL_NOTICE_MS_MAX = 45_000;
-/** The errors of a thread whose member has been removed, and whose transaction has been aborted. */
+/** The errors of a thread whose member has been removed. */
 const AFTER_REMOVAL =
-  /InvalidTxnStateException|EndTxnResponse: The server experienced an unexpected error|Failed to initialize offsets.*UnknownMemberIdException|Consumer is not subscribed to any topics/;
+  /Failed to initialize offsets.*UnknownMemberIdException|Consumer is not subscribed to any topics/;
 
 /**
  * Returns the documented reason for which a thread of a survival case or of a removed instance may die.
- * docs/deployment.md describes these faults of Kafka. None of them is excused in direct mode.
+ * docs/direct-mode.md describes these faults of Kafka. None of them is excused in direct mode.
  *
  * @param events The case's observations, in order.
  */
 export function excuseOfDeath(
-  { checks, exactlyOnce, timeouts, clientVersion, headgateFault }: ApplicationCase,
+  { checks, clientVersion, headgateFault }: ApplicationCase,
   { name, thread, message, at }: ThreadFailure,
   events: readonly Observation[],
 ): ExceptionId | undefined {
   const followsFault = (withinMs: number) =>
     findDisruption(events, at - withinMs, at) !== undefined;
-  const timeoutMs = timeouts['producer.transaction.timeout.ms'] ?? TRANSACTION_TIMEOUT_MS;
-  const mayHaveExpired = exactlyOnce && followsFault(timeoutMs + ABORT_INTERVAL_MS);
 
   const earlier = events.filter((event) => event.at <= at);
   const start = earlier
@@ -48,9 +42,6 @@ export function excuseOfDeath(
     return startsInFault ? 'joinedStandalone' : undefined;
   }
   if (start?.isDirect !== false) return undefined;
-  if (mayHaveExpired && /EndTxnResponse: The server experienced an unexpected error/.test(message))
-    return 'commitMeetsAbort';
-  if (mayHaveExpired && message.includes('InvalidTxnStateException')) return 'expiredTransaction';
 
   const outage = findDisruption(events, at, at);
   const isLongOutage = outage !== undefined && at - outage.from >= MAX_BLOCK_MS;

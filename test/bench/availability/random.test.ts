@@ -645,7 +645,7 @@ describe('the judge of applications', () => {
       );
 
     it("counts only the documented deaths of Kafka's client", () => {
-      expect(excusedDeaths()).to.deep.equal([ABORT, EXPIRED, OFFSETS, UNSUBSCRIBED, MISSING]);
+      expect(excusedDeaths()).to.deep.equal([OFFSETS, UNSUBSCRIBED, MISSING]);
     });
 
     it('counts none of them in direct mode', () => {
@@ -689,7 +689,7 @@ describe('the judge of applications', () => {
       expect(excusedDeaths({ seconds: 4 })).to.deep.equal([]);
       expect(excusedDeaths({ seconds: 71 })).to.deep.equal([]);
       expect(excusedDeaths({ changes: { checks: 'placement' } })).to.deep.equal([]);
-      expect(excusedDeaths({ state: 'STABLE' })).to.deep.equal([ABORT, EXPIRED, OFFSETS]);
+      expect(excusedDeaths({ state: 'STABLE' })).to.deep.equal([OFFSETS]);
       expect(
         excusedDeaths({ changes: { exactlyOnce: false, clientVersion: '4.3.1' } }),
       ).to.deep.equal([OFFSETS, UNSUBSCRIBED]);
@@ -787,10 +787,15 @@ describe('the judge of applications', () => {
           ...takeover,
           { type: 'exception', message, ...on('a', 12) },
         ]).violations.length;
-      const aborted = 'InvalidTxnStateException';
-      expect([dies(aborted, false), dies(aborted, true), dies('other', false)]).to.deep.equal([
+      const removed = 'Consumer is not subscribed to any topics';
+      expect([dies(removed, false), dies(removed, true), dies('other', false)]).to.deep.equal([
         0, 1, 1,
       ]);
+      const aborted = [
+        'InvalidTxnStateException',
+        'EndTxnResponse: The server experienced an unexpected error',
+      ];
+      expect(aborted.map((message) => dies(message, false))).to.deep.equal([1, 1]);
     });
 
     it('reads one removal for all members of a process from the journal', () => {

@@ -49,7 +49,6 @@ export class FailoverRig {
     applicationId: string,
     bootstrap: string,
     config: Readonly<Record<string, number>>,
-    { restartsAfterExpiredCommit = false } = {},
   ): Promise<CountingWorkload> {
     const { bootstrap: cluster, clientConfig } = this.#access;
     const topicPrefix = `${applicationId}-`;
@@ -69,7 +68,6 @@ export class FailoverRig {
       topicPrefix,
       stateDir: join(this.#cluster.directory, 'streams'),
       config: { ...CLIENT_DEFAULTS, ...config },
-      restartsAfterExpiredCommit,
       ...(clientConfig && { clientConfig }),
     });
     this.#workloads.push(workload);

@@ -14,11 +14,6 @@ const QUIET_MS = 3_000;
 const LOG_LINES_SHOWN = 40;
 /** The test's own producer and consumer leave a hung broker early, to keep the test short. */
 const REQUEST_TIMEOUT_MS = 3_000;
-/** The exit code of `StreamsApp` after the state ERROR. */
-const EXIT_AFTER_ERROR = 3;
-/** The client's messages for INVALID_TXN_STATE and UNKNOWN_SERVER_ERROR in response to a commit. */
-const EXPIRED_COMMIT =
-  /Error encountered trying to commit a transaction.*(InvalidTxnStateException|Unhandled error in EndTxnResponse: The server experienced an unexpected error)/;
 
 /**
  * An exactly-once application that counts topic `in` by key, through the gateway. A producer writes
@@ -32,8 +27,6 @@ export class CountingWorkload {
   readonly #producing: NodeJS.Timeout;
   readonly #outputTimesMs: number[] = [];
   readonly #settings: { readonly stateDir: string };
-  #restartsAfterExpiredCommit: boolean;
-  #restarts = 0;
   #rounds = 0;
   #hasProcessExited = false;
 
@@ -48,11 +41,6 @@ export class CountingWorkload {
     topicPrefix?: string;
     /** Additional Kafka Streams settings. */
     config?: Readonly<Record<string, string | number>>;
-    /**
-     * Restarts the application if it stops because a commit has met its expired transaction. That is
-     * a fault of Kafka, which docs/deployment.md describes.
-     */
-    restartsAfterExpiredCommit?: boolean;
   }) {
     const {
       applicationId,
@@ -76,7 +64,6 @@ export class CountingWorkload {
       guarantee: 'exactly_once_v2',
     };
     this.#settings = settings;
-    this.#restartsAfterExpiredCommit = options.restartsAfterExpiredCommit ?? false;
     this.#startApplication(settings);
     this.#spawn(
       [
@@ -130,11 +117,6 @@ export class CountingWorkload {
     return this.#log;
   }
 
-  /** How often the application was restarted after a commit of an expired transaction. */
-  get restarts(): number {
-    return this.#restarts;
-  }
-
   /** Stops producing and returns the sequence of counts for each key. */
   async finish(): Promise<Record<'actual' | 'expected', Record<string, readonly number[]>>> {
     clearInterval(this.#producing);
@@ -149,7 +131,6 @@ export class CountingWorkload {
 
   async kill(): Promise<void> {
     clearInterval(this.#producing);
-    this.#restartsAfterExpiredCommit = false;
     for (const child of this.#running) {
       if (child.pid === undefined) continue;
       process.kill(-child.pid, 'SIGKILL');
@@ -184,32 +165,12 @@ export class CountingWorkload {
   }
 
   #startApplication(settings: object): ChildProcessWithoutNullStreams {
-    const errors: string[] = [];
-    const onLine = (line: string) => {
-      this.#log.push(line);
-      if (line.startsWith('{"event":"uncaught"')) errors.push(line);
-    };
-    const child = this.#spawn(['app', JSON.stringify(settings)], onLine, (code) => {
-      const isExcused =
-        this.#restartsAfterExpiredCommit &&
-        code === EXIT_AFTER_ERROR &&
-        errors.length > 0 &&
-        errors.every((error) => EXPIRED_COMMIT.test(error));
-      if (!isExcused) return false;
-      this.#restarts += 1;
-      this.#startApplication(settings);
-      return true;
-    });
+    const child = this.#spawn(['app', JSON.stringify(settings)]);
     watchJvmLog('StreamsApp', child);
     return child;
   }
 
-  /** @param restart Receives the exit code, and returns whether it has replaced the process. */
-  #spawn(
-    args: readonly string[],
-    onLine?: (line: string) => void,
-    restart?: (code: number | null) => boolean,
-  ): ChildProcessWithoutNullStreams {
+  #spawn(args: readonly string[], onLine?: (line: string) => void): ChildProcessWithoutNullStreams {
     // Six JVMs share the machine, and the optimizing compiler would take much of it.
     const env = oracleEnvironment;
     const child = spawn('bash', [oracleScript, ...args], { env, detached: true });
@@ -220,8 +181,8 @@ export class CountingWorkload {
     this.#running.add(child);
     child.once('exit', () => this.#running.delete(child));
     // Only at this event have all lines of the process been read.
-    child.once('close', (code) => {
-      if (!restart?.(code)) this.#hasProcessExited = true;
+    child.once('close', () => {
+      this.#hasProcessExited = true;
     });
     return child;
   }
