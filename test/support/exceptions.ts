@@ -99,6 +99,10 @@ export const EXCEPTIONS = {
     ...ofPromise(11, 'a member that has lost its tasks still reports them'),
     section: 'guarantees.md#direct-mode',
   },
+  lateGatewayCommit: {
+    ...ofPromise(11, 'a late commit through the gateway'),
+    section: 'guarantees.md#direct-mode',
+  },
 
   // The goals of placement that go beyond the promises
   memberDown: placementGap('a member is down'),
