@@ -110,7 +110,7 @@ export class Victim {
       await app.expectExactOutput();
       expect(this.#run?.events('uncaught')).to.deep.equal([]);
     } catch (error) {
-      console.log(this.#run?.problems().join('\n'));
+      console.log(this.problems().join('\n'));
       throw error;
     } finally {
       await Promise.all(this.#jvms.map((jvm) => jvm.kill()));
@@ -123,6 +123,11 @@ export class Victim {
     this.#jvms.push(client);
     this.#run = new DirectApplication(id, { ...cluster, client }, this.#gateway, this.#options);
     await this.#run.start('a', { config: { ...this.#overrides.config, ...config } });
+  }
+
+  /** The errors and last warnings of the current run. */
+  problems(): readonly string[] {
+    return this.#run?.problems() ?? [];
   }
 
   signal(signal: NodeJS.Signals): void {

@@ -20,7 +20,7 @@ import { freePorts } from '../../support/oracle.ts';
 const HOST = '127.0.0.1';
 const SHARDS = 6;
 /** The distance of a broker's SASL_PLAINTEXT port from its PLAINTEXT port. */
-const SASL_PORT_OFFSET = 3;
+export const SASL_PORT_OFFSET = 3;
 /** Every group id starts with its mode. */
 const MODES = ['gateway', 'direct'] as const;
 /** `TrafficMeter.cutOffProcess` finds only IPv4 sockets. */

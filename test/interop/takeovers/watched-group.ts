@@ -19,6 +19,11 @@ export const TAKEOVER_CONFIGS = {
   'streams.num.standby.replicas': 1,
   'streams.takeover.timeout.ms': TAKEOVER_TIMEOUT_MS,
 };
+/** The flags of `headgate serve` that give every group those configs. */
+export const TAKEOVER_FLAGS = Object.entries(TAKEOVER_CONFIGS).flatMap(([name, value]) => [
+  '--set',
+  `group.${name}=${value}`,
+]);
 /** A removal can wait for a measurement of the changelogs, and for the standbys' next reports. */
 const REMOVAL_DELAY_MAX_MS = 3_000;
 /** The last heartbeat can precede a freeze by one interval. */

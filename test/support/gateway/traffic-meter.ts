@@ -108,6 +108,11 @@ export class TrafficMeter {
     this.#heldPrefix = clientIdPrefix;
   }
 
+  /** Whether {@link holdAt} has delayed a request. */
+  get isHolding(): boolean {
+    return this.#held.length > 0;
+  }
+
   /** Replaces the error code in the next response to a streams heartbeat. */
   failNextHeartbeat(errorCode: number): void {
     this.#heartbeatError = errorCode;
