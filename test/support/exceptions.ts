@@ -45,6 +45,7 @@ export const EXCEPTIONS = {
   removedMemberRuns: ofPromise(2, 'a removed member that is still running'),
   otherClient: ofPromise(2, "a client other than Java's"),
   secondCoordinator: ofPromise(2, 'a new thread joins a second coordinator'),
+  hiddenTopicIds: ofPromise(2, 'behind a proxy that omits topic ids'),
   classicStandbyReleasedEarly: {
     section: 'mixed-groups.md#limits',
     quote: 'a removed standby is released one rejoin before the client closes it',
