@@ -84,6 +84,10 @@ export function checkBoolean(value: string): string | undefined {
   return ['true', 'false'].includes(value.trim().toLowerCase()) ? undefined : 'true or false';
 }
 
+export function isFalse(value: string | null | undefined): boolean {
+  return value?.trim().toLowerCase() === 'false';
+}
+
 export function checkDistinctList(value: string): string | undefined {
   const entries = parseList(value);
   const isValid = !entries.includes('') && new Set(entries).size === entries.length;

@@ -4,6 +4,7 @@ import {
   type Bounds,
   type BrokerGroupSettings,
   checkDistinctList,
+  isFalse,
   parseInteger,
   parseList,
 } from './group-config.ts';
@@ -24,6 +25,7 @@ import {
   RACK_AWARE_TAGS,
   SESSION_TIMEOUT,
   SILENCED_CAUSES,
+  STANDBY_REQUIRED,
   TAKEOVER_TIMEOUT,
   TASK_OFFSET_INTERVAL,
 } from './streams-group-configs.ts';
@@ -57,8 +59,9 @@ export function resolveGroupSettings(
 
   const sessionTimeoutMs = Number(resolveNumber(SESSION_TIMEOUT, broker.sessionTimeoutMs));
   const numStandbyReplicas = Number(resolveNumber(NUM_STANDBY_REPLICAS, broker.numStandbyReplicas));
+  const isStandbyOptional = isFalse(overrides.get(STANDBY_REQUIRED));
   const takeoverTimeoutMs =
-    broker.allowsTakeovers && numStandbyReplicas > 0
+    broker.allowsTakeovers && (numStandbyReplicas > 0 || isStandbyOptional)
       ? resolveTakeoverTimeout(broker, overrides, warn)
       : 0;
   const shortIntervalMs = Math.max(TAKEOVER_HEARTBEAT_INTERVAL_MS, broker.heartbeatIntervalMsMin);
@@ -80,6 +83,7 @@ export function resolveGroupSettings(
     disconnectTimeoutMs: Number(resolveNumber(DISCONNECT_TIMEOUT, broker.disconnectTimeoutMs)),
     takeoverTimeoutMs:
       takeoverTimeoutMs && Math.max(takeoverTimeoutMs, INTERVALS.takeover * heartbeatIntervalMs),
+    ...(takeoverTimeoutMs > 0 && isStandbyOptional && { isStandbyOptional }),
     heartbeatIntervalMs,
     numStandbyReplicas,
     numWarmupReplicas: Number(resolveNumber(NUM_WARMUP_REPLICAS, broker.numWarmupReplicas)),

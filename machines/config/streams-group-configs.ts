@@ -16,6 +16,7 @@ import {
 export const SESSION_TIMEOUT = 'streams.session.timeout.ms';
 export const DISCONNECT_TIMEOUT = 'streams.disconnect.timeout.ms';
 export const TAKEOVER_TIMEOUT = 'streams.takeover.timeout.ms';
+export const STANDBY_REQUIRED = 'streams.takeover.standby.required';
 export const HEARTBEAT_INTERVAL = 'streams.heartbeat.interval.ms';
 export const NUM_STANDBY_REPLICAS = 'streams.num.standby.replicas';
 export const INITIAL_REBALANCE_DELAY = 'streams.initial.rebalance.delay.ms';
@@ -82,6 +83,14 @@ export const streamsGroupConfigs: readonly GroupConfig[] = [
     brokerConfig: `group.${TAKEOVER_TIMEOUT}`,
     brokerValue: (broker) => String(broker.takeoverTimeoutMs),
     check: checkTakeoverTimeout,
+    listedOnlyWhenSet: true,
+  },
+  {
+    name: STANDBY_REQUIRED,
+    type: 'boolean',
+    brokerConfig: STANDBY_REQUIRED,
+    brokerValue: () => 'true',
+    check: checkBoolean,
     listedOnlyWhenSet: true,
   },
   intConfig(HEARTBEAT_INTERVAL, (broker) => broker.heartbeatIntervalMs),

@@ -7,7 +7,7 @@ import { ApiError } from '../model/errors.ts';
 import type { GroupEntry } from '../model/group.ts';
 import { STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
-import { isTakeoverInEffect } from '../model/takeover.ts';
+import { hasStandbyTakeovers } from '../model/takeover.ts';
 import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
@@ -16,7 +16,7 @@ import { leaveResponse } from './response.ts';
 
 /**
  * Decides a leave, which is permanent (epoch -1) or, for a static member, temporary (epoch -2).
- * With a takeover timeout both remove the member, so that its tasks do not pause until it returns.
+ * With a takeover timeout and standbys, both remove the member, so that its tasks do not pause until it returns.
  * Unless `shutdownNeedsAcceptedLeave` is set, a shutdown request takes effect even if the leave is
  * rejected, as in Apache Kafka.
  *
@@ -51,7 +51,7 @@ export function decideLeave(
     );
   } else if (request.memberEpoch !== STATIC_LEAVE_EPOCH) {
     handleRemovalEvent(builder, member.memberId, { type: 'LEAVE' }, `${member.memberId} left`);
-  } else if (isTakeoverInEffect(builder.group, context.settings)) {
+  } else if (hasStandbyTakeovers(builder.group, context.settings)) {
     const reason = `${member.memberId} left temporarily, and was removed because the group has a takeover timeout`;
     handleRemovalEvent(builder, member.memberId, { type: 'LEAVE' }, reason);
   } else {

@@ -12,7 +12,6 @@ import type { GroupEntry } from '../model/group.ts';
 import { NOTE } from '../model/line-facts.ts';
 import { isClosedByClient } from '../model/presence.ts';
 import type { GroupSettings } from '../model/settings.ts';
-import { NO_TASKS } from '../model/tasks.ts';
 import {
   hasMissedHeartbeat,
   INTERVALS,
@@ -26,9 +25,10 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import { isFrozen } from './migration-phase.ts';
-import { findHeirs, findUnprotectedTasks, removeProcess } from './remove-process.ts';
+import { findHeirs, removeProcess } from './remove-process.ts';
 import { hasTemporarilyLeft } from './static-member.ts';
 import { findTaskObstacle, type Obstacle } from './takeover-obstacles.ts';
+import { examineTasks, UNEXAMINED } from './task-protection.ts';
 
 /** The end of a connection on which a member has sent heartbeats. */
 export type ClosedConnection = {
@@ -122,9 +122,9 @@ export function decideSuspectCheck(
   const members = memberIds.map((memberId) => builder.member(memberId));
   // The tasks are examined before the deadline too, so that their changelogs are measured by then.
   const isNear = deadlineMs - nowMs <= MEASUREMENT_LEAD_MS;
-  const unprotected = isNear
-    ? findUnprotectedTasks(builder, members, (id) => id !== loss.processId)
-    : NO_TASKS;
+  const protection = isNear
+    ? examineTasks(builder, members, (id) => id !== loss.processId)
+    : UNEXAMINED;
   if (nowMs < deadlineMs) {
     watch(builder, { ...loss, suspect: { ...suspect, deadlineMs } });
     return builder.build(NO_RESPONSE);
@@ -136,7 +136,7 @@ export function decideSuspectCheck(
     reachability,
   );
   const obstacle: Obstacle | undefined =
-    text === undefined ? findTaskObstacle({ members, unprotected }, builder) : { text };
+    text === undefined ? findTaskObstacle({ members, protection }, builder) : { text };
   if (obstacle === undefined) {
     watch(builder, { ...loss, suspect: undefined });
     const cause = `its process closed its connections and did not reconnect within ${disconnectTimeoutOf(settings)} ms`;

@@ -14,7 +14,6 @@ import type { DueRemoval } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
 import { removeMember } from './remove-member.ts';
-import { tasksWithoutStandby } from './standby-lag.ts';
 
 /** Returns the processes with a replica of one of the members' active tasks. */
 export function findHeirs({ holders }: Group, members: readonly Member[]): ReadonlySet<string> {
@@ -26,23 +25,6 @@ export function findHeirs({ holders }: Group, members: readonly Member[]): Reado
     }
   });
   return heirs;
-}
-
-/**
- * Returns the members' stateful active tasks that no other process could continue at once.
- *
- * @param mayInherit Whether a process is evidently alive, so that its replicas count.
- */
-export function findUnprotectedTasks(
-  builder: DecisionBuilder,
-  members: readonly Member[],
-  mayInherit: (processId: string) => boolean,
-): TaskList {
-  const { configured } = builder.transient;
-  const stateful = statefulTasksOf(members, configured);
-  if (stateful.length === 0 || configured === undefined || configured.problem !== undefined)
-    return stateful;
-  return tasksWithoutStandby(builder, configured, stateful, mayInherit);
 }
 
 /**

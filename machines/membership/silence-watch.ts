@@ -7,17 +7,17 @@
  */
 
 import { isTakeoverInEffect } from '../model/takeover.ts';
-import { NO_TASKS } from '../model/tasks.ts';
 import { DISTURBING_DELAY_MS, SUSPECT_CHECK_INTERVAL_MS } from '../model/timing.ts';
 import type { SilenceFindings, SilenceWatch } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { UNEXAMINED } from './task-protection.ts';
 
 /** The disturbance that a check shows by running much too late or too early. */
 export const STALL = 'Headgate stalled or its clock was set';
 /** The findings of a check at which no process is overdue. */
 export const NO_FINDINGS: SilenceFindings = {
   journaledIds: new Set(),
-  unprotected: NO_TASKS,
+  protection: UNEXAMINED,
   removal: undefined,
 };
 /** While no process is about to be overdue, checks are skipped for up to this long. */

@@ -27,7 +27,7 @@ import type { Reachability } from './closed-connections.ts';
 import { extendExemptions, rememberRemovals } from './false-removals.ts';
 import { isMigrating } from './migration-phase.ts';
 import { measureSilence, msUntilOverdue, type ProcessSilence } from './process-silence.ts';
-import { findHeirs, findUnprotectedTasks, removeProcess } from './remove-process.ts';
+import { findHeirs, removeProcess } from './remove-process.ts';
 import {
   currentWatch,
   NO_FINDINGS,
@@ -36,6 +36,7 @@ import {
   scheduleCheck,
 } from './silence-watch.ts';
 import { findObstacle, isSuspect, type Obstacle } from './takeover-obstacles.ts';
+import { examineTasks } from './task-protection.ts';
 
 const NO_RESPONSE = { kind: 'response', value: undefined } as const;
 /** Each check looks back this much further than to the previous one, because the server has another clock. */
@@ -77,7 +78,7 @@ function judgeOverdue(
   const overdueIds = new Set(overdue.map(({ processId }) => processId));
   const suspects = new Set(overdue.filter((process) => isSuspect(process, builder)));
   // The tasks are examined before the deadline too, so that their changelogs are measured by then.
-  const unprotected = findUnprotectedTasks(
+  const protection = examineTasks(
     builder,
     [...suspects].flatMap(({ members }) => members),
     (processId) => !overdueIds.has(processId) && !isOnlyExtended(builder, processId),
@@ -89,13 +90,13 @@ function judgeOverdue(
       ? process.remainingMs <= 0
       : isLate(builder, watch, process);
     if (!isDue) continue;
-    const obstacle = findObstacle(process, unprotected, builder);
+    const obstacle = findObstacle(process, protection, builder);
     if (obstacle !== undefined) obstacles.set(process.processId, obstacle);
     else removedIds.push(...process.members.map(({ memberId }) => memberId));
   }
   explainObstacles(builder, obstacles, watch.findings.journaledIds);
   const removal = nextRemoval(builder, [...suspects]);
-  scheduleCheck(builder, watch, { journaledIds: new Set(obstacles.keys()), unprotected, removal });
+  scheduleCheck(builder, watch, { journaledIds: new Set(obstacles.keys()), protection, removal });
   if (removedIds.length === 0) return;
   rememberRemovals(builder, removedIds);
   removeProcess(builder, removedIds, 'SILENT', `its process was silent for ${watch.timeoutMs} ms`);

@@ -20,7 +20,7 @@ export function tasksWithoutStandby(
   tasks: TaskList,
   mayInherit: (processId: string) => boolean,
 ): TaskList {
-  const { group, transient, context } = builder;
+  const { group, context } = builder;
   const { settings } = context;
   const { acceptableRecoveryLag } = settings;
   const measuredEndOf = taskEndLookup(configured, context);
@@ -48,14 +48,22 @@ export function tasksWithoutStandby(
       if (isLagAcceptable(lag, acceptableRecoveryLag)) caughtUp.add(key);
     });
   }
-  const query = needsMeasurement ? changelogQuery(tasks, configured, settings) : undefined;
-  if (query !== undefined) {
-    // Each result replaces the previous one, so it must also serve the tasks that are moving.
-    const moving = transient.cachedRefinement?.query?.partitions ?? [];
-    const partitions = [...query.partitions, ...moving];
-    builder.addEffect({ type: 'measureChangelogs', query: { ...query, partitions } });
-  }
+  if (needsMeasurement) measureTasks(builder, configured, tasks);
   return selectTasks(tasks, (id, partition) => !caughtUp.has(taskKey(id, partition)));
+}
+
+/** Requests a measurement of the tasks' changelogs. The request is dropped while another is in progress. */
+export function measureTasks(
+  builder: DecisionBuilder,
+  configured: ConfiguredTopology,
+  tasks: TaskList,
+): void {
+  const query = changelogQuery(tasks, configured, builder.context.settings);
+  if (query === undefined) return;
+  // Each result replaces the previous one, so it must also serve the tasks that are moving.
+  const moving = builder.transient.cachedRefinement?.query?.partitions ?? [];
+  const partitions = [...query.partitions, ...moving];
+  builder.addEffect({ type: 'measureChangelogs', query: { ...query, partitions } });
 }
 
 /** The replica's own end offset counts only if the changelogs cannot be measured. */

@@ -20,13 +20,16 @@
 
 import type { Member } from '../model/member.ts';
 import { isJavaClient } from '../model/presence.ts';
-import { intersectTasks, taskKeys } from '../model/task-list.ts';
+import { isStandbyOptional } from '../model/takeover.ts';
+import { intersectTasks, subtractTasks, taskKeys } from '../model/task-list.ts';
 import type { TaskList } from '../model/tasks.ts';
 import { hasMissedHeartbeat, INTERVALS } from '../model/timing.ts';
+import type { TaskProtection } from '../model/transient-state.ts';
 import { isExempt } from './false-removals.ts';
 import { isMigrating } from './migration-phase.ts';
 import type { ProcessSilence, SilenceView } from './process-silence.ts';
 import { activeTasksOf, statefulTasksOf } from './remove-process.ts';
+import { hasTemporarilyLeft } from './static-member.ts';
 
 export type Obstacle = {
   /** A clause that follows "because". */
@@ -40,16 +43,15 @@ export type Obstacle = {
 /** What the third question needs to know about a process. */
 type Holdings = {
   readonly members: readonly Member[];
-  /** The result of `findUnprotectedTasks`. It may include the tasks of other processes. */
-  readonly unprotected: TaskList;
+  /** It may cover the tasks of other processes too. */
+  readonly protection: TaskProtection;
 };
-type TaskView = Pick<SilenceView, 'transient' | 'context'>;
 
 /** Returns false if the obstacle does not apply. */
-type Rule<Process, View> = (process: Process, view: View) => Obstacle | string | false;
+type Rule<Process> = (process: Process, view: SilenceView) => Obstacle | string | false;
 
 /** The first two questions. */
-const EVIDENCE_RULES: readonly Rule<ProcessSilence, SilenceView>[] = [
+const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
   // The heartbeats of classic members follow their own interval, and are not recorded.
   (_, { group }) => isMigrating(group) && 'the group is migrating',
   // A removed instance of the old version could not rejoin.
@@ -63,6 +65,10 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence, SilenceView>[] = [
     !isOverdue &&
     hasMissedHeartbeat(spreadMs, context.settings) &&
     'another thread of its process has been heard',
+  // Without standbys, a static member keeps its tasks while it restarts.
+  ({ members }, { context }) =>
+    context.settings.numStandbyReplicas === 0 &&
+    members.some(hasTemporarilyLeft) && { text: 'it has left temporarily', isAnnounced: true },
   // `false-removals.ts` says for how long a false removal counts.
   ({ members }, view) =>
     members.some(({ memberId }) => isExempt(view, memberId)) && {
@@ -87,29 +93,66 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence, SilenceView>[] = [
  * The third question. A process without active tasks passes: it has no state to wipe, and its share of
  * the target assignment would hold up other moves.
  */
-const TASK_RULES: readonly Rule<Holdings, TaskView>[] = [
+const TASK_RULES: readonly Rule<Holdings>[] = [
   (_, { transient: { configured } }) =>
     (configured === undefined || configured.problem !== undefined) && 'the topology is not ready',
-  // A store without a changelog looks stateless, and a false removal would lose it.
-  ({ members }, { transient }) =>
+  ({ members, protection }) =>
+    !protection.hasReceiver &&
     activeTasksOf(members).length > 0 &&
-    statefulTasksOf(members, transient.configured).length === 0 &&
-    'its active tasks are all stateless',
-  ({ members, unprotected }) => {
-    const [task] = taskKeys(intersectTasks(activeTasksOf(members), unprotected), 1);
-    return task !== undefined && { text: `task ${task} has no caught-up standby`, task };
+    'no other process can take its tasks',
+  ({ members }, view) =>
+    activeTasksOf(members).length > 0 &&
+    statefulTasksOf(members, view.transient.configured).length === 0 &&
+    requireStandby('its active tasks are all stateless', members, view),
+  ({ members, protection }, view) => {
+    const task = firstTaskOf(members, protection.withoutStandby);
+    if (task === undefined) return false;
+    const text = requireStandby(`task ${task} has no caught-up standby`, members, view);
+    return text && { text, task };
+  },
+  ({ members, protection }) => {
+    const task = firstTaskOf(members, protection.unmeasured);
+    const text = `task ${task} has no caught-up standby, and no recent measurement of its size`;
+    return task !== undefined && { text, task };
+  },
+  // The process may return with its disk sooner than another process can restore the task.
+  ({ members, protection: { withoutStandby, small } }) => {
+    const task = firstTaskOf(members, subtractTasks(withoutStandby, small));
+    const text = `task ${task} has no caught-up standby, and too much state to move without one`;
+    return task !== undefined && { text, task };
   },
 ];
+
+/**
+ * Returns the text of an obstacle, or false if the process's tasks may move without a standby. The group
+ * must allow that, because a store without a changelog looks stateless, and a false removal would lose it.
+ * The client must be of 4.4 or later, because a removal can end a thread of 4.2 (KAFKA-20321).
+ */
+function requireStandby(
+  text: string,
+  members: readonly Member[],
+  { group, transient, context }: SilenceView,
+): string | false {
+  if (!isStandbyOptional(group, context.settings)) return text;
+  // Clients before 4.4 send version 0.
+  const isRecent = ({ memberId }: Member) =>
+    (transient.members.get(memberId)?.heartbeatVersion ?? 0) > 0;
+  return !members.every(isRecent) && `${text}, and its client may be older than 4.4`;
+}
+
+function firstTaskOf(members: readonly Member[], tasks: TaskList): string | undefined {
+  return taskKeys(intersectTasks(activeTasksOf(members), tasks), 1)[0];
+}
 
 /** Returns why a silent process stays, or undefined if it is removed at the timeout. */
 export function findObstacle(
   process: ProcessSilence,
-  unprotected: TaskList,
+  protection: TaskProtection,
   view: SilenceView,
 ): Obstacle | undefined {
   return (
     firstObstacle(EVIDENCE_RULES, process, view) ??
-    findTaskObstacle({ members: process.members, unprotected }, view)
+    findTaskObstacle({ members: process.members, protection }, view)
   );
 }
 
@@ -119,14 +162,14 @@ export function isSuspect(process: ProcessSilence, view: SilenceView): boolean {
 }
 
 /** Asks only the third question, which applies to a process with closed connections too. */
-export function findTaskObstacle(holdings: Holdings, view: TaskView): Obstacle | undefined {
+export function findTaskObstacle(holdings: Holdings, view: SilenceView): Obstacle | undefined {
   return firstObstacle(TASK_RULES, holdings, view);
 }
 
-function firstObstacle<Process, View>(
-  rules: readonly Rule<Process, View>[],
+function firstObstacle<Process>(
+  rules: readonly Rule<Process>[],
   process: Process,
-  view: View,
+  view: SilenceView,
 ): Obstacle | undefined {
   for (const rule of rules) {
     const result = rule(process, view);

@@ -7,8 +7,10 @@ export type GroupSettings = {
   readonly sessionTimeoutMs: number;
   /** How long a process that has closed its connections may take to return. -1 disables it. */
   readonly disconnectTimeoutMs: number;
-  /** How long a process may be silent before its standbys take over. 0 if off, or without standbys. */
+  /** How long a process may be silent before others take over. 0 if off, or if it lacks required standbys. */
   readonly takeoverTimeoutMs: number;
+  /** Set if a takeover needs no standby for a task that is stateless or small. */
+  readonly isStandbyOptional?: true;
   readonly heartbeatIntervalMs: number;
   readonly numStandbyReplicas: number;
   readonly numWarmupReplicas: number;

@@ -17,3 +17,13 @@ export function isTakeoverInEffect(
     membersByTopologyEpoch.has(String(topology?.epoch))
   );
 }
+
+/** Whether standbys continue the tasks of a process that restarts. Without them, the tasks would be restored. */
+export function hasStandbyTakeovers(group: Group, settings: GroupSettings): boolean {
+  return settings.numStandbyReplicas > 0 && isTakeoverInEffect(group, settings);
+}
+
+/** Whether a task that is stateless or small may be taken over without a standby. */
+export function isStandbyOptional(group: Group, settings: GroupSettings): boolean {
+  return settings.isStandbyOptional === true && isTakeoverInEffect(group, settings);
+}

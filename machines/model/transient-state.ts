@@ -116,12 +116,23 @@ export type CalmPeriod = {
   readonly startedAtMs: number;
 };
 
+/** Whether other processes could continue the active tasks of the processes that seem to have died. */
+export type TaskProtection = {
+  /** Whether any process that is being heard may be given new tasks. */
+  readonly hasReceiver: boolean;
+  /** The stateful tasks that have no caught-up replica on a process that is being heard. */
+  readonly withoutStandby: TaskList;
+  /** Those among them that are small, and those of unknown size. Both are empty if standbys are required. */
+  readonly small: TaskList;
+  readonly unmeasured: TaskList;
+};
+
 /** What the latest check found out about the overdue processes. */
 export type SilenceFindings = {
   /** The ids of the processes whose obstacle the journal already has. */
   readonly journaledIds: ReadonlySet<string>;
-  /** The active tasks of the suspects that no other process could continue at once. */
-  readonly unprotected: TaskList;
+  /** Covers the active tasks of the suspects. */
+  readonly protection: TaskProtection;
   /** The next deadline of a suspect. Undefined if there is no suspect. */
   readonly removal: DueRemoval | undefined;
 };

@@ -1,7 +1,7 @@
 /**
  * Builds no new replica while a process that has gone may return with its state. The replica would be
  * dropped again, and its restoration would compete with the tasks that were taken over. Only a group
- * with a takeover timeout waits. `refine.ts` defines the terms.
+ * with a takeover timeout and standbys waits. `refine.ts` defines the terms.
  *
  * The *wait* begins when a member goes before its session has ended. It ends when a new member joins, or
  * after one session timeout. A replica that the target assignment asks for meanwhile is *deferred*,
@@ -19,7 +19,7 @@ import { indexedOffsets, NOT_STARTED } from '../model/lag.ts';
 import type { Member } from '../model/member.ts';
 import type { Refinement, Slices } from '../model/refinement.ts';
 import { findRivals } from '../model/stream-thread.ts';
-import { isTakeoverInEffect } from '../model/takeover.ts';
+import { hasStandbyTakeovers } from '../model/takeover.ts';
 import {
   appendTask,
   type MutableTaskList,
@@ -41,7 +41,7 @@ type Snapshot = { readonly group: Group; readonly transient: GroupTransientState
 /** Starts the wait for a member that is about to be deleted before its session has ended. */
 export function awaitReturn(builder: DecisionBuilder, { memberId, processId }: Member): void {
   const { group, context } = builder;
-  if (!isTakeoverInEffect(group, context.settings) || group.drainMarks.has(memberId)) return;
+  if (!hasStandbyTakeovers(group, context.settings) || group.drainMarks.has(memberId)) return;
   // There is nothing to wait for if the restarted process has already joined.
   if (findRivals(membersOfProcess(group, processId)) !== undefined) return;
   // Do not wait for a process that fails again soon after its return. A crash loop would otherwise
@@ -78,7 +78,7 @@ export function deferralRemainingMs(
   const isDeferring =
     sinceMs !== undefined &&
     isWithin(settings.sessionTimeoutMs, sinceMs, nowMs) &&
-    isTakeoverInEffect(group, settings) &&
+    hasStandbyTakeovers(group, settings) &&
     drainingProcesses(group, behaviour).size === 0;
   return isDeferring ? sinceMs + settings.sessionTimeoutMs - nowMs : 0;
 }

@@ -2,6 +2,7 @@ import {
   ASSIGNOR_NAME,
   LOAD_WINDOW,
   SILENCED_CAUSES,
+  STANDBY_REQUIRED,
   streamsGroupConfigs,
 } from '../../machines/config/streams-group-configs.ts';
 import { type SettingName, sections, settingNames, settingsByName } from './definitions.ts';
@@ -87,6 +88,8 @@ const INVALID_VALUE = ',';
 
 /** Additions to the generated descriptions of valid values. */
 const VALID_VALUE_NOTES: Readonly<Record<string, string>> = {
+  [STANDBY_REQUIRED]:
+    '; the default is true. See [Faster takeovers](applications.md#faster-takeovers).',
   [LOAD_WINDOW]: '; the default is 0. See [Balancing by load](assignors.md#balancing-by-load).',
   [SILENCED_CAUSES]: '; none by default. See [Doubtful cases](diagnosis.md#doubtful-cases).',
   [ASSIGNOR_NAME]:

@@ -1,7 +1,9 @@
+import { isFalse } from '../../../machines/config/group-config.ts';
 import {
   DISCONNECT_TIMEOUT,
   NUM_STANDBY_REPLICAS,
   SILENCED_CAUSES,
+  STANDBY_REQUIRED,
   TAKEOVER_TIMEOUT,
 } from '../../../machines/config/streams-group-configs.ts';
 import { defaultAssignorFor } from '../../../machines/model/assignors.ts';
@@ -78,12 +80,7 @@ export async function configureGroup(
       `Streams group "${escapeLine(groupId)}" does not exist yet. These settings apply when it is created. A classic group with this id follows ${SILENCED_CAUSES} already.\n`,
     );
   }
-  const numberOf = (key: string) => Number(configs.find(({ name }) => name === key)?.value);
-  if (numberOf(TAKEOVER_TIMEOUT) > 0 && numberOf(NUM_STANDBY_REPLICAS) === 0) {
-    io.err(
-      `${TAKEOVER_TIMEOUT} has no effect yet, because the group has no standbys. Set ${NUM_STANDBY_REPLICAS} to 1 or more.\n`,
-    );
-  }
+  for (const warning of takeoverWarnings(configs, changes)) io.err(`${warning}\n`);
   const entries = withAssignorInUse(configs, group);
   if (json) io.out(formatJson(entries.map((entry) => ({ ...entry, source: entry.source.json }))));
   else {
@@ -97,6 +94,24 @@ type ConfigEntry = {
   readonly value: string | null;
   readonly source: Source;
 };
+
+function takeoverWarnings(configs: readonly ConfigEntry[], changes: ConfigChanges): string[] {
+  const settingOf = (key: string) => configs.find(({ name }) => name === key)?.value;
+  const hasTimeout = Number(settingOf(TAKEOVER_TIMEOUT)) > 0;
+  const isStandbyOptional = isFalse(settingOf(STANDBY_REQUIRED));
+  return [
+    hasTimeout &&
+      !isStandbyOptional &&
+      Number(settingOf(NUM_STANDBY_REPLICAS)) === 0 &&
+      `${TAKEOVER_TIMEOUT} has no effect yet, because the group has no standbys. Set ${NUM_STANDBY_REPLICAS} to 1 or more. If the application has little or no state, set ${STANDBY_REQUIRED}=false instead.`,
+    isStandbyOptional &&
+      changes.has(STANDBY_REQUIRED) &&
+      `A store without a changelog looks stateless, so a takeover loses its contents, even if the instance returns. If the application has such a store, unset ${STANDBY_REQUIRED}.`,
+    isStandbyOptional &&
+      !hasTimeout &&
+      `${STANDBY_REQUIRED}=false has no effect yet, because the group has no takeover timeout. Set ${TAKEOVER_TIMEOUT} to 4000 or more.`,
+  ].filter((warning) => warning !== false);
+}
 
 type InspectedGroup = {
   readonly assignor: string | null;

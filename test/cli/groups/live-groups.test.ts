@@ -220,6 +220,19 @@ describe('headgate groups against a coordinator', () => {
     expect(io.output).to.match(/streams.takeover.timeout.ms +8000 /);
   });
 
+  it('config offers takeovers without standbys, and says what they risk and need', async () => {
+    const config = (...flags: string[]) =>
+      io.run('groups', 'config', 'small', ...flags, ...bootstrap());
+    await config('--set=streams.takeover.timeout.ms=4000');
+    expect(io.errors).to.contain('set streams.takeover.standby.required=false instead');
+    await config('--set=streams.takeover.standby.required=FALSE');
+    expect(io.errors).to.contain('A store without a changelog looks stateless');
+    expect(io.errors).to.not.contain('has no takeover timeout');
+    expect(io.output).to.match(/streams.heartbeat.interval.ms +1000 /);
+    await config('--unset=streams.takeover.timeout.ms');
+    expect(io.errors).to.contain('has no effect yet, because the group has no takeover timeout');
+  });
+
   it('config accepts a heartbeat interval of 1 s, and refuses a shorter one with the allowed range', async () => {
     const set = (ms: number) =>
       io.run(

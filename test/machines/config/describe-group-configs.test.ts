@@ -17,6 +17,7 @@ describe('describeGroupConfigs()', () => {
     'streams.disconnect.timeout.ms',
     'streams.load.window.ms',
     'streams.num.warmup.replicas',
+    'streams.takeover.standby.required',
     'streams.takeover.timeout.ms',
     'streams.task.offset.interval.ms',
   ];

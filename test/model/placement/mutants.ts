@@ -205,8 +205,8 @@ export const MUTANTS: readonly Mutant[] = [
     rule: 'the need for caught-up standbys in a takeover',
     edit: [
       'membership/silent-processes',
-      '(process, unprotected, builder)',
-      '(process, [], builder)',
+      '(process, protection, builder)',
+      '(process, NO_FINDINGS.protection, builder)',
     ],
     start: ['takeovers', 1],
     expectedFailure: /was removed although task .* has no caught-up standby/,

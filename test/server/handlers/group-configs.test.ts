@@ -86,6 +86,17 @@ const EXPECTED_CONFIGS: ReadonlyMap<string, Row> = new Map([
     },
   ],
   [
+    'streams.takeover.standby.required',
+    {
+      type: 'boolean',
+      defaultValue: 'true',
+      good: ['true', 'FALSE'],
+      bad: ['no', '0', ''],
+      allowed: 'true or false',
+      brokerConfig: 'streams.takeover.standby.required',
+    },
+  ],
+  [
     'streams.load.window.ms',
     {
       type: 'int',

@@ -1,10 +1,12 @@
 /** Diagnoses which members a group is waiting for, and why. */
 
 import { predecessorKey, rebalanceKey, sessionKey } from '../../../../actors/shard/shard-timers.ts';
+import { statefulTasksOf } from '../../../../machines/membership/remove-process.ts';
 import type { Hold } from '../../../../machines/model/handover.ts';
 import { byCodeUnits } from '../../../../machines/model/ids.ts';
 import type { Member } from '../../../../machines/model/member.ts';
 import { presenceOf } from '../../../../machines/model/presence.ts';
+import { isStandbyOptional } from '../../../../machines/model/takeover.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
 import { flooredIntervalMs } from '../../../../machines/model/timing.ts';
@@ -17,7 +19,12 @@ import { PendingTasks } from '../../pending-tasks.ts';
 import { countAllRoles, countHeld } from '../views/members.ts';
 import { type Context, type Draft, duration, LISTED_MAX, reportDelayMs, who } from './finding.ts';
 import { holdFindings, THREAD_OVERDUE_MS, threadAdvice } from './hold-findings.ts';
-import { falseRemoval, takeoverOutlook } from './takeover-outlook.ts';
+import {
+  falseRemoval,
+  statelessAdvice,
+  takeoverCondition,
+  takeoverOutlook,
+} from './takeover-outlook.ts';
 
 const HEARTBEAT_GRACE_MIN_MS = 2_000;
 
@@ -151,7 +158,8 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
     ({ assigned, pendingRevocation }) =>
       assigned.active.length + pendingRevocation.active.length > 0,
   );
-  const lacksStandbys = needsStandbys && heirProcessIds.size === 0;
+  const lacksStandbys =
+    needsStandbys && heirProcessIds.size === 0 && !isStandbyOptional(group, context.settings);
   // Either rule can remove the process, and the takeover timeout also applies to static members.
   const isTakenOver = takeover !== undefined && takeover.obstacle === undefined;
   const refusal = isTakenOver
@@ -166,19 +174,19 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
     lacksStandbys &&
     deferralRemainingMs(context, context) === 0 &&
     members.every(({ instanceId }) => instanceId === null) &&
-    transient.configured?.subtopologies.some(({ stateful }) => stateful);
+    statefulTasksOf(members, transient.configured).length > 0;
   const mentioned = generatedIdsIn(obstacle ?? '').map((id) => names.refOf(id));
   const expiresInMs = timers.remainingMs(sessionKey(group.groupId, memberId)) ?? 0;
   const remainingMs = obstacle === undefined ? Math.max(0, deadlineMs - nowMs) : expiresInMs;
   const outcome =
     obstacle === undefined
-      ? `it is removed in ${duration(remainingMs)}${needsStandbys ? ' if standbys can take over' : ''}`
+      ? `it is removed in ${duration(remainingMs)}${needsStandbys ? takeoverCondition(context) : ''}`
       : `it stays until its session ends in ${duration(remainingMs)}, because ${withNames(obstacle, mentioned)}`;
   return {
     kind: 'disconnectedProcess',
     severity: 'warning',
     text: `${name} has closed its connections and holds ${activeCount(members)}; ${outcome}`,
-    advice: `Check whether the process has crashed, has ended on an uncaught exception, or has stopped without leaving the group.${wouldStandbyHelp ? ' With a standby, its tasks would move sooner.' : ''}`,
+    advice: `Check whether the process has crashed, has ended on an uncaught exception, or has stopped without leaving the group.${wouldStandbyHelp ? ' With a standby, its tasks would move sooner.' : statelessAdvice(processId, context)}`,
     members,
     tasks: activeTasks(members),
     remainingMs,
@@ -198,14 +206,14 @@ function silence(waits: readonly Wait[], context: Context): Draft | undefined {
   const isTakenOver = takeover !== undefined && takeover.obstacle === undefined;
   const remainingMs = Math.min(first.remainingMs, isTakenOver ? takeover.remainingMs : Infinity);
   let condition = '';
-  if (remainingMs < first.remainingMs) condition = ' if standbys can take over';
+  if (remainingMs < first.remainingMs) condition = takeoverCondition(context);
   else if (takeover?.obstacle !== undefined)
     condition = `, and stays beyond the takeover timeout because ${takeover.obstacle}`;
   return {
     kind: 'silentMember',
     severity: 'warning',
     text: `${who(members, context)} ${has} sent no heartbeat for ${duration(silentMs)} and ${holds} ${activeCount(members)}; ${firstOf(waits)} is removed in ${duration(remainingMs)}${condition}`,
-    advice: 'Check whether the instance has crashed, is paused or cannot reach the coordinator.',
+    advice: `Check whether the instance has crashed, is paused or cannot reach the coordinator.${statelessAdvice(first.member.processId, context)}`,
     members,
     tasks: activeTasks(members),
     remainingMs,

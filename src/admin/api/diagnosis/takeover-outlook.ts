@@ -1,8 +1,10 @@
 import { sessionKey } from '../../../../actors/shard/shard-timers.ts';
 import { EXEMPTION_MS, isExempt } from '../../../../machines/membership/false-removals.ts';
 import { measureSilence } from '../../../../machines/membership/process-silence.ts';
+import { activeTasksOf, statefulTasksOf } from '../../../../machines/membership/remove-process.ts';
 import { findObstacle } from '../../../../machines/membership/takeover-obstacles.ts';
-import { NO_TASKS } from '../../../../machines/model/tasks.ts';
+import { UNEXAMINED } from '../../../../machines/membership/task-protection.ts';
+import { membersOfProcess } from '../../../../machines/state/process-members.ts';
 import { type Context, type Draft, duration, who } from './finding.ts';
 
 export type TakeoverOutlook = {
@@ -26,8 +28,29 @@ export function takeoverOutlook(
   );
   const remainingMs = Math.max(0, process.remainingMs);
   // Until the deadline, a task may only look unprotected because its measurement is under way.
-  const unprotected = remainingMs > 0 ? undefined : transient.silenceWatch?.findings.unprotected;
-  return { remainingMs, obstacle: findObstacle(process, unprotected ?? NO_TASKS, view)?.text };
+  const protection = remainingMs > 0 ? undefined : transient.silenceWatch?.findings.protection;
+  return { remainingMs, obstacle: findObstacle(process, protection ?? UNEXAMINED, view)?.text };
+}
+
+/** Returns the words that qualify the time of an early removal. */
+export function takeoverCondition({ settings }: Context): string {
+  return ` if ${settings.isStandbyOptional ? 'other processes' : 'standbys'} can take over`;
+}
+
+/** Returns a sentence to append to the advice if the process has only stateless tasks, which no standby helps. */
+export function statelessAdvice(
+  processId: string,
+  { group, transient, settings }: Context,
+): string {
+  const members = membersOfProcess(group, processId);
+  const wouldHelp =
+    !settings.isStandbyOptional &&
+    transient.configured !== undefined &&
+    activeTasksOf(members).length > 0 &&
+    statefulTasksOf(members, transient.configured).length === 0;
+  return wouldHelp
+    ? ' In the default profile, stateless tasks move sooner with streams.takeover.timeout.ms=4000 and streams.takeover.standby.required=false. Do not set the second if a store has no changelog.'
+    : '';
 }
 
 /** Reports the members that a false removal has exempted from the takeover timeout. */
