@@ -343,6 +343,8 @@ export interface ReachabilityPort {
    * earliest. It is 0 while a broker is unreachable, and infinite in standalone mode.
    */
   msSinceAnyBrokerDown(): number;
+  /** Like {@link msSinceAllBrokersDown}, but counted from this instance's first contact at the earliest. */
+  clusterReachedForMs(): number;
   /**
    * Returns what may have silenced a live member of the group within the last `periodMs`, as a clause
    * that follows "since". The caller must also check {@link msSinceAnyBrokerDown}.

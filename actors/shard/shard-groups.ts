@@ -106,7 +106,7 @@ export class ShardGroups {
       const entry = this.entries.get(groupId);
       if (entry === undefined) continue;
       const incarnation = nextIncarnation();
-      const { patterns } = entry.transient;
+      const { patterns, silenceWatch } = entry.transient;
       const transient = {
         ...entry.transient,
         refreshDue: true,
@@ -114,7 +114,7 @@ export class ShardGroups {
         run: undefined,
         // The evidence that a suspect is alive may have been undone.
         connectionLoss: undefined,
-        silenceWatch: undefined,
+        silenceWatch: silenceWatch && { ...silenceWatch, isRolledBack: true },
         // Search again: a running search will be ignored, and a topic change may have been undone.
         patterns:
           patterns === NO_PATTERNS ? patterns : { ...patterns, due: true, searching: false },

@@ -44,6 +44,8 @@ export type Reachability = {
   readonly silenceMs: (memberId: string) => number;
   /** The time since an upstream problem could last have kept a client from reconnecting. */
   readonly msSinceAnyBrokerDown: number;
+  /** How long this instance has reached some broker without interruption. It counts as 0 if it is absent. */
+  readonly clusterReachedForMs?: number;
   /** Returns anything else that may have silenced a live member lately, as a clause that follows "since". */
   readonly findDisturbance?: (periodMs: number) => string | undefined;
 };
@@ -140,7 +142,7 @@ export function decideSuspectCheck(
   if (obstacle === undefined) {
     watch(builder, { ...loss, suspect: undefined });
     const cause = `its process closed its connections and did not reconnect within ${disconnectTimeoutOf(settings)} ms`;
-    removeProcess(builder, memberIds, 'DISCONNECTED', cause);
+    removeProcess(builder, 'DISCONNECTED', new Map(memberIds.map((memberId) => [memberId, cause])));
   } else {
     if (suspect.obstacle === undefined) {
       builder.explain(

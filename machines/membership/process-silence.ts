@@ -24,12 +24,16 @@ export type ProcessSilence = {
   /** The transient state of each member. */
   readonly states: readonly MemberTransientState[];
   readonly isOverdue: boolean;
-  /** The time until no session of the process has been extended for the timeout. It can be negative. */
+  /** The time since any session of the process was last extended. A load extends all sessions. */
+  readonly silenceMs: number;
+  /** The time until that silence reaches the timeout. It can be negative. */
   readonly remainingMs: number;
   /** The difference between the longest and the shortest silence of the members. */
   readonly spreadMs: number;
   /** Whether the timeout would have passed, had a session not been extended without a heartbeat. */
   readonly isExtended: boolean;
+  /** Whether the process has been heard since the checks began, and so has their heartbeat interval. */
+  readonly knowsInterval: boolean;
   /** The group's last disturbance, if the process has not been heard since. */
   readonly disturbance: string | undefined;
 };
@@ -53,11 +57,15 @@ export function measureSilence(
     members,
     states,
     isOverdue: msUntilOverdue(view, memberIds, silenceMs) === 0,
+    silenceMs: Math.min(...silencesMs),
     remainingMs,
     spreadMs: Math.max(...silencesMs) - Math.min(...silencesMs),
     isExtended:
       remainingMs > 0 &&
       states.some(({ extendedAtMs = nowMs }) => nowMs - extendedAtMs >= takeoverTimeoutMs),
+    knowsInterval: states.some(
+      ({ lastHeartbeatPeriod }) => lastHeartbeatPeriod?.startedAtMs === period?.startedAtMs,
+    ),
     disturbance: isHeard ? undefined : period?.disturbance,
   };
 }

@@ -50,18 +50,21 @@ export function intervalUntilRemovalMs(
     : Number.POSITIVE_INFINITY;
 }
 
-/** Removes the members in one epoch, and runs the assignor regardless of the assignment interval. */
+/**
+ * Removes the members in one epoch, and runs the assignor regardless of the assignment interval.
+ *
+ * @param causes By member id, as clauses that follow "because".
+ */
 export function removeProcess(
   builder: DecisionBuilder,
-  memberIds: readonly string[],
   type: 'DISCONNECTED' | 'SILENT',
-  cause: string,
+  causes: ReadonlyMap<string, string>,
 ): void {
   const { settings, behaviour } = builder.context;
-  for (const memberId of memberIds) removeMember(builder, memberId, { type });
+  for (const memberId of causes.keys()) removeMember(builder, memberId, { type });
   bumpGroupEpoch(
     builder,
-    memberIds.map((memberId) => `${memberId} was removed because ${cause}`),
+    Array.from(causes, ([memberId, cause]) => `${memberId} was removed because ${cause}`),
   );
   const { configured, run } = builder.transient;
   if (configured === undefined || run !== undefined) return;

@@ -8,7 +8,7 @@
 
 import { isTakeoverInEffect } from '../model/takeover.ts';
 import { DISTURBING_DELAY_MS, SUSPECT_CHECK_INTERVAL_MS } from '../model/timing.ts';
-import type { SilenceFindings, SilenceWatch } from '../model/transient-state.ts';
+import type { CalmPeriod, SilenceFindings, SilenceWatch } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { UNEXAMINED } from './task-protection.ts';
 
@@ -16,7 +16,9 @@ import { UNEXAMINED } from './task-protection.ts';
 export const STALL = 'Headgate stalled or its clock was set';
 /** The findings of a check at which no process is overdue. */
 export const NO_FINDINGS: SilenceFindings = {
-  journaledIds: new Set(),
+  journaled: new Map(),
+  majoritySinceMs: undefined,
+  evidence: undefined,
   protection: UNEXAMINED,
   removal: undefined,
 };
@@ -46,8 +48,24 @@ export function recordAcceptance(builder: DecisionBuilder, memberId: string): vo
 export function recordDisturbance(builder: DecisionBuilder, disturbance: string): void {
   const watch = builder.transient.silenceWatch;
   if (watch === undefined) return;
-  const period = { disturbance, startedAtMs: watch.period.startedAtMs };
+  const period = nextPeriod(builder, watch, disturbance);
   builder.updateTransient({ silenceWatch: { ...watch, period } });
+}
+
+/**
+ * Clients get one takeover timeout to return from a disturbance. If most processes have been overdue for
+ * longer than that, they get as long again, because a client's waits between its attempts double.
+ */
+function nextPeriod(
+  { context: { nowMs, settings } }: DecisionBuilder,
+  { timeoutMs, period, findings }: SilenceWatch,
+  disturbance: string,
+): CalmPeriod {
+  const cutOffMs = nowMs - (findings.majoritySinceMs ?? nowMs);
+  const waitMs = Math.max(timeoutMs, cutOffMs, period.recoveryEndMs - nowMs);
+  // The limit keeps a step of the clock from suspending the rule for long.
+  const recoveryEndMs = nowMs + Math.min(waitMs, settings.sessionTimeoutMs);
+  return { disturbance, startedAtMs: period.startedAtMs, recoveryEndMs };
 }
 
 /** Returns the group's watch, after starting, restarting or ending it as necessary. */
@@ -64,11 +82,19 @@ export function currentWatch(builder: DecisionBuilder): SilenceWatch | undefined
     return undefined;
   }
   const { takeoverTimeoutMs: timeoutMs, heartbeatIntervalMs: intervalMs } = settings;
-  const isUnchanged = watch?.timeoutMs === timeoutMs && watch.intervalMs === intervalMs;
-  if (isUnchanged && nowMs - watch.checkAtMs <= DISTURBING_DELAY_MS) return watch;
-  const disturbance = isUnchanged ? STALL : 'the takeover timeout took effect';
-  const period = { disturbance, startedAtMs: nowMs };
-  scheduleCheck(builder, { timeoutMs, intervalMs, period }, NO_FINDINGS);
+  if (watch?.timeoutMs === timeoutMs && watch.intervalMs === intervalMs) {
+    if (nowMs - watch.checkAtMs <= DISTURBING_DELAY_MS && !watch.isRolledBack) return watch;
+    const period = nextPeriod(builder, watch, watch.isRolledBack ? 'a write failed' : STALL);
+    const { majoritySinceMs } = watch.findings;
+    scheduleCheck(builder, { ...watch, period }, { ...NO_FINDINGS, majoritySinceMs });
+  } else {
+    const isLoaded = [...group.members.keys()].some(
+      (memberId) => builder.transientOf(memberId).heartbeatVersion === undefined,
+    );
+    const disturbance = isLoaded ? 'the group was loaded' : 'the takeover timeout took effect';
+    const period = { disturbance, startedAtMs: nowMs, recoveryEndMs: nowMs + timeoutMs };
+    scheduleCheck(builder, { timeoutMs, intervalMs, period }, NO_FINDINGS);
+  }
   return builder.transient.silenceWatch;
 }
 

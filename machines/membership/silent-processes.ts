@@ -14,15 +14,17 @@
  * For example, the timeout is 4 s and the interval 1 s, and process A is last heard at 0 s. At 2 s it is
  * overdue and a suspect, so its changelogs are measured and its heirs are asked for their offsets. At
  * 4 s the heirs have shown that they are caught up, and all members of A are removed in one epoch. If a
- * broker had been unreachable at 1 s, A might be reconnecting, and would stay.
+ * broker had been unreachable at 1 s, A might be reconnecting. It would then stay until the changelogs
+ * showed that it had stopped working (`changelog-samples.ts`).
  */
 
-import type { GroupEntry } from '../model/group.ts';
+import type { Group, GroupEntry } from '../model/group.ts';
 import { NOTE } from '../model/line-facts.ts';
 import { DISTURBING_DELAY_MS, flooredIntervalMs, INTERVALS } from '../model/timing.ts';
-import type { DueRemoval, SilenceWatch } from '../model/transient-state.ts';
+import type { DueRemoval, SilenceFindings, SilenceWatch } from '../model/transient-state.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
+import { updateSamples } from './changelog-samples.ts';
 import type { Reachability } from './closed-connections.ts';
 import { extendExemptions, rememberRemovals } from './false-removals.ts';
 import { isMigrating } from './migration-phase.ts';
@@ -65,9 +67,34 @@ export function decideSilenceCheck(
       builder,
       overdue.flatMap(({ members }) => members),
     );
-    judgeOverdue(builder, watch, overdue);
+    judgeOverdue(builder, gatherEvidence(builder, watch, overdue, reachability), overdue);
   }
   return builder.build(NO_RESPONSE);
+}
+
+/** Stores the facts that the obstacles need after a disturbance, and returns the updated watch. */
+function gatherEvidence(
+  builder: DecisionBuilder,
+  watch: SilenceWatch,
+  overdue: readonly ProcessSilence[],
+  { clusterReachedForMs = 0 }: Reachability,
+): SilenceWatch {
+  const { group, context } = builder;
+  const { findings } = watch;
+  const majoritySinceMs = isMajority(overdue.length, group)
+    ? (findings.majoritySinceMs ?? context.nowMs)
+    : undefined;
+  const evidence = context.changelogSizes && {
+    samples: updateSamples(builder, overdue, findings.evidence?.samples ?? []),
+    clusterReachedForMs,
+  };
+  const silenceWatch = { ...watch, findings: { ...findings, majoritySinceMs, evidence } };
+  builder.updateTransient({ silenceWatch });
+  return silenceWatch;
+}
+
+function isMajority(processCount: number, { processMembers }: Group): boolean {
+  return 2 * processCount > processMembers.size;
 }
 
 function judgeOverdue(
@@ -84,7 +111,7 @@ function judgeOverdue(
     (processId) => !overdueIds.has(processId) && !isOnlyExtended(builder, processId),
   );
   const obstacles = new Map<string, Obstacle>();
-  const removedIds: string[] = [];
+  const causes = new Map<string, string>();
   for (const process of overdue) {
     const isDue = suspects.has(process)
       ? process.remainingMs <= 0
@@ -92,14 +119,19 @@ function judgeOverdue(
     if (!isDue) continue;
     const obstacle = findObstacle(process, protection, builder);
     if (obstacle !== undefined) obstacles.set(process.processId, obstacle);
-    else removedIds.push(...process.members.map(({ memberId }) => memberId));
+    else for (const { memberId } of process.members) causes.set(memberId, causeOf(process, watch));
   }
-  explainObstacles(builder, obstacles, watch.findings.journaledIds);
+  const journaled = explainObstacles(builder, obstacles, watch.findings.journaled);
   const removal = nextRemoval(builder, [...suspects]);
-  scheduleCheck(builder, watch, { journaledIds: new Set(obstacles.keys()), protection, removal });
-  if (removedIds.length === 0) return;
-  rememberRemovals(builder, removedIds);
-  removeProcess(builder, removedIds, 'SILENT', `its process was silent for ${watch.timeoutMs} ms`);
+  scheduleCheck(builder, watch, { ...watch.findings, journaled, protection, removal });
+  if (causes.size === 0) return;
+  rememberRemovals(builder, [...causes.keys()]);
+  removeProcess(builder, 'SILENT', causes);
+}
+
+function causeOf({ disturbance }: ProcessSilence, { timeoutMs }: SilenceWatch): string {
+  const silence = `its process was silent for ${timeoutMs} ms`;
+  return disturbance === undefined ? silence : `${silence}, and wrote nothing while its heirs did`;
 }
 
 /** Returns the overdue processes, and the time until any process can be overdue. */
@@ -139,10 +171,9 @@ function disturbanceSinceLastCheck(
   if (reachability.msSinceAnyBrokerDown <= periodMs) return 'a broker was unreachable';
   if ((context.ownDelayMs?.(periodMs) ?? 0) > DISTURBING_DELAY_MS)
     return 'Headgate kept its clients waiting';
-  const isMajority = 2 * overdueCount > group.processMembers.size;
   return (
     reachability.findDisturbance?.(periodMs) ??
-    (isMajority ? 'most processes were overdue' : undefined)
+    (isMajority(overdueCount, group) ? 'most processes were overdue' : undefined)
   );
 }
 
@@ -154,12 +185,11 @@ function disturbanceSinceLastCheck(
 function isLate(
   { context }: DecisionBuilder,
   { period, timeoutMs }: SilenceWatch,
-  { states, remainingMs, isExtended }: ProcessSilence,
+  { knowsInterval, remainingMs, isExtended }: ProcessSilence,
 ): boolean {
-  const { startedAtMs } = period;
   const mayBeIdle =
-    !states.some(({ lastHeartbeatPeriod }) => lastHeartbeatPeriod?.startedAtMs === startedAtMs) &&
-    context.nowMs - startedAtMs < timeoutMs + flooredIntervalMs(context.settings);
+    !knowsInterval &&
+    context.nowMs - period.startedAtMs < timeoutMs + flooredIntervalMs(context.settings);
   return (remainingMs <= 0 || isExtended) && !mayBeIdle;
 }
 
@@ -181,15 +211,22 @@ function nextRemoval(
   return { deadlineMs: context.nowMs + remainingMs, heirProcessIds: findHeirs(group, members) };
 }
 
-/** Journals why each process stays, once per silence. Processes with the same obstacle share a line. */
+/**
+ * Journals why each process stays: once per silence, and again for each further condition that the changelogs
+ * do not meet. Processes with the same obstacle share a line. Returns what the journal now has.
+ */
 function explainObstacles(
   builder: DecisionBuilder,
   obstacles: ReadonlyMap<string, Obstacle>,
-  journaledIds: ReadonlySet<string>,
-): void {
+  previous: SilenceFindings['journaled'],
+): SilenceFindings['journaled'] {
+  const journaled = new Map<string, readonly (string | undefined)[]>();
   const lines = new Map<string, Obstacle & { readonly processIds: string[] }>();
   for (const [processId, obstacle] of obstacles) {
-    if (journaledIds.has(processId) || obstacle.isAnnounced) continue;
+    const conditions = previous.get(processId) ?? [];
+    const isNew = !conditions.includes(obstacle.condition);
+    journaled.set(processId, isNew ? [...conditions, obstacle.condition] : conditions);
+    if (!isNew || obstacle.isAnnounced) continue;
     const line = lines.get(obstacle.text) ?? { ...obstacle, processIds: [] };
     lines.set(obstacle.text, line);
     line.processIds.push(processId);
@@ -202,4 +239,5 @@ function explainObstacles(
       task === undefined ? NOTE : { kind: 'note', tasks: [task] },
     );
   }
+  return journaled;
 }

@@ -6,7 +6,8 @@
  * The list asks three questions, in this order:
  *
  * 1. Does the timeout apply to the group at the moment?
- * 2. Is the silence evidence of a failure, or does something else explain it?
+ * 2. Is the silence evidence of a failure, or does something else explain it? After a disturbance, only
+ *    the changelogs can show a failure.
  * 3. Can other processes continue the tasks at once? Otherwise a removal gains little, and a false
  *    one is expensive, because a removed exactly-once member wipes the state of its active tasks.
  *
@@ -14,21 +15,24 @@
  * Only the diagnosis names those reasons.
  *
  * For example, a process freezes just before a broker restarts, and one of its standbys is far behind.
- * It stays "because it has not been heard since a broker was unreachable". Without the restart, it
- * would stay "because task 0_3 has no caught-up standby", until that standby has caught up.
+ * It stays "because it has not been heard since a broker was unreachable", until the changelogs show that
+ * it has stopped working. It then stays "because task 0_3 has no caught-up standby".
  */
 
 import type { Member } from '../model/member.ts';
 import { isJavaClient } from '../model/presence.ts';
+import { STREAM_THREAD } from '../model/stream-thread.ts';
 import { isStandbyOptional } from '../model/takeover.ts';
 import { intersectTasks, subtractTasks, taskKeys } from '../model/task-list.ts';
 import type { TaskList } from '../model/tasks.ts';
 import { hasMissedHeartbeat, INTERVALS } from '../model/timing.ts';
-import type { TaskProtection } from '../model/transient-state.ts';
+import type { MemberTransientState, TaskProtection } from '../model/transient-state.ts';
+import { membersOfProcess } from '../state/process-members.ts';
+import { writesOf } from './changelog-samples.ts';
 import { isExempt } from './false-removals.ts';
 import { isMigrating } from './migration-phase.ts';
 import type { ProcessSilence, SilenceView } from './process-silence.ts';
-import { activeTasksOf, statefulTasksOf } from './remove-process.ts';
+import { activeTasksOf, findHeirs, statefulTasksOf } from './remove-process.ts';
 import { hasTemporarilyLeft } from './static-member.ts';
 
 export type Obstacle = {
@@ -38,6 +42,8 @@ export type Obstacle = {
   readonly task?: string;
   /** Set if the journal has said this in advance. A line for every silence would flood the journal. */
   readonly isAnnounced?: true;
+  /** The part of the text that says what the changelogs have not shown. The journal has a line for each. */
+  readonly condition?: string;
 };
 
 /** What the third question needs to know about a process. */
@@ -49,6 +55,45 @@ type Holdings = {
 
 /** Returns false if the obstacle does not apply. */
 type Rule<Process> = (process: Process, view: SilenceView) => Obstacle | string | false;
+
+/**
+ * What keeps the changelogs from showing that a process has died, when it has not been heard since a
+ * disturbance. Time alone never shows that: a working process can be stuck on a dead connection for 30 s.
+ */
+const CHANGELOG_RULES: readonly Rule<ProcessSilence>[] = [
+  ({ members }, { group }) =>
+    findHeirs(group, members).size === 0 &&
+    'it has no task with a standby, so the changelogs cannot show a failure',
+  // After a load, only the client id shows that a member is a Java client.
+  ({ members }) =>
+    !members.every(({ clientId }) => STREAM_THREAD.test(clientId)) &&
+    'it has a member that is not a Java stream thread',
+  // A load does not change the interval, but a change of the group's configs can.
+  ({ knowsInterval, states }) =>
+    !knowsInterval &&
+    states.some(isHeardSinceLoad) &&
+    'it may still have a longer heartbeat interval',
+  (_, { transient, context }) =>
+    (transient.silenceWatch?.findings.evidence?.clusterReachedForMs ?? 0) <
+      context.settings.sessionTimeoutMs &&
+    'Headgate has reached the cluster for less than a session timeout',
+  (process, view) => isRecovering(process, view) && 'clients may still be reconnecting',
+  ({ members }, view) =>
+    !writesOf(members, view).areKnown &&
+    'its changelogs have not been measured three times in a row',
+  ({ members }, view) => !writesOf(members, view).haveStopped && 'it still writes its changelogs',
+  // An application that is idle, caches its stores or cannot reach the brokers writes nothing either.
+  ({ members }, view) => {
+    const heirIds = [...findHeirs(view.group, members)];
+    const writerIds = heirIds.filter(
+      (id) => writesOf(membersOfProcess(view.group, id), view).areSteady,
+    );
+    return (
+      2 * writerIds.length <= heirIds.length &&
+      'too few of the processes with its standbys write their own changelogs every 2 s'
+    );
+  },
+];
 
 /** The first two questions. */
 const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
@@ -76,10 +121,20 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
       isAnnounced: true,
     },
   // Clients return from a disturbance many seconds apart.
-  ({ disturbance }) => disturbance !== undefined && `it has not been heard since ${disturbance}`,
+  (process, view) => {
+    if (process.disturbance === undefined) return false;
+    const text = `it has not been heard since ${process.disturbance}`;
+    if (view.transient.silenceWatch?.findings.evidence === undefined) return text;
+    const condition = firstObstacle(CHANGELOG_RULES, process, view)?.text;
+    return condition !== undefined && { text: `${text}, and ${condition}`, condition };
+  },
   // Only a Java client is known to send heartbeats while its thread is busy.
-  ({ states }) => !states.every(isJavaClient) && 'it has a member that is not a Java client',
-  ({ states }) =>
+  ({ states, disturbance }) =>
+    !(disturbance === undefined ? states : states.filter(isHeardSinceLoad)).every(isJavaClient) &&
+    'it has a member that is not a Java client',
+  // A disturbance often ends connections, so they do not outweigh the evidence of the changelogs.
+  ({ states, disturbance }) =>
+    disturbance === undefined &&
     states.some(({ connection }) => connection?.state === 'lost') &&
     'it has lost a connection and may be reconnecting',
   // A rejected heartbeat extends the session, as does the outage of a group in direct mode.
@@ -138,6 +193,24 @@ function requireStandby(
   const isRecent = ({ memberId }: Member) =>
     (transient.members.get(memberId)?.heartbeatVersion ?? 0) > 0;
   return !members.every(isRecent) && `${text}, and its client may be older than 4.4`;
+}
+
+/**
+ * Whether live clients may still be returning from the disturbance. After a load, the checks begin with
+ * the first heartbeat. All processes were cut off until then, so they get as long again.
+ */
+function isRecovering(
+  { knowsInterval, silenceMs }: ProcessSilence,
+  { transient, context: { nowMs } }: SilenceView,
+): boolean {
+  const period = transient.silenceWatch?.period;
+  if (period === undefined || nowMs < period.recoveryEndMs) return true;
+  const checkedMs = nowMs - period.startedAtMs;
+  return !knowsInterval && checkedMs < silenceMs - checkedMs;
+}
+
+function isHeardSinceLoad({ heartbeatVersion }: MemberTransientState): boolean {
+  return heartbeatVersion !== undefined;
 }
 
 function firstTaskOf(members: readonly Member[], tasks: TaskList): string | undefined {

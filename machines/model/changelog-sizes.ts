@@ -17,6 +17,8 @@ export type ChangelogSizes = {
    * as a replica may read: the last stable offset, or the group's committed offset in a source topic.
    */
   readonly endOffsets?: ReadonlyMap<string, ReadonlyMap<number, bigint>>;
+  /** Like `endOffsets`, but an open transaction does not hold these back, so they show every write. */
+  readonly highWatermarks?: ReadonlyMap<string, ReadonlyMap<number, bigint>>;
   readonly openTransactions?: readonly OpenTransaction[];
   /** Set while the brokers have not said whose transactions are open. The list is then the previous one. */
   readonly areTransactionsPending?: true;

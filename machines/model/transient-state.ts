@@ -112,8 +112,10 @@ export type Suspect = DueRemoval & {
 export type CalmPeriod = {
   /** The disturbance that began the period, as a clause that follows "since". */
   readonly disturbance: string;
-  /** Wall-clock time at which the checks were last started, in this period or an earlier one. */
+  /** Wall-clock time at which the checks began with the current settings, in this period or an earlier one. */
   readonly startedAtMs: number;
+  /** Wall-clock time until which live clients may still be returning from the disturbances so far. */
+  readonly recoveryEndMs: number;
 };
 
 /** Whether other processes could continue the active tasks of the processes that seem to have died. */
@@ -127,10 +129,28 @@ export type TaskProtection = {
   readonly unmeasured: TaskList;
 };
 
+/** The changelog ends of some tasks at one time. See `changelog-samples.ts`. */
+export type ChangelogSample = {
+  readonly atMs: number;
+  /** The sum of each task's high watermarks, by task key. A task whose measurement failed is absent. */
+  readonly ends: ReadonlyMap<string, bigint>;
+};
+
+/** What can show that a process has died although it has not been heard since a disturbance. */
+export type ChangelogEvidence = {
+  /** Up to three samples, oldest first. */
+  readonly samples: readonly ChangelogSample[];
+  readonly clusterReachedForMs: number;
+};
+
 /** What the latest check found out about the overdue processes. */
 export type SilenceFindings = {
-  /** The ids of the processes whose obstacle the journal already has. */
-  readonly journaledIds: ReadonlySet<string>;
+  /** The obstacles that the journal already has, as their `condition`s by process id. */
+  readonly journaled: ReadonlyMap<string, readonly (string | undefined)[]>;
+  /** Wall-clock time since which most processes have been overdue, if they are. */
+  readonly majoritySinceMs: number | undefined;
+  /** Undefined if changelogs cannot be measured, as in standalone mode. */
+  readonly evidence: ChangelogEvidence | undefined;
   /** Covers the active tasks of the suspects. */
   readonly protection: TaskProtection;
   /** The next deadline of a suspect. Undefined if there is no suspect. */
@@ -147,6 +167,8 @@ export type SilenceWatch = {
   readonly checkAtMs: number;
   readonly period: CalmPeriod;
   readonly findings: SilenceFindings;
+  /** Set after a failed write, whose rollback may have undone a heartbeat or a disturbance. */
+  readonly isRolledBack?: boolean;
 };
 
 /** The removal of a member for its silence. See `false-removals.ts`. */

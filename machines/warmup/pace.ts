@@ -111,7 +111,8 @@ export function taskOffsetIntervalOf(
     group.holders.standby.size > 0 &&
     (group.offTarget.size > 0 ||
       transient.connectionLoss?.suspect !== undefined ||
-      transient.silenceWatch?.findings.removal !== undefined);
+      transient.silenceWatch?.findings.removal !== undefined ||
+      (transient.silenceWatch?.findings.evidence?.samples.length ?? 0) > 0);
   return usesProgress(context) && (isAwaited || hasLaggingReplica || hasNewTasks || isCompared)
     ? Math.min(RESTORING_REPORT_INTERVAL_MS, taskOffsetIntervalMs)
     : taskOffsetIntervalMs;

@@ -147,6 +147,8 @@ export function changelogPartitions(
   );
 }
 
-function changelogsBySubtopology({ subtopologies }: ConfiguredTopology) {
+export function changelogsBySubtopology({
+  subtopologies,
+}: ConfiguredTopology): ReadonlyMap<string, Subtopology['stateChangelogTopics']> {
   return new Map(subtopologies.map((entry) => [entry.subtopologyId, entry.stateChangelogTopics]));
 }

@@ -4,7 +4,7 @@
  * A live client also falls silent when a broker or Headgate keeps it waiting. For example, a broker
  * throttles a commit for 8 s. The client's heartbeats share that connection, so a takeover timeout of
  * 4 s would remove a healthy process. Such an event is a *disturbance*. A process that has not been
- * heard since the last disturbance is exempt from the takeover timeout, but not from its session timeout.
+ * heard since the last disturbance keeps its session, unless the changelogs show that it has stopped working.
  *
  * `findDisturbance` returns the first of these that applies:
  *
@@ -19,13 +19,15 @@
  * 5. A request of the group was slow, was throttled, or made its client look up the coordinator.
  *    `src/gateway/disturbances.ts` watches for these.
  *
- * Two more guards are durations, which each caller compares with its own period:
+ * Three more guards are durations, which each caller compares with its own period:
  *
  * - `msSinceAnyBrokerDown`: a client may be blocked on the one broker that is down, or may have closed
  *   its connection in order to find its coordinator again. This suspends takeovers, and the removal of a
  *   process whose connections have closed. Sessions still expire, because a broker can be down for days.
  * - `msSinceAllBrokersDown`: without any broker, a client can neither log in nor find its coordinator.
  *   This also defers session and rebalance timeouts.
+ * - `clusterReachedForMs`: after a start of this instance or an outage of all brokers, clients return slowly
+ *   and may write nothing meanwhile. For one session timeout, the changelogs are therefore no evidence.
  *
  * The disturbances that a shard sees for itself, such as its own stalls or the silence of most processes,
  * are decided in `machines/membership/`. See docs/protocol.md#takeovers.
@@ -53,6 +55,7 @@ export function createReachability(sources: Sources): ReachabilityPort {
   return {
     msSinceAllBrokersDown,
     msSinceAnyBrokerDown: () => gateway?.msSinceAnyBrokerDown() ?? Number.POSITIVE_INFINITY,
+    clusterReachedForMs: () => gateway?.clusterReachedForMs() ?? Number.POSITIVE_INFINITY,
     findDisturbance(groupId, periodMs) {
       if (gateway?.logins().isFailing) return 'a login to the cluster failed';
       if (msSinceAllBrokersDown() <= periodMs) return 'no broker was reachable';

@@ -113,6 +113,8 @@ export interface Gateway {
   msSinceAllBrokersDown(): number;
   /** How long the cluster and each of its live brokers have been reachable. */
   msSinceAnyBrokerDown(): number;
+  /** How long any broker has been reachable without interruption, since the first contact at most. */
+  clusterReachedForMs(): number;
   latestOutage(): Outage;
   readonly brokerHealth: UpstreamPool['brokerHealth'];
   brokerProblems(): readonly BrokerProblem[];
@@ -295,6 +297,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     msSinceAllBrokersDown: () => monitor.msSinceAllBrokersDown,
     msSinceAnyBrokerDown: () =>
       Math.min(monitor.reachableForMs, brokerProblems.msSinceAnyBrokerDown()),
+    clusterReachedForMs: () => Math.min(monitor.reachableForMs, monitor.msSinceAllBrokersDown),
     latestOutage: () => monitor.latestOutage,
     brokerHealth: () => pool.brokerHealth(),
     brokerProblems: () => brokerProblems.list(),

@@ -315,7 +315,7 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
         },
       ],
       'a failed write': [
-        'the takeover timeout took effect',
+        'a write failed',
         async (group) => {
           group.log.failAppend(group.log.appendCount + 1);
           group.add('d1');
@@ -369,7 +369,7 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
       await freeze(group, 'a1');
       for (const shard of group.harness.shards.all) shard.unload();
       await group.harness.settle(group.harness.shards.load());
-      await expectStay(group, 'it has not been heard since the takeover timeout took effect');
+      await expectStay(group, 'it has not been heard since the group was loaded');
     });
   });
 });

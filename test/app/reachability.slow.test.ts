@@ -118,7 +118,7 @@ class Scene {
     this.#running.delete('a');
   }
 
-  /** Returns a removal, or else the journal's reason why process `a` stays. */
+  /** Returns a removal, or else the journal's reason why process `a` stays, without what the changelogs lack. */
   async outcome(): Promise<string | undefined> {
     const entries = await this.owner.journal.read(this.groupId, { limit: 1_000 });
     const removal = entries
@@ -127,7 +127,8 @@ class Scene {
     if (removal !== undefined) return `${removal.member.memberId} was removed: ${removal.reason}`;
     return entries
       .flatMap(({ because }) => because)
-      .find((line) => line.startsWith('Process a is overdue'));
+      .find((line) => line.startsWith('Process a is overdue'))
+      ?.split(', and ')[0];
   }
 
   close(): void {

@@ -5,6 +5,7 @@ export function fakeReachability(overrides: Partial<ReachabilityPort>): Reachabi
   return {
     msSinceAllBrokersDown: () => Number.POSITIVE_INFINITY,
     msSinceAnyBrokerDown: () => Number.POSITIVE_INFINITY,
+    clusterReachedForMs: () => Number.POSITIVE_INFINITY,
     findDisturbance: () => undefined,
     ...overrides,
   };

@@ -99,6 +99,7 @@ export async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Option
     /** The lag that every replica reports, by partition. */
     lagOf: (_partition: number): number => 0,
     reportsEnds: true,
+    apiVersion: 1,
     /** The topology of the members that are added from now on. */
     topology,
     add(
@@ -142,7 +143,7 @@ export async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Option
         {
           clientId,
           clientHost: '/127.0.0.1',
-          apiVersion: 1,
+          apiVersion: group.apiVersion,
           connectionId: thread.isJava ? thread.connectionId : undefined,
         },
       );

@@ -1,0 +1,121 @@
+/**
+ * Uses the changelogs to tell a dead process from one that is still reconnecting after a disturbance.
+ * Silence cannot tell them apart, but a process that works keeps writing its changelogs.
+ *
+ * A *sample* has the changelog ends of the active tasks of the unheard processes and of their heirs.
+ * Three samples, at least 2 s apart, give two intervals. For example, the task of silent process A ends
+ * at 70, 70 and 70, and that of its heir B at 50, 54 and 58. The brokers and the application evidently
+ * work, and A does not. If B's ends were 50, 50 and 58, the application might write only now and then,
+ * and the samples would prove nothing. `takeover-obstacles.ts` has the conditions.
+ */
+
+import type { Member } from '../model/member.ts';
+import { forEachTask, taskKey, taskKeys } from '../model/task-list.ts';
+import type { TaskList } from '../model/tasks.ts';
+import { INTERVALS, isWithin } from '../model/timing.ts';
+import type { ConfiguredTopology } from '../model/topology.ts';
+import type { ChangelogSample } from '../model/transient-state.ts';
+import type { DecisionContext } from '../state/decision.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { membersOfProcess } from '../state/process-members.ts';
+import { changelogsBySubtopology } from '../warmup/task-sizes.ts';
+import type { ProcessSilence, SilenceView } from './process-silence.ts';
+import { findHeirs, statefulTasksOf } from './remove-process.ts';
+import { measureTasks } from './standby-lag.ts';
+
+const SAMPLE_COUNT = 3;
+const SAMPLE_GAP_MIN_MS = 2_000;
+/** A sample without a successor after this time is outdated, and so are the samples before it. */
+const SAMPLE_AGE_MAX_MS = 5_000;
+
+/**
+ * Adds the latest measurement to the samples, and requests the next one when it is due. Nothing is measured
+ * until an unheard process has missed its heartbeats while an heir is heard, so an ordinary failover
+ * costs the brokers next to nothing.
+ */
+export function updateSamples(
+  builder: DecisionBuilder,
+  overdue: readonly ProcessSilence[],
+  previous: readonly ChangelogSample[],
+): readonly ChangelogSample[] {
+  const { group, transient, context } = builder;
+  const { configured } = transient;
+  const overdueMs = INTERVALS.overdue * context.settings.heartbeatIntervalMs;
+  const unheard = overdue.filter(
+    ({ disturbance, silenceMs }) => disturbance && silenceMs >= overdueMs,
+  );
+  const overdueIds = new Set(overdue.map(({ processId }) => processId));
+  const heirIds = [
+    ...findHeirs(
+      group,
+      unheard.flatMap(({ members }) => members),
+    ),
+  ];
+  if (configured === undefined || heirIds.every((id) => overdueIds.has(id))) return [];
+  // A group has one measurement at a time, so this one must serve all overdue processes.
+  const members = [...new Set([...overdueIds, ...heirIds])].flatMap((id) =>
+    membersOfProcess(group, id),
+  );
+  const tasks = statefulTasksOf(members, configured);
+  const isRecent = (sample: ChangelogSample | undefined, ageMs: number): boolean =>
+    isWithin(ageMs, sample?.atMs, context.nowMs);
+  const samples = isRecent(previous.at(-1), SAMPLE_AGE_MAX_MS) ? [...previous] : [];
+  const next = readSample(tasks, configured, context);
+  const isNext =
+    next !== undefined &&
+    isRecent(next, SAMPLE_AGE_MAX_MS) &&
+    !isWithin(SAMPLE_GAP_MIN_MS, samples.at(-1)?.atMs, next.atMs);
+  if (isNext) samples.push(next);
+  if (!isRecent(samples.at(-1), SAMPLE_GAP_MIN_MS)) measureTasks(builder, configured, tasks);
+  return samples.slice(-SAMPLE_COUNT);
+}
+
+/** What the samples say about the stateful active tasks of one process. */
+type Writes = {
+  /** Whether all three samples have the end of every task. */
+  readonly areKnown: boolean;
+  /** Whether no end has changed. This and the next field cover only the tasks that all samples have. */
+  readonly haveStopped: boolean;
+  /** Whether an end grew in each of the two intervals. */
+  readonly areSteady: boolean;
+};
+
+export function writesOf(members: readonly Member[], { transient }: SilenceView): Writes {
+  const samples = transient.silenceWatch?.findings.evidence?.samples ?? [];
+  const tasks = taskKeys(statefulTasksOf(members, transient.configured), Number.POSITIVE_INFINITY);
+  const growths = tasks.flatMap((task) => {
+    const [first, second, third] = samples.map(({ ends }) => ends.get(task));
+    if (first === undefined || second === undefined || third === undefined) return [];
+    return { earlier: second - first, later: third - second };
+  });
+  return {
+    areKnown: growths.length === tasks.length,
+    haveStopped: growths.every(({ earlier, later }) => earlier === 0n && later === 0n),
+    areSteady:
+      growths.some(({ earlier }) => earlier > 0n) && growths.some(({ later }) => later > 0n),
+  };
+}
+
+/** Returns undefined if the group's latest measurement was requested for other tasks. */
+function readSample(
+  tasks: TaskList,
+  configured: ConfiguredTopology,
+  { changelogSizes }: DecisionContext,
+): ChangelogSample | undefined {
+  if (changelogSizes === undefined) return undefined;
+  const { byTopic, highWatermarks, measuredAtMs } = changelogSizes;
+  const changelogs = changelogsBySubtopology(configured);
+  const ends = new Map<string, bigint>();
+  let isComplete = true;
+  forEachTask(tasks, (subtopologyId, partition) => {
+    let sum = 0n;
+    for (const { name } of changelogs.get(subtopologyId) ?? []) {
+      isComplete &&= byTopic.get(name)?.has(partition) === true;
+      const end = highWatermarks?.get(name)?.get(partition);
+      if (end === undefined) return;
+      sum += end;
+    }
+    ends.set(taskKey(subtopologyId, partition), sum);
+  });
+  return isComplete ? { atMs: measuredAtMs, ends } : undefined;
+}

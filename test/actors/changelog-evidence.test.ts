@@ -1,0 +1,212 @@
+import { expect } from 'chai';
+import { FakeChangelogs } from '../support/actors/fake-changelogs.ts';
+import { fakeReachability } from '../support/actors/fake-reachability.ts';
+import { findingOf, freeze, start } from '../support/actors/takeover-group.ts';
+import { type Options, StallingClock, TASKS } from '../support/actors/threaded-group.ts';
+
+const REMOVED = [['a1 silent']];
+const HEIRS_IDLE =
+  'too few of the processes with its standbys write their own changelogs every 2 s';
+const UNMEASURED = 'its changelogs have not been measured three times in a row';
+
+/** Starts a group in which every process but `a` writes its changelogs, inside an open transaction. */
+async function startWriting(options: Options = {}, memberIds = ['a1', 'b1', 'c1']) {
+  const clock = new StallingClock();
+  const changelogs = new FakeChangelogs(clock);
+  const cluster = { isBrokerDown: false, reachedAtMs: -1e9 };
+  const reachability = fakeReachability({
+    msSinceAnyBrokerDown: () => (cluster.isBrokerDown ? 0 : Number.POSITIVE_INFINITY),
+    clusterReachedForMs: () => clock.monotonicMs() - cluster.reachedAtMs,
+  });
+  const group = await start(memberIds, {
+    clock,
+    hasThreadIds: true,
+    settings: { numStandbyReplicas: 2 },
+    overrides: { changelogs, reachability },
+    ...options,
+  });
+  const ownerOf = (partition: number) =>
+    memberIds.find((id) => group.activeTasks(id).includes(`0_${partition}`)) ?? '';
+  /** The time between two writes, by member id. */
+  const writeIntervalsMs = new Map(memberIds.filter((id) => id[0] !== 'a').map((id) => [id, 500]));
+  changelogs.writtenTo = (partition) =>
+    Math.floor(clock.monotonicMs() / (writeIntervalsMs.get(ownerOf(partition)) ?? Infinity));
+  return Object.assign(group, {
+    changelogs,
+    cluster,
+    ownerOf,
+    writeIntervalsMs,
+    /** Freezes `a` together with a broker, which the cluster replaces after 8 s. */
+    async loseZone() {
+      await freeze(group, ...memberIds.filter((id) => id[0] === 'a'));
+      cluster.isBrokerDown = true;
+      await group.run(8_000);
+      cluster.isBrokerDown = false;
+    },
+    async reload() {
+      for (const shard of group.harness.shards.all) shard.unload();
+      await group.harness.settle(group.harness.shards.load());
+    },
+    async expectStay(reason: string) {
+      await group.run(14_000);
+      expect(group.removals()).to.deep.equal([]);
+      expect(group.refusals().filter((line) => line.endsWith(reason))).to.have.length(1);
+      expect(findingOf(group, 'silentMember')?.text).to.contain(reason);
+    },
+    async expectRemovalBetween(earliestMs: number, latestMs: number, removals = REMOVED) {
+      await group.run(earliestMs);
+      expect(group.removals()).to.deep.equal([]);
+      await group.run(latestMs - earliestMs);
+      expect(group.removals()).to.deep.equal(removals);
+    },
+  });
+}
+
+describe('a process that has not been heard since a disturbance', () => {
+  for (const isStatic of [false, true]) {
+    it(`is removed a timeout after it if only its heirs write, with ${isStatic ? 'static' : 'dynamic'} members`, async () => {
+      const group = await startWriting({ isStatic }, ['a1', 'a2', 'b1', 'b2', 'c1', 'c2']);
+      await group.loseZone();
+      expect(group.threadOf('c1').response?.taskOffsetIntervalMs).to.equal(500);
+      await group.expectRemovalBetween(3_400, 4_600, [['a1 silent', 'a2 silent']]);
+      await group.run(1_500);
+      expect(group.activeTasks('b1', 'b2', 'c1', 'c2')).to.have.length(TASKS);
+      expect(group.aborts).to.have.length(2);
+      expect(group.entries.flatMap(({ because }) => because).join())
+        .to.contain('since a broker was unreachable, and clients may still be reconnecting')
+        .and.contain('silent for 4000 ms, and wrote nothing while its heirs did');
+    });
+
+    it(`is removed after a load, with ${isStatic ? 'static' : 'dynamic'} members`, async () => {
+      const group = await startWriting({ isStatic });
+      await freeze(group, 'a1');
+      await group.reload();
+      await group.expectRemovalBetween(6_000, 8_000);
+    });
+  }
+
+  it('is removed although its connection was lost', async () => {
+    const group = await startWriting();
+    await group.close('a1', false);
+    await group.reconnect('b1');
+    await group.expectRemovalBetween(4_000, 8_000);
+  });
+
+  it('is removed after a stall and a failed write', async () => {
+    const group = await startWriting();
+    await freeze(group, 'a1');
+    group.clock.stalledMs += 3_100;
+    await group.run(500);
+    group.log.failAppend(group.log.appendCount + 1);
+    group.add('d1');
+    await freeze(group, 'd1');
+    await group.expectRemovalBetween(4_000, 9_000);
+  });
+
+  for (const isLoaded of [false, true]) {
+    it(`gets as long again after all processes were cut off${isLoaded ? ' from a new owner' : ''}`, async () => {
+      const group = await startWriting();
+      await freeze(group, 'a1');
+      const thaw = await freeze(group, 'b1', 'c1');
+      if (isLoaded) await group.reload();
+      await group.run(12_000);
+      thaw();
+      await group.run(1_000);
+      await group.reconnect('b1');
+      await group.expectRemovalBetween(7_500, 12_000);
+    });
+  }
+
+  it('causes no measurement if it returns promptly after a load', async () => {
+    const group = await startWriting();
+    const { queries } = group.changelogs;
+    const thaw = await freeze(group, 'a1');
+    await group.reload();
+    await group.run(1_800);
+    thaw();
+    await group.expectNoRemoval();
+    expect(group.changelogs.queries).to.equal(queries);
+  });
+
+  describe('stays', () => {
+    type Group = Awaited<ReturnType<typeof startWriting>>;
+    const cases: Record<string, [string, (group: Group) => unknown, Options?]> = {
+      'if one of its threads still writes': [
+        'it still writes its changelogs',
+        ({ writeIntervalsMs }) => writeIntervalsMs.set('a2', 3_900),
+      ],
+      'if the application is idle': [
+        HEIRS_IDLE,
+        ({ writeIntervalsMs }) => writeIntervalsMs.clear(),
+      ],
+      'if only half of its heirs write': [
+        HEIRS_IDLE,
+        ({ writeIntervalsMs }) => writeIntervalsMs.delete('c1'),
+      ],
+      'if its heirs write only when they flush a cache': [
+        HEIRS_IDLE,
+        ({ writeIntervalsMs }) => writeIntervalsMs.set('b1', 6_000).set('c1', 6_000),
+      ],
+      'if the changelogs of its heirs cannot be measured': [
+        HEIRS_IDLE,
+        ({ changelogs, ownerOf }) =>
+          (changelogs.sizeOf = (index) => (ownerOf(index)[0] === 'a' ? 1n : 'unknown')),
+      ],
+      'if one of its changelogs cannot be measured': [
+        UNMEASURED,
+        ({ changelogs, ownerOf }) =>
+          (changelogs.sizeOf = (index) => (ownerOf(index) === 'a2' ? 'unknown' : 1n)),
+      ],
+      'if the measurements are outdated': [
+        UNMEASURED,
+        ({ changelogs, clock }) => clock.after(7_000, () => (changelogs.isHung = true)),
+      ],
+      'if Headgate has only just reached the cluster': [
+        'Headgate has reached the cluster for less than a session timeout',
+        ({ cluster, clock }) => (cluster.reachedAtMs = clock.monotonicMs()),
+      ],
+      'if it is not a stream thread': [
+        'it has a member that is not a Java stream thread',
+        () => {},
+        { hasThreadIds: false },
+      ],
+      'if it only has the client id of one': [
+        'it has a member that is not a Java client',
+        () => {},
+        { isJava: false },
+      ],
+      'if its standbys are behind': [
+        'has no caught-up standby',
+        (group) => (group.changelogs.sizeOf = () => 1_000_000_000n),
+      ],
+    };
+    for (const [title, [reason, prepare, options]] of Object.entries(cases)) {
+      it(title, async () => {
+        const group = await startWriting(options, ['a1', 'a2', 'b1', 'c1']);
+        prepare(group);
+        await group.loseZone();
+        await group.expectStay(reason);
+      });
+    }
+
+    it('if it may still have the interval from before the timeout took effect', async () => {
+      const group = await startWriting();
+      await group.changeSettings({ takeoverTimeoutMs: 0 });
+      await freeze(group, 'a1');
+      await group.changeSettings({ takeoverTimeoutMs: 4_000 });
+      await group.expectStay('it may still have a longer heartbeat interval');
+    });
+
+    it('if it has returned from such a removal', async () => {
+      const group = await startWriting();
+      await group.loseZone();
+      await group.expectRemovalBetween(3_400, 4_600);
+      group.add('a1');
+      await group.run(15_000);
+      await group.loseZone();
+      await group.run(14_000);
+      expect(group.removals()).to.deep.equal(REMOVED);
+      expect(findingOf(group, 'silentMember')?.text).to.contain('it was alive when');
+    });
+  });
+});
