@@ -47,6 +47,8 @@ public class Host {
     static final ObjectMapper JSON = new ObjectMapper();
     /** About the 16 KiB that a producer puts into a batch by default. */
     static final int SEED_BATCH_RECORDS = 1000;
+    static final String BULK_SUFFIX = "-bulk";
+    static final int BULK_KEYS = 10_000;
     static final Map<String, KafkaStreams> instances = new ConcurrentHashMap<>();
     /** For each group that has finished its setup, the records per second that one restoring thread may apply. */
     static final Map<String, Integer> restoreRates = new ConcurrentHashMap<>();
@@ -57,10 +59,12 @@ public class Host {
     static String broker;
     /** The security settings of this JVM's own clients. */
     static Map<String, Object> security = Map.of();
+    /** The changelog records per task, unless a command gives another number. */
     static int seededRecords;
+    static final Map<String, Integer> seededRecordsByInstance = new ConcurrentHashMap<>();
     static Admin admin;
     static KafkaProducer<String, String> producer;
-    static List<MemoryRecords> seedBatches;
+    static final Map<Integer, List<MemoryRecords>> seedBatchesByRecords = new ConcurrentHashMap<>();
 
     public static void main(String[] args) throws Exception {
         broker = args[0];
@@ -86,11 +90,12 @@ public class Host {
     static void execute(JsonNode command) throws Exception {
         String name = command.path("name").asText();
         int partitions = command.path("partitions").asInt();
+        int records = command.path("records").asInt(seededRecords);
         Map<String, String> config = new HashMap<>();
         command.path("config").properties().forEach(entry -> config.put(entry.getKey(), entry.getValue().asText()));
         switch (command.get("op").asText()) {
             case "topic" -> admin().createTopics(List.of(new NewTopic(name, Optional.of(partitions), Optional.empty()).configs(config))).all().get();
-            case "seed" -> seed(name, partitions);
+            case "seed" -> seed(name, partitions, records);
             case "groupConfig" -> configureGroup(command.get("bootstrap").asText(), name, config);
             case "trickle" -> {
                 Future<?> previous = trickles.put(name, trickle(command.get("perTick"), command.get("tickMs").asInt()));
@@ -99,7 +104,10 @@ public class Host {
             case "stopTrickle" -> trickles.remove(name).cancel(false);
             case "observe" -> new Thread(() -> observe(partitions)).start();
             case "throttle" -> restoreRates.put(name, command.get("rate").asInt());
-            case "create" -> create(name, topology(name, command), config);
+            case "create" -> {
+                seededRecordsByInstance.put(name, records);
+                create(name, topology(name, command), config);
+            }
             case "start" -> instances.get(name).start();
             case "drain" -> Headgate.drain(command.get("group").asText(), Duration.ofSeconds(command.get("timeoutS").asInt()));
             case "close" -> instances.remove(name).close();
@@ -142,18 +150,17 @@ public class Host {
         }
     }
 
-    static synchronized List<MemoryRecords> seedBatches() {
-        if (seedBatches != null) return seedBatches;
-        seedBatches = new ArrayList<>();
+    static List<MemoryRecords> seedBatches(int records) {
+        List<MemoryRecords> seedBatches = new ArrayList<>();
         long now = System.currentTimeMillis();
-        for (int first = 0; first < seededRecords; first += SEED_BATCH_RECORDS)
-            seedBatches.add(MemoryRecords.withRecords(Compression.NONE, IntStream.range(first, Math.min(first + SEED_BATCH_RECORDS, seededRecords))
+        for (int first = 0; first < records; first += SEED_BATCH_RECORDS)
+            seedBatches.add(MemoryRecords.withRecords(Compression.NONE, IntStream.range(first, Math.min(first + SEED_BATCH_RECORDS, records))
                 .mapToObj(i -> ByteBuffer.allocate(4).putInt(i).array()).map(key -> new SimpleRecord(now, key, key)).toArray(SimpleRecord[]::new)));
         return seedBatches;
     }
 
     /** Writes state straight into a changelog. A producer would encode the same batches again for every partition. */
-    static void seed(String topic, int partitions) throws Exception {
+    static void seed(String topic, int partitions, int records) throws Exception {
         Map<TopicPartition, OffsetSpec> ends = new HashMap<>();
         for (int p = 0; p < partitions; p++) ends.put(new TopicPartition(topic, p), OffsetSpec.latest());
         // The admin client waits for the partitions' leaders, but not for the broker to learn of the topic.
@@ -164,7 +171,7 @@ public class Host {
             socket.setTcpNoDelay(true);
             var out = new DataOutputStream(socket.getOutputStream());
             var in = new DataInputStream(socket.getInputStream());
-            for (MemoryRecords batch : seedBatches()) {
+            for (MemoryRecords batch : seedBatchesByRecords.computeIfAbsent(records, Host::seedBatches)) {
                 var topicData = new ProduceRequestData.TopicProduceData().setName(topic);
                 for (int p = 0; p < partitions; p++)
                     topicData.partitionData().add(new ProduceRequestData.PartitionProduceData().setIndex(p).setRecords(batch));
@@ -209,14 +216,17 @@ public class Host {
         var output = Optional.of(Set.of(command.get("outputPartition").asInt()));
         JsonNode inputs = command.get("inputs");
         JsonNode repartitions = command.get("repartitions");
+        boolean isStateless = command.path("isStateless").asBoolean();
         for (int i = 0; i < inputs.size(); i++) {
             String store = String.valueOf(i);
-            ProcessorSupplier<String, String, String, String> counter = () -> new Counter(name, store, !repartitions.isEmpty());
+            ProcessorSupplier<String, String, String, String> counter = () -> new Counter(name, isStateless ? null : store, !repartitions.isEmpty());
             var supplier = command.get("inMemory").asBoolean() ? Stores.inMemoryKeyValueStore(store) : Stores.persistentKeyValueStore(store);
-            topology.addSource("source" + i, new StringDeserializer(), new StringDeserializer(), (repartitions.isEmpty() ? inputs : repartitions).get(i).asText())
+            String source = (repartitions.isEmpty() ? inputs : repartitions).get(i).asText();
+            String[] sources = command.path("hasBulkInput").asBoolean() ? new String[] {source, source + BULK_SUFFIX} : new String[] {source};
+            topology.addSource("source" + i, new StringDeserializer(), new StringDeserializer(), sources)
                 .addProcessor("count" + i, counter, "source" + i)
-                .addStateStore(Stores.keyValueStoreBuilder(supplier, Serdes.String(), Serdes.Long()), "count" + i)
                 .addSink("sink" + i, "output", new StringSerializer(), new StringSerializer(), (topic, key, value, count) -> output, "count" + i);
+            if (!isStateless) topology.addStateStore(Stores.keyValueStoreBuilder(supplier, Serdes.String(), Serdes.Long()), "count" + i);
         }
         for (int i = 0; i < repartitions.size(); i++) {
             ProcessorSupplier<String, String, String, String> stamper = Stamper::new;
@@ -268,7 +278,7 @@ public class Host {
             return new KafkaConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer()) {
                 public void seekToBeginning(Collection<TopicPartition> partitions) {
                     if (restoreRates.containsKey(group)) super.seekToBeginning(partitions);
-                    else partitions.forEach(partition -> seek(partition, seededRecords - 1));
+                    else partitions.forEach(partition -> seek(partition, seededRecordsByInstance.getOrDefault(name, seededRecords) - 1));
                 }
             };
         }
@@ -287,6 +297,7 @@ public class Host {
 
     static class Counter extends ContextualProcessor<String, String, String, String> {
         final String name;
+        /** Null in a stateless application, whose count follows from the input offset. */
         final String storeName;
         final boolean isRepartitioned;
 
@@ -296,11 +307,20 @@ public class Host {
             this.storeName = storeName;
         }
 
+        long increment(String key) {
+            KeyValueStore<String, Long> store = context().getStateStore(storeName);
+            long count = Objects.requireNonNullElse(store.get(key), 0L) + 1;
+            store.put(key, count);
+            return count;
+        }
+
         public void process(Record<String, String> record) {
             if (isRepartitioned && Integer.parseInt(record.key()) != context().taskId().partition()) return;
-            KeyValueStore<String, Long> store = context().getStateStore(storeName);
-            long count = Objects.requireNonNullElse(store.get(record.key()), 0L) + 1;
-            store.put(record.key(), count);
+            var source = context().recordMetadata().orElseThrow();
+            // Bulk records keep the task and its changelog busy, and have no output.
+            boolean isBulk = source.topic().endsWith(BULK_SUFFIX);
+            long count = storeName == null ? source.offset() + 1 : increment(isBulk ? "bulk-" + source.offset() % BULK_KEYS : record.key());
+            if (isBulk) return;
             context().forward(record.withValue("\"name\":\"" + name + "\",\"task\":\"" + context().taskId() + "\","
                 + (isRepartitioned ? record.value() : originOf(context(), record)) + ",\"count\":" + count));
         }

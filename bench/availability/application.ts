@@ -97,7 +97,7 @@ export class Application implements Steps {
     this.#batch = batch;
     this.#run = run;
     this.#measurement = new Measurement({
-      seededRecords: run.options.records,
+      seededRecords: spec.records ?? run.options.records,
       tasks: spec.tasks,
       subtopologies: spec.subtopologies,
       balancedThreads: spec.coordinator === 'kafka-streams' ? spec.threads : 1,
@@ -113,16 +113,16 @@ export class Application implements Steps {
 
   /** Starts the gateway, fills the changelogs and creates the instances. */
   async prepare(): Promise<void> {
-    const { coordinator, groupConfig, standbys, plan } = this.case;
+    const { coordinator, groupConfig, standbys, plan, isStateless, records } = this.case;
     const host = this.#testbed.host();
     const { partitions } = this.#batch;
     this.#preparation = 'writing its state';
     if (coordinator === 'headgate') this.#gateway = this.#findGateway();
     await this.#gateway?.ready();
-    for (const store of this.#batch.inputs.keys()) {
+    for (const store of isStateless ? [] : this.#batch.inputs.keys()) {
       const changelog = { name: `${this.id}-${store}-changelog`, partitions };
       await host.call('topic', { ...changelog, config: { 'cleanup.policy': 'compact' } });
-      await host.call('seed', changelog);
+      await host.call('seed', { ...changelog, records });
     }
     for (const name of this.#repartitionTopics) await host.call('topic', { name, partitions });
     const config = {
@@ -254,6 +254,7 @@ export class Application implements Steps {
   async start(instance: string): Promise<void> {
     if (this.#isFinished) return;
     this.#measurement.note(`${instance} START`);
+    this.#measurement.beginStep();
     this.#step = `added ${instance}`;
     await this.#create(instance);
     await this.#call('start', instance);
@@ -264,6 +265,7 @@ export class Application implements Steps {
     await this.#runHook(instance);
     if (this.#isFinished) return;
     this.#measurement.note(`${instance} STOP`);
+    this.#measurement.beginStep();
     this.#step = `stopped ${instance}`;
     if (this.case.drain === undefined) this.#measurement.interrupt(instance);
     await this.#call(this.case.leaves ? 'leave' : 'close', instance);
@@ -288,6 +290,7 @@ export class Application implements Steps {
    * again runs beside the other instances.
    */
   #failVictims(failure: 'kill' | 'freeze'): void {
+    this.#measurement.beginStep();
     const victim = this.#victim;
     if (victim === undefined) return;
     this.#victimHost[failure]();
@@ -409,6 +412,9 @@ export class Application implements Steps {
     const topology = { inputs: this.#batch.inputs, inMemory, outputPartition: this.#index };
     return this.#call('create', instance, {
       ...topology,
+      isStateless: this.case.isStateless,
+      records: this.case.records,
+      hasBulkInput: this.case.bulkRate > 0,
       repartitions: this.#repartitionTopics,
       config,
     });

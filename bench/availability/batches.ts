@@ -9,6 +9,7 @@ import { type Case, DEFAULT_RATE, workloadOf } from './case.ts';
 import type { Testbed } from './testbed.ts';
 
 const HOT_FACTOR = 10;
+const BULK_TICK_MS = 50;
 const INSTANCES = 3;
 /** Groups act one after another, so that opening and closing stores does not delay the others. */
 const STAGGER_MS = 1300;
@@ -16,8 +17,9 @@ const SPARE_CPU = { percentMax: 70, windowMs: 1000 };
 const APPEND_TIME = { 'message.timestamp.type': 'LogAppendTime' };
 
 /** Estimates the CPU use of a case, in stream threads. Standbys, transactions and input cost extra. */
-function loadOf({ threads, standbys, exactlyOnce, rate, plan }: Case): number {
-  const extra = standbys * 0.3 + (exactlyOnce ? 0.5 : 0) + (rate - DEFAULT_RATE) * 0.25;
+function loadOf({ threads, standbys, exactlyOnce, rate, bulkRate, plan }: Case): number {
+  const input = (rate - DEFAULT_RATE) * 0.25 + bulkRate / 200;
+  const extra = standbys * 0.3 + (exactlyOnce ? 0.5 : 0) + input;
   return Math.max(INSTANCES, plan.instances.length) * threads * (1 + extra);
 }
 
@@ -99,7 +101,7 @@ function formBatches(cases: readonly Case[], run: Run): Batch[] {
 async function startBatch(batch: Batch, { testbed, log }: Run) {
   const { id, inputs, partitions, applications } = batch;
   log(`Starting ${id}: ${applications.map((application) => application.id).join(' ')}`);
-  for (const name of inputs)
+  for (const name of [...inputs, ...bulkTopicsOf(batch)])
     await testbed.host().call('topic', { name, partitions, config: APPEND_TIME });
   await setInput(batch, [], testbed);
   const setUps: Promise<void>[] = [];
@@ -129,6 +131,20 @@ function setInput(
   return testbed.host().call('trickle', args);
 }
 
+/** Returns the topics of the bulk input, if the batch has any. Host.java recognizes their suffix. */
+function bulkTopicsOf({ inputs, applications }: Batch): string[] {
+  return applications[0]?.case.bulkRate ? inputs.map((name) => `${name}-bulk`) : [];
+}
+
+function startBulkInput(batch: Batch, testbed: Testbed): Promise<void> {
+  const records = ((batch.applications[0]?.case.bulkRate ?? 0) * BULK_TICK_MS) / 1000;
+  const counts = Array<number>(batch.partitions).fill(records);
+  const perTick = Object.fromEntries(bulkTopicsOf(batch).map((name) => [name, counts]));
+  return testbed
+    .host()
+    .call('trickle', { name: `${batch.id}-bulk`, perTick, tickMs: BULK_TICK_MS });
+}
+
 async function measureBatch(
   batch: Batch,
   setUps: readonly Promise<void>[],
@@ -137,6 +153,8 @@ async function measureBatch(
 ): Promise<void> {
   const { id, applications } = batch;
   await Promise.all(setUps);
+  const hasBulkInput = bulkTopicsOf(batch).length > 0;
+  if (hasBulkInput && !testbed.isInterrupted) await startBulkInput(batch, testbed);
   await testbed.until(() => false, options.restS * 1000);
   await spareCpu(testbed, 60_000);
   if (testbed.isInterrupted) return;
@@ -152,7 +170,9 @@ async function measureBatch(
   );
   // A frozen JVM must keep its connections open until the last group of the batch has finished.
   if (applications[0]?.case.plan.victim !== undefined) testbed.host(id).kill();
-  if (!testbed.isInterrupted) await testbed.host().call('stopTrickle', { name: id });
+  if (testbed.isInterrupted) return;
+  await testbed.host().call('stopTrickle', { name: id });
+  if (hasBulkInput) await testbed.host().call('stopTrickle', { name: `${id}-bulk` });
 }
 
 let lastCpu = cpuTimes();

@@ -16,7 +16,9 @@ const MODIFIERS: Readonly<Record<string, RegExp>> = {
   standbys: /^[0-2]$/,
   threads: /^[1-9]$/,
   subtopologies: /^([1-46]|12)$/,
-  store: /^(rocksdb|memory)$/,
+  store: /^(rocksdb|memory|none)$/,
+  records: /^[1-9]\d{0,8}$/,
+  bulk: /^[1-9]\d?00$/,
   eos: /^true$/,
   repartition: /^true$/,
   static: /^true$/,
@@ -31,6 +33,9 @@ export const SHORT_HANDOVERS = ['poll.ms=20', 'fetch.max.wait.ms=100', 'linger.m
 
 /** The group config that docs/applications.md recommends for a group with standbys. */
 export const TAKEOVER_TIMEOUT = { 'streams.takeover.timeout.ms': 4000 } as const;
+
+/** The group config that extends the takeover timeout to stateless and small tasks without a standby. */
+export const OPTIONAL_STANDBY = { 'streams.takeover.standby.required': false } as const;
 
 /** The group configs for faster takeovers on a release that has no takeover timeout. */
 export const SHORT_HEARTBEATS = {
@@ -74,6 +79,11 @@ export type Case = {
   readonly release: Release | undefined;
   readonly isDirect: boolean;
   readonly rate: number;
+  /** Further input records per second and task, which update the store and have no output. */
+  readonly bulkRate: number;
+  /** The changelog records per task, if they differ from those of the run. */
+  readonly records: number | undefined;
+  readonly isStateless: boolean;
   readonly drain: 'true' | 'active-only' | 'call' | undefined;
   /** The timeout of `Headgate.drain`, and in a Deployment also that of `groups drain`. */
   readonly drainTimeoutS: number;
@@ -104,8 +114,8 @@ export const scenarioOf = (spec: Case): string =>
 /** Cases with equal workloads can be compared. Standbys and other settings are properties of the arm. */
 export function workloadOf(spec: Case): string {
   const { threads, subtopologies, inMemory, exactlyOnce, rate } = spec;
-  const topology = [subtopologies, inMemory, spec.repartitions];
-  return JSON.stringify([scenarioOf(spec), threads, ...topology, exactlyOnce, rate]);
+  const topology = [subtopologies, inMemory, spec.repartitions, spec.isStateless, spec.records];
+  return JSON.stringify([scenarioOf(spec), threads, ...topology, exactlyOnce, rate, spec.bulkRate]);
 }
 
 /** Parses `SCENARIO:COORDINATOR+KEY=VALUE+…#LABEL`. */
@@ -153,6 +163,12 @@ export function parseCase(title: string): Case {
   if (drain === 'call' && !plan.isDeployment && !['rolling-restart', 'scale-in'].includes(scenario))
     throw invalid('drain=call runs only with rolling-restart, scale-in and the deployments');
   if ('ready' in own && !plan.isDeployment) throw invalid('only the deployments have ready');
+  const isStateless = own['store'] === 'none';
+  const standbys = Number(own['standbys'] ?? plan.standbys ?? 0);
+  if (isStateless && (standbys > 0 || 'records' in own))
+    throw invalid('store=none needs standbys=0, and cannot have records');
+  if ('repartition' in own && (isStateless || 'bulk' in own))
+    throw invalid('repartition=true cannot be combined with store=none or bulk');
   const { tasks = TASKS } = plan;
   const subtopologies = Number(own['subtopologies'] ?? 1);
   if (tasks % subtopologies !== 0) throw invalid(`subtopologies must divide the ${tasks} tasks`);
@@ -174,6 +190,9 @@ export function parseCase(title: string): Case {
     release,
     isDirect,
     rate: Number(own['rate'] ?? DEFAULT_RATE),
+    bulkRate: Number(own['bulk'] ?? 0),
+    records: 'records' in own ? Number(own['records']) : undefined,
+    isStateless,
     drain,
     drainTimeoutS: Number(
       own['timeout'] ?? (plan.isDeployment ? example.drainTimeoutS : DRAIN_TIMEOUT_S),
@@ -181,7 +200,7 @@ export function parseCase(title: string): Case {
     example,
     minReadyS: Number(own['ready'] ?? example.minReadyS),
     tasks,
-    standbys: Number(own['standbys'] ?? plan.standbys ?? 0),
+    standbys,
     threads: Number(threads),
     subtopologies,
     inMemory: own['store'] === 'memory',

@@ -100,10 +100,10 @@ export function comparisonsOf(runs: readonly (readonly Outcome[])[]): Comparison
 }
 
 /** Returns the first of the arms that paused least, or undefined if none has a result. */
-export function leastPaused(arms: readonly Arm[]): Arm | undefined {
+export function leastPaused(arms: readonly Arm[], figure: Figure = 'pauseTaskS'): Arm | undefined {
   return arms
-    .filter(({ pauseTaskS }) => pauseTaskS !== undefined)
-    .sort((a, b) => (a.pauseTaskS ?? 0) - (b.pauseTaskS ?? 0))[0];
+    .filter((arm) => arm[figure] !== undefined)
+    .sort((a, b) => (a[figure] ?? 0) - (b[figure] ?? 0))[0];
 }
 
 /** If Headgate ran with both kinds of members, each kind is compared with the same kind on Kafka. */
@@ -141,17 +141,32 @@ function compareArms(a: Arm, b: Arm): number {
   return differences.find((difference) => difference !== 0) ?? a.name.localeCompare(b.name, 'en');
 }
 
-type Figure = 'pauseTaskS' | 'replicaRecords';
+/** The measures without a threshold. The results of earlier versions of the benchmark lack them. */
+const SUMS = [
+  { figure: 'delayTaskS', title: 'Sum of delays' },
+  { figure: 'movedPauseTaskS', title: 'Sum of moves' },
+] as const;
 
-/** Returns a figure of a Headgate arm relative to that of the baseline, unless the latter is 0. */
+type Figure = 'pauseTaskS' | 'replicaRecords' | (typeof SUMS)[number]['figure'];
+
+/** Returns the arm of Kafka with which a figure is compared. Each measure of pauses has its own best arm. */
+function baselineOf({ arms, baseline }: Comparison, figure: Figure): Arm | undefined {
+  if (!SUMS.some((sum) => sum.figure === figure)) return baseline;
+  return leastPaused(
+    arms.filter(({ spec }) => spec.coordinator !== 'headgate'),
+    figure,
+  );
+}
+
+/** Returns a figure of a Headgate arm relative to that of the baseline, if the latter is positive. */
 export function ratioOf(
   arm: Arm,
-  { baseline }: Comparison,
+  comparison: Comparison,
   figure: Figure = 'pauseTaskS',
 ): number | undefined {
-  const [own, reference] = [arm[figure], baseline?.[figure]];
+  const [own, reference] = [arm[figure], baselineOf(comparison, figure)?.[figure] ?? 0];
   if (arm.spec.coordinator !== 'headgate' || own === undefined) return undefined;
-  return reference ? own / reference : undefined;
+  return reference > 0 ? own / reference : undefined;
 }
 
 export function formatSeconds(value: number | undefined, decimals = 0): string {
@@ -167,10 +182,16 @@ function formatRange({ range }: Cell): string {
 export function formatComparisons(comparisons: readonly Comparison[]): string {
   const tables = comparisons.map((comparison) => {
     const hasReplicas = comparison.arms.some(({ replicaRecords }) => replicaRecords);
+    const sums = SUMS.filter(({ figure }) =>
+      comparison.arms.some((arm) => arm[figure] !== undefined),
+    );
     const ratio = (arm: Arm, figure: Figure) =>
-      arm === comparison.baseline ? 'baseline' : formatNumber(ratioOf(arm, comparison, figure), 2);
+      arm === baselineOf(comparison, figure)
+        ? 'baseline'
+        : formatNumber(ratioOf(arm, comparison, figure), 2);
     const header = [
       ...[formatTitle(comparison), 'Task-seconds', 'Ratio'],
+      ...sums.flatMap(({ title }) => [title, 'Ratio']),
       ...['Median pause', 'Longest pause', 'Duration', 'Balanced after'],
       ...(hasReplicas ? ['Replica records', 'Ratio'] : []),
     ];
@@ -178,6 +199,7 @@ export function formatComparisons(comparisons: readonly Comparison[]): string {
       arm.name,
       formatCell(arm) + formatRange(arm),
       ratio(arm, 'pauseTaskS'),
+      ...sums.flatMap(({ figure }) => [formatSeconds(arm[figure], 1), ratio(arm, figure)]),
       ...[arm.moves?.medianS, arm.moves?.longestS].map((value) => formatSeconds(value, 2)),
       ...[arm.operationS, arm.balancedS].map((value) => formatSeconds(value)),
       ...(hasReplicas ? [formatNumber(arm.replicaRecords), ratio(arm, 'replicaRecords')] : []),

@@ -4,6 +4,8 @@ const PAUSE_MIN_MS = 1000;
 const UNMOVED_PAUSE_MIN_MS = 250;
 const FLOWING_MS = 3000;
 const RATE_WINDOW_MS = 10_000;
+const REST_WINDOW_MS = 5000;
+const REST_WINDOWS = 3;
 const ACCEPTABLE_LAG = 10_000;
 
 /** `at` and `inputAt` are the broker's append times of the output record and of its input. */
@@ -60,6 +62,8 @@ export type Shape = {
 
 export const seconds = (ms: number): number => Math.round(ms / 100) / 10;
 const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0);
+const totalMs = (pauses: readonly Pause[]): number =>
+  1000 * sum(pauses.map((pause) => pause.seconds));
 
 export function median(values: readonly number[]): number | undefined {
   const sorted = values.toSorted((a, b) => a - b);
@@ -79,6 +83,8 @@ export class Measurement {
   readonly #now: () => number;
   readonly #tasks: readonly Task[];
   readonly #interruptions: { readonly instance: string; readonly at: number }[] = [];
+  /** The median of the tasks' longest delays in the windows before the measurement began. */
+  #usualDelayMs = 0;
   #period: ReturnType<typeof newPeriod>;
 
   constructor(shape: Shape, now: () => number = Date.now) {
@@ -100,7 +106,31 @@ export class Measurement {
 
   /** Discards the figures collected so far. */
   begin(): void {
-    this.#period = newPeriod(this.#now());
+    const now = this.#now();
+    const ends = Array.from({ length: REST_WINDOWS }, (_, index) => now - index * REST_WINDOW_MS);
+    this.#usualDelayMs =
+      median(ends.flatMap((end) => this.#longestDelaysMs(end - REST_WINDOW_MS, end))) ?? 0;
+    this.#period = newPeriod(now);
+  }
+
+  /** Marks the start, stop or failure of an instance. Each task's longest delay counts once per step. */
+  beginStep(): void {
+    this.#period.stepsAt.push(this.#now());
+  }
+
+  /** Returns the longest time from an input record to its output, for each task with output in the interval. */
+  #longestDelaysMs(from: number, to = Infinity): number[] {
+    const delays = new Map<string, number>();
+    for (const { task, at, delayMs } of this.#period.outputs)
+      if (at >= from && at < to) delays.set(task, Math.max(delays.get(task) ?? 0, delayMs));
+    return [...delays.values()];
+  }
+
+  /** Sums the longest delays beyond the usual one. The first step includes the drain that precedes it. */
+  get #addedDelayMs(): number {
+    const starts = [this.#period.startedAt, ...this.#period.stepsAt.slice(1)];
+    const delays = starts.flatMap((from, index) => this.#longestDelaysMs(from, starts[index + 1]));
+    return sum(delays) - delays.length * this.#usualDelayMs;
   }
 
   /** The last time at which a task moved or resumed. */
@@ -150,7 +180,7 @@ export class Measurement {
     }
     if (task.owner !== instance || waitedMs > FLOWING_MS) period.changedAt = at;
     Object.assign(task, { offset, at, owner: instance });
-    period.outputs.push({ at, instance });
+    period.outputs.push({ at, instance, task: task.id, delayMs: at - inputAt });
   }
 
   /** Whether a task that resumes has left a thread that was still running. */
@@ -243,6 +273,7 @@ export class Measurement {
       .filter(({ at }) => now - at >= FLOWING_MS)
       .map((task) => this.#pause(task, task.at, now));
     const pauses = [...period.pauses, ...open];
+    const movedPauses = [...period.movedPauses, ...open];
     const recent = outputs.filter(({ at }) => at > (outputs.at(-1)?.at ?? 0) - RATE_WINDOW_MS);
     const rates = this.#perInstance(
       (name) => (recent.filter(({ instance }) => instance === name).length * 1000) / RATE_WINDOW_MS,
@@ -252,7 +283,9 @@ export class Measurement {
       startedAt,
       pauseTaskS: Math.round(sum(pauses.map((pause) => pause.seconds))),
       longestPauseS: Math.max(0, ...pauses.map((pause) => pause.seconds)),
-      unmovedPauseTaskS: seconds(1000 * sum(unmovedPauses.map((pause) => pause.seconds))),
+      unmovedPauseTaskS: seconds(totalMs(unmovedPauses)),
+      movedPauseTaskS: seconds(totalMs(movedPauses)),
+      delayTaskS: seconds(this.#addedDelayMs + totalMs(open)),
       medianHandoverS: median(handoverS) ?? null,
       longestHandoverS: longest(handoverS) ?? null,
       balancedS: isComplete && this.isBalanced ? seconds(changedAt - startedAt) : null,
@@ -268,7 +301,7 @@ export class Measurement {
       placement: this.placement,
       pauses,
       unmovedPauses,
-      movedPauses: [...period.movedPauses, ...open],
+      movedPauses,
       handovers,
       timeline: period.timeline
         .toSorted((a, b) => a.at - b.at)
@@ -287,7 +320,8 @@ function newPeriod(now: number) {
     movedPauses: [] as Pause[],
     handovers: [] as (Pause & { readonly resumedAt: number })[],
     timeline: [] as { at: number; text: string }[],
-    outputs: [] as { at: number; instance: string }[],
+    outputs: [] as { at: number; instance: string; task: string; delayMs: number }[],
+    stepsAt: [] as number[],
     moves: 0,
     lost: 0,
     duplicates: 0,

@@ -100,6 +100,7 @@ function describeResult(result: CaseResult): string {
   const reported = reportedPauseTaskS === null ? '' : ` (Headgate reports ${reportedPauseTaskS})`;
   const figures =
     `${result.pauseTaskS} task-s paused${reported}, longest ${result.longestPauseS} s, ` +
+    `${result.delayTaskS} task-s of delay, ${result.movedPauseTaskS} task-s in moves, ` +
     `${restored.active + restored.replica} restored, ` +
     (balancedS === null ? `not balanced after ${observedS} s` : `balanced after ${balancedS} s`);
   const load = `, ${result.moves} moves, busiest instance at ${result.maxOverMeanRate} times the mean after ${observedS} s`;

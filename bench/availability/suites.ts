@@ -1,6 +1,6 @@
 // The cases of the published tables. Rows with the same workload share Kafka's groups.
 
-import { SHORT_HANDOVERS } from './case.ts';
+import { OPTIONAL_STANDBY, SHORT_HANDOVERS } from './case.ts';
 
 const HEADGATE_GROUPS = 3;
 
@@ -124,13 +124,38 @@ const TAKEOVER_OPERATIONS: readonly Operation[] = [
 const timed = (scenario: string, arm: string) => `${scenario}:${arm}+rate=10`;
 
 /** Returns three groups of each arm. The labels give static members batches of their own. */
-function threeRounds(operations: readonly Operation[]): string[] {
+function threeRounds(operations: readonly Operation[], titleOf = timed): string[] {
   return operations.flatMap(([scenario, arms]) =>
     [1, 2, 3].flatMap((round) =>
-      arms.map((arm) => `${timed(scenario, arm)}#${arm.includes('static') ? 's' : ''}${round}`),
+      arms.map((arm) => `${titleOf(scenario, arm)}#${arm.includes('static') ? 's' : ''}${round}`),
     ),
   );
 }
+
+const atDefaultRate = (scenario: string, arm: string): string => `${scenario}:${arm}`;
+
+/** With the shorter interval, members hear of a rebalance sooner, but a failed member's session ends later. */
+const CLASSIC_INTERVALS = [CLASSIC.tuned, `${CLASSIC.tuned}+heartbeat.interval.ms=250`];
+const OPTIONAL_STANDBY_RECIPE = [
+  HEADGATE.tuned,
+  ...Object.entries(OPTIONAL_STANDBY).map((entry) => entry.join('=')),
+].join('+');
+const withoutStandby = (state: string): string[] =>
+  [...CLASSIC_INTERVALS, OPTIONAL_STANDBY_RECIPE, `${OPTIONAL_STANDBY_RECIPE}+direct=true`].map(
+    (arm) => `${arm}+standbys=0+${state}`,
+  );
+
+/** The small state is half of the default acceptable recovery lag. */
+const NO_STANDBY_OPERATIONS: readonly Operation[] = ['store=none', 'records=5000'].flatMap(
+  (state) => ['kill', 'freeze'].map((scenario): Operation => [scenario, withoutStandby(state)]),
+);
+
+const STANDBY_ARMS = [...CLASSIC_INTERVALS, HEADGATE.tuned];
+const STANDBY_OPERATIONS: readonly Operation[] = [
+  ['rolling-restart', STANDBY_ARMS.map((arm) => `${arm}+rate=10`)],
+  ['freeze', STANDBY_ARMS.map((arm) => `${arm}+bulk=400`)],
+  ['freeze', STANDBY_ARMS],
+];
 
 const quickCases = [
   timed('patient-surge', CLASSIC_WARMUPS),
@@ -188,6 +213,8 @@ export const SUITES: Readonly<Record<string, readonly string[]>> = {
   deployments: threeRounds(DEPLOYMENT_OPERATIONS),
   'large-deployments': largeDeploymentCases,
   takeovers: threeRounds(TAKEOVER_OPERATIONS),
+  standbys: threeRounds(STANDBY_OPERATIONS, atDefaultRate),
+  'no-standbys': threeRounds(NO_STANDBY_OPERATIONS, atDefaultRate),
   headline: [
     ...casesOf(ROWS, '', HEADGATE_GROUPS),
     ...casesOf(ROWS, '+direct=true', 1).filter((title) => title.includes(':headgate')),

@@ -9,6 +9,8 @@ export type Outcome = Pick<CaseResult, 'scenario' | 'arm' | 'pauseTaskS' | 'bala
   readonly error?: string | undefined;
   /** Absent from the results of earlier versions of the benchmark. */
   readonly unmovedPauseTaskS?: number;
+  readonly movedPauseTaskS?: number;
+  readonly delayTaskS?: number;
   readonly handovers?: readonly { readonly seconds: number }[];
   readonly movedPauses?: readonly { readonly seconds: number }[];
   readonly operationS?: number | null;
@@ -27,6 +29,8 @@ export type Cell = {
   /** The lowest and the highest figure, if several groups count. */
   readonly range: readonly [number, number] | undefined;
   readonly unmovedPauseTaskS: number | undefined;
+  readonly movedPauseTaskS: number | undefined;
+  readonly delayTaskS: number | undefined;
   /** The handovers of all those groups. Undefined without any, or if the input is too slow to time them. */
   readonly handovers: Pauses | undefined;
   /** The same for every move, including those after a stop or a crash. */
@@ -160,6 +164,9 @@ export function applicationOf(spec: Case): string {
     spec.repartitions && 'a repartition topic',
     spec.exactlyOnce && 'exactly-once',
     spec.inMemory && 'in-memory stores',
+    spec.isStateless && 'stateless',
+    spec.records !== undefined && `${formatNumber(spec.records)} records of state per task`,
+    spec.bulkRate > 0 && `${spec.bulkRate} bulk records per second`,
     spec.rate !== DEFAULT_RATE && `${spec.rate} records per second`,
   ]
     .filter(Boolean)
@@ -186,6 +193,8 @@ export function cellOf(entries: readonly Entry[]): Cell {
     pauseTaskS: median(pauses),
     range: pauses.length > 1 ? [Math.min(...pauses), Math.max(...pauses)] : undefined,
     unmovedPauseTaskS: median(counted.flatMap(({ unmovedPauseTaskS }) => unmovedPauseTaskS ?? [])),
+    movedPauseTaskS: medianOfAll(counted.map(({ movedPauseTaskS }) => movedPauseTaskS)),
+    delayTaskS: medianOfAll(counted.map(({ delayTaskS }) => delayTaskS)),
     handovers: pausesOf(counted, 'handovers'),
     moves: pausesOf(counted, 'movedPauses'),
     operationS: medianOfAll(counted.map(({ operationS }) => operationS)),

@@ -61,6 +61,54 @@ describe('the availability measurement', () => {
     });
   });
 
+  it('sums short moves, and the longest delay of each task in each step', () => {
+    const app = application({ a: 6, b: 6 });
+    const pause = (task: string, seconds: number, owner: string): void => {
+      app.assign(task, undefined);
+      app.run(seconds);
+      app.assign(task, owner);
+      app.run(2);
+    };
+    app.measurement.beginStep();
+    pause('0_0', 0.5, 'b');
+    pause('0_0', 1, 'a');
+    pause('0_1', 1, 'a');
+    app.measurement.beginStep();
+    pause('0_0', 0.5, 'b');
+    expect(app.result()).to.include({ pauseTaskS: 0, delayTaskS: 2.5, movedPauseTaskS: 2 });
+  });
+
+  it('adds a task that has not resumed to both sums', () => {
+    const app = application({ a: 6, b: 6 });
+    app.assign('0_0', undefined);
+    app.run(8);
+    expect(app.result()).to.include({ delayTaskS: 8, movedPauseTaskS: 8 });
+  });
+
+  it('subtracts the usual delay at rest, which one slow record does not change', () => {
+    let at = 0;
+    let offset = 0;
+    const measurement = new Measurement(
+      { seededRecords: 0, subtopologies: 1, tasks: 1 },
+      () => at + 1,
+    );
+    const output = (delayMs: number): void => {
+      at += 5000;
+      measurement.record('a', {
+        type: 'output',
+        task: '0_0',
+        at,
+        inputAt: at - delayMs,
+        offset,
+        count: ++offset,
+      });
+    };
+    for (const delayMs of [3000, 100, 200, 900]) output(delayMs);
+    measurement.begin();
+    output(700);
+    expect(measurement.result({ isComplete: true, hasStandbys: false }).delayTaskS).to.equal(0.5);
+  });
+
   it('counts a pause from the first waiting input to the next output, if it exceeds 1 s', () => {
     const app = application({ a: 7, b: 5 });
     app.assign('0_0', undefined);

@@ -156,6 +156,39 @@ describe('the availability report', () => {
     ]);
   });
 
+  it('compares each sum without a threshold with the arm of Kafka that is best in it', () => {
+    expect(
+      linesOf([
+        outcome('scale-in:kafka-streams', 0, { delayTaskS: 8, movedPauseTaskS: 2 }),
+        outcome('scale-in:kafka-classic', 1, { delayTaskS: 4, movedPauseTaskS: 3 }),
+        outcome('scale-in:headgate', 0, { delayTaskS: 3, movedPauseTaskS: 1 }),
+      ]).slice(2, 5),
+    ).to.deep.equal([
+      '| Kafka, streams protocol, defaults | 0 | baseline | 8.0 s | - | 2.0 s | baseline | - | - | - | 60 s |',
+      '| Kafka, classic protocol, defaults | 1 | - | 4.0 s | baseline | 3.0 s | - | - | - | - | 60 s |',
+      '| Headgate, defaults | 0 | - | 3.0 s | 0.75 | 1.0 s | 0.50 | - | - | - | 60 s |',
+    ]);
+  });
+
+  it('keeps stateless, small and busy applications apart, with three groups of each arm', () => {
+    const groups = ['standbys', 'no-standbys']
+      .flatMap(comparisonsIn)
+      .map(({ operation, variant, arms }) => [
+        operation,
+        variant,
+        ...arms.map((arm) => arm.groups),
+      ]);
+    expect(groups).to.deep.equal([
+      ['Frozen process', '', 3, 3, 3],
+      ['Rolling restart', '10 records per second', 3, 3, 3],
+      ['Frozen process', '400 bulk records per second', 3, 3, 3],
+      ['Crash', '5,000 records of state per task', 3, 3, 3, 3],
+      ['Frozen process', '5,000 records of state per task', 3, 3, 3, 3],
+      ['Crash', 'stateless', 3, 3, 3, 3],
+      ['Frozen process', 'stateless', 3, 3, 3, 3],
+    ]);
+  });
+
   it('pools the moves of all groups of an arm, if their input is fast enough', () => {
     expect(
       bodyOf([
@@ -352,6 +385,8 @@ describe('an availability case', () => {
 
   for (const [title, message] of [
     ['constructor:headgate', 'the scenarios are'],
+    ['kill:headgate+store=none', 'needs standbys=0'],
+    ['kill:headgate+bulk=400+repartition=true', 'cannot be combined'],
     ['kill:kafka', 'an arm starts with'],
     ['kill:headgate+thread=2', 'the modifiers are'],
     ['kill:headgate+subtopologies=5', 'subtopologies must match'],
