@@ -2,7 +2,11 @@
 
 import { randomInt } from 'node:crypto';
 import { FAULT_KINDS } from '../../bench/availability/random/application-case.ts';
-import { CYCLE_SIZE, FIRST_TAKEOVER_SEED } from '../../bench/availability/random/generate-case.ts';
+import {
+  CYCLE_SIZE,
+  FIRST_OPTIONAL_STANDBY_SEED,
+  FIRST_TAKEOVER_SEED,
+} from '../../bench/availability/random/generate-case.ts';
 import { PLAINTEXT_FAULTS } from '../../bench/availability/random/headgate-faults.ts';
 import {
   type BenchOption,
@@ -52,7 +56,7 @@ const options = {
 
 const notes = `Without --models, --seeds and --applications, the models and the applications get half of the time each.
 The time is ${DEFAULT_MINUTES} minutes, unless a number of seeds or cases is given. The first seed is random.
-The applications from seed ${FIRST_TAKEOVER_SEED} on have a takeover timeout.
+The applications from seed ${FIRST_TAKEOVER_SEED} on have a takeover timeout. From seed ${FIRST_OPTIONAL_STANDBY_SEED} on, it requires no standby.
 The exit code is 1 if a seed violates a promise.
 `;
 

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { GroupStateResponse } from '../../../src/admin/views.ts';
 import { directProperties } from '../../../test/support/direct/java-library.ts';
 import { KAFKA_VERSION } from '../../../test/support/kafka/java-program.ts';
-import { SHORT_HEARTBEATS, TAKEOVER_TIMEOUT } from '../case.ts';
+import { OPTIONAL_STANDBY, SHORT_HEARTBEATS, TAKEOVER_TIMEOUT } from '../case.ts';
 import type { Host } from '../host.ts';
 import type { Testbed } from '../testbed.ts';
 import {
@@ -118,6 +118,7 @@ export class CaseRun {
       'streams.num.standby.replicas': standbys,
       ...(this.spec.hasShortHeartbeats && SHORT_HEARTBEATS),
       ...(this.spec.hasTakeoverTimeout && TAKEOVER_TIMEOUT),
+      ...(this.spec.isStandbyOptional && OPTIONAL_STANDBY),
     };
     await Promise.all([
       ...topics.map((name) => host.call('topic', { name, partitions })),

@@ -99,7 +99,9 @@ export class CaseRunner {
     };
     // The earlier releases are compared in the mode that they were built for, and have no takeover timeout.
     const specs = batch.map((spec) =>
-      this.#release ? { ...spec, mode: 'gateway' as const, hasTakeoverTimeout: false } : spec,
+      this.#release
+        ? { ...spec, mode: 'gateway' as const, hasTakeoverTimeout: false, isStandbyOptional: false }
+        : spec,
     );
     for (const version of new Set(specs.map(({ clientVersion }) => clientVersion)))
       await this.#testbed.fetchKafka(version);

@@ -30,8 +30,10 @@ export const BATCH_SIZE = 5;
 /** A cycle has a batch for each kind of fault, and one more for an outage. */
 const BATCHES_PER_CYCLE = FAULT_KINDS.length + 1;
 export const CYCLE_SIZE = BATCH_SIZE * BATCHES_PER_CYCLE;
-/** The cases from this seed on have a takeover timeout and a standby, and every other one has static members. */
+/** The cases from this seed on have a takeover timeout, and every other one has static members. */
 export const FIRST_TAKEOVER_SEED = 1_400_000_000;
+/** The takeovers of the cases from this seed on require no standby. The earlier ones always have a standby. */
+export const FIRST_OPTIONAL_STANDBY_SEED = 1_750_000_000;
 /** A freeze is either too short for a removal or longer than the takeover timeout. */
 const FREEZE_RANGES_MS = [
   [500, 1900],
@@ -109,12 +111,15 @@ export function generateCase(seed: number): ApplicationCase {
   const isSurvival = isOutage || (headgateFault.kind !== 'none' && chance.percent(30));
   const checks = isSurvival ? 'survival' : 'placement';
   const hasTakeoverTimeout = seed >= FIRST_TAKEOVER_SEED;
+  const isStandbyOptional = seed >= FIRST_OPTIONAL_STANDBY_SEED;
+  // One large task without a standby keeps its process in the group, so many of these cases have none.
+  const hasOnlySmallState = isSurvival || (isStandbyOptional && chance.percent(60));
   const mustBeStatic = hasTakeoverTimeout && seed % 2 === 0;
   const clientVersion = isSurvival && !mustBeStatic ? chance.pick(CLIENT_VERSIONS) : '4.4.0';
   const memoryPercent = chance.pick([0, 0, 40, 100]);
   const store = (kind: ImmediateKind, history?: Store['history']): Store => ({
     kind,
-    history: isSurvival
+    history: hasOnlySmallState
       ? 'small'
       : (history ?? chance.pick<Store['history']>(STORE_HISTORIES[kind])),
     inMemory: chance.percent(memoryPercent),
@@ -153,8 +158,9 @@ export function generateCase(seed: number): ApplicationCase {
     threads: chance.between(1, 3),
     exactlyOnce: chance.percent(50),
     isStatic: hasTakeoverTimeout ? mustBeStatic : clientVersion === '4.4.0' && chance.percent(25),
-    standbys: hasTakeoverTimeout ? 1 : chance.between(0, 1),
+    standbys: hasTakeoverTimeout && !isStandbyOptional ? 1 : chance.between(0, 1),
     ...(hasTakeoverTimeout && { hasTakeoverTimeout }),
+    ...(isStandbyOptional && { isStandbyOptional }),
     // The fewer instances there are, the more tasks return to the disk on which they were lost.
     instances: NAMES.slice(0, losesTasks ? chance.between(1, 2) : chance.between(2, 3)),
   } as const;

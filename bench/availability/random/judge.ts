@@ -20,7 +20,12 @@ import {
   type SilentRemoval,
   type ThreadFailure,
 } from './observation.ts';
-import { findCauseOfSilence, findRemovalInFreeze, frozenMs } from './silent-removals.ts';
+import {
+  findCauseOfSilence,
+  findRemovalInFreeze,
+  frozenMs,
+  isRefutedByOutput,
+} from './silent-removals.ts';
 import { excuseOfDeath } from './thread-deaths.ts';
 
 const TRANSACTION_TIMEOUT_MS = PLACEMENT_TIMEOUTS['producer.transaction.timeout.ms'];
@@ -139,6 +144,8 @@ class Judge {
     const cause = findCauseOfSilence(removal, this.#events);
     const text = `Promise 1: ${name} was removed for a silence that no kill or freeze explains.`;
     this.#violate(removal, text, cause && 'takeoverTimeout');
+    if (isRefutedByOutput(removal, this.#outputs))
+      this.#violate(removal, `Promise 1: ${name} was removed for writing nothing, but had output.`);
     if (cause?.type !== 'freeze') return;
     for (const task of view.tasksOn(name)) this.#takenAt.set(task, this.#takenAt.get(task) ?? at);
   }

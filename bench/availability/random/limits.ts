@@ -17,5 +17,7 @@ export const PAUSE_MS_MAX = HEARTBEAT_INTERVAL_MS;
 export const SILENCE_MS_MIN = 2000;
 /** A process that continues after a freeze sends its overdue heartbeats within this time. */
 export const WAKE_UP_MS_MAX = 1500;
+/** Three measurements that are 2 s apart must show that a process writes nothing. */
+export const NO_WRITES_MS_MIN = 4000;
 /** No timeout of the clients or of Headgate explains such a long wait without any activity. */
 export const STALL_MS = 120_000;

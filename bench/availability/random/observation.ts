@@ -48,6 +48,8 @@ export type Freeze = OfInstance & { readonly type: 'freeze'; readonly lengthMs: 
 export type SilentRemoval = OfInstance & {
   readonly type: 'silentRemoval';
   readonly memberIds: readonly string[];
+  /** The removal followed a disturbance, and the journal says that the process wrote nothing. */
+  readonly citesChangelogs?: true;
 };
 
 /** What an application has observed, or what was done to it. Only a `SilentRemoval` comes from Headgate's reports. */

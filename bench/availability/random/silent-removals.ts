@@ -1,13 +1,15 @@
 import type { JournalEntry } from '../../../actors/ports.ts';
-import { HANDOVER_MS_MAX, SILENCE_MS_MIN, WAKE_UP_MS_MAX } from './limits.ts';
+import { HANDOVER_MS_MAX, NO_WRITES_MS_MIN, SILENCE_MS_MIN, WAKE_UP_MS_MAX } from './limits.ts';
 import {
   type Freeze,
   findDisruption,
   type Observation,
+  type Output,
   type SilentRemoval,
 } from './observation.ts';
 
 const REMOVAL_REASON = /^(\S+) was removed because its process was silent for /;
+const CHANGELOG_EVIDENCE = ', and wrote nothing';
 
 /** Returns the journal's removals for silence, once for all members of a process. */
 export function readSilentRemovals(
@@ -24,7 +26,13 @@ export function readSilentRemovals(
         .find((event) => event.member.memberId === memberId)?.member;
       const name = member?.clientId.replace(/-StreamThread.*/, '') ?? memberId;
       const memberIds = [...(removals.get(name)?.memberIds ?? []), memberId];
-      removals.set(name, { type: 'silentRemoval', at: atMs, name, memberIds });
+      removals.set(name, {
+        type: 'silentRemoval',
+        at: atMs,
+        name,
+        memberIds,
+        ...(reason.includes(CHANGELOG_EVIDENCE) && { citesChangelogs: true }),
+      });
     }
     return [...removals.values()];
   });
@@ -46,6 +54,13 @@ export function findCauseOfSilence(
     // A kill does not explain the removal of a later run of its instance.
     return event.type === 'kill' && joinedAt <= event.at;
   });
+}
+
+/** Whether a process had output while it supposedly wrote nothing. It may wake up after the last measurement. */
+export function isRefutedByOutput(removal: SilentRemoval, outputs: readonly Output[]): boolean {
+  if (!removal.citesChangelogs) return false;
+  const [from, to] = [removal.at - NO_WRITES_MS_MIN, removal.at - WAKE_UP_MS_MAX];
+  return outputs.some(({ name, at }) => name === removal.name && at > from && at < to);
 }
 
 /** Returns the removal of a frozen instance, if the instance may still be finding out about it at this time. */

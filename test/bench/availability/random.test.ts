@@ -13,6 +13,7 @@ import {
 import {
   batchOf,
   CYCLE_SIZE,
+  FIRST_OPTIONAL_STANDBY_SEED,
   FIRST_TAKEOVER_SEED,
   generateCase,
 } from '../../../bench/availability/random/generate-case.ts';
@@ -28,6 +29,16 @@ describe('generated applications', () => {
   const seeds = (count: number) => Array.from({ length: count }, (_, index) => index + 1);
   const cases = seeds(80).map(generateCase);
   const manyCases = seeds(2000).map(generateCase);
+
+  it('require no standby from a later seed on, with and without standbys and large state', () => {
+    const later = seeds(700).map((index) => generateCase(FIRST_OPTIONAL_STANDBY_SEED + index - 1));
+    expect(generateCase(FIRST_OPTIONAL_STANDBY_SEED - 1)).not.to.have.property('isStandbyOptional');
+    expect(later.every((spec) => spec.isStandbyOptional && spec.hasTakeoverTimeout)).to.equal(true);
+    const kinds = later
+      .filter(({ checks }) => checks === 'placement')
+      .map(({ standbys, subtopologies }) => `${standbys} ${subtopologies[0]?.[0]?.history}`);
+    expect([...new Set(kinds)]).to.have.members(['0 small', '0 large', '1 small', '1 large']);
+  });
 
   it('are equal for equal seeds', () => {
     expect(generateCase(1)).to.deep.equal(cases[0]);
@@ -796,6 +807,17 @@ describe('the judge of applications', () => {
         'EndTxnResponse: The server experienced an unexpected error',
       ];
       expect(aborted.map((message) => dies(message, false))).to.deep.equal([1, 1]);
+    });
+
+    it('excuses a removal for writing nothing only if the process failed and had no output', () => {
+      const reason =
+        'a was removed because its process was silent for 4000 ms, and wrote nothing while its heirs did';
+      const removals = readSilentRemovals([{ atMs: 20_000, because: [reason] }]);
+      expect(textOf([freeze('a', 3, 20), output(2, 0), ...removals])).to.equal('');
+      expect(textOf([freeze('a', 17.5, 9), output(17, 0), ...removals])).to.include(
+        'but had output',
+      );
+      expect(textOf([...outage, ...removals])).to.include('no kill or freeze explains');
     });
 
     it('reads one removal for all members of a process from the journal', () => {
