@@ -1,4 +1,4 @@
-import type { HostPort } from '../lib/host-port.ts';
+import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { UpstreamError } from './upstream-error.ts';
 
 /** A broker as reported in upstream metadata. */
@@ -7,12 +7,21 @@ export type UpstreamNode = HostPort & { readonly nodeId: number; readonly rack: 
 /** Receives the ids of the brokers in each response. The response waits until it resolves. */
 export type OnBrokers = (nodeIds: readonly number[]) => Promise<void>;
 
-/** Tracks the upstream brokers, their controller and their cluster id. */
+/**
+ * Tracks the upstream brokers, their controller and their cluster id.
+ *
+ * One broker's metadata can be stale, so one omission does not show that a broker is gone. A broker
+ * has *left* once two other brokers omit it, or the only listed broker does, and until any Metadata
+ * response lists it again.
+ */
 export class ClusterMap {
   private readonly onBrokers: OnBrokers | undefined;
   private nodesById: ReadonlyMap<number, UpstreamNode> = new Map();
   private alive: readonly number[] = [];
   private readonly racks = new Map<number, string | null>();
+  /** For each omitted broker, the one broker that has omitted it so far, or `left` once confirmed. */
+  private readonly omissions = new Map<number, number | 'left'>();
+  private readonly updateListeners: (() => void)[] = [];
   private controller = -1;
   private cluster: string | null = null;
 
@@ -33,8 +42,32 @@ export class ClusterMap {
     return this.cluster;
   }
 
+  /** Calls `listener` whenever a full broker list has been applied. */
+  onUpdate(listener: () => void): void {
+    this.updateListeners.push(listener);
+  }
+
   node(nodeId: number): UpstreamNode | undefined {
     return this.nodesById.get(nodeId);
+  }
+
+  /** Returns the known brokers that have not left, even if the latest response omits them. */
+  remainingNodes(): readonly UpstreamNode[] {
+    return [...this.nodesById.values()].filter(({ nodeId }) => !this.hasLeft(nodeId));
+  }
+
+  /** Whether at least one broker has omitted this broker since a response last listed it. */
+  isOmitted(nodeId: number): boolean {
+    return this.omissions.has(nodeId);
+  }
+
+  hasLeft(nodeId: number): boolean {
+    return this.omissions.get(nodeId) === 'left';
+  }
+
+  /** Returns the brokers that have reported an omission which no other broker has confirmed yet. */
+  unconfirmedSourceIds(): readonly number[] {
+    return [...this.omissions.values()].filter((sourceId) => sourceId !== 'left');
   }
 
   /** Returns a broker's last known rack, even if the broker is offline. */
@@ -51,6 +84,8 @@ export class ClusterMap {
     readonly nodes: readonly UpstreamNode[];
     readonly controllerId: number;
     readonly clusterId: string | null;
+    /** The `host:port` that responded. Omissions count only if it is a listed broker's address. */
+    readonly source?: string;
   }): Promise<void> {
     // A broker that has just started may not know the others yet.
     if (metadata.nodes.length === 0) return;
@@ -66,8 +101,12 @@ export class ClusterMap {
       for (const { nodeId, rack } of metadata.nodes) this.racks.set(nodeId, rack);
     }
     this.alive = metadata.nodes.map((node) => node.nodeId).sort((a, b) => a - b);
+    for (const nodeId of this.alive) this.omissions.delete(nodeId);
+    const source = metadata.nodes.find((node) => formatHostPort(node) === metadata.source);
+    if (source !== undefined) this.recordOmissions(source.nodeId);
     this.controller = metadata.controllerId;
     this.cluster = metadata.clusterId ?? this.cluster;
+    for (const listener of this.updateListeners) listener();
     await this.onBrokers?.(metadata.nodes.map((node) => node.nodeId));
   }
 
@@ -83,6 +122,16 @@ export class ClusterMap {
       ]);
     }
     await this.onBrokers?.(nodes.map((node) => node.nodeId));
+  }
+
+  private recordOmissions(sourceId: number): void {
+    const listed = new Set(this.alive);
+    for (const { nodeId } of this.remainingNodes()) {
+      if (listed.has(nodeId)) continue;
+      const firstSourceId = this.omissions.get(nodeId) ?? sourceId;
+      const isConfirmed = firstSourceId !== sourceId || listed.size === 1;
+      this.omissions.set(nodeId, isConfirmed ? 'left' : sourceId);
+    }
   }
 
   private isNewOrChanged(node: UpstreamNode): boolean {

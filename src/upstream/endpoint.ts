@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { backOffMs } from '../../machines/lib/back-off.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
@@ -20,6 +21,8 @@ export type EndpointDependencies = {
   /** Returns the cluster id that the broker must report, or null to accept any. */
   readonly expectedClusterId: () => string | null;
   readonly onLoginFailure?: () => void;
+  /** Called after `isSuspect` has changed, and after a new connection has failed. */
+  readonly onHealthChange?: () => void;
 };
 
 const OWN_OPTIONS = {
@@ -51,8 +54,6 @@ const BACK_OFF = { firstMs: 100, maxMs: 5_000 };
  */
 export class Endpoint {
   readonly address: HostPort;
-  /** Whether the latest attempt to use this address failed or was slow. */
-  isSuspect = false;
   /** Whether a broker has ever advertised this address. A bootstrap address may be an alias. */
   isAdvertised = false;
   /** Whether the broker responded to the latest attempt to connect, but the login failed. */
@@ -60,6 +61,10 @@ export class Endpoint {
   /** Whether the latest new connection failed. Open ones outlive a certificate or a DNS entry. */
   isConnectFailing = false;
   readonly #deps: EndpointDependencies;
+  #isSuspect = false;
+  /** Aborts the connection attempts that have begun since the last release. */
+  #attempts: AbortController = createAttemptController();
+  #pendingAttempts = 0;
   #connectFailures = 0;
   #wereLatestRejected = false;
   readonly #warnings: Pick<Log, 'warn'>;
@@ -77,10 +82,21 @@ export class Endpoint {
     this.#warnings = rateLimitedWarnings(deps.log, deps.clock);
   }
 
+  /** Whether the latest attempt to use this address failed or was slow. */
+  get isSuspect(): boolean {
+    return this.#isSuspect;
+  }
+
+  set isSuspect(isSuspect: boolean) {
+    if (isSuspect === this.#isSuspect) return;
+    this.#isSuspect = isSuspect;
+    this.#deps.onHealthChange?.();
+  }
+
   get isIdle(): boolean {
     return (
       this.#connecting === undefined &&
-      this.#ownConnections.size + this.#clientConnections.size === 0
+      this.#pendingAttempts + this.#ownConnections.size + this.#clientConnections.size === 0
     );
   }
 
@@ -103,7 +119,9 @@ export class Endpoint {
 
   /** Opens a connection for a client, even during a back-off: clients pace their own retries. */
   async openForClient(software: Software): Promise<UpstreamConnection> {
+    const { signal } = this.#attempts;
     const isVerified = await this.#verifyForClient();
+    signal.throwIfAborted();
     return this.#open(this.#clientConnections, {
       inFlightMax: CLIENT_IN_FLIGHT_MAX,
       software: software.name === '' ? OWN_OPTIONS.software : software,
@@ -127,13 +145,30 @@ export class Endpoint {
     throw new UpstreamError('unreachable', message);
   }
 
-  closeAllConnections(): void {
-    this.closeOwnConnections();
-    for (const connection of this.#clientConnections) connection.close();
+  /**
+   * Ends every wait for a broker that has left. Connection attempts fail as `unreachable`. Requests
+   * in flight fail as `lost`, because the broker may have executed them. No back-off remains, so
+   * the address can be used as soon as the broker returns.
+   */
+  release(): void {
+    this.#backOff = undefined;
+    if (this.isIdle) return;
+    const message = `The broker at ${formatHostPort(this.address)} has left the cluster`;
+    this.#deps.log.info(this.address, `${message} and does not respond; closing its connections`);
+    this.#attempts.abort(new UpstreamError('unreachable', message));
+    this.#attempts = createAttemptController();
+    this.closeAllConnections();
   }
 
-  closeOwnConnections(): void {
+  /** Aborts connection attempts and closes all connections except those opened for clients. */
+  close(): void {
+    this.#attempts.abort(new UpstreamError('unreachable', 'The gateway is shutting down'));
     for (const connection of this.#ownConnections) connection.close();
+  }
+
+  closeAllConnections(): void {
+    for (const connection of this.#ownConnections) connection.close();
+    for (const connection of this.#clientConnections) connection.close();
   }
 
   /** Returns whether the shared connection is open, and rejects if a client must not proceed. */
@@ -160,6 +195,7 @@ export class Endpoint {
   }
 
   async #connectShared(): Promise<UpstreamConnection> {
+    const { signal } = this.#attempts;
     let connection: UpstreamConnection | undefined;
     try {
       connection = await this.#openOwn();
@@ -172,7 +208,7 @@ export class Endpoint {
     } catch (cause) {
       connection?.close();
       const error = new UpstreamError('unreachable', errorMessage(cause), { cause });
-      this.#startBackOff(error);
+      if (!signal.aborted) this.#startBackOff(error);
       throw error;
     }
   }
@@ -234,7 +270,8 @@ export class Endpoint {
     registry: Set<UpstreamConnection>,
     overrides: Partial<ConnectionOptions> = {},
   ): Promise<UpstreamConnection> {
-    const { clock, signal, security } = this.#deps;
+    const { clock, security, onHealthChange } = this.#deps;
+    const { signal } = this.#deps.signal.aborted ? this.#deps : this.#attempts;
     const warn = (message: string) => this.#warnings.warn(this.address, message);
     const options = { ...OWN_OPTIONS, clock, signal, security, warn, ...overrides };
     const failuresBefore = this.#connectFailures;
@@ -242,22 +279,35 @@ export class Endpoint {
     const markReached = (): void => {
       if (this.#connectFailures === failuresBefore) this.isConnectFailing = false;
     };
+    this.#pendingAttempts += 1;
     const connection = await UpstreamConnection.open(this.address, options).catch(
       (error: unknown) => {
+        this.#pendingAttempts -= 1;
+        // An aborted attempt says nothing about the broker or the credentials.
+        if (signal.aborted) throw new UpstreamError('unreachable', errorMessage(signal.reason));
         if (isLoginFailure(error)) markReached();
         else {
           this.#connectFailures += 1;
           this.isConnectFailing = true;
+          onHealthChange?.();
         }
         if (this.isAdvertised && findSecurityError(error) instanceof TlsError)
           warn(errorMessage(error));
         throw error;
       },
     );
+    this.#pendingAttempts -= 1;
     markReached();
     if (signal.aborted) connection.close();
     registry.add(connection);
     connection.onClose(() => registry.delete(connection));
     return connection;
   }
+}
+
+function createAttemptController(): AbortController {
+  const controller = new AbortController();
+  // Every connection attempt adds a listener, so disable Node's leak warning.
+  setMaxListeners(0, controller.signal);
+  return controller;
 }

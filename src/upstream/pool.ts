@@ -1,4 +1,3 @@
-import { setMaxListeners } from 'node:events';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { Software } from '../client/transport.ts';
@@ -33,6 +32,10 @@ export type MetadataResult = {
 };
 
 const REPORTED_FAILURES_MAX = 3;
+/** The interval at which the broker list is refreshed while a broker may be about to leave. */
+const DEPARTURE_CHECK_MS = 500;
+/** How long a new connection waits to learn whether its broker has left. One broker may be slow. */
+const CONFIRMATION_TIMEOUT_MS = HEDGE_DELAY_MS + 500;
 const closeConnection = (connection: UpstreamConnection): void => connection.close();
 
 /**
@@ -42,6 +45,12 @@ const closeConnection = (connection: UpstreamConnection): void => connection.clo
  * If any broker can serve a request, the pool tries the live brokers in round-robin order, and then
  * the bootstrap and stored addresses. An address that recently failed or was slow is marked as
  * suspect and is tried last.
+ *
+ * A frozen broker closes no connection, so a request to it would wait for up to 30 s, although the
+ * cluster replaces its leaders after about 9 s. The pool therefore refreshes the broker list often
+ * while a broker is suspect. Once that broker has left, as {@link ClusterMap} defines it, the pool
+ * closes its connections and refuses new ones, so that callers look up its successor. A broker that
+ * has left but still responds, as in a controlled shutdown, keeps its open connections.
  */
 export class UpstreamPool {
   readonly #deps: PoolDependencies;
@@ -50,13 +59,17 @@ export class UpstreamPool {
   readonly #closing = new AbortController();
   #stored: KnownCluster | undefined;
   #refreshing: Promise<unknown> | undefined;
+  /** Set while a departure check is scheduled or running. */
+  #cancelDepartureCheck: (() => void) | undefined;
+  /** The addresses of departed brokers for which a probe is in flight. */
+  readonly #probing = new Set<Endpoint>();
   #rotation = 0;
   #loginFailures = 0;
 
   constructor(deps: PoolDependencies) {
     this.#deps = deps;
-    // Every connection attempt adds a listener, so disable Node's leak warning.
-    setMaxListeners(0, this.#closing.signal);
+    // A response that is forwarded to a client can also omit a broker, or list a suspect one again.
+    deps.clusterMap.onUpdate(() => this.#scheduleDepartureCheck());
   }
 
   /** Sets the addresses to try after the bootstrap addresses. */
@@ -71,6 +84,7 @@ export class UpstreamPool {
 
   /** Returns the shared connection to a broker. */
   async node(nodeId: number): Promise<UpstreamConnection> {
+    await this.#rejectIfLeft(nodeId);
     const endpoint = this.#endpointOf(nodeId);
     const connection = await endpoint.shared().catch(async (error: unknown) => {
       // Clients need the versions of a new broker, which reports them without a login.
@@ -101,10 +115,7 @@ export class UpstreamPool {
     // before 4 cannot disable auto-creation, and the first request to such an old broker must
     // succeed so that startup can report the broker as unsupported.
     const body = { topics, allowAutoTopicCreation: topics?.length === 0 };
-    const candidates = moveToEnd(
-      this.#candidates(),
-      ({ address }) => formatHostPort(address) === avoid,
-    );
+    const candidates = this.#candidates(avoid);
     const result = await this.#firstToSucceed(candidates, async (endpoint) => {
       const source = formatHostPort(endpoint.address);
       const response = await (await endpoint.shared()).request('Metadata', body);
@@ -114,7 +125,8 @@ export class UpstreamPool {
       throw new UpstreamError('rejected', `The broker at ${source} has no cluster metadata yet`);
     });
     const { brokers: nodes, controllerId, clusterId } = result.response;
-    await this.#deps.clusterMap.update({ nodes, controllerId, clusterId });
+    await this.#deps.clusterMap.update({ nodes, controllerId, clusterId, source: result.source });
+    this.#releaseDepartedBrokers();
     return result;
   }
 
@@ -133,7 +145,7 @@ export class UpstreamPool {
 
   /** Updates the versions, feature levels and health of every live broker. Never rejects. */
   probeAll(): Promise<void> {
-    this.#releaseDepartedBrokers();
+    this.#forgetUnusedAddresses();
     return this.#forEachBroker(async (nodeId, endpoint) => {
       const connection = await endpoint.shared();
       await connection.refreshVersions();
@@ -168,6 +180,7 @@ export class UpstreamPool {
 
   /** Opens a dedicated connection, which the caller must close. */
   async open(nodeId: number): Promise<UpstreamConnection> {
+    await this.#rejectIfLeft(nodeId);
     return this.#endpointOf(nodeId).openDedicated();
   }
 
@@ -193,6 +206,7 @@ export class UpstreamPool {
       return this.#firstToSucceed(this.#candidates(), open, closeConnection);
     // After a restart, stored listeners accept clients before the broker list has been fetched.
     if (this.#deps.clusterMap.node(nodeId) === undefined) await this.refresh();
+    await this.#rejectIfLeft(nodeId);
     const connection = await open(this.#endpointOf(nodeId));
     this.#versionsById.set(nodeId, connection.versions);
     return connection;
@@ -201,7 +215,8 @@ export class UpstreamPool {
   /** Aborts connection attempts and closes all connections except those opened for clients. */
   close(): void {
     this.#closing.abort();
-    for (const endpoint of this.#endpoints.values()) endpoint.closeOwnConnections();
+    this.#cancelDepartureCheck?.();
+    for (const endpoint of this.#endpoints.values()) endpoint.close();
   }
 
   #endpointOf(nodeId: number): Endpoint {
@@ -231,6 +246,7 @@ export class UpstreamPool {
       onLoginFailure: () => {
         this.#loginFailures += 1;
       },
+      onHealthChange: () => this.#scheduleDepartureCheck(),
       expectedClusterId: () =>
         clusterMap.clusterId ?? (isConfigured ? null : (this.#stored?.clusterId ?? null)),
     });
@@ -247,15 +263,30 @@ export class UpstreamPool {
     return addresses.map((address) => this.#endpointAt(address));
   }
 
-  #candidates(): readonly Endpoint[] {
-    const live = this.#liveEndpoints();
+  /** Returns the advertised addresses whose broker has left, or has moved to another address. */
+  #departedEndpoints(): readonly Endpoint[] {
+    const remaining = new Set(this.#deps.clusterMap.remainingNodes().map(formatHostPort));
+    return [...this.#endpoints].flatMap(([key, endpoint]) =>
+      endpoint.isAdvertised && !remaining.has(key) ? [endpoint] : [],
+    );
+  }
+
+  #candidates(avoid?: string): readonly Endpoint[] {
+    const { clusterMap } = this.#deps;
+    const live = clusterMap.aliveIds;
     const first = live.length === 0 ? 0 : this.#rotation++ % live.length;
+    // Only another broker can confirm an omission, so the broker that reported it is asked later.
+    const sourceIds = clusterMap.unconfirmedSourceIds();
+    const rotated = [...live.slice(first), ...live.slice(0, first)];
     const all = new Set([
-      ...live.slice(first),
-      ...live.slice(0, first),
+      ...moveToEnd(rotated, (id) => sourceIds.includes(id)).map((id) => this.#endpointOf(id)),
       ...this.#fallbackEndpoints(),
     ]);
-    return moveToEnd([...all], ({ isSuspect }) => isSuspect);
+    const byHealth = moveToEnd([...all], ({ isSuspect }) => isSuspect);
+    const preferred = moveToEnd(byHealth, ({ address }) => formatHostPort(address) === avoid);
+    // A departed broker stays a last resort, because it may be the first to return after an outage.
+    const departed = this.#departedEndpoints();
+    return moveToEnd(preferred, (endpoint) => departed.includes(endpoint));
   }
 
   async #firstToSucceed<T>(
@@ -309,16 +340,80 @@ export class UpstreamPool {
   }
 
   /**
-   * Closes the connections to unresponsive brokers that are no longer in the cluster's metadata, so
-   * that pending requests fail early and can be retried. Also forgets unused addresses.
+   * Rejects if a refresh confirms that the broker has left. An earlier result is not enough, because
+   * the broker may just have returned. If the refresh fails or is slow, the caller may connect.
    */
+  async #rejectIfLeft(nodeId: number): Promise<void> {
+    const { clusterMap, clock } = this.#deps;
+    if (!clusterMap.isOmitted(nodeId)) return;
+    const isCurrent = await withTimeout(clock, CONFIRMATION_TIMEOUT_MS, this.#checkDepartures());
+    if (isCurrent && clusterMap.hasLeft(nodeId))
+      throw new UpstreamError('unreachable', `Upstream broker ${nodeId} has left the cluster`);
+  }
+
+  /** Refreshes the broker list, and again to confirm an omission. Returns false after a failure. */
+  async #checkDepartures(): Promise<boolean> {
+    try {
+      await this.refresh();
+      if (this.#deps.clusterMap.unconfirmedSourceIds().length > 0) await this.refresh();
+      return true;
+    } catch {
+      // The monitor's poll reports an unreachable cluster.
+      return false;
+    }
+  }
+
+  #scheduleDepartureCheck(): void {
+    if (this.#cancelDepartureCheck !== undefined || !this.#expectsDeparture()) return;
+    const check = async (): Promise<void> => {
+      if (this.#expectsDeparture()) await this.#checkDepartures();
+      this.#cancelDepartureCheck = undefined;
+      this.#scheduleDepartureCheck();
+    };
+    this.#cancelDepartureCheck = this.#deps.clock.after(DEPARTURE_CHECK_MS, () => void check());
+  }
+
+  /**
+   * Whether a listed broker is suspect, or a broker in use is unlisted but has not left yet. While
+   * all listed brokers are suspect, there is no broker to ask, and only the regular polls continue.
+   */
+  #expectsDeparture(): boolean {
+    const { clusterMap } = this.#deps;
+    if (this.#closing.signal.aborted || this.brokerHealth().healthy === 0) return false;
+    const listed = new Set(clusterMap.aliveIds);
+    return clusterMap
+      .remainingNodes()
+      .some(({ nodeId }) =>
+        listed.has(nodeId) ? this.isSuspect(nodeId) : !this.#endpointOf(nodeId).isIdle,
+      );
+  }
+
+  /** Releases the unresponsive brokers that have left, so that pending requests can be retried. */
   #releaseDepartedBrokers(): void {
-    const live = new Set(this.#liveEndpoints());
-    const fallbacks = new Set(this.#fallbackEndpoints());
+    for (const endpoint of this.#departedEndpoints()) {
+      if (endpoint.isSuspect || endpoint.isIdle) endpoint.release();
+      else if (!this.#probing.has(endpoint)) void this.#probeDeparted(endpoint);
+    }
+  }
+
+  /** Checks that a departed broker still responds. It may have frozen since it was last used. */
+  async #probeDeparted(endpoint: Endpoint): Promise<void> {
+    this.#probing.add(endpoint);
+    const probe = endpoint.shared().then(async (connection) => {
+      await connection.refreshVersions();
+      return true;
+    });
+    const responds = await withTimeout(this.#deps.clock, HEDGE_DELAY_MS, probe).catch(() => false);
+    this.#probing.delete(endpoint);
+    if (responds || this.#closing.signal.aborted) return;
+    endpoint.isSuspect = true;
+    if (this.#departedEndpoints().includes(endpoint)) endpoint.release();
+  }
+
+  #forgetUnusedAddresses(): void {
+    const needed = new Set([...this.#liveEndpoints(), ...this.#fallbackEndpoints()]);
     for (const [key, endpoint] of this.#endpoints) {
-      if (live.has(endpoint)) continue;
-      if (endpoint.isAdvertised && endpoint.isSuspect) endpoint.closeAllConnections();
-      if (endpoint.isIdle && !fallbacks.has(endpoint)) this.#endpoints.delete(key);
+      if (endpoint.isIdle && !needed.has(endpoint)) this.#endpoints.delete(key);
     }
   }
 }

@@ -83,6 +83,27 @@ describe('the gateway in front of a faulty cluster', () => {
     expect((await response).brokers).to.have.length(3);
   });
 
+  it('counts a frozen broker as down only until it has left, and never as an outage', async () => {
+    await start();
+    const { gateway } = running;
+    const client = await running.client(3);
+    await client.call('Heartbeat', 4, {});
+    cluster.broker(3).hang();
+    const failure = rejectionOf(client.call('Heartbeat', 4, {}));
+    await waitFor('the suspicion', () => gateway.brokerProblems().length > 0, advancing(clock, 50));
+    expect(gateway.msSinceAnyBrokerDown()).to.equal(0);
+    const brokers = cluster.nodes().filter(({ nodeId }) => nodeId !== 3);
+    for (const { nodeId } of brokers) cluster.broker(nodeId).on('Metadata', () => ({ brokers }));
+    await clock.advance(500);
+    await failure;
+    await clock.advance(1);
+    expect(gateway.msSinceAnyBrokerDown()).to.be.above(0);
+    await rejectionOf((await running.client(3)).call('ApiVersions', 0, {}));
+    for (let step = 0; step < 400; step++) await clock.advance(100);
+    expect(gateway.msSinceAnyBrokerDown()).to.be.above(40_000);
+    expect(gateway.msSinceAllBrokersDown()).to.equal(Number.POSITIVE_INFINITY);
+  });
+
   it('names a broker that serves open connections but no new ones, until it recovers', async () => {
     await start();
     const broker = cluster.broker(3);

@@ -129,7 +129,8 @@ describe('UpstreamClient', () => {
       cluster.coordinatorId = 2;
       report([2, 3]);
       await pool.refresh();
-      await pool.probeAll();
+      expect(client.isOpen, 'after only one broker has omitted it').to.equal(true);
+      await pool.refresh();
       await deleting;
       expect(counts('DeleteGroups')).to.deep.equal([2, 1, 0]);
       expect(client.isOpen).to.equal(false);

@@ -76,7 +76,7 @@ export class StoreConnections implements Brokers {
 
   async #open(nodeId: number): Promise<UpstreamConnection> {
     const { clusterMap, pool } = this.#upstream;
-    if (!clusterMap.aliveIds.includes(nodeId)) await pool.refresh();
+    if (clusterMap.node(nodeId) === undefined) await pool.refresh();
     return pool.open(nodeId);
   }
 }
