@@ -345,7 +345,7 @@ export class UpstreamPool {
    */
   async #rejectIfLeft(nodeId: number): Promise<void> {
     const { clusterMap, clock } = this.#deps;
-    if (!clusterMap.isOmitted(nodeId)) return;
+    if (clusterMap.node(nodeId) === undefined || clusterMap.aliveIds.includes(nodeId)) return;
     const isCurrent = await withTimeout(clock, CONFIRMATION_TIMEOUT_MS, this.#checkDepartures());
     if (isCurrent && clusterMap.hasLeft(nodeId))
       throw new UpstreamError('unreachable', `Upstream broker ${nodeId} has left the cluster`);
