@@ -125,7 +125,7 @@ export function choiceOption<const Choice extends string, Default extends Choice
  *
  * `--help` prints `notes` below the options.
  *
- * @param name A subcommand of `headgate bench`, or an npm script such as `bench:compare`.
+ * @param name A subcommand of `headgate bench`, an npm script such as `bench:compare`, or a file.
  * @param run May throw the reason of `outputClosed` to end quietly once the reader has gone.
  */
 export async function runBench<O extends Options>(
@@ -232,6 +232,10 @@ function formatHelp(name: string, options: Options): string {
     return [`--${key} VALUE`, `${description}: ${expected}${defaultText}`];
   });
   const legend = formatLegend('Options:', Object.fromEntries(entries));
-  const command = /^(bench:|search$)/.test(name) ? `npm run ${name} --` : `headgate bench ${name}`;
-  return `Usage: ${command} [options]\n\n${legend}`;
+  return `Usage: ${commandOf(name)} [options]\n\n${legend}`;
+}
+
+function commandOf(name: string): string {
+  if (name.endsWith('.js')) return `node ${name}`;
+  return /^(bench:|search$)/.test(name) ? `npm run ${name} --` : `headgate bench ${name}`;
 }

@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { delimiter, join } from 'node:path';
+import { delimiter, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { projectRoot } from '../oracle.ts';
 
@@ -20,14 +20,17 @@ export function haproxySkipReason(): string | undefined {
     : 'haproxy was not found';
 }
 
-/** Runs HAProxy with the manual's configuration file, and overrides only its addresses. */
-export function startHaproxy(addresses: {
-  readonly host: string;
-  readonly ports: readonly [first: number, last: number];
-  readonly metricsPort: number;
-  readonly instanceHosts: readonly [string, string, string];
-}): Haproxy {
-  return runHaproxy('haproxy.cfg', {
+/** Runs HAProxy, by default with the manual's configuration file, and overrides only its addresses. */
+export function startHaproxy(
+  addresses: {
+    readonly host: string;
+    readonly ports: readonly [first: number, last: number];
+    readonly metricsPort: number;
+    readonly instanceHosts: readonly [string, string, string];
+  },
+  file = 'haproxy.cfg',
+): Haproxy {
+  return runHaproxy(file, {
     LISTEN_HOST: addresses.host,
     KAFKA_PORTS: addresses.ports.join('-'),
     METRICS_PORT: String(addresses.metricsPort),
@@ -37,9 +40,9 @@ export function startHaproxy(addresses: {
   });
 }
 
-/** Runs HAProxy with an example file. `variables` override its `presetenv` lines. */
+/** Runs HAProxy with an example file or an absolute path. `variables` override its `presetenv` lines. */
 export function runHaproxy(example: string, variables: Readonly<Record<string, string>>): Haproxy {
-  const file = join(projectRoot, 'docs/examples/deployment', example);
+  const file = resolve(projectRoot, 'docs/examples/deployment', example);
   const child = spawn('haproxy', ['-db', '-f', file], {
     env: { PATH, ...variables },
     stdio: ['ignore', 'ignore', 'pipe'],

@@ -24,6 +24,8 @@ export type InstanceSetOptions = {
   /** The flags of `headgate serve`, including `--upstream`. */
   readonly flags: readonly string[];
   readonly hasBalancer: boolean;
+  /** The path of a variant of the manual's HAProxy configuration. */
+  readonly balancerFile?: string;
 };
 
 /** Headgate processes that share a Kafka store. Only their addresses differ from the defaults. */
@@ -90,12 +92,15 @@ export class InstanceSet {
     const port = this.#port;
     this.#balancers.at(-1)?.stopListening();
     this.#balancers.push(
-      startHaproxy({
-        host: BALANCER_HOST,
-        ports: [port, port + PORT_OFFSETS.lastBroker],
-        metricsPort: port + PORT_OFFSETS.metrics,
-        instanceHosts: INSTANCE_HOSTS,
-      }),
+      startHaproxy(
+        {
+          host: BALANCER_HOST,
+          ports: [port, port + PORT_OFFSETS.lastBroker],
+          metricsPort: port + PORT_OFFSETS.metrics,
+          instanceHosts: INSTANCE_HOSTS,
+        },
+        this.#options.balancerFile,
+      ),
     );
   }
 
