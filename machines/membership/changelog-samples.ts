@@ -10,7 +10,7 @@
  */
 
 import type { Member } from '../model/member.ts';
-import { forEachTask, taskKey, taskKeys } from '../model/task-list.ts';
+import { forEachTask, taskKey, taskKeys, unionTasks } from '../model/task-list.ts';
 import type { TaskList } from '../model/tasks.ts';
 import { INTERVALS, isWithin } from '../model/timing.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
@@ -27,6 +27,8 @@ const SAMPLE_COUNT = 3;
 const SAMPLE_GAP_MIN_MS = 2_000;
 /** A sample without a successor after this time is outdated, and so are the samples before it. */
 const SAMPLE_AGE_MAX_MS = 5_000;
+/** The last sample may precede the end of the recovery by one check, so that its result is there in time. */
+const CONFIRMATION_LEAD_MS = 750;
 
 /**
  * Adds the latest measurement to the samples, and requests the next one when it is due. Nothing is measured
@@ -52,35 +54,50 @@ export function updateSamples(
     ),
   ];
   if (configured === undefined || heirIds.every((id) => overdueIds.has(id))) return [];
+  const tasksOf = (processIds: Iterable<string>): TaskList =>
+    statefulTasksOf(
+      [...processIds].flatMap((id) => membersOfProcess(group, id)),
+      configured,
+    );
   // A group has one measurement at a time, so this one must serve all overdue processes.
-  const members = [...new Set([...overdueIds, ...heirIds])].flatMap((id) =>
-    membersOfProcess(group, id),
-  );
-  const tasks = statefulTasksOf(members, configured);
+  const [overdueTasks, heirTasks] = [tasksOf(overdueIds), tasksOf(heirIds)];
   const isRecent = (sample: ChangelogSample | undefined, ageMs: number): boolean =>
     isWithin(ageMs, sample?.atMs, context.nowMs);
   const samples = isRecent(previous.at(-1), SAMPLE_AGE_MAX_MS) ? [...previous] : [];
-  const next = readSample(tasks, configured, context);
-  const isNext =
-    next !== undefined &&
-    isRecent(next, SAMPLE_AGE_MAX_MS) &&
-    !isWithin(SAMPLE_GAP_MIN_MS, samples.at(-1)?.atMs, next.atMs);
-  if (isNext) samples.push(next);
-  if (!isRecent(samples.at(-1), SAMPLE_GAP_MIN_MS)) measureTasks(builder, configured, tasks);
+  const next = readSample(unionTasks(overdueTasks, heirTasks), configured, context);
+  if (next !== undefined && isRecent(next, SAMPLE_AGE_MAX_MS)) {
+    // A measurement that follows the last sample too soon replaces it, so that no write goes unnoticed.
+    if (isWithin(SAMPLE_GAP_MIN_MS, samples.at(-1)?.atMs, next.atMs)) samples.pop();
+    samples.push(next);
+  }
+  const last = samples.at(-1);
+  const needsConfirmation =
+    samples.length >= SAMPLE_COUNT &&
+    isAfterRecovery(context.nowMs, builder) &&
+    !isAfterRecovery(last?.atMs, builder);
+  if (needsConfirmation || !isRecent(last, SAMPLE_GAP_MIN_MS))
+    measureTasks(builder, configured, overdueTasks, heirTasks);
   return samples.slice(-SAMPLE_COUNT);
+}
+
+/** Whether a sample of this time would show the writes of a process that has just recovered from the disturbance. */
+function isAfterRecovery(atMs: number | undefined, { transient }: SilenceView): boolean {
+  const { recoveryEndMs = Number.POSITIVE_INFINITY } = transient.silenceWatch?.period ?? {};
+  return atMs !== undefined && atMs >= recoveryEndMs - CONFIRMATION_LEAD_MS;
 }
 
 /** What the samples say about the stateful active tasks of one process. */
 type Writes = {
-  /** Whether all three samples have the end of every task. */
+  /** Whether all three samples have the end of every task, and the last one is recent enough. */
   readonly areKnown: boolean;
   /** Whether no end has changed. This and the next field cover only the tasks that all samples have. */
   readonly haveStopped: boolean;
-  /** Whether an end grew in each of the two intervals. */
+  /** Whether one task's end grew in both intervals. Two tasks could be threads that flush their caches in turn. */
   readonly areSteady: boolean;
 };
 
-export function writesOf(members: readonly Member[], { transient }: SilenceView): Writes {
+export function writesOf(members: readonly Member[], view: SilenceView): Writes {
+  const { transient } = view;
   const samples = transient.silenceWatch?.findings.evidence?.samples ?? [];
   const tasks = taskKeys(statefulTasksOf(members, transient.configured), Number.POSITIVE_INFINITY);
   const growths = tasks.flatMap((task) => {
@@ -89,10 +106,9 @@ export function writesOf(members: readonly Member[], { transient }: SilenceView)
     return { earlier: second - first, later: third - second };
   });
   return {
-    areKnown: growths.length === tasks.length,
+    areKnown: growths.length === tasks.length && isAfterRecovery(samples.at(-1)?.atMs, view),
     haveStopped: growths.every(({ earlier, later }) => earlier === 0n && later === 0n),
-    areSteady:
-      growths.some(({ earlier }) => earlier > 0n) && growths.some(({ later }) => later > 0n),
+    areSteady: growths.some(({ earlier, later }) => earlier > 0n && later > 0n),
   };
 }
 
@@ -103,16 +119,16 @@ function readSample(
   { changelogSizes }: DecisionContext,
 ): ChangelogSample | undefined {
   if (changelogSizes === undefined) return undefined;
-  const { byTopic, highWatermarks, measuredAtMs } = changelogSizes;
+  const { highWatermarks, measuredAtMs } = changelogSizes;
   const changelogs = changelogsBySubtopology(configured);
   const ends = new Map<string, bigint>();
   let isComplete = true;
   forEachTask(tasks, (subtopologyId, partition) => {
     let sum = 0n;
     for (const { name } of changelogs.get(subtopologyId) ?? []) {
-      isComplete &&= byTopic.get(name)?.has(partition) === true;
       const end = highWatermarks?.get(name)?.get(partition);
-      if (end === undefined) return;
+      isComplete &&= end !== undefined;
+      if (typeof end !== 'bigint') return;
       sum += end;
     }
     ends.set(taskKey(subtopologyId, partition), sum);

@@ -1,7 +1,7 @@
 import type { TaskEndLookup } from '../model/changelog-sizes.ts';
 import { isLagAcceptable, lagBetween, NOT_STARTED, offsetsByTask } from '../model/lag.ts';
 import { forEachTask, hasTask, selectTasks, taskKey, unionTasks } from '../model/task-list.ts';
-import type { TaskList } from '../model/tasks.ts';
+import { NO_TASKS, type TaskList } from '../model/tasks.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { subtopologiesWithOtherChangelogs } from '../topology/stale-members.ts';
@@ -52,17 +52,27 @@ export function tasksWithoutStandby(
   return selectTasks(tasks, (id, partition) => !caughtUp.has(taskKey(id, partition)));
 }
 
-/** Requests a measurement of the tasks' changelogs. The request is dropped while another is in progress. */
+/**
+ * Requests a measurement of the tasks' changelogs. The request is dropped while another is in progress.
+ *
+ * @param sampled Further tasks, of which only the high watermarks are needed.
+ */
 export function measureTasks(
   builder: DecisionBuilder,
   configured: ConfiguredTopology,
   tasks: TaskList,
+  sampled: TaskList = NO_TASKS,
 ): void {
   const query = changelogQuery(tasks, configured, builder.context.settings);
   if (query === undefined) return;
   // Each result replaces the previous one, so it must also serve the tasks that are moving.
   const moving = builder.transient.cachedRefinement?.query?.partitions ?? [];
-  const partitions = [...query.partitions, ...moving];
+  const others = changelogQuery(sampled, configured, builder.context.settings)?.partitions ?? [];
+  const partitions = [
+    ...others.map((entry) => ({ ...entry, isOnlySampled: true })),
+    ...query.partitions,
+    ...moving,
+  ];
   builder.addEffect({ type: 'measureChangelogs', query: { ...query, partitions } });
 }
 

@@ -132,6 +132,11 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
   ({ states, disturbance }) =>
     !(disturbance === undefined ? states : states.filter(isHeardSinceLoad)).every(isJavaClient) &&
     'it has a member that is not a Java client',
+  // A removal can end a thread of 4.2 (KAFKA-20321). After a load, only the other members show the version.
+  ({ states }, { transient }) =>
+    (states.some(isHeardSinceLoad) ? states : [...transient.members.values()]).some(
+      ({ heartbeatVersion }) => heartbeatVersion === 0,
+    ) && 'its client may be older than 4.4',
   // A disturbance often ends connections, so they do not outweigh the evidence of the changelogs.
   ({ states, disturbance }) =>
     disturbance === undefined &&
@@ -181,7 +186,7 @@ const TASK_RULES: readonly Rule<Holdings>[] = [
 /**
  * Returns the text of an obstacle, or false if the process's tasks may move without a standby. The group
  * must allow that, because a store without a changelog looks stateless, and a false removal would lose it.
- * The client must be of 4.4 or later, because a removal can end a thread of 4.2 (KAFKA-20321).
+ * As for a silent process, the client must be of 4.4 or later.
  */
 function requireStandby(
   text: string,

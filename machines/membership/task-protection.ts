@@ -50,7 +50,12 @@ export function examineTasks(
     withoutStandby,
     (id, partition) => typeof endOf?.(id, partition) !== 'object',
   );
-  if (endOf !== undefined && (unmeasured.length > 0 || isRemeasurementDue(context)))
+  // A failed measurement is repeated only at the regular pace.
+  const unasked = selectTasks(
+    unmeasured,
+    (id, partition) => endOf?.(id, partition) === 'unmeasured',
+  );
+  if (unasked.length > 0 || isRemeasurementDue(context))
     measureTasks(builder, configured, stateful);
   const isGone = (memberId: string): boolean => !mayInherit(builder.member(memberId).processId);
   return {

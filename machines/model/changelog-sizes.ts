@@ -9,7 +9,7 @@ export type ChangelogSizes = {
   readonly measuredAtMs: number;
   /**
    * The end offset minus the start offset, by topic and partition. This is an upper bound on the
-   * number of records. Every queried partition has an entry.
+   * number of records. Every queried partition has an entry, unless it is only sampled.
    */
   readonly byTopic: ReadonlyMap<string, ReadonlyMap<number, bigint | 'unknown'>>;
   /**
@@ -18,7 +18,7 @@ export type ChangelogSizes = {
    */
   readonly endOffsets?: ReadonlyMap<string, ReadonlyMap<number, bigint>>;
   /** Like `endOffsets`, but an open transaction does not hold these back, so they show every write. */
-  readonly highWatermarks?: ReadonlyMap<string, ReadonlyMap<number, bigint>>;
+  readonly highWatermarks?: ReadonlyMap<string, ReadonlyMap<number, bigint | 'unknown'>>;
   readonly openTransactions?: readonly OpenTransaction[];
   /** Set while the brokers have not said whose transactions are open. The list is then the previous one. */
   readonly areTransactionsPending?: true;
@@ -44,6 +44,8 @@ export type ChangelogPartition = {
   readonly partition: number;
   /** Present if the task also reads the topic as its input. */
   readonly isSource?: true;
+  /** Set if only the high watermark is needed, and neither the size nor a search for transactions. */
+  readonly isOnlySampled?: boolean;
   /** The transactional id that the task's holder has under exactly-once, if it is known. */
   readonly writer?: string;
 };

@@ -85,23 +85,26 @@ export class UpstreamChangelogs implements ChangelogsPort {
     if (this.#isClosed) return;
     const byTopic = new Map<string, Map<number, bigint | 'unknown'>>();
     const endOffsets = new Map<string, Map<number, bigint>>();
-    const highWatermarks = new Map<string, Map<number, bigint>>();
+    const highWatermarks = new Map<string, Map<number, bigint | 'unknown'>>();
     for (const entry of query.partitions) {
       const { topic, partition } = entry;
       const range = rangeOf?.(entry) ?? { reason: `no response within ${query.timeoutMs} ms` };
+      const highWatermark = 'end' in range ? range.highWatermark : 'unknown';
+      highWatermarks.set(
+        topic,
+        (highWatermarks.get(topic) ?? new Map()).set(partition, highWatermark),
+      );
+      if (entry.isOnlySampled) continue;
       const size = 'end' in range ? range.end - range.start : 'unknown';
       byTopic.set(topic, (byTopic.get(topic) ?? new Map()).set(partition, size));
-      if ('end' in range) {
+      if ('end' in range)
         endOffsets.set(topic, (endOffsets.get(topic) ?? new Map()).set(partition, range.end));
-        highWatermarks.set(
-          topic,
-          (highWatermarks.get(topic) ?? new Map()).set(partition, range.highWatermark),
-        );
-      } else this.#log.warn({ groupId, ...entry, ...range }, UNKNOWN_SIZE);
+      else this.#log.warn({ groupId, ...entry, ...range }, UNKNOWN_SIZE);
     }
     const sizes = { measuredAtMs, byTopic, endOffsets, highWatermarks };
     const openTransactions = this.sizesOf(groupId).openTransactions ?? [];
-    const search = this.#findTransactions(openTransactions, query.partitions, rangeOf);
+    const searched = query.partitions.filter(({ isOnlySampled }) => !isOnlySampled);
+    const search = this.#findTransactions(openTransactions, searched, rangeOf);
     if ((await withTimeout(clock, TRANSACTIONS_WAIT_MS, search)) === undefined)
       this.#publish(groupId, query, { ...sizes, openTransactions, areTransactionsPending: true });
     this.#publish(groupId, query, { ...sizes, openTransactions: await search });

@@ -36,11 +36,11 @@ async function startWriting(options: Options = {}, memberIds = ['a1', 'b1', 'c1'
     cluster,
     ownerOf,
     writeIntervalsMs,
-    /** Freezes `a` together with a broker, which the cluster replaces after 8 s. */
-    async loseZone() {
+    /** Freezes `a` together with a broker, which the cluster replaces after a while. */
+    async loseZone(outageMs = 8_000) {
       await freeze(group, ...memberIds.filter((id) => id[0] === 'a'));
       cluster.isBrokerDown = true;
-      await group.run(8_000);
+      await group.run(outageMs);
       cluster.isBrokerDown = false;
     },
     async reload() {
@@ -186,6 +186,42 @@ describe('a process that has not been heard since a disturbance', () => {
         prepare(group);
         await group.loseZone();
         await group.expectStay(reason);
+      });
+    }
+
+    it('if the threads of its heir flush their caches in turn', async () => {
+      const group = await startWriting({}, ['a1', 'b1', 'b2', 'b3']);
+      const { changelogs, clock, ownerOf } = group;
+      changelogs.writtenTo = (partition) => {
+        const [process, thread] = ownerOf(partition);
+        return process === 'a'
+          ? 0
+          : Math.floor((clock.monotonicMs() + 2_000 * Number(thread)) / 6_000);
+      };
+      await group.loseZone();
+      await group.expectStay(HEIRS_IDLE);
+    });
+
+    for (const leadMs of [0, 500, 1_000, 1_500]) {
+      for (const isHung of [false, true]) {
+        it(`if it writes again ${isHung ? 'unmeasured' : 'just before the deadline'}, in an outage of ${8_000 + leadMs} ms`, async () => {
+          const group = await startWriting();
+          await group.loseZone(8_000 + leadMs);
+          await group.run(2_500);
+          group.writeIntervalsMs.set('a1', 500);
+          group.changelogs.isHung = isHung;
+          await group.expectStay(isHung ? UNMEASURED : 'it still writes its changelogs');
+        });
+      }
+    }
+
+    for (const isLoaded of [false, true]) {
+      it(`if the clients are older than 4.4${isLoaded ? ', after a load' : ''}`, async () => {
+        const group = await startWriting();
+        group.apiVersion = 0;
+        await group.loseZone();
+        if (isLoaded) await group.reload();
+        await group.expectStay('its client may be older than 4.4');
       });
     }
 

@@ -76,12 +76,18 @@ describe('a group that requires no standby for a takeover', () => {
     it(`keeps a client before 4.4 with ${kind} tasks`, async () => {
       const group = await startWithoutStandbys({ topology });
       group.apiVersion = 0;
-      await freeze(group, 'a1');
+      await group.heartbeat('a1');
       const reason =
         topology === STATELESS
           ? 'its active tasks are all stateless'
           : `task ${group.activeTasks('a1')[0]} has no caught-up standby`;
-      await expectStay(group, `${reason}, and its client may be older than 4.4`);
+      await group.close('a1');
+      await group.run(22_000);
+      expect(group.removals()).to.deep.equal([]);
+      expect(group.refusals()).to.deep.equal([
+        'Process a is overdue but stays, because its client may be older than 4.4',
+        `Process a has disconnected but stays, because ${reason}, and its client may be older than 4.4`,
+      ]);
     });
   }
 
@@ -91,10 +97,12 @@ describe('a group that requires no standby for a takeover', () => {
   ] as const) {
     it(`keeps a whole process while one of its tasks ${title}`, async () => {
       const group = await startWithoutStandbys({}, ['a1', 'a2', 'b1', 'c1']);
+      const { queries } = group.changelogs;
       const task = group.activeTasks('a2').at(-1);
       group.changelogs.sizeOf = (partition) => (`0_${partition}` === task ? size : 1n);
       await freeze(group, 'a1', 'a2');
       await expectStay(group, `task ${task} has no caught-up standby, and ${reason}`);
+      expect(group.changelogs.queries - queries).to.be.at.most(11);
       group.changelogs.sizeOf = () => 10_000n;
       await group.run(3_000);
       expect(group.removals()).to.deep.equal([['a1 silent', 'a2 silent']]);

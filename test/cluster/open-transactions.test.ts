@@ -175,6 +175,18 @@ describe('the open transactions of a measured changelog', () => {
     expect(await measure()).to.deep.equal(first);
   });
 
+  it('are not searched for in a partition that is only sampled', async () => {
+    log.open.set(STRANGER, 100n);
+    const { changelogs } = fixture.running.gateway;
+    const partitions = [{ topic: 'log', partition: 0, isOnlySampled: true }];
+    changelogs.measure('g', { partitions, timeoutMs: 2_000, ttlMs: 30_000 });
+    const ends = await waitFor('the result', () => changelogs.sizesOf('g').highWatermarks);
+    expect(Number(ends.get('log')?.get(0))).to.be.above(100);
+    const { byTopic, openTransactions } = changelogs.sizesOf('g');
+    expect([byTopic.size, openTransactions]).to.deep.equal([0, []]);
+    expect(broker().requests('DescribeProducers')).to.deep.equal([]);
+  });
+
   it('are none in a source topic, which is restored only up to the committed offset', async () => {
     log.open.set(STRANGER, 100n);
     const partitions = [{ partitionIndex: 0, committedOffset: 50n }];

@@ -36,7 +36,10 @@ export class FakeChangelogs implements ChangelogsPort {
       byTopic: byTopic(sizes),
       endOffsets: byTopic(ends),
       highWatermarks: byTopic(
-        ends.map(([index, end]) => [index, end + BigInt(this.writtenTo(index))] as const),
+        [...sizes].map(
+          ([index, end]) =>
+            [index, end === 'unknown' ? end : end + BigInt(this.writtenTo(index))] as const,
+        ),
       ),
     };
     this.#clock.after(LATENCY_MS, () => {
