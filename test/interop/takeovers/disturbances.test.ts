@@ -12,7 +12,6 @@ import {
   type GroupKind,
   inEach,
   prepareTakeovers,
-  TAKEOVER_CONFIGS,
   TAKEOVER_TIMEOUT_MS,
   WatchedGroup,
   withoutRemoval,
@@ -22,15 +21,24 @@ const BROKER_IDS = [1, 2, 3];
 /** A request quota throttles for at most one window, which here exceeds the takeover timeout. */
 const BROKER_SETTINGS = { 'quota.window.size.seconds': 6 };
 const AT_LEAST_ONCE = { config: { 'commit.interval.ms': 1_000 } };
+const STATELESS = {
+  name: 'stateless',
+  lacksStandbys: true,
+  options: { ...AT_LEAST_ONCE, shape: 'stateless' },
+} as const;
 const KINDS: readonly GroupKind[] = (
   [
     { mode: 'gateway', name: 'alos', isStatic: true, options: AT_LEAST_ONCE },
     { mode: 'gateway', name: 'eos', isStatic: false, options: EOS },
     { mode: 'direct', name: 'alos', isStatic: false, options: AT_LEAST_ONCE },
     { mode: 'direct', name: 'eos', isStatic: true, options: EOS },
+    { mode: 'gateway', isStatic: false, ...STATELESS },
+    { mode: 'direct', isStatic: true, ...STATELESS },
   ] as const
 ).map((kind) => ({ ...kind, survivors: ['b', 'c'], options: { ...kind.options, ...SLOW_FEED } }));
 
+/** The changelogs are evidence only for an instance that has reached the cluster for this long. */
+const SESSION_TIMEOUT_MS = 45_000;
 const CUT_OFF_MS = 15_000;
 const LATE_RETURN_MS = 7_000;
 const HELD_COMMIT_MS = 9_000;
@@ -55,23 +63,26 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
   /** Runs process `a` of each group, as a user of its own. */
   let jvm: Cluster;
   let startedAtMs = 0;
+  let instanceStartedAtMs = 0;
 
   before(async function () {
     requireKafka(this);
     requireTools(this, 'haproxy');
     await site.start({ brokerCount: 3, hosts: INSTANCE_HOSTS, brokerSettings: BROKER_SETTINGS });
+    instanceStartedAtMs = Date.now();
     jvm = site.startJvm('bob');
     groups = KINDS.map((kind) => new WatchedGroup(site, kind));
     await inEach(groups, async (group) => {
-      await group.configure(TAKEOVER_CONFIGS);
+      await group.enableTakeovers();
       await group.run(jvm);
       await group.caughtUp();
       await group.processes();
     });
   });
 
-  beforeEach(() => {
+  beforeEach(async () => {
     startedAtMs = Date.now();
+    await instancesTrustChangelogs();
   });
 
   afterEach(async function () {
@@ -114,6 +125,15 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
 
   async function owner(): Promise<string> {
     return (await site.instances.locate(groups[0]?.id ?? '')).owner;
+  }
+
+  /** Waits until every instance has run for so long that it would trust the changelogs. */
+  function instancesTrustChangelogs(): Promise<void> {
+    return sleep(Math.max(0, instanceStartedAtMs + SESSION_TIMEOUT_MS - Date.now()));
+  }
+
+  function statefulGroups(): readonly WatchedGroup[] {
+    return groups.filter(({ kind }) => kind.name !== STATELESS.name);
   }
 
   async function restartBalancer(downMs: number): Promise<void> {
@@ -188,14 +208,18 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
       await site.instances.stop(host, 'SIGKILL');
       await site.instances.settled();
       await site.instances.start(host);
+      instanceStartedAtMs = Date.now();
       await site.instances.settled();
     });
   });
 
   it('lose no member in a rolling restart of Headgate', async () => {
+    // The owner goes first, so that the groups move to an instance that trusts the changelogs.
+    const hosts = new Set([await owner(), ...INSTANCE_HOSTS]);
     await survive(async () => {
-      for (const host of INSTANCE_HOSTS) {
+      for (const host of hosts) {
         await site.instances.restart(host);
+        instanceStartedAtMs = Date.now();
         await site.instances.settled();
       }
     });
@@ -222,7 +246,7 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
     }
     const [silent] = await survive(async () => {
       // A throttled fetch returns nothing, so each thread holds a record to write and commit.
-      await inEach(groups, async ({ victim }) => {
+      await inEach(statefulGroups(), async ({ victim }) => {
         await victim.update('a', { blocked: 'processor' });
         await jvm.client.waitFor('a record', () => victim.events('blocked').length > 0);
       });
@@ -233,7 +257,7 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
       await alterQuota('--delete-config', 'request_percentage');
     }).finally(() => tools.close());
     expect(silent).to.deep.equal(['a']);
-    for (const { id, victim } of groups) {
+    for (const { id, victim } of statefulGroups()) {
       const metrics = await victim.metrics('a', 'producer-metrics');
       expect(metrics['produce-throttle-time-max'], id).to.be.above(TAKEOVER_TIMEOUT_MS);
     }
@@ -241,7 +265,7 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
 
   it('lose no member while they work off a backlog, and have written exact output throughout', async () => {
     await survive(async () => {
-      await inEach(groups, async (group) => {
+      await inEach(statefulGroups(), async (group) => {
         await group.update({ blocked: 'processor' });
         const records = { count: BACKLOG_RECORDS, keyPrefix: 'backlog', now: true };
         await site.driver.client.call('produce', { topic: group.app.input, ...records });
@@ -249,7 +273,7 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
       });
       await inEach(groups, (group) => group.update({ blocked: '' }));
       await sleep(SLOW_PHASE_MS);
-      await inEach(groups, async (group) => {
+      await inEach(statefulGroups(), async (group) => {
         await group.victim.update('a', { slowMs: 0 });
         await group.app.expectExactOutput();
         await group.feed();

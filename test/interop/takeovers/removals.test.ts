@@ -11,6 +11,7 @@ import {
   RETURNS_RELEASE,
   releasedBuild,
   skipWithoutRelease,
+  TAKEOVER_RELEASE,
 } from '../../support/released-build.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { type Mode, Site } from './site.ts';
@@ -31,6 +32,8 @@ const SHORT_FREEZE_MS = 6_000;
 const COMMIT_INTERVAL_MS = 3_000;
 const COMMIT_MARGIN_MS = 300;
 const SESSION_TIMEOUT_MS = 45_000;
+/** This covers the heartbeat interval of 5 s that the release has set, and a takeover timeout. */
+const UPGRADE_AFTERMATH_MS = 10_000;
 const LATE_TOPIC_MS = 8_000;
 
 extendedSuite('takeovers from real applications', function () {
@@ -65,6 +68,15 @@ extendedSuite('takeovers from real applications', function () {
     const handler = mode === 'gateway' && { onError: 'thread' };
     const options = { config: { ...EXACTLY_ONCE, ...timeout, ...config }, ...handler };
     return new WatchedGroup(site, { mode, name, isStatic, survivors: ['b'], options });
+  }
+
+  async function replaceInstances(start: (host: string) => Promise<void>): Promise<void> {
+    const { instances } = site;
+    for (const host of HOSTS) {
+      expect(await instances.stop(host, 'SIGTERM')).to.equal(0);
+      await start(host);
+      await instances.settled();
+    }
   }
 
   async function stopGroups(): Promise<void> {
@@ -147,13 +159,6 @@ extendedSuite('takeovers from real applications', function () {
       skipWithoutRelease(this, RETURNS_RELEASE);
       await releasedBuild(RETURNS_RELEASE);
       const { instances } = site;
-      async function replaceInstances(start: (host: string) => Promise<void>): Promise<void> {
-        for (const host of HOSTS) {
-          expect(await instances.stop(host, 'SIGTERM')).to.equal(0);
-          await start(host);
-          await instances.settled();
-        }
-      }
       await withoutRemoval(groups, async () => {
         await replaceInstances((host) => instances.startReleased(RETURNS_RELEASE, host));
         await inEach(groups, (group) => group.processes());
@@ -163,6 +168,49 @@ extendedSuite('takeovers from real applications', function () {
         await replaceInstances((host) => instances.start(host));
       });
       await freezeAndResume();
+    });
+  });
+
+  describe('with small state and no standby', () => {
+    before(async () => {
+      jvm = site.startJvm('bob');
+      groups = MODES.map(
+        (mode) =>
+          new WatchedGroup(site, { ...groupOf(mode, 'small', false).kind, lacksStandbys: true }),
+      );
+      await inEach(groups, async (group) => {
+        await group.enableTakeovers();
+        await group.run(jvm);
+        await group.caughtUp();
+        await group.processes();
+      });
+    });
+
+    after(stopGroups);
+
+    it('lose no member in a rollback to 0.6.0 and the next upgrade', async function () {
+      skipWithoutRelease(this, TAKEOVER_RELEASE);
+      await releasedBuild(TAKEOVER_RELEASE);
+      await withoutRemoval(groups, async () => {
+        await replaceInstances((host) => site.instances.startReleased(TAKEOVER_RELEASE, host));
+        await inEach(groups, (group) => group.processes());
+        await replaceInstances((host) => site.instances.start(host));
+        await sleep(UPGRADE_AFTERMATH_MS);
+      });
+    });
+
+    it('replace a frozen process, let it rejoin, and write exact output', async () => {
+      const expectTakeovers = await prepareTakeovers(groups);
+      jvm.client.signal('SIGSTOP');
+      await expectTakeovers(Date.now());
+      await inEach(groups, (group) => group.processes());
+      jvm.client.signal('SIGCONT');
+      await inEach(groups, async (group) => {
+        await group.caughtUp();
+        await group.processes();
+        await group.app.expectExactOutput();
+        group.expectOnlyDeathsOfRemovedThreads();
+      });
     });
   });
 

@@ -19,6 +19,10 @@ export const TAKEOVER_CONFIGS = {
   'streams.num.standby.replicas': 1,
   'streams.takeover.timeout.ms': TAKEOVER_TIMEOUT_MS,
 };
+export const NO_STANDBY_CONFIGS = {
+  'streams.takeover.timeout.ms': TAKEOVER_TIMEOUT_MS,
+  'streams.takeover.standby.required': false,
+};
 /** The flags of `headgate serve` that give every group those configs. */
 export const TAKEOVER_FLAGS = Object.entries(TAKEOVER_CONFIGS).flatMap(([name, value]) => [
   '--set',
@@ -36,13 +40,15 @@ export type GroupKind = {
   readonly mode: Mode;
   readonly name: string;
   readonly isStatic: boolean;
+  /** Set if the group has `NO_STANDBY_CONFIGS`. */
+  readonly lacksStandbys?: true;
   /** The processes beside `a`. */
   readonly survivors: readonly string[];
   readonly options: Options;
 };
 type Line = { readonly atMs: number; readonly text: string };
 
-/** A counting application with one task for each process. Process `a` runs in a JVM that can fail. */
+/** An application, by default a counting one, with one task for each process. Process `a` runs in a JVM that can fail. */
 export class WatchedGroup {
   readonly id: string;
   readonly kind: GroupKind;
@@ -71,6 +77,10 @@ export class WatchedGroup {
 
   get victim(): DirectApplication {
     return this.#victim ?? expect.fail(`${this.id}-a has not started`);
+  }
+
+  enableTakeovers(): Promise<void> {
+    return this.configure(this.kind.lacksStandbys ? NO_STANDBY_CONFIGS : TAKEOVER_CONFIGS);
   }
 
   async configure(set: object): Promise<void> {
@@ -124,8 +134,12 @@ export class WatchedGroup {
     );
   }
 
-  /** Waits until each task has a standby that has reported an acceptable lag, and so could take over. */
+  /**
+   * Waits until each task has a standby that has reported an acceptable lag, and so could take over.
+   * A group without standbys only has to be balanced.
+   */
   caughtUp(): Promise<GroupStateResponse> {
+    if (this.kind.lacksStandbys) return this.balanced(0);
     let details = '';
     const poll = async () => {
       const group = await this.balanced(this.names.length);
