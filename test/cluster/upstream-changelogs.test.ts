@@ -61,6 +61,24 @@ describe('UpstreamChangelogs', () => {
     expect(requests().map(({ isolationLevel }) => isolationLevel)).to.deep.equal([1, 0, 1]);
   });
 
+  it('publishes the high watermark beyond an open transaction', async () => {
+    fixture.cluster.broker(1).on('DescribeProducers', () => ({ topics: [] }));
+    fixture.cluster.broker(1).on('ListOffsets', ({ isolationLevel }) => ({
+      topics: [
+        {
+          name: 'log',
+          partitions: [{ partitionIndex: 0, offset: isolationLevel === 1 ? 5n : 9n }],
+        },
+      ],
+    }));
+    await measure(0);
+    const { endOffsets, highWatermarks } = latest();
+    expect([endOffsets, highWatermarks].map((ends) => ends?.get('log')?.get(0))).to.deep.equal([
+      5n,
+      9n,
+    ]);
+  });
+
   it('ends a source topic at the committed offset, also if retention has passed it', async () => {
     const log = [{ offset: 20_000n }, { offset: 90_000n }] as const;
     respondWith(log, log, log, log);

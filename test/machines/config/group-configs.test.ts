@@ -211,6 +211,20 @@ describe('resolveGroupSettings()', () => {
         [0, 5_000],
       ],
     ] as const;
+    it('ignores optional standbys in the kafka profile', () => {
+      const overrides = {
+        'streams.takeover.timeout.ms': '4000',
+        'streams.takeover.standby.required': 'false',
+      };
+      expect(resolve(overrides, server).settings).to.include({
+        takeoverTimeoutMs: 4_000,
+        isStandbyOptional: true,
+      });
+      expect(resolve(overrides, { ...server, allowsTakeovers: false }).settings).to.deep.equal(
+        defaults,
+      );
+    });
+
     for (const [title, overrides, broker, expected] of cases) {
       it(title, () => {
         const { settings, warnings } = resolve(
