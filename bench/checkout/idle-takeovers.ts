@@ -1,7 +1,7 @@
 /**
  * Measures what the takeover timeout costs in idle groups, beyond their heartbeats. Two servers run
- * side by side and get the same heartbeats, and only one of them has the timeout.
- * Usage: node dist/bench/checkout/idle-takeovers.js
+ * side by side and get the same heartbeats, and only one of them has the timeout and optional standbys.
+ * Usage: node dist/bench/checkout/idle-takeovers.js [GROUPS, a multiple of 100]
  */
 
 import type { ChildProcess } from 'node:child_process';
@@ -11,8 +11,9 @@ import type { HostPort } from '../../src/lib/host-port.ts';
 import { LoadClient, SOURCE_TOPIC } from '../lib/load-client.ts';
 import { quantile } from '../lib/quantile.ts';
 import { readCpuSeconds, withServer } from '../lib/server-process.ts';
+import { enableTakeovers } from './enable-takeovers.ts';
 
-const GROUPS = 1_000;
+const GROUPS = Number(process.argv[2] ?? 1_000);
 const PROCESSES = 3;
 const INTERVAL_MS = 1_000;
 /** The heartbeats of one interval are spread over this many bursts. */
@@ -66,7 +67,8 @@ async function compare(arms: readonly Arm[]): Promise<void> {
 }
 
 await withServer(SETTINGS, (...plain) =>
-  withServer([...SETTINGS, 'group.streams.takeover.timeout.ms=4000'], async (...timed) =>
-    compare([await startArm(...plain), await startArm(...timed)]),
-  ),
+  withServer(SETTINGS, async (server, address) => {
+    await enableTakeovers(address, GROUPS);
+    await compare([await startArm(...plain), await startArm(server, address)]);
+  }),
 );
