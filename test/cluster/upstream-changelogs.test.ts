@@ -71,7 +71,13 @@ describe('UpstreamChangelogs', () => {
         },
       ],
     }));
-    await measure(0);
+    const query = { partitions: [{ topic: 'log', partition: 0 }], timeoutMs: 9_000, ttlMs: 9_000 };
+    fixture.running.gateway.changelogs.measure('g', query);
+    // The result waits for the search for the transaction's owner, which needs the clock.
+    await waitFor('the sizes', async () => {
+      await fixture.clock.advance(20);
+      return latest().byTopic.get('log');
+    });
     const { endOffsets, highWatermarks } = latest();
     expect([endOffsets, highWatermarks].map((ends) => ends?.get('log')?.get(0))).to.deep.equal([
       5n,
