@@ -28,6 +28,7 @@ const RUNS: readonly (readonly [Family, number, readonly (keyof Result['coverage
   ['outages', 14, ['handovers', 'drainHandovers', 'safeProcesses']],
   ['takeovers', 6, ['exemptions']],
   ['departures', 3, ['handovers']],
+  ['zones', 12, ['takeoversAfterDisturbance']],
 ];
 
 /** Each budget is the count that the test printed when it was set, plus a quarter. */
@@ -56,6 +57,7 @@ const EXCUSE_BUDGETS: Record<Family, Excuses> = {
     takeoverTimeout: 3,
   },
   departures: {},
+  zones: { memberDown: 20, removedMemberRuns: 25, takeoverTimeout: 29 },
 };
 
 /** The budgets for missing standbys, which are set in the same way. */
@@ -68,6 +70,7 @@ const STANDBY_BUDGETS: Partial<Record<Family, Excuses>> = {
   outages: { memberDown: 89 },
   takeovers: { memberDown: 32 },
   departures: { memberDown: 15 },
+  zones: { memberDown: 57 },
 };
 
 describe('placement model', () => {
@@ -181,6 +184,11 @@ describe('placement model', () => {
     it('counts standbyWait for each task that lacks a standby after a host has failed', () => {
       const excuses = { standbyWait: 3 };
       expect(outcomeOf('hostFailure', 0)).to.deep.equal({ takeovers: 1, exemptions: 0, excuses });
+    });
+
+    it('takes over small tasks without a standby', () => {
+      const { coverage } = simulateOrThrow(generateScenario('zones', 12));
+      expect(coverage.takeoversWithoutStandby).to.equal(2);
     });
 
     for (const kind of DISTURBANCES) {

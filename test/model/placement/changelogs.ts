@@ -69,6 +69,6 @@ export class Changelogs {
       byTopic.get(topic)?.set(partition, BigInt(end + backlog - start));
       endOffsets.get(topic)?.set(partition, BigInt(end + backlog));
     }
-    return { measuredAtMs, byTopic, endOffsets };
+    return { measuredAtMs, byTopic, endOffsets, highWatermarks: endOffsets };
   }
 }

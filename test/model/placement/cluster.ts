@@ -145,6 +145,7 @@ export class Cluster {
       assignorName: assignor === 'random' ? 'balanced' : assignor,
       assignorSelected: true,
       ...(takeoverTimeoutMs && { takeoverTimeoutMs, heartbeatIntervalMs: TAKEOVER_INTERVAL_MS }),
+      ...(scenario.isStandbyOptional && { isStandbyOptional: true }),
     };
     coordinator.coordinatorSettings = {
       ...COORDINATOR_SETTINGS,
@@ -446,6 +447,8 @@ export class Cluster {
     return {
       ...this.#reachability,
       msSinceAnyBrokerDown: msSince('brokerOutage'),
+      // All instances have run from the start, and the brokers never fail together.
+      clusterReachedForMs: this.nowMs,
       findDisturbance: (periodMs) =>
         Math.min(msSince('slowRequest'), msSince('throttledRequest')) <= periodMs
           ? 'a request was delayed'
@@ -466,12 +469,14 @@ export class Cluster {
   }
 
   /** What a removed member writes is fenced. */
-  #process({ tasks, memberId, isDelayed }: StreamThread): void {
+  #process(thread: StreamThread): void {
+    const { tasks, memberId, isDelayed } = thread;
     if (isDelayed || this.group?.members.has(memberId) !== true) return;
     for (const [task, { runningSinceMs, positions }] of tasks) {
       if (runningSinceMs === undefined) continue;
       const written = ((this.scenario.changelogs[task]?.recordsPerSecond ?? 0) * TICK_MS) / 1000;
       this.changelogs.append(task, written, positions);
+      if (written > 0) thread.wroteAtMs = this.nowMs;
     }
   }
 

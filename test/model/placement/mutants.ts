@@ -212,6 +212,28 @@ export const MUTANTS: readonly Mutant[] = [
     expectedFailure: /was removed although task .* has no caught-up standby/,
   },
   {
+    rule: 'the exemption of a silent process that still writes',
+    edit: ['membership/takeover-obstacles', '!writesOf(members, view).haveStopped', 'false'],
+    start: ['takeovers', 1],
+    overrides: {
+      ...takeoverAfter('load', 0),
+      events: [
+        // This event only lets the coordinator's first session timeout pass.
+        { kind: 'undo', choice: 0, downtimeMs: 0, gapMs: 45_000 },
+        { kind: 'isolate', choice: 0, downtimeMs: 30_000, gapMs: 0 },
+        { kind: 'load', choice: 0, downtimeMs: 0, gapMs: 'untilSettled' },
+      ],
+    },
+    expectedFailure: /was removed although .* it still writes/,
+  },
+  {
+    rule: 'the limit on the size of a task that is taken over without a standby',
+    edit: ['membership/task-protection', "=== 'small'", '!== null'],
+    start: ['zones', 2],
+    overrides: { ...takeoverAfter('freeze', 14_000), standbys: 0 },
+    expectedFailure: /was removed although task .* has no caught-up standby/,
+  },
+  {
     rule: 'the deferral of new standbys while a process may return',
     edit: ['warmup/defer-replicas', 'reduced.size === 0', 'true'],
     start: ['takeovers', 1],

@@ -91,7 +91,8 @@ export class PlacementChecker {
     const wasDraining = this.#draining;
     this.#draining = drainingProcesses(group, coordinator.behaviour);
     this.#noteLosses();
-    if (scenario.takeoverTimeoutMs !== undefined) this.#noteWait(group, wasDraining);
+    if (scenario.takeoverTimeoutMs !== undefined && scenario.standbys > 0)
+      this.#noteWait(group, wasDraining);
     this.#checkSafeProcesses();
     this.#noteTargets();
     // The goals tolerate a whole handover, so they need no check in every tick.

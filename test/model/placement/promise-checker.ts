@@ -41,6 +41,8 @@ export class PromiseChecker {
     drainHandovers: 0,
     threadMoves: 0,
     takeovers: 0,
+    takeoversAfterDisturbance: 0,
+    takeoversWithoutStandby: 0,
     exemptions: 0,
   };
   readonly excuses: Excuses = {};

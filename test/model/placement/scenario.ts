@@ -13,6 +13,7 @@ import { Chance } from '../../differential/chance.ts';
  * - `outages`: hosts fail, processes freeze and messages are lost or late, also during drains.
  * - `takeovers`: with a takeover timeout, processes fall silent or are slow, also across disturbances.
  * - `departures`: as `faults` and `threads`, with a takeover timeout.
+ * - `zones`: as `takeovers`, but standbys are optional, more tasks are small, and zones are lost.
  * - `rules`: as `faults`, with placement rules turned off. Only convergence and refinements are checked.
  */
 export const FAMILIES = [
@@ -26,6 +27,7 @@ export const FAMILIES = [
   'outages',
   'takeovers',
   'departures',
+  'zones',
   'rules',
 ] as const;
 export type Family = (typeof FAMILIES)[number];
@@ -62,6 +64,8 @@ export type EventKind =
   | 'hostFailureAndRestart'
   /** A process neither works nor sends heartbeats for the downtime. */
   | 'freeze'
+  /** As `freeze`, but 14 s longer, and the coordinator or a broker fails at the same time. */
+  | 'zoneLoss'
   /** For a minute, the heartbeats of a process are late, but within the takeover timeout. */
   | 'slowHeartbeats'
   /** A process keeps working, but does not reach the coordinator for the downtime. */
@@ -111,6 +115,7 @@ export type Scenario = {
   readonly hasSlowRuns: boolean;
   readonly standbys: number;
   readonly takeoverTimeoutMs?: number;
+  readonly isStandbyOptional?: true;
   readonly processes: number;
   readonly threads: number;
   /** The stores of each stateful task. */
@@ -156,6 +161,10 @@ const EVENT_KINDS: Readonly<Record<Family, readonly EventKind[]>> = {
     ...(['hostFailure', 'hostFailureAndRestart', 'crashAndRestart', 'flakyNetwork'] as const),
     ...(['add', 'retire', 'restart'] as const),
   ],
+  zones: [
+    ...(['zoneLoss', 'zoneLoss', 'zoneLoss', 'freeze', 'freeze', 'freeze', 'isolate'] as const),
+    ...(['load', 'networkOutage', 'hostFailureAndRestart', 'add', 'restart'] as const),
+  ],
   departures: [...FAULTS, 'restart', 'stop', 'freeze', 'removeThread', 'replaceThread'],
 };
 
@@ -192,15 +201,16 @@ export function generateScenario(family: Family, seed: number): Scenario {
 export function generateSimpleScenario(family: Family, seed: number): Scenario {
   const random = new Chance(seed);
   const isCalm = family === 'planned' || family === 'restarts' || family === 'threads';
-  const hasTakeovers = family === 'takeovers' || family === 'departures';
+  const hasTakeovers = family === 'takeovers' || family === 'departures' || family === 'zones';
   const downtimesMs = hasTakeovers
     ? [500, 2500, 5000, 14_000, 70_000]
     : [500, 8000, 30_000, 70_000];
-  const isIdle = random.between(0, 3) === 0;
+  const lacksStandbys = family === 'zones' && seed % 2 === 0;
+  const isIdle = random.between(0, family === 'zones' ? 9 : 3) === 0;
   const changelog = (): Changelog => {
-    const isSmall = family !== 'restarts' && random.between(0, 7) === 0;
+    const isSmall = family !== 'restarts' && random.between(0, 7) < (lacksStandbys ? 6 : 1);
     if (isSmall) return { records: random.pick([0, 500]), recordsPerSecond: 0 };
-    const recordsPerSecond = isIdle ? 0 : random.pick([0, 4, 20, 20]);
+    const recordsPerSecond = isIdle ? 0 : random.pick([family === 'zones' ? 4 : 0, 4, 20, 20]);
     // Shorter restorations make up for the cost of five times as many heartbeats.
     return { records: random.between(150, 300) * (hasTakeovers ? 300 : 1000), recordsPerSecond };
   };
@@ -233,6 +243,19 @@ export function generateSimpleScenario(family: Family, seed: number): Scenario {
       standbys: random.pick([1, 1, 2]),
       isStatic: random.percent(50),
     }),
+    ...(family === 'zones' && {
+      isStandbyOptional: true,
+      isGateway: random.percent(90),
+      processes: random.between(3, 4),
+      threads: random.pick([1, 1, 2]),
+      // Most failures must not overlap, or most processes would be silent.
+      events: Array.from({ length: 6 }, () => ({
+        ...event(),
+        downtimeMs: random.pick([5000, 14_000]),
+        ...(random.percent(75) && { gapMs: 'untilSettled' as const }),
+      })),
+    }),
+    ...(lacksStandbys && { standbys: 0 }),
   };
 }
 

@@ -143,6 +143,10 @@ class Operator {
       case 'freeze':
         process.frozenUntilMs = nowMs + downtimeMs;
         return;
+      case 'zoneLoss':
+        process.frozenUntilMs = nowMs + 14_000 + downtimeMs;
+        cluster.disturb(choice < 30 ? 'load' : 'brokerOutage', process, 0);
+        return;
       case 'isolate':
         process.isolatedUntilMs = nowMs + downtimeMs;
         return;

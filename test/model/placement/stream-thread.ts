@@ -96,6 +96,8 @@ export class StreamThread {
   /** When the coordinator last got a request that the thread waited for, and the silence before it. */
   heardAtMs = 0;
   lastSilenceMs = 0;
+  /** When the thread last wrote to a changelog. */
+  wroteAtMs = 0;
   /** When any request last arrived, even a late one. */
   arrivedAtMs = 0;
   /** When the coordinator last accepted a heartbeat, and on which connection. */

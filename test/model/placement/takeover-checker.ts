@@ -1,6 +1,12 @@
 import { type Cluster, TAKEOVER_INTERVAL_MS } from './cluster.ts';
 import type { PromiseChecker } from './promise-checker.ts';
-import { STALE_LAG, type StreamThread, statefulTasks, TICK_MS } from './stream-thread.ts';
+import {
+  ACCEPTABLE_LAG,
+  STALE_LAG,
+  type StreamThread,
+  statefulTasks,
+  TICK_MS,
+} from './stream-thread.ts';
 
 const OVERDUE_MS = 2 * TAKEOVER_INTERVAL_MS;
 const CHECK_INTERVAL_MS = 500;
@@ -8,6 +14,8 @@ const CHECK_INTERVAL_MS = 500;
 const AFTERMATH_MS = 2000;
 /** The time in which the heirs are asked for their offsets and report them, and a check sees those. */
 const EVIDENCE_MS = 3000;
+/** Three measurements of the changelogs span at least this time. */
+const SAMPLED_MS = 4000;
 
 /** The members that have one process id. */
 type Members = readonly StreamThread[];
@@ -82,8 +90,23 @@ export class TakeoverChecker {
     const others = byProcess(this.#members());
     if (others.has(processId)) return 'another of its members stays';
     if (nowMs - arrivedAtMs(members) < this.#timeoutMs) return 'it was not silent for the timeout';
-    if (acceptedAtMs(members) < Math.max(disturbedAtMs, this.#majoritySeenAtMs))
-      return 'it has not been heard since a disturbance';
+    const { coverage } = this.#promises;
+    const calmSinceMs = Math.max(disturbedAtMs, this.#majoritySeenAtMs);
+    if (acceptedAtMs(members) < calmSinceMs) {
+      const doubt = this.#findDoubt(members, calmSinceMs);
+      if (doubt !== undefined) return `it has not been heard since a disturbance, and ${doubt}`;
+      coverage.takeoversAfterDisturbance++;
+    }
+    const active = members.flatMap(({ lastExchange }) => lastExchange.received.active);
+    let lacksStandby =
+      active.length > 0 && active.every((entry) => statefulTasks([entry]).length === 0);
+    // A lost response may have changed the tasks.
+    if (
+      lacksStandby &&
+      !scenario.isStandbyOptional &&
+      !members.some(({ hasLostConnection }) => hasLostConnection)
+    )
+      return 'its tasks are all stateless';
     const heirs = [...others.values()].filter((all) => nowMs - acceptedAtMs(all) < OVERDUE_MS);
     for (const task of members.flatMap(({ lastExchange }) =>
       statefulTasks(lastExchange.received.active),
@@ -93,11 +116,36 @@ export class TakeoverChecker {
       const isCaughtUp = ({ process, hasStopped }: StreamThread): boolean =>
         hasStopped || cluster.lagOn(process, task) <= STALE_LAG;
       if (replicas.some(isCaughtUp)) continue;
+      if (this.#needsNoStandby(task)) {
+        lacksStandby = true;
+        continue;
+      }
       const isMisled = replicas.some(({ process }) => process.stalledUntilMs > nowMs - OVERDUE_MS);
       if (scenario.isGateway || !isMisled) return `task 0_${task} has no caught-up standby`;
       this.#promises.excuse('standalone');
     }
+    if (lacksStandby) coverage.takeoversWithoutStandby++;
     return undefined;
+  }
+
+  /** Returns why the changelogs cannot have shown that a process has failed, if they cannot. */
+  #findDoubt(members: Members, calmSinceMs: number): string | undefined {
+    const { nowMs, scenario, threads } = this.#cluster;
+    const writes = ({ wroteAtMs }: StreamThread): boolean => nowMs - wroteAtMs < SAMPLED_MS;
+    if (!scenario.isGateway) return 'nobody can measure its changelogs';
+    if (nowMs - calmSinceMs < this.#timeoutMs) return 'it had no time to reconnect';
+    if (members.some(writes)) return 'it still writes';
+    return [...threads.values()].some(writes) ? undefined : 'no other process writes';
+  }
+
+  /** Only a gateway can find out that a task is small. */
+  #needsNoStandby(task: number): boolean {
+    const { scenario, changelogs } = this.#cluster;
+    return (
+      scenario.isStandbyOptional === true &&
+      scenario.isGateway &&
+      changelogs.lagOf(task, undefined) <= ACCEPTABLE_LAG
+    );
   }
 
   /** Whether nothing casts doubt on a process's silence, and each of its stateful tasks has an heir. */
