@@ -12,7 +12,7 @@
 import type { Member } from '../model/member.ts';
 import { forEachTask, taskKey, taskKeys, unionTasks } from '../model/task-list.ts';
 import type { TaskList } from '../model/tasks.ts';
-import { INTERVALS, isWithin } from '../model/timing.ts';
+import { isWithin } from '../model/timing.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
 import type { ChangelogSample } from '../model/transient-state.ts';
 import type { DecisionContext } from '../state/decision.ts';
@@ -32,8 +32,8 @@ const CONFIRMATION_LEAD_MS = 750;
 
 /**
  * Adds the latest measurement to the samples, and requests the next one when it is due. Nothing is measured
- * until an unheard process has missed its heartbeats while an heir is heard, so an ordinary failover
- * costs the brokers next to nothing.
+ * until an unheard process has missed a heartbeat while an heir is heard, so a group whose members
+ * return promptly after a failover costs the brokers nothing.
  */
 export function updateSamples(
   builder: DecisionBuilder,
@@ -42,9 +42,9 @@ export function updateSamples(
 ): readonly ChangelogSample[] {
   const { group, transient, context } = builder;
   const { configured } = transient;
-  const overdueMs = INTERVALS.overdue * context.settings.heartbeatIntervalMs;
+  const { heartbeatIntervalMs } = context.settings;
   const unheard = overdue.filter(
-    ({ disturbance, silenceMs }) => disturbance && silenceMs >= overdueMs,
+    ({ disturbance, silenceMs }) => disturbance && silenceMs >= heartbeatIntervalMs,
   );
   const overdueIds = new Set(overdue.map(({ processId }) => processId));
   const heirIds = [

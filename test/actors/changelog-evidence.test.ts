@@ -81,7 +81,7 @@ describe('a process that has not been heard since a disturbance', () => {
       const group = await startWriting({ isStatic });
       await freeze(group, 'a1');
       await group.reload();
-      await group.expectRemovalBetween(6_000, 8_000);
+      await group.expectRemovalBetween(5_000, 7_000);
     });
   }
 
@@ -122,8 +122,10 @@ describe('a process that has not been heard since a disturbance', () => {
     const { queries } = group.changelogs;
     const thaw = await freeze(group, 'a1');
     await group.reload();
-    await group.run(1_800);
+    await group.heartbeat('b1');
+    await group.run(800);
     thaw();
+    await group.heartbeat('a1');
     await group.expectNoRemoval();
     expect(group.changelogs.queries).to.equal(queries);
   });
