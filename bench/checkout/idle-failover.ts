@@ -95,13 +95,14 @@ async function measure(
     }),
   );
   await withServer(settings, async (server, address) => {
-    if (hasConfigs) await enableTakeovers(address, GROUPS);
     await sendHeartbeats(address, members, (elapsedMs) => {
       if (elapsedMs > SETUP_MS_MAX) throw new Error('The groups did not become balanced');
       return members.every(({ tasks }) => tasks.activeTasks.length > 0);
     });
     // The members acknowledge their tasks, and get their standbys.
     await sendHeartbeats(address, members, (elapsedMs) => elapsedMs > 2.5 * INTERVAL_MS);
+    // The burst of joins saturates a small machine, and checks for silent processes would prolong it.
+    if (hasConfigs) await enableTakeovers(address, GROUPS);
     server.kill('SIGTERM');
     await once(server, 'exit');
   });

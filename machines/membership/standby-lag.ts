@@ -73,7 +73,8 @@ export function measureTasks(
     ...query.partitions,
     ...moving,
   ];
-  builder.addEffect({ type: 'measureChangelogs', query: { ...query, partitions } });
+  const isBatched = builder.context.settings.takeoverTimeoutMs > 0;
+  builder.addEffect({ type: 'measureChangelogs', query: { ...query, partitions, isBatched } });
 }
 
 /** The replica's own end offset counts only if the changelogs cannot be measured. */

@@ -57,6 +57,11 @@ export type ChangelogQuery = {
   readonly timeoutMs: number;
   /** How long the result stays available. */
   readonly ttlMs: number;
+  /**
+   * Set if the query may share its requests with those of other groups. One failure or overload makes
+   * processes overdue in many groups at once, and requests for each group would deepen the overload.
+   */
+  readonly isBatched?: boolean;
 };
 
 /**

@@ -9,6 +9,7 @@ import {
 } from '../../machines/model/changelog-sizes.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
+import { batchedListOffsets } from '../upstream/batched-list-offsets.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import { committedOffsets, type ListedOffset, listOffsets } from '../upstream/list-offsets.ts';
 import { EARLIEST, LATEST, READ_UNCOMMITTED } from '../wire/messages/list-offsets.ts';
@@ -41,10 +42,12 @@ export class UpstreamChangelogs implements ChangelogsPort {
   readonly #results = new Map<string, { sizes: ChangelogSizes; cancelExpiry: () => void }>();
   readonly #measuring = new Set<string>();
   readonly #log: Pick<Log, 'warn'>;
+  readonly #batchedList: typeof listOffsets;
   #isClosed = false;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+    this.#batchedList = batchedListOffsets(deps.clock);
     this.#log = rateLimitedWarnings(deps.log, deps.clock);
   }
 
@@ -80,7 +83,11 @@ export class UpstreamChangelogs implements ChangelogsPort {
     const rangeOf = await withTimeout(
       clock,
       query.timeoutMs,
-      this.#fetchRanges(groupId, query.partitions),
+      this.#fetchRanges(
+        groupId,
+        query.partitions,
+        query.isBatched ? this.#batchedList : listOffsets,
+      ),
     );
     if (this.#isClosed) return;
     const byTopic = new Map<string, Map<number, bigint | 'unknown'>>();
@@ -143,17 +150,18 @@ export class UpstreamChangelogs implements ChangelogsPort {
   async #fetchRanges(
     groupId: string,
     partitions: readonly ChangelogPartition[],
+    list: typeof listOffsets = listOffsets,
   ): Promise<RangeLookup> {
     const { upstream } = this.#deps;
     const failed = (error: unknown) => () => ({ reason: errorMessage(error) });
     const sources = partitions.filter(({ isSource }) => isSource);
     // Read the start first, so that writes and deletions in between cannot understate the size.
     const [startOf, highWatermarkOf] = await Promise.all([
-      listOffsets(upstream, partitions, EARLIEST).catch(failed),
-      listOffsets(upstream, partitions, LATEST, READ_UNCOMMITTED).catch(failed),
+      list(upstream, partitions, EARLIEST).catch(failed),
+      list(upstream, partitions, LATEST, READ_UNCOMMITTED).catch(failed),
     ]);
     const [stableOf, committedOf] = await Promise.all([
-      listOffsets(upstream, partitions, LATEST).catch(failed),
+      list(upstream, partitions, LATEST).catch(failed),
       sources.length > 0 ? committedOffsets(upstream, groupId, sources).catch(failed) : undefined,
     ]);
     return (partition) => {

@@ -67,6 +67,7 @@ describe('a process that has not been heard since a disturbance', () => {
     it(`is removed a timeout after it if only its heirs write, with ${isStatic ? 'static' : 'dynamic'} members`, async () => {
       const group = await startWriting({ isStatic }, ['a1', 'a2', 'b1', 'b2', 'c1', 'c2']);
       await group.loseZone();
+      expect(group.changelogs.wasBatched).to.equal(true);
       expect(group.threadOf('c1').response?.taskOffsetIntervalMs).to.equal(500);
       await group.expectRemovalBetween(3_400, 4_600, [['a1 silent', 'a2 silent']]);
       await group.run(1_500);

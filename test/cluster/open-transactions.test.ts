@@ -175,6 +175,18 @@ describe('the open transactions of a measured changelog', () => {
     expect(await measure()).to.deep.equal(first);
   });
 
+  it('cost three requests for a hundred groups whose queries are batched', async () => {
+    const { changelogs } = fixture.running.gateway;
+    const groupIds = Array.from({ length: 100 }, (_, index) => `g${index}`);
+    const partitions = [{ topic: 'log', partition: 0 }];
+    for (const groupId of groupIds)
+      changelogs.measure(groupId, { partitions, timeoutMs: 2_000, ttlMs: 30_000, isBatched: true });
+    await waitFor('the results', () =>
+      groupIds.every((id) => changelogs.sizesOf(id).endOffsets?.has('log')),
+    );
+    expect(broker().requests('ListOffsets')).to.have.length(3);
+  });
+
   it('are not searched for in a partition that is only sampled', async () => {
     log.open.set(STRANGER, 100n);
     const { changelogs } = fixture.running.gateway;

@@ -12,6 +12,7 @@ export class FakeChangelogs implements ChangelogsPort {
   writtenTo = (_partition: number): number => 0;
   isHung = false;
   queries = 0;
+  wasBatched: boolean | undefined;
   readonly #clock: Clock;
   #sizes = NOT_MEASURED;
   #isMeasuring = false;
@@ -23,7 +24,8 @@ export class FakeChangelogs implements ChangelogsPort {
   sizesOf = () => this.#sizes;
   endOffsets = () => expect.fail();
 
-  measure(_groupId: string, { partitions }: ChangelogQuery): void {
+  measure(_groupId: string, { partitions, isBatched }: ChangelogQuery): void {
+    this.wasBatched = isBatched;
     if (this.#isMeasuring || this.isHung) return;
     this.#isMeasuring = true;
     this.queries += 1;
