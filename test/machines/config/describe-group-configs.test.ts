@@ -37,9 +37,9 @@ describe('describeGroupConfigs()', () => {
     });
   }
 
-  it('lists all configs by name, but omits eight unset ones in the kafka profile', () => {
+  it('lists all configs by name, but omits nine unset ones in the kafka profile', () => {
     const all = [...groupConfigs.keys()].sort();
-    expect(all.filter((name) => name.startsWith('streams.'))).to.have.length(15);
+    expect(all.filter((name) => name.startsWith('streams.'))).to.have.length(16);
     const namesOf = (...[overrides, names, behaviour]: Parameters<typeof describeConfigs>) =>
       describeConfigs(overrides, names, behaviour).map((row) => row.name);
     expect(namesOf({}, null)).to.deep.equal(all);
