@@ -41,7 +41,7 @@ export class Disturbances {
   readonly #settings: TakeoverSettings;
   readonly #clock: Clock;
   /** Each group's unanswered requests. A group without any has no entry. */
-  readonly #pending = new Map<string, SlowCalls>();
+  #pending = new Map<string, SlowCalls>();
   /** Each group's latest disturbance, in the order of recording. */
   readonly #latest = new Map<string, { readonly endMs: number; readonly text: string }>();
 
@@ -88,6 +88,8 @@ export class Disturbances {
     } finally {
       const wasSlow = endCall();
       if (calls.isIdle) this.#pending.delete(groupId);
+      // V8 rebuilds a long-lived map's table in the old generation, which only a full collection frees.
+      if (this.#pending.size === 0) this.#pending = new Map();
       if (wasSlow) this.#record(groupId, UNANSWERED);
     }
   }
