@@ -13,8 +13,8 @@ type Batch = {
 };
 
 /**
- * Returns a `listOffsets` that sends the calls of one moment together. A slow leader then delays all of
- * them, and not only the calls with one of its partitions. All calls must pass the same client.
+ * Returns a `listOffsets` that sends the calls of one moment together. A partition's error affects only
+ * that partition, but a slow leader can make every call of the batch miss its deadline. All calls must pass the same client.
  */
 export function batchedListOffsets(clock: Pick<Clock, 'after'>): typeof listOffsets {
   const batches = new Map<string, Batch>();

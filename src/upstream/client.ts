@@ -215,10 +215,12 @@ export class UpstreamClient {
   ): Promise<ReadonlyMap<number, readonly P[]>> {
     const leaderOf = ({ topic, partition }: P) => this.#leaders.get(topic)?.get(partition);
     const unknown = partitions.filter((partition) => !this.#isAlive(leaderOf(partition)));
+    // Another request's error can evict a leader during the lookup.
+    const cached = partitions.map(leaderOf);
     if (unknown.length > 0) await this.#findLeaders(new Set(unknown.map(({ topic }) => topic)));
     const byLeader = new Map<number, P[]>();
-    for (const partition of partitions) {
-      const leaderId = leaderOf(partition);
+    for (const [index, partition] of partitions.entries()) {
+      const leaderId = leaderOf(partition) ?? cached[index];
       if (!this.#isAlive(leaderId)) continue;
       const leaderPartitions = byLeader.get(leaderId) ?? [];
       leaderPartitions.push(partition);
