@@ -118,7 +118,8 @@ describe('state machine inspector', () => {
       await expectRow(
         /stable, unrevokedTasks, unreleasedTasks, unknown → removed.*SESSION_EXPIRED/,
       );
-      await expectCount(transitions(), 3);
+      for (const event of [/DISCONNECTED/, /SILENT/, /REPLACED/]) await expectRow(event);
+      await expectCount(transitions(), 6);
       await button('Transitions from unrevokedTasks (Revoking)').press('Space');
       await expectRow(/unrevokedTasks → unrevokedTasks.*LOADED/);
       await page.keyboard.press('j');
