@@ -73,22 +73,29 @@ export function updateSamples(
   const last = samples.at(-1);
   const needsConfirmation =
     samples.length >= SAMPLE_COUNT &&
-    isAfterRecovery(context.nowMs, builder) &&
-    !isAfterRecovery(last?.atMs, builder);
+    unheard.some(
+      (process) => isAfterRecovery(context.nowMs, process) && !isAfterRecovery(last?.atMs, process),
+    );
   if (needsConfirmation || !isRecent(last, SAMPLE_GAP_MIN_MS))
     measureTasks(builder, configured, overdueTasks, heirTasks);
   return samples.slice(-SAMPLE_COUNT);
 }
 
-/** Whether a sample of this time would show the writes of a process that has just recovered from the disturbance. */
-function isAfterRecovery(atMs: number | undefined, { transient }: SilenceView): boolean {
-  const { recoveryEndMs = Number.POSITIVE_INFINITY } = transient.silenceWatch?.period ?? {};
+/** Whether the last sample would show the writes of a process that has only just recovered from the disturbance. */
+export function isSampledAfterRecovery(
+  process: ProcessSilence,
+  { transient }: SilenceView,
+): boolean {
+  return isAfterRecovery(transient.silenceWatch?.findings.evidence?.samples.at(-1)?.atMs, process);
+}
+
+function isAfterRecovery(atMs: number | undefined, { recoveryEndMs }: ProcessSilence): boolean {
   return atMs !== undefined && atMs >= recoveryEndMs - CONFIRMATION_LEAD_MS;
 }
 
 /** What the samples say about the stateful active tasks of one process. */
 type Writes = {
-  /** Whether all three samples have the end of every task, and the last one is recent enough. */
+  /** Whether all three samples have the end of every task. */
   readonly areKnown: boolean;
   /** Whether no end has changed. This and the next field cover only the tasks that all samples have. */
   readonly haveStopped: boolean;
@@ -96,8 +103,7 @@ type Writes = {
   readonly areSteady: boolean;
 };
 
-export function writesOf(members: readonly Member[], view: SilenceView): Writes {
-  const { transient } = view;
+export function writesOf(members: readonly Member[], { transient }: SilenceView): Writes {
   const samples = transient.silenceWatch?.findings.evidence?.samples ?? [];
   const tasks = taskKeys(statefulTasksOf(members, transient.configured), Number.POSITIVE_INFINITY);
   const growths = tasks.flatMap((task) => {
@@ -106,7 +112,7 @@ export function writesOf(members: readonly Member[], view: SilenceView): Writes 
     return { earlier: second - first, later: third - second };
   });
   return {
-    areKnown: growths.length === tasks.length && isAfterRecovery(samples.at(-1)?.atMs, view),
+    areKnown: growths.length === tasks.length,
     haveStopped: growths.every(({ earlier, later }) => earlier === 0n && later === 0n),
     areSteady: growths.some(({ earlier, later }) => earlier > 0n && later > 0n),
   };

@@ -34,6 +34,8 @@ export type ProcessSilence = {
   readonly isExtended: boolean;
   /** Whether the process has been heard since the checks began, and so has their heartbeat interval. */
   readonly knowsInterval: boolean;
+  /** Wall-clock time until which the process may still be returning from a disturbance. */
+  readonly recoveryEndMs: number;
   /** The group's last disturbance, if the process has not been heard since. */
   readonly disturbance: string | undefined;
 };
@@ -52,6 +54,13 @@ export function measureSilence(
   const remainingMs = takeoverTimeoutMs - Math.ceil(Math.min(...silencesMs));
   const period = view.transient.silenceWatch?.period;
   const isHeard = states.some(({ lastHeartbeatPeriod }) => lastHeartbeatPeriod === period);
+  const { startedAtMs = nowMs, recoveryEndMs = Number.POSITIVE_INFINITY } = period ?? {};
+  const knowsInterval = states.some(
+    ({ lastHeartbeatPeriod }) => lastHeartbeatPeriod?.startedAtMs === startedAtMs,
+  );
+  // After a load, the checks begin with the first heartbeat. All processes were cut off until then, so
+  // they get as long again.
+  const cutOffMs = knowsInterval ? 0 : Math.min(...silencesMs) - (nowMs - startedAtMs);
   return {
     processId,
     members,
@@ -63,9 +72,8 @@ export function measureSilence(
     isExtended:
       remainingMs > 0 &&
       states.some(({ extendedAtMs = nowMs }) => nowMs - extendedAtMs >= takeoverTimeoutMs),
-    knowsInterval: states.some(
-      ({ lastHeartbeatPeriod }) => lastHeartbeatPeriod?.startedAtMs === period?.startedAtMs,
-    ),
+    knowsInterval,
+    recoveryEndMs: Math.max(recoveryEndMs, startedAtMs + cutOffMs),
     disturbance: isHeard ? undefined : period?.disturbance,
   };
 }

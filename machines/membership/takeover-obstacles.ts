@@ -28,7 +28,7 @@ import type { TaskList } from '../model/tasks.ts';
 import { hasMissedHeartbeat, INTERVALS } from '../model/timing.ts';
 import type { MemberTransientState, TaskProtection } from '../model/transient-state.ts';
 import { membersOfProcess } from '../state/process-members.ts';
-import { writesOf } from './changelog-samples.ts';
+import { isSampledAfterRecovery, writesOf } from './changelog-samples.ts';
 import { isExempt } from './false-removals.ts';
 import { isMigrating } from './migration-phase.ts';
 import type { ProcessSilence, SilenceView } from './process-silence.ts';
@@ -77,9 +77,10 @@ const CHANGELOG_RULES: readonly Rule<ProcessSilence>[] = [
     (transient.silenceWatch?.findings.evidence?.clusterReachedForMs ?? 0) <
       context.settings.sessionTimeoutMs &&
     'Headgate has reached the cluster for less than a session timeout',
-  (process, view) => isRecovering(process, view) && 'clients may still be reconnecting',
-  ({ members }, view) =>
-    !writesOf(members, view).areKnown &&
+  ({ recoveryEndMs }, { context }) =>
+    context.nowMs < recoveryEndMs && 'clients may still be reconnecting',
+  (process, view) =>
+    !(writesOf(process.members, view).areKnown && isSampledAfterRecovery(process, view)) &&
     'its changelogs have not been measured three times in a row',
   ({ members }, view) => !writesOf(members, view).haveStopped && 'it still writes its changelogs',
   // An application that is idle, caches its stores or cannot reach the brokers writes nothing either.
@@ -198,20 +199,6 @@ function requireStandby(
   const isRecent = ({ memberId }: Member) =>
     (transient.members.get(memberId)?.heartbeatVersion ?? 0) > 0;
   return !members.every(isRecent) && `${text}, and its client may be older than 4.4`;
-}
-
-/**
- * Whether live clients may still be returning from the disturbance. After a load, the checks begin with
- * the first heartbeat. All processes were cut off until then, so they get as long again.
- */
-function isRecovering(
-  { knowsInterval, silenceMs }: ProcessSilence,
-  { transient, context: { nowMs } }: SilenceView,
-): boolean {
-  const period = transient.silenceWatch?.period;
-  if (period === undefined || nowMs < period.recoveryEndMs) return true;
-  const checkedMs = nowMs - period.startedAtMs;
-  return !knowsInterval && checkedMs < silenceMs - checkedMs;
 }
 
 function isHeardSinceLoad({ heartbeatVersion }: MemberTransientState): boolean {

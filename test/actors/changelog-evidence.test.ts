@@ -228,6 +228,21 @@ describe('a process that has not been heard since a disturbance', () => {
       });
     }
 
+    for (const cutOffMs of [8_000, 8_500, 9_000, 9_500]) {
+      it(`if it writes again at the end of the wait that follows a load and a cut-off of ${cutOffMs} ms`, async () => {
+        const group = await startWriting();
+        await freeze(group, 'a1');
+        const thaw = await freeze(group, 'b1', 'c1');
+        await group.reload();
+        await group.run(cutOffMs);
+        thaw();
+        await group.run(cutOffMs - 1_000);
+        group.writeIntervalsMs.set('a1', 500);
+        await group.run(6_000);
+        expect(group.removals()).to.deep.equal([]);
+      });
+    }
+
     it('if it may still have the interval from before the timeout took effect', async () => {
       const group = await startWriting();
       await group.changeSettings({ takeoverTimeoutMs: 0 });
