@@ -56,6 +56,11 @@ export class ClusterMap {
     return [...this.nodesById.values()].filter(({ nodeId }) => !this.hasLeft(nodeId));
   }
 
+  /** Whether at least one broker has omitted this broker since a response last listed it. */
+  isOmitted(nodeId: number): boolean {
+    return this.omissions.has(nodeId);
+  }
+
   hasLeft(nodeId: number): boolean {
     return this.omissions.get(nodeId) === 'left';
   }

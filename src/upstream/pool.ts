@@ -345,7 +345,7 @@ export class UpstreamPool {
    */
   async #rejectIfLeft(nodeId: number): Promise<void> {
     const { clusterMap, clock } = this.#deps;
-    if (clusterMap.node(nodeId) === undefined || clusterMap.aliveIds.includes(nodeId)) return;
+    if (!clusterMap.isOmitted(nodeId)) return;
     const isCurrent = await withTimeout(clock, CONFIRMATION_TIMEOUT_MS, this.#checkDepartures());
     if (isCurrent && clusterMap.hasLeft(nodeId))
       throw new UpstreamError('unreachable', `Upstream broker ${nodeId} has left the cluster`);
@@ -374,7 +374,7 @@ export class UpstreamPool {
   }
 
   /**
-   * Whether a listed broker is suspect, or a broker in use is unlisted but has not left yet. While
+   * Whether a listed broker is suspect, or a known broker is unlisted but has not left yet. While
    * all listed brokers are suspect, there is no broker to ask, and only the regular polls continue.
    */
   #expectsDeparture(): boolean {
@@ -383,9 +383,7 @@ export class UpstreamPool {
     const listed = new Set(clusterMap.aliveIds);
     return clusterMap
       .remainingNodes()
-      .some(({ nodeId }) =>
-        listed.has(nodeId) ? this.isSuspect(nodeId) : !this.#endpointOf(nodeId).isIdle,
-      );
+      .some(({ nodeId }) => !listed.has(nodeId) || this.isSuspect(nodeId));
   }
 
   /** Releases the unresponsive brokers that have left, so that pending requests can be retried. */
