@@ -219,7 +219,7 @@ describe('a process that has not been heard since a disturbance', () => {
     }
 
     for (const isLoaded of [false, true]) {
-      it(`if the clients are older than 4.4${isLoaded ? ', after a load' : ''}`, async () => {
+      it(`if the clients send heartbeat version 0${isLoaded ? ', after a load' : ''}`, async () => {
         const group = await startWriting();
         group.apiVersion = 0;
         await group.loseZone();

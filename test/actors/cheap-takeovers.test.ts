@@ -73,7 +73,7 @@ describe('a group that requires no standby for a takeover', () => {
       expect(group.changelogs.queries).to.equal(queries);
     });
 
-    it(`keeps a client before 4.4 with ${kind} tasks`, async () => {
+    it(`keeps a client of heartbeat version 0 with ${kind} tasks`, async () => {
       const group = await startWithoutStandbys({ topology });
       group.apiVersion = 0;
       await group.heartbeat('a1');

@@ -181,9 +181,10 @@ describe('the open transactions of a measured changelog', () => {
     const partitions = [{ topic: 'log', partition: 0 }];
     for (const groupId of groupIds)
       changelogs.measure(groupId, { partitions, timeoutMs: 2_000, ttlMs: 30_000, isBatched: true });
-    await waitFor('the results', () =>
-      groupIds.every((id) => changelogs.sizesOf(id).endOffsets?.has('log')),
-    );
+    await waitFor('the results', async () => {
+      await fixture.clock.advance(5);
+      return groupIds.every((id) => changelogs.sizesOf(id).endOffsets?.has('log'));
+    });
     expect(broker().requests('ListOffsets')).to.have.length(3);
   });
 

@@ -14,6 +14,7 @@ import { extendedSuite } from '../../support/extended.ts';
 import { LONG_TRANSACTIONS } from '../../support/ha/failover-rig.ts';
 import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import { readJournal } from '../../support/kafka/lag-api.ts';
+import { SeededRandom } from '../../support/seeded-random.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { useCluster } from '../direct/use-cluster.ts';
 import { TAKEOVER_FLAGS } from './watched-group.ts';
@@ -25,6 +26,7 @@ const JVM_COUNT = 7;
 const FEED_INTERVAL_MS = 100;
 /** The abort follows the removal by about 0.5 s, so a thread can resume before, during or after it. */
 const RANDOM_DELAY_MAX_MS = 2_500;
+const random = new SeededRandom(1);
 /** An overloaded Headgate leaves a silent member to its session timeout, so that is short too. */
 const SHORT_SESSION = ['min.session', 'session'].flatMap((name) => [
   '--set',
@@ -78,11 +80,11 @@ extendedSuite('exactly-once applications through the gateway on a busy machine',
     await app.feed(2);
     await app.progresses();
 
-    await sleep(Math.random() * RANDOM_DELAY_MAX_MS);
+    await sleep(random.below(RANDOM_DELAY_MAX_MS));
     jvm.client.signal('SIGSTOP');
     await app.feed(0);
     await waitFor(`a removal from ${id}`, async () => /was removed/.test(await journal()), WAIT);
-    await sleep(Math.random() * RANDOM_DELAY_MAX_MS);
+    await sleep(random.below(RANDOM_DELAY_MAX_MS));
     jvm.client.signal('SIGCONT');
 
     const isDecided = async () => deaths().length > 0 || (await app.partitionsOf('a')).length > 0;
