@@ -1,5 +1,6 @@
 import type { MemberIdentity } from '../../machines/explain/events.ts';
 import { STREAM_THREAD } from '../../machines/model/stream-thread.ts';
+import { putLast } from '../lib/put-last.ts';
 
 /** A failing thread starts its replacement, and leaves once it has closed its tasks. */
 export const REPLACEMENT_MS = 30_000;
@@ -50,10 +51,7 @@ export class ThreadReplacements {
     process.leaves.push({ memberId, thread, joinedAtMs, atMs, followsJoin });
     if (process.leaves.length > LEAVES_MAX) process.leaves.shift();
     process.isEmpty = isLast;
-    this.#processes.delete(processId);
-    this.#processes.set(processId, process);
-    const [oldest = processId] = this.#processes.keys();
-    if (this.#processes.size > PROCESSES_MAX) this.#processes.delete(oldest);
+    putLast(this.#processes, processId, process, PROCESSES_MAX);
   }
 
   /** Records a join, and returns whether it shows a replacement. Threads that fail together count once. */

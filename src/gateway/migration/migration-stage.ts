@@ -1,6 +1,7 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock } from '../../../actors/ports.ts';
 import { isFrozen } from '../../../machines/membership/migration-phase.ts';
+import { putLast } from '../../lib/put-last.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
@@ -98,12 +99,6 @@ class ClassicRouter {
       : response;
   }
 
-  #remember(groupId: string, { replacedIds }: HandBack): void {
-    this.#replacedIds.delete(groupId);
-    const [oldest = groupId] = this.#replacedIds.set(groupId, replacedIds).keys();
-    if (this.#replacedIds.size > REMEMBERED_HAND_BACKS_MAX) this.#replacedIds.delete(oldest);
-  }
-
   async #routeWhenReady(call: Call, releaseNext: () => void): Promise<HandlerResult> {
     const { coordinator, migrations, loans, authorizeGroup } = this.#deps;
     const { api, groupId, request } = call;
@@ -180,7 +175,8 @@ class ClassicRouter {
   async #rejoinUpstream(call: Call, handBack: HandBack): Promise<HandlerResult> {
     const body = decodeBody('JoinGroup', call.request);
     const memberId = handBack.replaceId(body.memberId);
-    if (body.groupInstanceId !== null) this.#remember(call.groupId, handBack);
+    if (body.groupInstanceId !== null)
+      putLast(this.#replacedIds, call.groupId, handBack.replacedIds, REMEMBERED_HAND_BACKS_MAX);
     const request = withBody('JoinGroup', call.request, { ...body, memberId });
     const response = await this.#joinOpenGroup({ ...call, request });
     if (response === 'close') return response;
