@@ -1,12 +1,12 @@
 import type { MemberIdentity, RemovalReason } from '../../machines/explain/events.ts';
 import { configuredClientId, STREAM_THREAD } from '../../machines/model/stream-thread.ts';
+import { isRecurring } from './repeated-failures.ts';
 import { ThreadReplacements } from './thread-replacements.ts';
 
 const WINDOW_MS = 600_000;
 const FAILURES_MIN = 3;
 /** If no instance has kept running, the removals can also be a deployment, a rollback and a retry. */
 const FAILURES_WITHOUT_SURVIVOR_MIN = 5;
-const QUIET_MIN_MS = 60_000;
 /** Kubernetes waits at most five minutes before it restarts a container, which then has to fail again. */
 const QUIET_MAX_MS = 420_000;
 const INSTANCES_MAX = 50;
@@ -205,7 +205,8 @@ function judge(
       second.atMs - first.atMs,
       last.atMs - second.atMs,
     );
-    if (nowMs - last.atMs > Math.min(Math.max(QUIET_MIN_MS, 2 * periodMs), QUIET_MAX_MS)) continue;
+    if (nowMs - last.atMs > QUIET_MAX_MS) continue;
+    if (!isRecurring({ atMs: last.atMs, periodMs }, nowMs)) continue;
     const symptom = key === REPLACEMENTS ? 'replacedThreads' : 'removals';
     const sinceMs = (counted[0] ?? first).seenAtMs;
     return { member, symptom, failures: counted.length, sinceMs, hasSurvivor };

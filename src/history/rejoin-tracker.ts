@@ -3,31 +3,26 @@ import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
 import { heldTasks } from './group-history.ts';
+import { RepeatedFailures, type ThreadFailures } from './repeated-failures.ts';
 import { REPLACEMENT_MS } from './thread-replacements.ts';
 
 const REPEATED_REJOINS = 3;
 /** A count survives this long, which covers a thread that keeps exceeding its poll interval. */
 const RETENTION_MS = 15 * 60_000;
-const QUIET_MIN_MS = 60_000;
 const MEMBERS_PER_GROUP_MAX = 200;
 const NEWCOMERS_MAX = 1_000;
 
 export const REJOIN_ADVICE =
   "Look in the application's log for an uncaught exception, or an exceeded max.poll.interval.ms or transaction.timeout.ms. With exactly-once, the cause can also be a producer that connects to the brokers without the direct-mode library: its commits must go through Headgate, so bootstrap.servers must name Headgate; main.consumer.bootstrap.servers is not enough.";
 
-/** A member that has lost its active tasks, and has not committed since. */
-export type Rejoiner = {
-  readonly memberId: string;
+/**
+ * A member that has lost its active tasks, and has not committed since. Each rejoin counts as a failure.
+ * Until the first rejoin, `atMs` is when the member left.
+ */
+export type Rejoiner = ThreadFailures & {
   readonly processId: string;
-  readonly clientId: string;
-  readonly name: string;
-  readonly rejoins: number;
-  /** Whether it has yet to return from the latest loss. */
+  /** Whether the member has yet to return from the latest loss. */
   isAway: boolean;
-  /** When it last rejoined or, before that, when it first left. */
-  readonly atMs: number;
-  /** The time between its last two rejoins. */
-  readonly periodMs: number;
 };
 
 type Newcomer = Pick<Rejoiner, 'memberId' | 'name' | 'atMs'>;
@@ -41,7 +36,7 @@ type Newcomer = Pick<Rejoiner, 'memberId' | 'name' | 'atMs'>;
  */
 export class RejoinTracker {
   readonly #log: Pick<Log, 'warn'>;
-  readonly #groups = new Map<string, Map<string, Rejoiner>>();
+  readonly #groups = new Map<string, RepeatedFailures<Rejoiner>>();
   /** The latest join of each process that continued no earlier thread. The oldest is first. */
   readonly #newcomers = new Map<string, Newcomer>();
 
@@ -70,11 +65,11 @@ export class RejoinTracker {
   }
 
   committed(groupId: string, memberId: string): void {
-    this.#groups.get(groupId)?.delete(memberId);
+    this.#groups.get(groupId)?.forget(memberId);
   }
 
   uncommitted(groupId: string): readonly Readonly<Rejoiner>[] {
-    return [...(this.#groups.get(groupId)?.values() ?? [])];
+    return [...(this.#groups.get(groupId)?.threads.values() ?? [])];
   }
 
   forget(groupId: string): void {
@@ -85,56 +80,37 @@ export class RejoinTracker {
   repeated(groupId: string, nowMs: number): readonly Readonly<Rejoiner>[] {
     const members = this.#groups.get(groupId);
     if (members === undefined) return [];
-    for (const { memberId, atMs } of members.values())
-      if (nowMs - atMs > RETENTION_MS) members.delete(memberId);
-    if (members.size === 0) this.forget(groupId);
-    return [...members.values()].filter(
-      ({ rejoins, atMs, periodMs }) =>
-        rejoins >= REPEATED_REJOINS && nowMs - atMs <= Math.max(QUIET_MIN_MS, 2 * periodMs),
-    );
+    for (const [memberId, { atMs }] of members.threads)
+      if (nowMs - atMs > RETENTION_MS) members.forget(memberId);
+    if (members.threads.size === 0) this.forget(groupId);
+    return members.recurring(REPEATED_REJOINS, nowMs);
   }
 
   #left(member: Member, { groupId, atMs }: UnwordedEntry): void {
     if (member.classic !== undefined || heldTasks(member, 'active').length === 0) return;
     const { memberId, processId, clientId } = member;
-    const members = this.#groups.get(groupId) ?? new Map<string, Rejoiner>();
+    const members = this.#groups.get(groupId) ?? new RepeatedFailures(MEMBERS_PER_GROUP_MAX);
     this.#groups.set(groupId, members);
-    const known = members.get(memberId);
+    const known = members.threads.get(memberId);
     if (known !== undefined) {
       known.isAway = true;
       return;
     }
-    const name = memberId;
-    members.set(memberId, {
-      memberId,
-      processId,
-      clientId,
-      name,
-      rejoins: 0,
-      isAway: true,
-      atMs,
-      periodMs: 0,
-    });
-    if (members.size <= MEMBERS_PER_GROUP_MAX) return;
-    // The oldest member that never returned has most likely stopped for good.
-    const oldest = [...members.values()].find(({ rejoins }) => rejoins === 0);
-    members.delete(oldest?.memberId ?? memberId);
+    const identity = { memberId, processId, clientId, name: memberId };
+    members.record(memberId, { ...identity, count: 0, isAway: true, atMs, periodMs: 0 });
   }
 
   #joined(member: Member, { groupId, atMs, names }: UnwordedEntry): void {
-    const { memberId, processId, clientId } = member;
+    const { memberId, processId } = member;
     const members = this.#groups.get(groupId);
-    const away = [...(members?.values() ?? [])].filter(
-      (other) => other.isAway && other.processId === processId,
-    );
-    const previous =
-      members?.get(memberId) ?? away.find((other) => other.clientId === clientId) ?? away.at(-1);
+    members?.succeed([[memberId, member]], (gone) => gone.isAway && gone.processId === processId);
+    const previous = members?.threads.get(memberId);
     const name = names?.find((named) => named.memberId === memberId)?.name ?? memberId;
     const key = `${processId} ${groupId}`;
     this.#newcomers.delete(key);
-    if (previous?.isAway) this.#continue(groupId, previous, member, name, atMs);
+    if (previous?.isAway) this.#continue(groupId, memberId, member, name, atMs);
     // A replacement reuses the client id of the last thread but one, and so can look like a restart.
-    if (!members?.has(memberId)) this.#newcomers.set(key, { memberId, name, atMs });
+    if (!members?.threads.has(memberId)) this.#newcomers.set(key, { memberId, name, atMs });
     // V8 skips a map's deleted entries one by one, so the oldest are removed in batches.
     if (this.#newcomers.size <= NEWCOMERS_MAX) return;
     for (const oldest of [...this.#newcomers.keys()].slice(0, NEWCOMERS_MAX / 4))
@@ -145,31 +121,24 @@ export class RejoinTracker {
     const key = `${failed.processId} ${groupId}`;
     const newcomer = this.#newcomers.get(key);
     const member = newcomer && members.get(newcomer.memberId);
-    const previous = this.#groups.get(groupId)?.get(failed.memberId);
+    const previous = this.#groups.get(groupId)?.threads.get(failed.memberId);
     if (!member || !previous?.isAway || atMs - newcomer.atMs > REPLACEMENT_MS) return;
     this.#newcomers.delete(key);
-    this.#continue(groupId, previous, member, newcomer.name, atMs);
+    this.#continue(groupId, failed.memberId, member, newcomer.name, atMs);
   }
 
-  /** Passes the count of a thread that has lost its tasks to the member that continues it. */
-  #continue(groupId: string, previous: Rejoiner, member: Member, name: string, atMs: number): void {
+  /** Counts a rejoin of the thread under `key`, which `member` continues. A restart ends the count. */
+  #continue(groupId: string, key: string, member: Member, name: string, atMs: number): void {
     const { memberId, processId, clientId } = member;
     const members = this.#groups.get(groupId);
-    if (members === undefined) return;
-    members.delete(previous.memberId);
+    const previous = members?.threads.get(key);
+    if (members === undefined || previous === undefined) return;
+    members.forget(key);
     if (previous.memberId !== memberId && previous.clientId === clientId) return;
-    const rejoins = previous.rejoins + 1;
+    const rejoins = previous.count + 1;
     const periodMs = atMs - previous.atMs;
-    members.set(memberId, {
-      memberId,
-      processId,
-      clientId,
-      name,
-      rejoins,
-      isAway: false,
-      atMs,
-      periodMs,
-    });
+    const identity = { memberId, processId, clientId, name };
+    members.record(memberId, { ...identity, count: rejoins, isAway: false, atMs, periodMs });
     if (rejoins % REPEATED_REJOINS !== 0) return;
     this.#log.warn(
       { groupId, member: name, memberId, processId, rejoins, advice: REJOIN_ADVICE },

@@ -1,3 +1,4 @@
+import { RepeatedFailures, type ThreadFailures } from '../repeated-failures.ts';
 import { type GenerationMember, memberKey } from './generation.ts';
 
 /** A thread that keeps causing rebalances, named after the member that caused the latest. */
@@ -10,75 +11,47 @@ export type Storm = {
   readonly text: string;
 };
 
-type Culprit = Pick<Storm, 'memberId' | 'name' | 'text'> & {
-  readonly clientId: string;
-  readonly timesMs: readonly number[];
-  /** The {@link memberKey} of the member that continues this thread, or last did. */
-  key: string;
-};
+type Culprit = ThreadFailures & { readonly text: string; readonly timesMs: readonly number[] };
 
 /** A deployment removes each thread once, and may be rolled back and repeated. */
 const STORM_REBALANCES = 4;
 const WINDOW_MS = 600_000;
-const QUIET_MIN_MS = 60_000;
 const THREADS_MAX = 50;
 const TIMES_MAX = 50;
 
-/**
- * Counts the rebalances that each thread of a classic group has caused, other than by joining.
- *
- * A client id does not identify a thread: instances may share one, and by default it changes with
- * each start. So the members of a generation are different threads, and a member that joins
- * continues the count of one that has gone.
- */
+/** Counts the rebalances that each thread of a classic group has caused, other than by joining. */
 export class RebalanceStorms {
-  /** The most recent is first. */
-  #culprits: readonly Culprit[] = [];
+  readonly #culprits = new RepeatedFailures<Culprit>(THREADS_MAX);
 
   get size(): number {
-    return this.#culprits.length;
+    return this.#culprits.threads.size;
   }
 
   record(member: GenerationMember, text: string, atMs: number): void {
     const { memberId, name, clientId } = member;
     const key = memberKey(member);
-    const known = this.#culprits.find((culprit) => culprit.key === key);
+    const known = this.#culprits.threads.get(key);
     const earlier = known?.timesMs.slice(1 - TIMES_MAX) ?? [];
     const timesMs = [...earlier.filter((timeMs) => atMs - timeMs < WINDOW_MS), atMs];
-    const others = this.#culprits.filter((culprit) => culprit !== known);
-    const latest = { key, memberId, name, clientId, text, timesMs };
-    this.#culprits = [latest, ...others.slice(0, THREADS_MAX - 1)];
+    const count = timesMs.length;
+    const periodMs = atMs - (known?.atMs ?? atMs);
+    this.#culprits.record(key, { memberId, name, clientId, text, timesMs, count, atMs, periodMs });
   }
 
-  /**
-   * Passes the counts of departed members to new ones: first to those with the same client id, and
-   * then in the order of departure, starting with the latest.
-   */
+  /** Passes the counts of departed members to the members that are new in a generation. */
   succeed(
     before: ReadonlyMap<string, GenerationMember>,
     after: ReadonlyMap<string, GenerationMember>,
   ): void {
-    const counted = new Set(this.#culprits.map(({ key }) => key));
-    const joiners = [...after].filter(([key]) => !before.has(key) && !counted.has(key));
-    for (const needsSameId of [true, false]) {
-      for (const culprit of this.#culprits.filter(({ key }) => !after.has(key))) {
-        const index = joiners.findIndex(
-          ([, { clientId }]) => !needsSameId || clientId === culprit.clientId,
-        );
-        const [joiner] = index < 0 ? [] : joiners.splice(index, 1);
-        if (joiner !== undefined) culprit.key = joiner[0];
-      }
-    }
+    const joiners = [...after].filter(([key]) => !before.has(key));
+    this.#culprits.succeed(joiners, (_, key) => !after.has(key));
   }
 
   /** Returns the latest member that is still causing rebalances at its usual rate. */
   find(nowMs: number): Storm | undefined {
-    for (const { memberId, name, text, timesMs } of this.#culprits) {
-      if (timesMs.length < STORM_REBALANCES) continue;
-      const [previousMs = 0, lastMs = 0] = timesMs.slice(-2);
-      if (nowMs - lastMs <= Math.max(QUIET_MIN_MS, 2 * (lastMs - previousMs)))
-        return { memberId, name, text, rebalances: timesMs.length, sinceMs: timesMs[0] ?? lastMs };
-    }
-    return undefined;
+    const culprit = this.#culprits.recurring(STORM_REBALANCES, nowMs).at(-1);
+    if (culprit === undefined) return undefined;
+    const { memberId, name, text, count, timesMs, atMs } = culprit;
+    return { memberId, name, text, rebalances: count, sinceMs: timesMs[0] ?? atMs };
   }
 }

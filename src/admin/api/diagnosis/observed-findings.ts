@@ -13,16 +13,16 @@ const STARTUP_MS = 90_000;
 const STANDBY_GAP_LASTS_MS = 45_000;
 
 export function repeatedRejoin(rejoiners: Observations['rejoiners']): Draft | undefined {
-  const [first] = rejoiners.toSorted((a, b) => b.rejoins - a.rejoins);
+  const [first] = rejoiners.toSorted((a, b) => b.count - a.count);
   if (first === undefined) return undefined;
   const others = new Set(rejoiners.map(({ processId }) => processId)).size - 1;
   const also =
     others === 0 ? '' : `, like members of ${others} other process${others === 1 ? '' : 'es'}`;
   return {
     kind: 'repeatedRejoin',
-    sinceMs: first.atMs - first.rejoins * first.periodMs,
+    sinceMs: first.atMs - first.count * first.periodMs,
     severity: 'warning',
-    text: `${first.name} has lost its tasks and rejoined ${first.rejoins} times without a commit${also}`,
+    text: `${first.name} has lost its tasks and rejoined ${first.count} times without a commit${also}`,
     advice: REJOIN_ADVICE,
     members: rejoiners,
   };
