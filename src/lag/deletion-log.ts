@@ -18,9 +18,9 @@ export class DeletionLog {
   current: Deletions | undefined;
   /**
    * What the latest update adds to the journal. Retention can delete from a backlog for days, so
-   * deletions are news only when they begin, when they have doubled, and when they end.
+   * deletions are journaled only when they begin, when they have doubled, and when they end.
    */
-  news: Deletions | undefined;
+  toJournal: Deletions | undefined;
   readonly #ranges = new Map<string, DeletedRange>();
   #publishedRecords = 0;
   #expiresAtMs = 0;
@@ -35,10 +35,10 @@ export class DeletionLog {
     }
     const records = this.current?.records ?? 0;
     const isOver = records > 0 && nowMs >= this.#expiresAtMs;
-    const isNews =
+    const isDue =
       records > this.#publishedRecords && (isOver || records >= 2 * this.#publishedRecords);
-    this.news = isNews ? this.current : undefined;
-    if (isNews) this.#publishedRecords = records;
+    this.toJournal = isDue ? this.current : undefined;
+    if (isDue) this.#publishedRecords = records;
     if (!isOver) return;
     this.current = undefined;
     this.#ranges.clear();

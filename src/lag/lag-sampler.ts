@@ -267,8 +267,8 @@ export class LagSampler implements LagReader, ShardWatcher {
       .then(([readings]) => this.#slicer.run(tracker.apply(pending, readings, threadsOf(subject))))
       .then((ends) => {
         if (this.#entries.get(groupId) !== entry) return;
-        const { news } = tracker.deletions;
-        if (news !== undefined) this.#deps.onDeletions?.(groupId, news);
+        const { toJournal } = tracker.deletions;
+        if (toJournal !== undefined) this.#deps.onDeletions?.(groupId, toJournal);
         for (const listener of this.#listeners) listener(groupId, ends);
       })
       .catch((error: unknown) => {

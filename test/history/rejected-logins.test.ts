@@ -155,7 +155,7 @@ for (const protocol of ['streams', 'classic']) {
       reject('orders-\x1b\n-admin', { principal: `User:${'x'.repeat(9_999)}` });
       expect(refusedJoin(refusals.latest('orders'), 3_000)).to.include({
         kind: 'loginRejected',
-        place: 'joinRefused',
+        sortAs: 'joinRefused',
         severity: 'warning',
         text: `a login was rejected 3 s ago. A client at 10.0.0.1 claimed the user "${'x'.repeat(195)}..." and the client id "orders-\\u001b\\u000a-admin"`,
       });

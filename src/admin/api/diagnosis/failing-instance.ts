@@ -65,7 +65,7 @@ export function failingInstance(
   return {
     kind: 'failingInstance',
     // The findings about the tasks say more about a fault that spares no instance.
-    place: canBeStopped ? undefined : 'failingApplication',
+    sortAs: canBeStopped ? undefined : 'failingApplication',
     severity: 'warning',
     text: `${failureText(first)}: ${evidence}${also}`,
     advice: `Read that instance's log, and check whether it is being killed. ${canBeStopped ? STOP_ADVICE : 'No other instance is known to be able to take over. If all of them fail, the cause may be in the application or its input.'}`,

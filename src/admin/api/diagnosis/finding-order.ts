@@ -8,7 +8,7 @@ export type Place = FindingKind | 'blockingTopology' | 'restartLoop' | 'failingA
 type Ordered = {
   readonly kind: FindingKind;
   readonly severity: Severity;
-  readonly place?: Place | undefined;
+  readonly sortAs?: Place | undefined;
 };
 
 /** Causes come before their effects. The compiler rejects a kind that is missing here. */
@@ -102,6 +102,6 @@ function isOutage({ kind, severity }: Ordered): boolean {
   return kind === 'brokersUnreachable' && severity !== 'info';
 }
 
-function placeOf({ kind, place = kind }: Ordered): number {
-  return PLACES.indexOf(place);
+function placeOf({ kind, sortAs = kind }: Ordered): number {
+  return PLACES.indexOf(sortAs);
 }

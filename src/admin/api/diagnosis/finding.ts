@@ -40,7 +40,7 @@ export type Context = DiagnosisInput & { readonly names: MemberNames };
 
 /** A finding before its lists are shortened and its members are named. */
 export type Draft = Pick<Finding, 'kind' | 'severity' | 'text'> & {
-  readonly place?: Place | undefined;
+  readonly sortAs?: Place | undefined;
   /** When the fault began. An outage does not explain an older one. */
   readonly sinceMs?: number | undefined;
   readonly advice?: string | undefined;

@@ -26,7 +26,7 @@ export function groupFindings(context: Context): readonly (Draft | undefined)[] 
   return [
     shutdown(context),
     topology,
-    stale.blocking && { ...stale.blocking, place: 'blockingTopology' },
+    stale.blocking && { ...stale.blocking, sortAs: 'blockingTopology' },
     initialDelay(context) ?? (topology === undefined ? assignment(context) : undefined),
     fallback(context),
     waitingUpdate(context),

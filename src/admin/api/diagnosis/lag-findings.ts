@@ -253,7 +253,7 @@ function describe(
   return {
     kind,
     sinceMs: tasks.reduce((least, each) => Math.min(least, each.progressSinceMs), nowMs),
-    place: isInLoop(first) ? 'restartLoop' : undefined,
+    sortAs: isInLoop(first) ? 'restartLoop' : undefined,
     severity,
     text: clauses.filter(Boolean).join('; '),
     advice,

@@ -40,7 +40,7 @@ export function refusedJoin(refusal: Refusal | undefined, nowMs: number): Draft 
 export function withLoginAdvice(
   drafts: readonly (Draft | undefined)[],
 ): readonly (Draft | undefined)[] {
-  if (!drafts.some((draft) => draft?.kind === 'loginRejected' && draft.place === undefined))
+  if (!drafts.some((draft) => draft?.kind === 'loginRejected' && draft.sortAs === undefined))
     return drafts;
   const advice =
     "Correct the rejected login first, and look for other errors in the application's log.";
@@ -66,7 +66,7 @@ function rejectedLogin(login: RejectedLogin, nowMs: number): Draft {
   return {
     kind: 'loginRejected',
     // An unknown client's claim must not hide a cause that Headgate has seen for itself.
-    place: evidence === 'name' ? 'joinRefused' : undefined,
+    sortAs: evidence === 'name' ? 'joinRefused' : undefined,
     severity: 'warning',
     text: `${subject} ${duration(nowMs - atMs)} ago. A client at ${clientHost.replace(/^\//, '')} claimed ${user} and the client id "${clientId}"`,
     advice: `Check whether the user's password or token has changed or expired. Correct the application's sasl.jaas.config, and start it again.${doubt}`,
