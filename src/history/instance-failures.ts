@@ -1,3 +1,24 @@
+/**
+ * Finds the application instances of one group that keep failing, under either protocol.
+ *
+ * A client that is closed without a leave request looks like one that has crashed, so a count of removals
+ * would also blame deployments. But a deployment restarts every instance. An instance is therefore
+ * reported if it keeps going away while another instance keeps running.
+ *
+ * - A *run* of an instance lasts from one start to the next. Its runs share a process id only if the
+ *   instance keeps its state directory. Otherwise they are linked by client id and host.
+ * - A *failure* is the removal of a member that neither left nor was fenced, or the replacement of a
+ *   stream thread (`thread-replacements.ts`).
+ * - A *series* is a list of failures that are counted together. An instance has one series for each thread
+ *   number, one for removals of any thread, and one for replacements. Any series can cause a report.
+ * - A *survivor* is a member of another instance that has stayed throughout the last three failures.
+ *
+ * For example, instance A has four threads and keeps crashing, so they are all removed at 45 s, 145 s and
+ * 245 s. These are three failures within ten minutes, not twelve. If instance B has run all along, A is
+ * reported from 245 s on. Without a survivor, that would take five failures. The failures are 100 s apart,
+ * so the report ends at 445 s unless A fails again (`repeated-failures.ts`).
+ */
+
 import type { MemberIdentity, RemovalReason } from '../../machines/explain/events.ts';
 import { configuredClientId, STREAM_THREAD } from '../../machines/model/stream-thread.ts';
 import { isRecurring } from './repeated-failures.ts';
@@ -5,18 +26,24 @@ import { ThreadReplacements } from './thread-replacements.ts';
 
 const WINDOW_MS = 600_000;
 const FAILURES_MIN = 3;
-/** If no instance has kept running, the removals can also be a deployment, a rollback and a retry. */
+/** More failures are needed without a survivor, because three could be a deployment, a rollback and a retry. */
 const FAILURES_WITHOUT_SURVIVOR_MIN = 5;
-/** Kubernetes waits at most five minutes before it restarts a container, which then has to fail again. */
+/**
+ * A report ends at most this long after the last failure. Kubernetes waits up to five minutes before it
+ * restarts a container, and the container then needs some time to fail again.
+ */
 const QUIET_MAX_MS = 420_000;
 const INSTANCES_MAX = 50;
 const THREADS_MAX = 16;
 const FAILURES_MAX = 20;
-/** Replaced threads have different numbers, so they share a count under this key. */
+/** The key of the series of replaced threads. They share a series because a replacement has another number. */
 const REPLACEMENTS = 'replacements';
-/** Counts the removals of any threads that went at different times. A classic thread fails without a leave. */
+/**
+ * The key of the series of removals of any thread. A failed thread of a classic group sends no leave
+ * request, so its replacements show only as removals with changing thread numbers.
+ */
 const ANY_THREAD = 'any';
-/** The last heartbeats of threads that die together are closer than this. */
+/** Threads that were last heard within this time of each other count as one failure in `ANY_THREAD`. */
 const TOGETHER_MS = 20_000;
 const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
 
@@ -36,11 +63,12 @@ export type FailingInstance = {
   readonly sinceMs: number;
   /** Whether another instance has run throughout the latest failures. */
   readonly hasSurvivor: boolean;
-  /** Whether a member belongs to one of its failed runs, or may belong to the next. */
+  /** Whether a member belongs to a failed run of this instance, or may belong to its next run. */
   readonly includes: (member: Thread) => boolean;
 };
 
 type Failure = {
+  /** When the failure was noticed. */
   readonly atMs: number;
   /** When the member was last heard. */
   readonly seenAtMs: number;
@@ -48,23 +76,17 @@ type Failure = {
 
 type Instance = {
   readonly member: MemberIdentity;
-  /** The last sign of life of its latest failed run. */
+  /** When the member of the latest failure was last heard. */
   readonly seenAtMs: number;
   readonly processIds: readonly string[];
-  /** By thread number, so that the threads of one run count once. */
+  /** Each series, under its thread number, `ANY_THREAD` or `REPLACEMENTS`. */
   readonly failures: Map<string, readonly Failure[]>;
   /** When the oldest member of another instance joined, as of the latest failure. */
   readonly survivorSinceMs: number;
 };
 
-/**
- * Finds the instances of one group that keep failing, under either protocol and whatever their tasks.
- *
- * A client that is closed without a leave looks like one that has crashed. A deployment restarts
- * every instance, however, so an instance is suspect if it keeps going away while another one stays.
- */
 export class InstanceFailures {
-  /** Lacks the members that joined before the observation began. */
+  /** The join times by member id. A member that joined before Headgate observed the group has none. */
   readonly #joinedAtMs = new Map<string, number>();
   #replacements: ThreadReplacements | undefined;
   /** The instance with the latest failure is first. */
@@ -83,7 +105,7 @@ export class InstanceFailures {
   removed(member: MemberIdentity, reason: RemovalReason, times: Failure, roster: Roster): void {
     const joinedAtMs = this.#joinTimeOf(member);
     this.forget(member.memberId);
-    // A fenced member is alive, and may only have missed a response.
+    // Fencing is not a failure: the member is alive, and may only have missed a response.
     if (reason === 'fenced') return;
     if (reason === 'left') {
       this.#replacements ??= new ThreadReplacements();
@@ -99,7 +121,7 @@ export class InstanceFailures {
       this.#count(this.#ofProcess(member) ?? known, member, thread, times, roster);
   }
 
-  /** Drops a member whose removal was announced. */
+  /** Forgets a removed member without counting a failure, for example after a drain. */
   forget(memberId: string): void {
     this.#joinedAtMs.delete(memberId);
   }
@@ -107,7 +129,8 @@ export class InstanceFailures {
   /**
    * Returns the instances that are still failing at their usual rate.
    *
-   * @param isExcused Whether the failure of a member that was last heard then has another cause.
+   * @param isExcused Given when a failed member was last heard, returns whether something else explains
+   * the failure, such as an outage of the brokers. Excused failures are not counted.
    */
   find(nowMs: number, isExcused = (_seenAtMs: number) => false): readonly FailingInstance[] {
     return this.#instances.flatMap((instance) => {
@@ -128,11 +151,11 @@ export class InstanceFailures {
   }
 
   /**
-   * An instance without a state directory has a new process id in each run. Instances may share a
-   * client id, so a run continues only one that had ended before it began.
+   * Finds the instance of a member whose process id is new, as it is after a start with an empty state
+   * directory. Instances may share a client id, so the previous run must have ended before the member joined.
    */
   #predecessorOf(member: MemberIdentity, joinedAtMs: number): Instance | undefined {
-    // A default client id says nothing about the instance, so only the host does.
+    // A default client id changes with the process id, so runs that have one must share a host instead.
     const isAlike = ({ clientId, clientHost }: MemberIdentity) =>
       clientHost === member.clientHost ||
       configuredClientId(clientId) === configuredClientId(member.clientId);
@@ -150,7 +173,7 @@ export class InstanceFailures {
   ): void {
     const failures = known?.failures ?? new Map<string, readonly Failure[]>();
     if (key !== REPLACEMENTS && !failures.has(key) && failures.size >= THREADS_MAX) return;
-    // A growing back-off between restarts must not end a warning.
+    // A reported instance keeps its old failures, or a growing delay between restarts would end the report.
     const isReported = known !== undefined && judge(known, atMs) !== undefined;
     const earlier = (failures.get(key) ?? []).filter(
       (failure) => isReported || atMs - failure.atMs <= WINDOW_MS,
@@ -182,11 +205,12 @@ function mayFollow(instance: Instance, member: Thread, joinedAtMs: number): bool
   return instance.seenAtMs <= joinedAtMs && lastingName(instance.member) === lastingName(member);
 }
 
-/** The default client id contains the process id. */
+/** Returns the part of a client id that survives a restart. A default client id contains the process id. */
 function lastingName({ clientId }: Thread): string {
   return configuredClientId(clientId).replace(UUID, '');
 }
 
+/** Describes the first series of the instance that has enough failures and is still recurring. */
 function judge(
   instance: Instance,
   nowMs: number,
@@ -199,7 +223,8 @@ function judge(
     if (first === undefined || second === undefined || last === undefined) continue;
     const hasSurvivor = survivorSinceMs <= first.seenAtMs;
     if (!hasSurvivor && counted.length < FAILURES_WITHOUT_SURVIVOR_MIN) continue;
-    // The next failure may take as long to be noticed as an earlier one did.
+    // The period is the longer of the last two intervals. It is at least the time that the first of these
+    // failures took to be noticed, because the next failure may take as long.
     const periodMs = Math.max(
       first.atMs - first.seenAtMs,
       second.atMs - first.atMs,

@@ -1,12 +1,31 @@
+/**
+ * Attributes rejected SASL logins to groups, so that the diagnosis can say why an application has stopped.
+ *
+ * A login names no group, and anybody can send any user name and client id. A stranger's attempts must not
+ * raise a warning on a healthy group, so a rejection is reported only while other facts support it.
+ *
+ * - An *instance* is a Kafka Streams instance from which a group has accepted a heartbeat. Its *name* is
+ *   its `client.id`, with which the ids of all its consumers, producers and admin clients begin.
+ * - A *claim* is the user and the client id of a rejected login.
+ * - A rejection is *credible* if the claimed instance has fallen silent, its group is empty or stalled, or
+ *   the connection had already been authenticated as the instance's user. A claim that matches no
+ *   instance is credible only while the group that its client id suggests is empty.
+ *
+ * For example, instance orders-1 sends heartbeats to group orders as user alice. At 0 s, a new connection
+ * fails to log in as alice, with the client id orders-1-StreamThread-1-consumer. If the heartbeats also
+ * stop at 0 s, the rejection is credible from 20 s on. If they continue and no task stalls, nothing is
+ * reported. After a heartbeat at 60 s, the rejection can no longer explain a later stop.
+ */
+
 import type { Clock } from '../../actors/ports.ts';
 import { printable } from '../lib/escape.ts';
 import { putLast } from '../lib/put-last.ts';
 import type { IncomingConnection } from '../server/dispatch.ts';
 import type { LoginAttempt } from '../server/security/listener/authentication-gate.ts';
 
-/** This exceeds the default limit of a group's heartbeat interval. */
+/** An instance is silent after this long without a heartbeat. By default, no heartbeat interval is as long. */
 const SILENT_MS = 20_000;
-/** An instance that sends heartbeats for this long after its last rejection has survived it. */
+/** A rejection is ignored once its instance has sent a heartbeat this long after it. */
 const SURVIVED_MS = 60_000;
 const NAMES_MAX = 20_000;
 const GROUPS_PER_NAME_MAX = 20;
@@ -18,10 +37,10 @@ const CLIENT_ID_LENGTH_MAX = 400;
 const CLIENT_SUFFIX =
   /-(admin|global-consumer|(StreamThread|StateUpdater)-\d+-(consumer|restore-consumer|(\d+_\d+-)?producer))$/;
 const PROCESS_ID_SUFFIX = /-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
-/** All claims that match no known instance share this key, so that they cannot displace the others. */
+/** The key of all claims that match no instance. With a key each, they could evict the claims that do. */
 const UNKNOWN_INSTANCE = '';
 
-/** Its strings are printable and limited in length. */
+/** The latest of `count` rejections. The user and the client id are made printable and limited in length. */
 export type RejectedLogin = {
   readonly principal: string | undefined;
   readonly clientId: string;
@@ -29,9 +48,9 @@ export type RejectedLogin = {
   /**
    * What ties the login to the group.
    *
-   * - `session`: it has an instance's client id, and had been authenticated as that instance's user.
-   * - `instance`: it claims an instance's client id and user, or the user of a rejected instance.
-   * - `name`: its client id merely fits the group.
+   * - `session`: the connection has an instance's client id, and failed to re-authenticate as its user.
+   * - `instance`: the login claims an instance's client id and user, or the user of a rejected instance.
+   * - `name`: only the client id points to the group, by resembling the group id or an instance's name.
    */
   readonly evidence: 'session' | 'instance' | 'name';
   readonly count: number;
@@ -49,25 +68,27 @@ export type RejectedLoginsDependencies = {
   readonly clock: Pick<Clock, 'nowMs'>;
 };
 
-/**
- * Attributes rejected logins to groups. A login names no group, and anybody can claim a user and a
- * client id, so a claim counts only while the group's own behaviour supports it.
- */
 export class RejectedLogins {
   readonly #deps: RejectedLoginsDependencies;
   /** The present and former instances, by `client.id` and group id. */
   readonly #instances = new Map<string, Map<string, Instance>>();
-  /** Findings name only these users, because any other name may be a misplaced password. */
+  /**
+   * The users that have sent an accepted heartbeat. Findings name only these users, because any other
+   * name may be a password that was put in the wrong field.
+   */
   readonly #principals = new Map<string, true>();
   readonly #senders = new WeakMap<Connection, { name: string; groupId: string }>();
-  /** By group id and `client.id`, oldest first. */
+  /** The latest rejection of each instance, by group id and `client.id`. The oldest is first. */
   readonly #rejections = new Map<string, Map<string, RejectedLogin>>();
 
   constructor(deps: RejectedLoginsDependencies) {
     this.#deps = deps;
   }
 
-  /** Notes a heartbeat. Returns false if the caller must report its outcome to {@link accepted}. */
+  /**
+   * Notes a heartbeat, and returns whether the connection belongs to a known instance. If it does not,
+   * the caller must call {@link accepted} once the group has accepted the heartbeat.
+   */
   heard(connection: Connection): boolean {
     const sender = this.#senders.get(connection);
     const instance = sender && this.#instances.get(sender.name)?.get(sender.groupId);
@@ -80,7 +101,7 @@ export class RejectedLogins {
     const name = instanceName(clientId);
     if (name === undefined || this.#deps.conditionOf(groupId) === undefined) return;
     const groups = this.#instances.get(name) ?? new Map<string, Instance>();
-    // An instance with a new name may be the replacement of any rejected one.
+    // A new instance clears all rejections of its group, because it may replace any rejected instance.
     if (!groups.has(groupId)) this.#rejections.delete(groupId);
     for (const key of [name, UNKNOWN_INSTANCE]) this.#rejections.get(groupId)?.delete(key);
     const instance = { principal: connection.principal, heardAtMs: this.#deps.clock.nowMs() };
@@ -96,7 +117,7 @@ export class RejectedLogins {
     const namesakes = [...(this.#instances.get(name) ?? [])];
     const matches = namesakes.filter(([, { principal }]) => principal === attempt.principal);
     for (const [groupId] of matches) {
-      // Applications that share a client.id and a user cannot vouch for each other.
+      // If several groups share the client.id and the user, the connection may belong to any of them.
       const isProven = attempt.isReauthentication && matches.length === 1;
       this.#record(groupId, name, attempt, isProven ? 'session' : 'instance');
     }
@@ -106,7 +127,10 @@ export class RejectedLogins {
     if (groupId !== undefined) this.#record(groupId, UNKNOWN_INSTANCE, attempt, 'name');
   }
 
-  /** Prefers the rejection of a known instance to a later one that claims another user. */
+  /**
+   * Returns the group's latest credible rejection. If that matches no instance and claims a different user
+   * than an earlier rejection of a known instance, the earlier rejection is returned instead.
+   */
   latest(groupId: string, asOfMs: number): RejectedLogin | undefined {
     const rejections = this.#rejections.get(groupId);
     if (rejections === undefined) return undefined;
@@ -150,7 +174,7 @@ export class RejectedLogins {
       principal: isKnown ? printable(principal, ID_LENGTH_MAX) : undefined,
       clientId: printable(clientId, ID_LENGTH_MAX),
       clientHost,
-      // After a failed re-authentication, a client retries on new connections.
+      // A client retries a failed re-authentication on new connections, so the retries keep its evidence.
       evidence: last?.evidence === 'session' && sinceLastMs < SURVIVED_MS ? 'session' : evidence,
       count: last !== undefined && sinceLastMs < lastsMs ? last.count + 1 : 1,
       atMs,
@@ -160,15 +184,15 @@ export class RejectedLogins {
   }
 }
 
-/** Returns the `client.id` of the Kafka Streams instance that has this client, if it is such a client. */
+/** Returns the instance's name within a client id, or undefined if Kafka Streams did not create the id. */
 export function instanceName(clientId: string): string | undefined {
   const end = clientId.length > CLIENT_ID_LENGTH_MAX ? -1 : clientId.search(CLIENT_SUFFIX);
   return end > 0 ? clientId.slice(0, end) : undefined;
 }
 
 /**
- * The default `client.id` is the group id and the process id. A configured one is often the name of
- * a pod, which adds one or two parts to the name of the application.
+ * Returns the group ids that an instance's name suggests. The default `client.id` is the group id and the
+ * process id. A configured one is often a pod's name, which adds one or two parts to the application's.
  */
 function groupIdsIn(name: string): string[] {
   if (PROCESS_ID_SUFFIX.test(name)) return [name.replace(PROCESS_ID_SUFFIX, '')];

@@ -1,25 +1,48 @@
+/**
+ * Notices when records of one partition are deleted before a group has processed them.
+ *
+ * Kafka does not report this loss. The consumer resets its position and goes on committing, so its lag
+ * even falls. Headgate has only periodic samples of the committed offset and of the log's start offset.
+ *
+ * - An offset is *accounted for* if the group has committed past it, a search has found that it holds no
+ *   record, or its deletion has been reported.
+ * - A *search* reads the log from the group's position, to find the first record that is waiting.
+ * - A *gap* is the range from the first offset that is not accounted for to the log's start. A short gap
+ *   may have held only transaction markers, so it counts only if a search had found a record in it.
+ * - A *jump* is a commit that advanced unusually far. If the consumer skips a gap and commits between two
+ *   samples, the jump is the only trace of that gap.
+ *
+ * For example, a group advances by 100 offsets per sample and has committed 1,000 when retention moves the
+ * log's start to 5,000. If the next sample still shows 1,000, offsets 1,000 to 4,999 are a gap. If it shows
+ * 5,100, there is no gap, but the advance of 4,100 is a jump. The part of the jump that lies below the
+ * log's start is then reported, which is the same range.
+ */
+
 import type { RecordSearch } from './ports.ts';
 
-/** This many offsets may be nothing but transaction markers. */
+/** A range of up to this many offsets may hold only transaction markers, and no records. */
 export const MARKERS_MAX = 8;
-/** A commit that advances by more than this multiple of the previous advance may have skipped records. */
+/** A commit is a jump if it advances by more than this multiple of the previous advance. */
 const JUMP_FACTOR = 1.5;
 const NONE = -1;
 
 /** The offsets from `from` up to, but not including, `to`. */
 export type OffsetRange = { readonly from: number; readonly to: number };
 
-/** Notices when the start of one log passes offsets that a group has yet to process. */
 export class DeletionWatch {
-  /** The end of the latest range that was reported. */
+  /** The end of the latest range that was reported as deleted. */
   deletedTo = 0;
-  /** Each earlier offset has been committed, has been reported as deleted, or holds no record. */
+  /** The first offset that is not accounted for. */
   #accountedTo = 0;
+  /** The offset at which a search last found a waiting record. */
   #recordSeenAt = NONE;
-  /** A record that was seen after a gap which has yet to be reported. */
+  /** The offset of a record found beyond a gap. It replaces `#recordSeenAt` once the gap is checked. */
   #nextRecordAt = NONE;
   #lastAdvance = NONE;
-  /** What a commit has passed suspiciously fast. It is kept until the log's start has been read after it. */
+  /**
+   * The offsets that a jump has covered. They are kept for two checks, because the log's start in the
+   * first check may have been read before the commit.
+   */
   #jump: { readonly range: OffsetRange; isNew: boolean } | undefined;
   #isGapExcused = false;
 
@@ -27,7 +50,12 @@ export class DeletionWatch {
     return this.#jump !== undefined;
   }
 
-  /** @param isGapExcused Whether the offset may have been set below the log's start on purpose. */
+  /**
+   * Discards what is known about the partition, and watches it from `offset` on.
+   *
+   * @param isGapExcused Whether the next check ignores a gap, because an operator may have reset the
+   * group to an offset below the log's start.
+   */
   restartAt(offset: number, isGapExcused: boolean): void {
     this.#accountedTo = offset;
     this.#isGapExcused = isGapExcused;
@@ -38,8 +66,9 @@ export class DeletionWatch {
   }
 
   /**
-   * A consumer whose records are deleted continues after them, and may commit before a sample has
-   * shown the gap. The size of that commit's advance is then the only trace.
+   * Accounts for the offsets below `offset`, which the group has passed, and notes a jump.
+   *
+   * @param mayHaveSkipped Whether a deletion could explain a large advance. If not, no jump is noted.
    */
   advanceTo(offset: number, mayHaveSkipped: boolean): void {
     const advance = offset - this.#accountedTo;
@@ -53,8 +82,9 @@ export class DeletionWatch {
     this.#accountedTo = offset;
   }
 
+  /** Notes the result of a search that began at `from`. The offsets that it passed hold no record. */
   searched(from: number, { offset, isRecord }: RecordSearch): void {
-    // A search that begins after a deleted range says nothing about that range.
+    // A search that begins beyond a gap has not read the gap, so it must not account for those offsets.
     if (this.hasGap(from)) {
       if (isRecord) this.#nextRecordAt = offset;
       return;
@@ -72,9 +102,11 @@ export class DeletionWatch {
   }
 
   /**
-   * Returns the offsets that may have been deleted unprocessed since the previous call.
+   * Returns the offsets that may have been deleted unprocessed since the previous check.
    *
-   * @param isPositionKnown If it is not, only a record that was seen waiting shows a loss.
+   * @param start The log's start offset.
+   * @param isPositionKnown Whether it is known where the group reads, as it is after a commit. Otherwise
+   * a range is reported only if a search had found a waiting record in it.
    */
   check(start: number, isPositionKnown: boolean): OffsetRange | undefined {
     const jump = this.#jump;

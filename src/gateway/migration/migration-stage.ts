@@ -1,3 +1,22 @@
+/**
+ * Routes each classic group request and offset commit to the current coordinator of its sender.
+ *
+ * A migration moves a running group between the upstream cluster and Headgate, unknown to its classic
+ * members. A request that reached the wrong coordinator would get an error that makes the client drop its
+ * tasks or stop. This stage therefore delays requests during a switch, and replaces such errors.
+ *
+ * - A *group takeover* moves a group from the cluster to Headgate. A *hand-back* returns it (`hand-back.ts`).
+ * - A *hosted member* is a classic member that Headgate coordinates. Its member id is its *hosted id*,
+ *   which the cluster does not accept.
+ * - The *placeholder* is Headgate's own member in the cluster's group of the same id.
+ * - A *hold* makes a group's new requests wait while a migration changes its upstream membership.
+ *
+ * For example, a hand-back holds a group from 0 s to 3 s. A commit that arrives at 1 s waits for 2 s. Had
+ * the hold lasted beyond 9 s, the client would have been told to retry. A hosted member's heartbeat at 2 s
+ * succeeds at once. Its heartbeat at 5 s gets REBALANCE_IN_PROGRESS, so the member sends a JoinGroup. The
+ * stage forwards that without the hosted id, the cluster issues a new id, and the member keeps its tasks.
+ */
+
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock } from '../../../actors/ports.ts';
 import { isFrozen } from '../../../machines/membership/migration-phase.ts';
@@ -41,23 +60,21 @@ type Handlers = {
 type Call = { readonly api: GatedApi; readonly groupId: string; readonly request: IncomingRequest };
 type Response = ReturnType<Handler>;
 
-/** This covers the broker's initial rebalance delay, and is below Streams' transaction timeout. */
+/**
+ * The longest wait of a request during a hold. By default, the broker's initial rebalance delay (3 s) is
+ * shorter, and the transaction timeout of Kafka Streams (10 s) is longer.
+ */
 const HOLD_MAX_MS = 8_000;
 const HEARTBEAT_WAIT_MS = 500;
 const REMEMBERED_HAND_BACKS_MAX = 1_000;
 
-/**
- * Routes each classic group request and offset commit to the coordinator of its sender, which is
- * either the upstream cluster or the group's shard. While a migration is switching between the two,
- * the request waits.
- */
 export function migrationStage(deps: MigrationStageDependencies): Stage {
   return (ordinary, local) => new ClassicRouter({ ...deps, ordinary, local }).handlers();
 }
 
 class ClassicRouter {
   readonly #deps: MigrationStageDependencies & Handlers;
-  /** The replaced ids of the latest hand-back of each group with static members, oldest first. */
+  /** For each group with static members, the hosted ids that its latest hand-back has replaced. */
   readonly #replacedIds = new Map<string, ReadonlySet<string>>();
 
   constructor(deps: MigrationStageDependencies & Handlers) {
@@ -83,8 +100,11 @@ class ClassicRouter {
   }
 
   /**
+   * Turns FENCED_INSTANCE_ID into UNKNOWN_MEMBER_ID if the join has a hosted id that was replaced.
+   *
    * A static member that missed the response with its new id repeats its hosted id, even after the
-   * hand-back. The cluster fences it in favour of its own earlier join, which must not stop the client.
+   * hand-back. The cluster takes it for a second client with the same instance id. FENCED_INSTANCE_ID
+   * would stop the client, whereas UNKNOWN_MEMBER_ID makes it join again.
    */
   async #spareReplacedId({ groupId, request }: Call, pending: Response): Promise<HandlerResult> {
     const response = await pending;
@@ -102,7 +122,8 @@ class ClassicRouter {
   async #routeWhenReady(call: Call, releaseNext: () => void): Promise<HandlerResult> {
     const { coordinator, migrations, loans, authorizeGroup } = this.#deps;
     const { api, groupId, request } = call;
-    // The authorization layer covers a request only if its streams group existed when it arrived.
+    // The authorization layer has checked the request only if the streams group existed when the request
+    // arrived. If that is in doubt, authorize it here, because Headgate may answer without the cluster.
     const isCovered = coordinator().view(groupId) !== undefined && !migrations.isMigrating(groupId);
     const denial = isCovered ? undefined : await authorizeGroup?.(request, 'Heartbeat', groupId);
     if (denial) return replyWithError(api, request, denial);
@@ -115,7 +136,8 @@ class ClassicRouter {
     const { api, groupId, request } = call;
     const deadlineMs = clock.monotonicMs() + HOLD_MAX_MS;
     while (clock.monotonicMs() < deadlineMs) {
-      // Without its shard, a hosted member cannot be recognized. The cluster would reject its id.
+      // The client must retry while the group's shard is unavailable. Only the shard knows whether the
+      // sender is a hosted member, whose id the cluster would reject.
       const { error, state = 'Empty' } = await coordinator().streamsGroup(groupId);
       if (error !== 'NONE') return api === 'JoinGroup' ? 'close' : retryLater(api, request);
       if (api === 'JoinGroup' && state !== 'Empty' && loans.isRecalling(groupId)) {
@@ -124,7 +146,8 @@ class ClassicRouter {
           break;
         continue;
       }
-      // Nothing is awaited between this check and the dispatch, so a hold misses no request.
+      // Do not await between this check and the dispatch. A hold that began in between would neither
+      // delay the request nor see it in flight.
       const released = migrations.gate.released(groupId);
       if (released === undefined || this.#extendsSession(call)) {
         const response = this.#dispatch(call);
@@ -171,7 +194,11 @@ class ClassicRouter {
     return this.#rejoinUpstream(call, handBack);
   }
 
-  /** The cluster would answer the hosted id with UNKNOWN_MEMBER_ID, and the client would drop its tasks. */
+  /**
+   * Forwards the join of a hosted member without its hosted id. The cluster would answer that id with
+   * UNKNOWN_MEMBER_ID, and the client would drop its tasks. If the new id is issued after the placeholder
+   * has left, the member does get that error, because other members may have run its tasks since.
+   */
   async #rejoinUpstream(call: Call, handBack: HandBack): Promise<HandlerResult> {
     const body = decodeBody('JoinGroup', call.request);
     const memberId = handBack.replaceId(body.memberId);
@@ -185,7 +212,8 @@ class ClassicRouter {
     if (memberId !== '' || !issuesId) return response;
     const check = handBack.wasIssuedInTime(newId).catch(() => undefined);
     const isInTime = await withTimeout(this.#deps.clock, HOLD_MAX_MS, check);
-    // A static member must not repeat its hosted id, because the cluster would fence it by now.
+    // If the check gave no answer, only a dynamic member may retry. A static member would repeat its
+    // hosted id, which the cluster would fence now that it has issued a new id.
     if (isInTime === undefined && body.groupInstanceId === null)
       return retryLater('JoinGroup', request);
     return isInTime
@@ -194,8 +222,9 @@ class ClassicRouter {
   }
 
   /**
-   * A late join of the shard's previous owner can close the upstream group until the hand-back opens it
-   * again. INCONSISTENT_GROUP_PROTOCOL would stop a client that joins meanwhile.
+   * Forwards a join during a hand-back, and replaces INCONSISTENT_GROUP_PROTOCOL, which would stop the
+   * client, with a retry. The error is temporary: the shard's previous owner can rejoin the placeholder
+   * with a protocol that classic members lack, and the hand-back then corrects that protocol.
    */
   async #joinOpenGroup(call: Call): Promise<HandlerResult> {
     const response = await this.#send(call, 'cluster');
@@ -206,15 +235,19 @@ class ClassicRouter {
       : response;
   }
 
-  /** Unless the group is frozen, its members' sessions keep running during a hold. */
+  /**
+   * Whether the request is a hosted member's heartbeat that must reach the shard despite a hold. Sessions
+   * can expire during a hold, unless the group is frozen because it is moving between coordinators.
+   */
   #extendsSession(call: Call): boolean {
     const group = this.#deps.coordinator().view(call.groupId)?.group;
     return group !== undefined && !isFrozen(group) && this.#isHostedHeartbeat(call);
   }
 
   /**
-   * Forwards a heartbeat during a takeover, because a slow one would let the member expire upstream.
-   * Returns whether the cluster accepted it. Its errors may be the takeover's own doing.
+   * Forwards a heartbeat during a group takeover, so that the member does not expire upstream if the
+   * takeover is slow. Returns whether the cluster accepted the heartbeat. An error is not passed on to
+   * the client, because the takeover itself may have caused it.
    */
   async #extendUpstreamSession({ api, groupId, request }: Call): Promise<boolean> {
     const { migrations, forwarder, clock } = this.#deps;
