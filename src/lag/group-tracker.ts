@@ -184,6 +184,15 @@ export class GroupTracker {
     return ends;
   }
 
+  /** Returns the commits that have vanished since the previous call, if records waited behind any. */
+  takeLostCommits(isGroupGone: boolean): readonly string[] {
+    if (isGroupGone ? !this.#hasBeenEmpty : !this.total?.uncommittedPartitions) return [];
+    const lost = [...this.#subtopologies.values()].flatMap((each) => [
+      ...each.takeLostCommits(isGroupGone),
+    ]);
+    return lost.some(({ hadBacklog }) => hadBacklog) ? lost.map(({ row }) => row) : [];
+  }
+
   /** The result is much larger than the state that it is built from, so it is held only weakly. */
   sample(): LagSample | undefined {
     const cached = this.#sample?.deref();

@@ -209,7 +209,22 @@ export class LagSampler implements LagReader, ShardWatcher {
     const entry = this.#entries.get(groupId);
     if (entry === undefined) return;
     entry.goneSinceMs ??= nowMs;
-    if (nowMs - entry.goneSinceMs >= MIGRATION_GAP_MAX_MS) this.#forget(groupId);
+    if (nowMs - entry.goneSinceMs >= MIGRATION_GAP_MAX_MS) this.#forgetDeleted(groupId, entry);
+  }
+
+  /** A streams group is deleted with its offsets, but Headgate may just have forgotten a classic one. */
+  #forgetDeleted(groupId: string, { isClassic, tracker }: Entry): void {
+    if (!isClassic) this.#logLostCommits(groupId, tracker.takeLostCommits(true));
+    this.#forget(groupId);
+  }
+
+  /** The line is not rate-limited, because it is written once and may be the only copy of the offsets. */
+  #logLostCommits(groupId: string, rows: readonly string[]): void {
+    if (rows.length === 0) return;
+    this.#deps.log.warn(
+      { groupId, offsets: rows.join(' ') },
+      'Committed offsets have expired or been deleted while records waited. Unless you restore them before the next start, auto.offset.reset skips or repeats records',
+    );
   }
 
   #entryOf(subject: GroupView | ClassicSubject): Entry {
@@ -220,7 +235,7 @@ export class LagSampler implements LagReader, ShardWatcher {
     const isRecreated =
       known?.isClassic === isClassic &&
       (groupEpoch < known.groupEpoch || known.goneSinceMs !== undefined);
-    if (isRecreated) this.#forget(groupId);
+    if (isRecreated) this.#forgetDeleted(groupId, known);
     const entry = this.#entries.get(groupId) ?? {
       tracker: new GroupTracker(),
       startedAtMs: Number.NEGATIVE_INFINITY,
@@ -269,6 +284,7 @@ export class LagSampler implements LagReader, ShardWatcher {
         if (this.#entries.get(groupId) !== entry) return;
         const { toJournal } = tracker.deletions;
         if (toJournal !== undefined) this.#deps.onDeletions?.(groupId, toJournal);
+        this.#logLostCommits(groupId, tracker.takeLostCommits(false));
         for (const listener of this.#listeners) listener(groupId, ends);
       })
       .catch((error: unknown) => {

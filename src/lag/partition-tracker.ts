@@ -77,6 +77,12 @@ export class PartitionTracker {
   readsOldRecords: boolean;
   /** The offsets that the latest sample has found to be deleted before they were committed. */
   deleted: OffsetRange | undefined;
+  /** The latest commit in this log. It is kept when the brokers expire it, so that it can be logged. */
+  lastCommit = NO_COMMIT;
+  /** Whether records waited in the last sample that showed `lastCommit`. */
+  hadBacklog = false;
+  /** Present if the committed offset has been seen beyond the end of the log. */
+  #overrun: { readonly committed: number; readonly confirmed?: Unknown } | undefined;
   readonly #deletions = new DeletionWatch();
   readonly #isRepartition: boolean;
   /** The start of a repartition topic in the previous sample, if it lay beyond the commit. */
@@ -177,6 +183,8 @@ export class PartitionTracker {
     if (typeof committed !== 'number') return this.#becomeUnknown(committed);
     const from = committed === NO_COMMIT ? (start ?? 0) : committed;
     if (typeof from !== 'number') return this.#becomeUnknown(from);
+    const invalid = this.#checkOverrun(committed, end, moment);
+    if (invalid !== undefined) return this.#becomeUnknown(invalid);
     const lastEnd = this.#end;
     const lastPosition = this.#position;
     const isMoved = committed !== this.#committed;
@@ -212,6 +220,10 @@ export class PartitionTracker {
     const { deletedTo } = this.#deletions;
     this.#position = Math.max(this.#position, deletedTo);
     this.#records = Math.max(0, end - Math.max(from, deletedTo));
+    if (committed !== NO_COMMIT || isTruncated) {
+      this.lastCommit = committed;
+      this.hadBacklog = this.backlog > 0;
+    }
     if (isMoved || this.backlog === 0) this.#wasExcused = false;
     if (isMoved || isTruncated || this.backlog === 0 || this.#waitingSinceMs === undefined)
       this.restartWait(nowMs);
@@ -298,7 +310,7 @@ export class PartitionTracker {
   describe(topic: string, partition: number, hasTaskCommitted: boolean): PartitionLag {
     const records = this.#records;
     const isKnown = typeof records === 'number';
-    return {
+    const lag: PartitionLag = {
       topic,
       partition,
       committedOffset: isKnown && this.#committed !== NO_COMMIT ? this.#committed : null,
@@ -308,6 +320,22 @@ export class PartitionTracker {
       waiting: isKnown ? kindOf(this.#wait, records, hasTaskCommitted) : 'unknown',
       blockedFromOffset: this.blockedRecords > 0 ? (this.#suspicion?.stableEnd ?? null) : null,
     };
+    return isKnown || records.fault === undefined ? lag : { ...lag, fault: records.fault };
+  }
+
+  /**
+   * Reports a committed offset that lies beyond the end in two samples. One sample is not enough,
+   * because a commit can overtake the read of the end. In an empty group the report outlasts the
+   * growth of the log, because the application will still skip the records before that offset.
+   */
+  #checkOverrun(committed: number, end: number, { isGroupEmpty }: Moment): Unknown | undefined {
+    if (this.#overrun?.committed !== committed)
+      this.#overrun = committed > end ? { committed } : undefined;
+    else if (committed > end) {
+      const reason = `the committed offset ${committed} lay beyond the end offset ${end}`;
+      this.#overrun = { committed, confirmed: { reason, fault: 'invalidOffset' } };
+    } else if (!isGroupEmpty) this.#overrun = undefined;
+    return this.#overrun?.confirmed;
   }
 
   #followCommit(committed: number, end: number, wasBehind: boolean, { mayBeReset }: Moment): void {

@@ -5,6 +5,7 @@ import type { Deletion } from './deletion-log.ts';
 import type { InputTopic, SubtopologyInputs } from './inputs.ts';
 import type { StartRequest } from './log-starts.ts';
 import { type Moment, PartitionTracker, type Reading } from './partition-tracker.ts';
+import { NO_COMMIT } from './ports.ts';
 import { RecentPoints } from './recent-points.ts';
 import type { RoundReader } from './round-reader.ts';
 import { TaskTracker } from './task-tracker.ts';
@@ -143,6 +144,18 @@ export class SubtopologyTracker {
       if (index % TASKS_PER_STEP === 0) yield;
     }
     for (const input of this.#inputs) this.#collectDeletions(input);
+  }
+
+  /** Returns each commit that has vanished once, as a row of an offsets file. */
+  *takeLostCommits(isGroupGone: boolean): Iterable<{ row: string; hadBacklog: boolean }> {
+    for (const { name, partitions } of this.#inputs) {
+      for (const [index, tracker] of partitions.entries()) {
+        const { lastCommit, hadBacklog, isUncommitted } = tracker;
+        if (lastCommit === NO_COMMIT || !(isUncommitted || isGroupGone)) continue;
+        tracker.lastCommit = NO_COMMIT;
+        yield { row: `${name},${index},${lastCommit}`, hadBacklog };
+      }
+    }
   }
 
   /** Adds each task to `tasks` by its id. */

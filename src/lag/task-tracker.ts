@@ -8,6 +8,7 @@ import {
   type Wait,
 } from './partition-tracker.ts';
 import type { RecentPoints } from './recent-points.ts';
+import { withAgeFlags } from './totals.ts';
 import { type Point, type Trend, trendOf } from './trend.ts';
 import type { Lag, Progress } from './types.ts';
 
@@ -15,6 +16,8 @@ import type { Lag, Progress } from './types.ts';
 const GAP_MAX_MS = 60_000;
 /** A gap that lasts is probably an outage that the application shares, so its wait starts again. */
 const OUTAGE_AFTER_MS = 10_000;
+/** A task is not healthy while its commits leave records behind that have waited this long. */
+const OLD_BACKLOG_MS = 75_000;
 /** What one partition can show about a task whose other partitions are unknown. */
 const CONCLUSIVE: readonly Progress[] = ['stalled', 'stopped', 'fallingBehind'];
 
@@ -57,6 +60,7 @@ export class TaskTracker {
   /** Present while `#oldestAtMs` is only a time by which that record had arrived. */
   #oldBacklog: OldBacklog | undefined;
   #isAgeBound = false;
+  #hasOldBacklog = false;
   #waitingSinceMs: number | undefined;
   /** Whether the present wait has another cause than the commit interval. */
   #wasHeld = false;
@@ -87,8 +91,7 @@ export class TaskTracker {
       committedAtMs: orNull(this.#committedAtMs),
       unknownReason: this.#unknownReason,
     };
-    const isBound = this.#isAgeBound && lag.behindMs !== null;
-    return isBound ? { ...lag, isBehindMsLowerBound: true } : lag;
+    return withAgeFlags(lag, this.#isAgeBound, this.#hasOldBacklog);
   }
 
   /** @param readings One for each partition. */
@@ -150,6 +153,10 @@ export class TaskTracker {
     this.#enter(progress, moment);
     this.#estimateRates(trend, backlog);
     this.#estimateAge(wait, trend, points, now);
+    this.#hasOldBacklog =
+      this.isBehind &&
+      trend.isBehind === true &&
+      this.commitSeenAtMs - this.#oldestAtMs > OLD_BACKLOG_MS;
   }
 
   /** A thread commits all its tasks at once, so a wait beyond its commit shows no commit interval. */
@@ -250,7 +257,9 @@ export class TaskTracker {
     // Commits reveal the processing rate only in steps. Without a backlog, it is the input rate.
     if (isCaughtUp && this.#waitedMs < COMMIT_DUE_MS) this.#processingRate = trend.inputRate;
     else this.#processingRate = trend.processingRate;
-    if (progress === 'catchingUp') this.#catchUpMs = (1000 * backlog) / trend.shrinkRate;
+    // Between two batches, a backlog shrinks even if the task is too slow ever to catch up.
+    if (progress === 'catchingUp' && this.#processingRate >= trend.inputRate)
+      this.#catchUpMs = (1000 * backlog) / trend.shrinkRate;
     else this.#catchUpMs = isCaughtUp ? 0 : Number.NaN;
   }
 

@@ -46,7 +46,14 @@ export function addLag(total: Lag, task: Lag, progress: Progress): Lag {
   };
   // A task whose age is only a lower bound may be the worst one.
   const isBound = total.isBehindMsLowerBound || times.isBehindMsLowerBound;
-  return isBound && lag.behindMs !== null ? { ...lag, isBehindMsLowerBound: true } : lag;
+  return withAgeFlags(lag, isBound, total.hasOldBacklog || task.hasOldBacklog);
+}
+
+/** Adds the keys that qualify `behindMs`, which are present only if they are true. */
+export function withAgeFlags(lag: Lag, isBound = false, hasOldBacklog = false): Lag {
+  const bounded: Lag =
+    isBound && lag.behindMs !== null ? { ...lag, isBehindMsLowerBound: true } : lag;
+  return hasOldBacklog && lag.records !== null ? { ...bounded, hasOldBacklog } : bounded;
 }
 
 /** Until a group is seen to commit, nothing shows that it skips the old records of its tasks. */

@@ -22,7 +22,9 @@ export type Lag = {
   readonly behindMs: number | null;
   /** Present if the record's arrival was not measured, so that its age is at least `behindMs`. */
   readonly isBehindMsLowerBound?: true;
-  /** Zero if there is no backlog. Null while a backlog does not shrink. */
+  /** Present if a task's latest commit left records behind that had waited for over 75 s. */
+  readonly hasOldBacklog?: true;
+  /** Zero if there is no backlog. Null while a backlog does not shrink, or the input is faster. */
   readonly catchUpMs: number | null;
   /** When a committed offset was last seen to change. */
   readonly committedAtMs: number | null;
@@ -39,6 +41,9 @@ export type Lag = {
  */
 export type WaitingKind = 'none' | 'work' | 'blocked' | 'skipped' | 'unknown';
 
+/** A reason for an unknown lag that harms the application, and not just Headgate's view of it. */
+export type PartitionFault = 'noLeader' | 'invalidOffset';
+
 export type PartitionLag = {
   readonly topic: string;
   readonly partition: number;
@@ -47,6 +52,7 @@ export type PartitionLag = {
   readonly endOffset: number | null;
   readonly records: number | null;
   readonly unknownReason: string | null;
+  readonly fault?: PartitionFault;
   readonly waiting: WaitingKind;
   /** The first offset of the open transaction, if one holds records back. */
   readonly blockedFromOffset: number | null;

@@ -9,7 +9,14 @@ import {
   readRightLookup,
 } from './broker-lookup.ts';
 import { BrokerOffsets, PARTITIONS_PER_REQUEST } from './broker-offsets.ts';
-import type { LogPosition, Offset, OffsetSource, RecordSearch, Unknown } from './ports.ts';
+import {
+  type LogPosition,
+  noLeader,
+  type Offset,
+  type OffsetSource,
+  type RecordSearch,
+  type Unknown,
+} from './ports.ts';
 
 export type UpstreamOffsetsDependencies = BrokerLookupDependencies & {
   readonly pool: Pick<UpstreamPool, 'open'>;
@@ -87,7 +94,7 @@ export class UpstreamOffsets implements OffsetSource {
     const leaders = await this.#leaders.get(topic);
     if ('reason' in leaders) return leaders;
     const nodeId = leaders[partition] ?? -1;
-    if (nodeId < 0) return { reason: `a partition of topic ${topic} has no leader` };
+    if (nodeId < 0) return noLeader(topic);
     const result = await this.#broker(nodeId).search({
       topic,
       partition,
@@ -140,7 +147,7 @@ export class UpstreamOffsets implements OffsetSource {
     const read = async (nodeId: number, chunk: readonly number[]): Promise<void> => {
       const answers =
         nodeId < 0
-          ? { reason: `a partition of topic ${topic} has no leader` }
+          ? noLeader(topic)
           : await this.#broker(nodeId).logs[position].add(
               { topic, partitions: chunk },
               chunk.length,

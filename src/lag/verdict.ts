@@ -51,7 +51,7 @@ export function judgeTask(task: TaskLag, facts: Circumstances, nowMs: number): T
   if (task.isBlocked) return warning('openTransaction');
   if (facts.owner === 'none' && isStalled) return warning('noOwner');
   if (facts.owner === 'none' || facts.owner === 'awaited') return info('noOwner');
-  if (progress === 'keepingUp') return OK;
+  if (progress === 'keepingUp') return task.hasOldBacklog ? info(null) : OK;
   const restoration = judgeRestoration(task, facts);
   if (restoration !== undefined) return restoration;
   if (progress === 'catchingUp') return info(task.isAwaitingTurn ? 'awaitingTurn' : null);
@@ -171,6 +171,10 @@ export function verdictOf(
   if (unowned.length > 0) return say(`${subject} is not keeping up: `, unowned);
   const delays = [
     ...clause('is catching up', (task) => task.progress === 'catchingUp' && !task.isAwaitingTurn),
+    ...clause(
+      'has a backlog that is not shrinking',
+      (task) => task.progress === 'keepingUp' && task.hasOldBacklog === true,
+    ),
     ...clause('is waiting for a busy thread', ({ isAwaitingTurn }) => isAwaitingTurn === true),
     ...clause(
       'is waiting for an open transaction',

@@ -152,7 +152,8 @@ export class Simulation {
       await new Promise((resolve) => setImmediate(resolve));
       seen.push(...(this.sampler.sample('g')?.tasks.slice(0, 1) ?? []));
     }
-    if (this.log.texts('warn').length > 0) throw new Error('The sampler has failed');
+    if (this.log.texts('warn').some((text) => text.startsWith('Cannot')))
+      throw new Error('The sampler has failed');
     return seen;
   }
 

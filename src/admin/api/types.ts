@@ -77,6 +77,7 @@ export type FindingKind =
   | 'neverCommitted'
   | 'lagUnknown'
   | 'deletedRecords'
+  | 'invalidOffset'
   | 'repeatedRejoin'
   | 'failingInstance'
   | 'loginRejected'

@@ -248,7 +248,7 @@ describe('the diagnosis of a classic group', () => {
     ]);
     const { advice } =
       group.view.diagnosis?.findings.find(({ kind }) => kind === 'stalledTask') ?? {};
-    expect(advice).to.match(/^The application is in a restart loop/);
+    expect(advice).to.match(/^If a deployment .* drain .* the application is in a restart loop/);
   });
 
   it('is in doubt as soon as a connection has closed or the group is silent', async () => {

@@ -1,6 +1,5 @@
 import { ASSIGNOR_ERRORS } from '../../../../machines/model/classic-metadata.ts';
 import type { ObservedGroup } from '../../../history/classic/observed-group.ts';
-import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
 import type { Diagnosis } from '../types.ts';
@@ -8,7 +7,7 @@ import { deletedRecords } from './deletion-finding.ts';
 import { failingInstance, findFailing } from './failing-instance.ts';
 import { type Draft, duration, type Naming, toFindings } from './finding.ts';
 import { worstSeverity } from './finding-order.ts';
-import { lagFindings, unknownLag } from './lag-findings.ts';
+import { lagFindings, runningText, unknownLag } from './lag-findings.ts';
 import { withOutage } from './outage-finding.ts';
 import { refusedJoin, withLoginAdvice } from './refusal-finding.ts';
 import {
@@ -78,7 +77,7 @@ export function* diagnoseClassic(
     naming,
   );
   const taskCount = members.reduce((sum, { active }) => sum + active.length, 0);
-  const running = `${formatCount(members.length, 'member')} ${members.length === 1 ? 'runs' : 'run'} ${formatCount(taskCount, 'task')}`;
+  const running = runningText(members.length, taskCount, total);
   const usual: Pick<Draft, 'severity' | 'text'> =
     group === undefined
       ? { severity: 'info', text: 'its members and tasks are unknown' }

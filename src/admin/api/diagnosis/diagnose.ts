@@ -1,7 +1,5 @@
-import type { Group } from '../../../../machines/model/group.ts';
 import { REFUSAL_LASTS_MS } from '../../../history/join-refusals.ts';
 import type { MemberNames } from '../../../history/member-names.ts';
-import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import type { Diagnosis } from '../types.ts';
 import { namesOf } from '../views/members.ts';
@@ -11,7 +9,7 @@ import { availableMembers, failingInstance } from './failing-instance.ts';
 import { type Context, type DiagnosisInput, type Draft, toFindings } from './finding.ts';
 import { worstSeverity } from './finding-order.ts';
 import { groupFindings } from './group-findings.ts';
-import { lagFindings, unknownLag } from './lag-findings.ts';
+import { lagFindings, runningText, unknownLag } from './lag-findings.ts';
 import { loadFinding } from './load-findings.ts';
 import { memberFindings } from './member-findings.ts';
 import { migrationFinding } from './migration-finding.ts';
@@ -61,7 +59,8 @@ export function* diagnose(input: DiagnosisInput, names?: MemberNames): Work<Diag
     naming,
   );
   const severity = worstSeverity(findings) ?? 'ok';
-  const text = findings[0]?.text ?? healthyText(group);
+  const text =
+    findings[0]?.text ?? runningText(group.members.size, group.targetTaskCount, observed?.lag);
   // Only a problem or the cause of the stop displaces the news that a group has no members.
   const isNews =
     severity === 'warning' || severity === 'error' || findings[0]?.kind === 'missingTopics';
@@ -136,8 +135,4 @@ function* runningFindings(
     group.state === 'NotReady' ? undefined : unknownLag(observed?.lag, tasks, nowMs),
     loadFinding(context, observed?.load),
   ];
-}
-
-function healthyText({ members, targetTaskCount }: Group): string {
-  return `${formatCount(members.size, 'member')} ${members.size === 1 ? 'runs' : 'run'} ${formatCount(targetTaskCount, 'task')}`;
 }

@@ -51,6 +51,7 @@ const PLACES = [
   'heartbeat',
   // Records that are lost or wait
   'missingOutputTopic',
+  'invalidOffset',
   'deletedRecords',
   'blockedTask',
   'stalledTask',

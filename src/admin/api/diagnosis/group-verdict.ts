@@ -1,9 +1,10 @@
 /** Sums up a group's diagnosis in a word, under either protocol. docs/diagnosis.md explains the words. */
 
-import type { LagSample, ProgressCounts } from '../../../lag/types.ts';
+import type { LagSample } from '../../../lag/types.ts';
 import type { ClassicGroupRow, Finding, FindingKind, GroupRow, GroupVerdict } from '../types.ts';
 
 type State = GroupRow['state'] | ClassicGroupRow['state'];
+type GroupLag = Pick<LagSample, 'records' | 'progress' | 'hasOldBacklog'>;
 type Verdicts = Readonly<Partial<Record<FindingKind, GroupVerdict>>>;
 
 /** If several verdicts apply to a group, the first of them counts. */
@@ -68,7 +69,7 @@ const STATES: Readonly<Record<State, GroupVerdict>> = {
 export function groupVerdict(
   state: State,
   findings: readonly (Pick<Finding, 'kind' | 'severity'> & Partial<Pick<Finding, 'tasks'>>)[],
-  lag: Pick<LagSample, 'records' | 'progress'> | 'none' | undefined,
+  lag: GroupLag | 'none' | undefined,
 ): GroupVerdict {
   const verdicts = findings.map(({ kind, severity, tasks }) => {
     // A group that has died of an error is Stopped, and its headline names the cause.
@@ -79,15 +80,16 @@ export function groupVerdict(
   });
   verdicts.push(STATES[state]);
   if (lag !== 'none')
-    verdicts.push(typeof lag?.records === 'number' ? progressVerdict(lag.progress) : 'Unknown');
+    verdicts.push(typeof lag?.records === 'number' ? progressVerdict(lag) : 'Unknown');
   return VERDICTS.find((verdict) => verdicts.includes(verdict)) ?? 'Unknown';
 }
 
 /** A task that does not keep up has no finding while its delay is normal. */
-function progressVerdict(tasks: ProgressCounts): GroupVerdict {
+function progressVerdict({ progress: tasks, hasOldBacklog }: GroupLag): GroupVerdict {
   if (tasks.unknown) return 'Unknown';
   if (tasks.stalled || tasks.stopped || tasks.fallingBehind) return 'Waiting';
-  return tasks.catchingUp ? 'Catching up' : 'Healthy';
+  if (tasks.catchingUp) return 'Catching up';
+  return hasOldBacklog ? 'Waiting' : 'Healthy';
 }
 
 /** Returns a row's verdict. The row of an earlier release has none, and does not list its findings. */

@@ -1,7 +1,13 @@
 /** Words the verdicts on a group's tasks as findings. They are the same under both protocols. */
 
 import { SILENCED_CAUSES } from '../../../../machines/config/streams-group-configs.ts';
-import type { Cause, LagSample, TaskLag } from '../../../lag/types.ts';
+import type {
+  Cause,
+  LagSample,
+  PartitionFault,
+  PartitionLag,
+  TaskLag,
+} from '../../../lag/types.ts';
 import { isRestorationStuck } from '../../../lag/verdict.ts';
 import { formatCount, formatNumber } from '../../../lib/format.ts';
 import { failingRecordAdvice } from './failing-record.ts';
@@ -12,9 +18,9 @@ import type { ExplainedTask } from './task-verdicts.ts';
 /** A leader election or a broker restart makes a sample or two fail. */
 const UNKNOWN_LASTS_MS = 60_000;
 const HANG_ADVICE =
-  "Take a thread dump, and look in the application's log for the cause, such as a write that is blocked or a record that keeps failing. A paused application, or a commit.interval.ms of over a minute, looks the same.";
+  "Take a thread dump, and look in the application's log for the cause, such as a write that is blocked or a record that keeps failing. An output or changelog partition without a leader blocks writes, so check the brokers too. A paused application, or a commit.interval.ms of over a minute, looks the same.";
 const LOOP_ADVICE =
-  'The application is in a restart loop. Look in its log for the error that ends each start.';
+  'If a deployment replaces instances faster than they restore their state, pause it, and drain each instance before it stops. Otherwise the application is in a restart loop. Look in its log for the error that ends each start.';
 
 /** Describes the first of some tasks that have one kind of finding and one severity. */
 type Wording = (
@@ -86,7 +92,7 @@ function transactionAdvice({
   topic: string | undefined;
   partition: number | undefined;
 }): string {
-  return `More instances do not help. Find the producer with "kafka-transactions.sh describe-producers --topic ${topic} --partition ${partition}". The brokers end a transaction at its timeout. Abort it yourself only if "kafka-transactions.sh find-hanging" lists it, because that discards its records in this partition.`;
+  return `More instances do not help. Find the producer with "kafka-transactions.sh --bootstrap-server BROKER describe-producers --topic ${topic} --partition ${partition}". The brokers end a transaction at its timeout. Abort it yourself only if "kafka-transactions.sh --bootstrap-server BROKER find-hanging --topic ${topic} --max-transaction-timeout 1" lists it, because that discards its records in this partition.`;
 }
 
 function toGo(records: number | undefined): string {
@@ -158,6 +164,7 @@ export function lagFindings(
   const having = (cause: Cause) =>
     sorted.filter((task) => task.severity === 'warning' && task.cause === cause);
   return [
+    invalidOffset(sorted),
     abandonedInput(having('noMembers'), emptyText),
     describe(having('openTransaction'), blocked, context),
     describe(having('blockedRestoration'), stuckRestoration, context),
@@ -174,6 +181,44 @@ export function lagFindings(
   ];
 }
 
+/** The headline of a running group without findings. */
+export function runningText(
+  members: number,
+  tasks: number,
+  lag: Omit<LagSample, 'tasks'> | undefined,
+): string {
+  const running = `${formatCount(members, 'member')} ${members === 1 ? 'runs' : 'run'} ${formatCount(tasks, 'task')}`;
+  if (!lag?.workRecords || !(lag.hasOldBacklog || lag.progress.catchingUp)) return running;
+  const qualifier = lag.isBehindMsLowerBound ? 'at least' : 'about';
+  const age = lag.behindMs ? ` and ${qualifier} ${duration(lag.behindMs)}` : '';
+  return `${running}, ${formatCount(lag.workRecords, 'record')}${age} behind`;
+}
+
+function partitionsWith(
+  fault: PartitionFault,
+  tasks: readonly ExplainedTask[],
+): readonly (PartitionLag & { readonly task: string })[] {
+  return tasks.flatMap(({ task, partitions }) =>
+    partitions.flatMap((each) => (each.fault === fault ? { ...each, task } : [])),
+  );
+}
+
+function invalidOffset(tasks: readonly ExplainedTask[]): Draft | undefined {
+  const invalid = partitionsWith('invalidOffset', tasks);
+  const [first, ...others] = invalid;
+  if (first === undefined) return undefined;
+  const also =
+    others.length === 0 ? '' : `, as in ${formatCount(others.length, 'other partition')}`;
+  return {
+    kind: 'invalidOffset',
+    severity: 'warning',
+    text: `in partition ${first.partition} of ${first.topic}, ${first.unknownReason}${also}`,
+    advice:
+      'While the application is stopped, set the right offset with "headgate groups reset-offsets". Otherwise it skips the records before this offset, or continues where auto.offset.reset says. The offset may be mistyped or from another cluster, or the log has lost records.',
+    tasks: invalid.map(({ task }) => task),
+  };
+}
+
 export function unknownLag(
   lag: Omit<LagSample, 'tasks'> | undefined,
   tasks: readonly ExplainedTask[],
@@ -181,6 +226,29 @@ export function unknownLag(
 ): Draft | undefined {
   const finding = { kind: 'lagUnknown', severity: 'info' } as const;
   if (lag?.records === null && nowMs - (lag.unknownSinceMs ?? nowMs) >= UNKNOWN_LASTS_MS) {
+    const leaderless = partitionsWith(
+      'noLeader',
+      tasks.filter(({ ownerId }) => ownerId !== undefined),
+    );
+    const [first] = leaderless;
+    if (first !== undefined) {
+      return {
+        ...finding,
+        sortAs: 'brokersUnreachable',
+        severity: 'warning',
+        text: `the lag is unknown, because partition ${first.partition} of ${first.topic} has no leader`,
+        advice:
+          'The application cannot read it either. Start a broker that has an in-sync replica of it. Restarting the application does not help.',
+        tasks: leaderless.map(({ task }) => task),
+      };
+    }
+    // Another finding states this reason.
+    if (
+      partitionsWith('invalidOffset', tasks).some(
+        (each) => each.unknownReason === lag.unknownReason,
+      )
+    )
+      return undefined;
     return {
       ...finding,
       text: `the lag is unknown, because ${lag.unknownReason}`,

@@ -39,6 +39,8 @@ const ORDINARY_REASON =
   /^($|the consumer (is being closed|unsubscribed)|member was removed by an admin)/;
 const POLL_ADVICE =
   'Take a thread dump to see why processing is slow, and raise max.poll.interval.ms or lower max.poll.records.';
+const EXPIRY_ADVICE =
+  'The brokers expire the offsets of a stopped group after offsets.retention.minutes (seven days by default). Before then, save them with "headgate groups reset-offsets GROUP --all-topics --to-current --export".';
 
 export function streamsStop({ observed, settings, nowMs }: Context): Stop {
   const departure = observed?.departure;
@@ -108,7 +110,9 @@ export function stoppedFindings(
   return [
     ...causes,
     ...lagFindings(tasks, text, naming).map((draft) =>
-      draft?.kind === 'emptyGroup' && advice !== undefined ? { ...draft, advice } : draft,
+      draft?.kind === 'emptyGroup'
+        ? { ...draft, advice: `${advice ?? draft.advice} ${EXPIRY_ADVICE}` }
+        : draft,
     ),
   ];
 }
