@@ -187,25 +187,25 @@ tests:
     interval: 1m
     input_series:
       - series: headgate_member_removals_total{reason="sessionTimeout"}
-        values: 0 8x28 9+1x20
+        values: 0 8x28 9+1x65
       - series: headgate_member_removals_total{reason="left"}
-        values: 0+5x50
+        values: 0+5x95
     promql_expr_test:
       - expr: *firing
         eval_time: 16m
         exp_samples: []
       - expr: *firing
-        eval_time: 45m
+        eval_time: 90m
         exp_samples: [{ labels: '{alertname="HeadgateMembersTimingOut"}', value: 1 }]
 
   - name: repeated crashes count even if standbys take over early
     interval: 1m
     input_series:
       - series: headgate_member_removals_total{reason="disconnected"}
-        values: 0+1x30
+        values: 0+1x70
     promql_expr_test:
       - expr: *firing
-        eval_time: 25m
+        eval_time: 65m
         exp_samples: [{ labels: '{alertname="HeadgateMembersTimingOut"}', value: 1 }]
 
   - name: long warm-ups are tolerated while tasks keep moving
@@ -611,7 +611,7 @@ tests:
           - exp_labels: { severity: critical, group: orders }
             exp_annotations:
               summary: An open transaction or a stuck restoration blocks group orders
-              description: Run "headgate groups lag" to see the task and the cause. For a transaction, run "kafka-transactions.sh find-hanging".
+              description: Run "headgate groups lag" to see the task and the cause. For a transaction, run "kafka-transactions.sh --bootstrap-server BROKER find-hanging --topic TOPIC --max-transaction-timeout 1".
 
   - name: a rebalance storm must last for five minutes
     interval: 1m

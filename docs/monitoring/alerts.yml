@@ -145,7 +145,7 @@ groups:
           severity: critical
         annotations:
           summary: An open transaction or a stuck restoration blocks group {{ $labels.group }}
-          description: Run "headgate groups lag" to see the task and the cause. For a transaction, run "kafka-transactions.sh find-hanging".
+          description: Run "headgate groups lag" to see the task and the cause. For a transaction, run "kafka-transactions.sh --bootstrap-server BROKER find-hanging --topic TOPIC --max-transaction-timeout 1".
 
       - alert: HeadgateRebalanceStorm
         expr: max by (job, group) (headgate_group_findings{kind="rebalanceStorm"})
@@ -165,8 +165,53 @@ groups:
           summary: Group {{ $labels.group }} cannot keep up with its input
           description: Run "headgate groups lag" to find the tasks, and what to add.
 
+      - alert: HeadgateApplicationFallingBehind
+        # With batches or waves, the lag falls for much of the time, so this compares its low points in two
+        # consecutive windows. The group must have been ten minutes behind in the first, and still be behind.
+        # A single batch raises the low point for one window, so "for" must be longer than that.
+        expr: |
+          min by (job, group) (min_over_time(headgate_group_lag_records[20m]))
+            > min by (job, group) (min_over_time(headgate_group_lag_records[20m] offset 20m))
+          and max by (job, group) (max_over_time(headgate_group_lag_seconds[20m] offset 20m)) > 600
+          and max by (job, group) (last_over_time(headgate_group_lag_seconds[5m])) > 75
+          unless max by (job, group) (max_over_time(headgate_group_members[5m])) == 0
+        for: 25m
+        labels:
+          severity: warning
+          kind: fallingBehind
+          window: 20m
+        annotations:
+          summary: The backlog of group {{ $labels.group }} keeps growing
+          description: Run "headgate groups lag" to find the tasks. If their threads run other tasks too, add instances or threads. Otherwise make the processing faster.
+
+      - alert: HeadgateApplicationFallingBehind
+        # The same rule for batches that are up to an hour apart.
+        expr: |
+          min by (job, group) (min_over_time(headgate_group_lag_records[2h]))
+            > min by (job, group) (min_over_time(headgate_group_lag_records[2h] offset 2h))
+          and max by (job, group) (max_over_time(headgate_group_lag_seconds[2h] offset 2h)) > 600
+          and max by (job, group) (last_over_time(headgate_group_lag_seconds[5m])) > 75
+          unless max by (job, group) (max_over_time(headgate_group_members[5m])) == 0
+        for: 150m
+        labels:
+          severity: warning
+          kind: fallingBehind
+          window: 2h
+        annotations:
+          summary: The backlog of group {{ $labels.group }} keeps growing
+          description: Run "headgate groups lag" to find the tasks. If their threads run other tasks too, add instances or threads. Otherwise make the processing faster.
+
       - alert: HeadgateApplicationAtRisk
-        expr: max by (job, group, kind) (headgate_group_findings{kind=~"missingOutputTopic|unsafeChangelog|standbyNotReady|tooFewProcesses|sharedProcessId|blockedMove|deletedRecords|doubtfulUpdate|failingInstance"})
+        # These findings report what has already happened, and a restart of Headgate can end them.
+        expr: max by (job, group, kind) (headgate_group_findings{kind=~"deletedRecords|doubtfulUpdate|invalidOffset"})
+        labels:
+          severity: warning
+        annotations:
+          summary: Group {{ $labels.group }} is at risk ({{ $labels.kind }})
+          description: Run "headgate groups describe" to see the topic or tasks, and what to change.
+
+      - alert: HeadgateApplicationAtRisk
+        expr: max by (job, group, kind) (headgate_group_findings{kind=~"missingOutputTopic|unsafeChangelog|standbyNotReady|tooFewProcesses|sharedProcessId|blockedMove|failingInstance"})
         for: 10m
         labels:
           severity: warning
@@ -204,7 +249,8 @@ groups:
           sum without (reason) (
             increase(headgate_member_removals_total{reason=~"sessionTimeout|rebalanceTimeout|disconnected|silent"}[10m])
           ) > 0
-        for: 15m
+        # An instance that closes without leaving times out too, so this must outlast a deployment.
+        for: 1h
         labels:
           severity: warning
         annotations:

@@ -1,0 +1,186 @@
+import { expect } from 'chai';
+import { noLeader } from '../../src/lag/ports.ts';
+import { alertsOfDay, type FiredAlert } from '../lag/days/alerts-of-day.ts';
+import { Application, batches, type Load } from '../lag/days/application.ts';
+import { MonitoredCluster } from '../lag/days/monitored-cluster.ts';
+
+type Row = Load & {
+  readonly title: string;
+  readonly eachMinute?: (app: Application, minute: number, cluster: MonitoredCluster) => unknown;
+};
+
+const HOUR = 3_600;
+/** Traffic rises until noon, so even the usual lag between two commits keeps growing. */
+const daily = (second: number) => 100 - 50 * Math.cos((Math.PI * second) / (12 * HOUR));
+const HEALTHY: Load = { input: daily, capacity: 400 };
+const SLOW = { alert: 'HeadgateApplicationFallingBehind', withinMinutes: 90 };
+
+/** The time counts from `fromMinute`, or else from when the application is ten minutes behind. */
+const MUST_ALERT: readonly (Row & typeof SLOW & { readonly fromMinute?: number })[] = [
+  { title: 'even input at 80% capacity', input: () => 10, capacity: 8, ...SLOW },
+  { title: 'even input at 97% capacity', input: () => 100, capacity: 97, ...SLOW },
+  {
+    title: 'waves at 70% capacity',
+    input: (second) => 10 + 5 * Math.sin((2 * Math.PI * second) / 300),
+    capacity: 7,
+    ...SLOW,
+  },
+  { title: 'batches every 5 minutes at 50% capacity', input: batches(5), capacity: 5, ...SLOW },
+  { title: 'batches every 15 minutes at 90% capacity', input: batches(15), capacity: 9, ...SLOW },
+  {
+    title: 'hourly batches at 90% capacity',
+    input: batches(60),
+    capacity: 9,
+    ...SLOW,
+    withinMinutes: 8 * 60,
+  },
+  {
+    title: 'one hot partition with batches',
+    input: (second, partition) => (partition === 0 ? batches(2)(second) : 3),
+    capacity: 7,
+    ...SLOW,
+  },
+  {
+    title: 'a partition without a leader',
+    ...HEALTHY,
+    eachMinute(app, minute) {
+      if (minute === 60) app.partition().failure = noLeader('in');
+    },
+    alert: 'HeadgateLagUnknown',
+    fromMinute: 60,
+    withinMinutes: 17,
+  },
+  {
+    title: 'an offset beyond the end of a stopped application',
+    input: (second) => (second < 600 ? 1 : 0),
+    capacity: 10,
+    async eachMinute(app, minute) {
+      if (minute === 59) await app.stop([1, 2]);
+      if (minute === 60) app.partition().committed = 1_000;
+    },
+    alert: 'HeadgateApplicationAtRisk',
+    fromMinute: 60,
+    withinMinutes: 1,
+  },
+  {
+    title: 'a doubtful update, six minutes before Headgate restarts',
+    ...HEALTHY,
+    async eachMinute(app, minute, cluster) {
+      if (minute === 180) {
+        app.version = { ...app.version, epoch: 1, store: 'renamed' };
+        app.start(3, 4);
+      }
+      if (minute === 181) await app.stop([1, 2]);
+      if (minute === 186) await cluster.start();
+    },
+    alert: 'HeadgateApplicationAtRisk',
+    fromMinute: 180,
+    withinMinutes: 1,
+  },
+];
+
+const MUST_STAY_QUIET: readonly Row[] = [
+  ...[true, false].flatMap((leaves, index): Row[] => [
+    {
+      title: `half an hour of deployments ${leaves ? 'with' : 'without'} a leave`,
+      ...HEALTHY,
+      // Every six minutes, each instance is down for a minute.
+      async eachMinute(app, minute) {
+        const at = minute - 600 - 120 * index;
+        if (at < 0 || at >= 30) return;
+        const instance = at % 6 < 3 ? 1 : 2;
+        if (at % 3 === 0) await app.stop([instance], { leaves });
+        if (at % 3 === 1) app.start(instance);
+      },
+    },
+    {
+      title: `a full stop of two minutes ${leaves ? 'with' : 'without'} a leave`,
+      ...HEALTHY,
+      async eachMinute(app, minute) {
+        if (minute === 900) await app.stop([1, 2], { leaves });
+        if (minute === 902) app.start(1, 2);
+      },
+    },
+  ]),
+  {
+    title: 'a nightly batch that arrives within three minutes and takes two hours',
+    input: (second) => daily(second) + (second >= 5 * HOUR && second < 5 * HOUR + 180 ? 12_000 : 0),
+    capacity: 400,
+  },
+  {
+    title: 'hourly batches that take 50 minutes',
+    input: (second) => daily(second) + 20 * batches(60)(second),
+    capacity: 400,
+  },
+  {
+    title: 'a replay of six hours of input',
+    input: daily,
+    capacity: 200,
+    async eachMinute(app, minute) {
+      if (minute === 360) await app.stop([1, 2]);
+      if (minute !== 361) return;
+      for (const partition of app.partitions) partition.committed = 0;
+      app.start(1, 2);
+    },
+  },
+  {
+    title: 'a replaced output topic',
+    ...HEALTHY,
+    async eachMinute(app, minute, cluster) {
+      if (minute === 1_000) {
+        app.version = { ...app.version, output: 'out.v2' };
+        app.start(3, 4);
+      }
+      if (minute === 1_002) await app.stop([1, 2]);
+      if (minute === 1_005) cluster.harness.topics.set(`${app.groupId}-out`, 0);
+    },
+  },
+];
+
+/** Runs each row as a group of one Headgate. */
+function playDay(rows: readonly Row[]) {
+  const cluster = new MonitoredCluster();
+  let apps: Application[];
+  let alerts: FiredAlert[];
+  before(async () => {
+    await cluster.start();
+    apps = rows.map((row, index) => new Application(cluster, `g${index}`, row));
+    alerts = await alertsOfDay(cluster, async (minute) => {
+      for (const [index, app] of apps.entries())
+        await rows[index]?.eachMinute?.(app, minute, cluster);
+    });
+  });
+  it('fires no alert about Headgate or its members', () => {
+    expect(alerts.filter(({ group }) => group === undefined)).to.deep.equal([]);
+  });
+  return (index: number) => ({
+    alerts: alerts.filter(({ group }) => group === `g${index}`),
+    behindAtMinute: (apps[index]?.behindAtSecond ?? Number.NaN) / 60,
+    verdict: cluster.overview(`g${index}`).verdict,
+  });
+}
+
+describe('the shipped alert rules', function () {
+  this.timeout(180_000);
+
+  describe('on a day with faults', () => {
+    const resultOf = playDay(MUST_ALERT);
+    for (const [index, { title, alert, fromMinute, withinMinutes }] of MUST_ALERT.entries()) {
+      it(`fires for ${title}`, () => {
+        const { alerts, behindAtMinute } = resultOf(index);
+        expect(alerts.map(({ name }) => name)).to.deep.equal([alert]);
+        const latest = (fromMinute ?? behindAtMinute) + withinMinutes;
+        expect(alerts[0]?.minute).to.be.within(fromMinute ?? 0, latest);
+      });
+    }
+  });
+
+  describe('on an ordinary day', () => {
+    const resultOf = playDay(MUST_STAY_QUIET);
+    for (const [index, { title }] of MUST_STAY_QUIET.entries()) {
+      it(`stays quiet for ${title}`, () => {
+        expect(resultOf(index)).to.deep.include({ alerts: [], verdict: 'Healthy' });
+      });
+    }
+  });
+});
