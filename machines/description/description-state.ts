@@ -108,10 +108,10 @@ function writeEpochs(builder: DecisionBuilder, stored: number, failed: number): 
  * of the group id, so that groups retry at different times and decisions stay deterministic.
  */
 function extendBackoff(builder: DecisionBuilder): void {
-  const attempts = builder.transient.pendingPush?.attempts ?? 0;
+  const { pendingPush } = builder.transient;
+  const attempts = pendingPush?.attempts ?? 0;
   const percent = 100 - JITTER_PERCENT + shardOf(builder.group.groupId, 2 * JITTER_PERCENT + 1);
   const delayMs = (backOffMs(BACK_OFF, attempts) * percent) / 100;
-  builder.updateTransient({
-    pendingPush: { attempts: attempts + 1, solicitAtMs: builder.context.nowMs + delayMs },
-  });
+  const solicitAtMs = builder.context.nowMs + delayMs;
+  builder.updateTransient({ pendingPush: { ...pendingPush, attempts: attempts + 1, solicitAtMs } });
 }

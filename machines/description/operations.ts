@@ -11,6 +11,7 @@ import type { Topology } from '../model/topology.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { mayHaveDescription, sendDescriptionEvent } from './description-state.ts';
+import { renewAfterDeparture } from './solicit.ts';
 
 /** A decision about a group's description. Throws GROUP_ID_NOT_FOUND without a streams group. */
 export type DescriptionCommand<T> = (
@@ -50,20 +51,32 @@ export const beginDeletion: DescriptionCommand<boolean> = command((builder) => {
   return mayHaveDescription(builder.group) && sendDescriptionEvent(builder, 'OPERATION_BEGUN');
 });
 
+type EventOptions = {
+  readonly topology?: Topology;
+  readonly explanation?: string;
+  readonly memberId?: string;
+};
+
 /**
  * Sends an event to the description machine. The result tells whether the event was handled.
  *
  * @param options.topology The event is dropped if the group has replaced this topology. Topologies
  *   are compared by identity, because an empty group can change its topology under the same epoch.
+ * @param options.memberId The sender of the push that the event concludes.
  */
 export function recordEvent(
   type: DescriptionEvent['type'],
-  { topology, explanation }: { readonly topology?: Topology; readonly explanation?: string } = {},
+  { topology, explanation, memberId }: EventOptions = {},
 ): DescriptionCommand<boolean> {
   return command((builder) => {
     if (topology !== undefined && topology !== builder.group.topology) return false;
     const isHandled = sendDescriptionEvent(builder, type);
     if (isHandled && explanation !== undefined) builder.explain(explanation);
+    if (isHandled && memberId !== undefined) {
+      builder.updateTransient({ lastPush: { memberId, atMs: builder.context.nowMs } });
+      // The sender may have left during the plugin call.
+      if (!builder.hasMember(memberId)) renewAfterDeparture(builder, memberId);
+    }
     return isHandled;
   });
 }

@@ -3,20 +3,25 @@
 import type { Member } from '../model/member.ts';
 import type { Client } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
-import { sendDescriptionEvent } from './description-state.ts';
+import { descriptionState, sendDescriptionEvent } from './description-state.ts';
 
 const FIRST_VERSION_WITH_PUSH = 1;
+/** Limits the pushes of a rolling restart, in which each member that pushes may be the next to stop. */
+const RENEWAL_INTERVAL_MS = 30_000;
+/** Leaves time to ask a second member after the first back-off. */
+const RENEWAL_TIMEOUT_MS = 60_000;
 
 /**
  * Returns whether the response asks the member for a description. Asking starts the back-off, so
- * only one member is asked at a time. No record is written.
+ * only one member is asked at a time. Asking writes no record.
  */
 export function solicitPush(builder: DecisionBuilder, member: Member, client: Client): boolean {
   const { coordinator, nowMs } = builder.context;
   if (coordinator.storesDescriptions !== true) return false;
-  if (client.apiVersion < FIRST_VERSION_WITH_PUSH) return false;
   const { topologyEpoch } = member;
   if (topologyEpoch < 0 || topologyEpoch !== builder.group.topology?.epoch) return false;
+  invalidateIfNotRenewed(builder);
+  if (client.apiVersion < FIRST_VERSION_WITH_PUSH) return false;
   if (nowMs < (builder.transient.pendingPush?.solicitAtMs ?? nowMs)) return false;
   return sendDescriptionEvent(builder, 'HEARTBEAT');
 }
@@ -38,5 +43,35 @@ export function renewDescription(
   if (coordinator.storesDescriptions !== true) return;
   if (topologyChanged || (wasEmpty && behaviour.topologyUpdates)) {
     builder.updateTransient({ pendingPush: { attempts: 0, solicitAtMs: 0 } });
+  }
+}
+
+/**
+ * Arranges for a new description to be requested if the departed member sent the current one, whose
+ * release may no longer run. After a load the sender is unknown, so any departure counts.
+ */
+export function renewAfterDeparture(builder: DecisionBuilder, memberId: string): void {
+  const { behaviour, coordinator } = builder.context;
+  if (coordinator.storesDescriptions !== true || !behaviour.topologyUpdates) return;
+  const { pendingPush, lastPush } = builder.transient;
+  if (pendingPush !== undefined || (lastPush?.memberId ?? memberId) !== memberId) return;
+  const solicitAtMs = lastPush === undefined ? 0 : lastPush.atMs + RENEWAL_INTERVAL_MS;
+  builder.updateTransient({ pendingPush: { attempts: 0, solicitAtMs } });
+}
+
+/**
+ * Invalidates a stored description that the members do not replace, because they are too old to push
+ * or have pushing disabled. A heartbeat starts the timeout, so an empty group keeps its description.
+ */
+function invalidateIfNotRenewed(builder: DecisionBuilder): void {
+  const { pendingPush } = builder.transient;
+  if (pendingPush === undefined || descriptionState(builder.group) !== 'stored') return;
+  const { nowMs } = builder.context;
+  if (pendingPush.invalidateAtMs === undefined) {
+    const invalidateAtMs = Math.max(nowMs, pendingPush.solicitAtMs) + RENEWAL_TIMEOUT_MS;
+    builder.updateTransient({ pendingPush: { ...pendingPush, invalidateAtMs } });
+  } else if (nowMs >= pendingPush.invalidateAtMs) {
+    sendDescriptionEvent(builder, 'INVALIDATED');
+    builder.explain('The topology description may be outdated, and no member has sent a new one');
   }
 }

@@ -8,6 +8,7 @@ import {
   memberActions,
   type RemovalEvent,
 } from '../charts/member-machine.ts';
+import { renewAfterDeparture } from '../description/solicit.ts';
 import type { Member } from '../model/member.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
@@ -39,6 +40,7 @@ export function removeMember(
   if (event.type !== 'SESSION_EXPIRED' && !isInherited) awaitReturn(builder, member);
   const mark = builder.group.drainMarks.get(memberId);
   deleteMember(builder, member);
+  renewAfterDeparture(builder, memberId);
   if (member.userEndpoint !== null && builder.context.behaviour.mergeEndpoints && !isInherited)
     builder.updateTransient({ endpointEpoch: builder.transient.endpointEpoch + 1 });
   // A draining process may be alive, and must then get no tasks when it rejoins. A restart ends a drain.

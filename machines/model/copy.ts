@@ -116,6 +116,7 @@ export function copyTransient(
     intermediate: state.intermediate,
     shortIntervalMembers: state.shortIntervalMembers,
     pendingPush: state.pendingPush,
+    lastPush: state.lastPush,
   };
   if (state.runFailure !== undefined) copy.runFailure = state.runFailure;
   return Object.assign(copy, changes);

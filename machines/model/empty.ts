@@ -132,6 +132,7 @@ export function newTransientState(incarnation: number): GroupTransientState {
     intermediate: undefined,
     shortIntervalMembers: 0,
     pendingPush: undefined,
+    lastPush: undefined,
   };
 }
 

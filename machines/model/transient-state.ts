@@ -329,9 +329,14 @@ export type GroupTransientState = {
   readonly shortIntervalMembers: number;
   /**
    * Set while the coordinator wants a member to send the topology description. It holds the number
-   * of attempts so far and the earliest time at which to ask again.
+   * of attempts so far and the earliest time at which to ask again. At `invalidateAtMs`, a stored
+   * description that has not been replaced stops being served.
    */
-  readonly pendingPush: { readonly attempts: number; readonly solicitAtMs: number } | undefined;
+  readonly pendingPush:
+    | { readonly attempts: number; readonly solicitAtMs: number; readonly invalidateAtMs?: number }
+    | undefined;
+  /** The sender and the wall-clock time of the latest push that has an outcome. */
+  readonly lastPush: { readonly memberId: string; readonly atMs: number } | undefined;
 };
 
 export function hasPart(

@@ -68,8 +68,8 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
     const topology = await this.#decide(groupId, validatePush(memberId, topologyEpoch));
     const description = fromWire(topologyDescription);
     const storing = this.#exclusively(groupId, async () => {
-      await this.#refuseIfTooLarge(groupId, topology, description);
-      await this.#store(groupId, topology, description);
+      await this.#refuseIfTooLarge(groupId, memberId, topology, description);
+      await this.#store(groupId, memberId, topology, description);
       return true;
     });
     // The built-in store needs no timeout: a slow disk would delay heartbeats anyway.
@@ -166,6 +166,7 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
 
   async #refuseIfTooLarge(
     groupId: string,
+    memberId: string,
     topology: Topology,
     description: TopologyDescription,
   ): Promise<void> {
@@ -174,12 +175,13 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
     if (bytes <= bytesMax) return;
     const explanation = `The topology description has ${bytes} bytes, but the limit is ${bytesMax} (topology.description.max.bytes)`;
     this.#caller.reportFailure('set', groupId, explanation);
-    await this.#decide(groupId, recordEvent('TOO_LARGE', { topology, explanation }));
+    await this.#decide(groupId, recordEvent('TOO_LARGE', { topology, explanation, memberId }));
     throw new ApiError('STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED', explanation);
   }
 
   async #store(
     groupId: string,
+    memberId: string,
     topology: Topology,
     description: TopologyDescription,
   ): Promise<void> {
@@ -191,14 +193,14 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
     );
     if (result.ok) {
       const explanation = `The description of topology epoch ${topology.epoch} was stored`;
-      await this.#decide(groupId, recordEvent('STORED', { topology, explanation }));
+      await this.#decide(groupId, recordEvent('STORED', { topology, explanation, memberId }));
       return;
     }
     void result.lateCompletion?.then(() => this.#repair(groupId, topology.epoch));
     const explanation = `The topology description was not stored: ${result.reason}`;
     await this.#decide(
       groupId,
-      recordEvent(result.permanent ? 'REFUSED' : 'FAILED', { topology, explanation }),
+      recordEvent(result.permanent ? 'REFUSED' : 'FAILED', { topology, explanation, memberId }),
     );
     throw new ApiError('STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED', result.reason);
   }

@@ -1,5 +1,6 @@
 import { Registry } from 'prom-client';
 import type { ApiError } from '../../machines/model/errors.ts';
+import type { Profile } from '../../machines/model/profile.ts';
 import { BuiltInStore } from '../../src/description/built-in-store.ts';
 import { DescribingRouter } from '../../src/description/describing-router.ts';
 import type { TopologyDescriptionPlugin } from '../../src/description/plugin-api.d.ts';
@@ -39,10 +40,11 @@ export class DescriptionFixture {
   };
 
   /** Loads the log. Any previous shards stop as in a crash, because their clock is abandoned. */
-  async start(plugin = this.#plugin): Promise<this> {
+  async start(plugin = this.#plugin, profile: Profile = 'kip'): Promise<this> {
     this.#topics.set('in', 1);
     this.intercept = {};
     this.harness = await new Harness({
+      profile,
       recordLog: this.log,
       topics: this.#topics,
       compute: assignDirectly,
@@ -67,9 +69,12 @@ export class DescriptionFixture {
   }
 
   /** Returns whether the member is asked for a description. */
-  async join(memberId: string, { groupId = 'g', epoch = 0, topic = 'in' } = {}): Promise<boolean> {
+  async join(
+    memberId: string,
+    { groupId = 'g', epoch = 0, topic = 'in', instanceId = null as string | null } = {},
+  ): Promise<boolean> {
     const topology = { epoch, subtopologies: [subtopology('0', { sourceTopics: [topic] })] };
-    return this.#send(joinHeartbeat(groupId, memberId, topology));
+    return this.#send({ ...joinHeartbeat(groupId, memberId, topology), instanceId });
   }
 
   isAsked(memberId: string, apiVersion = 1): Promise<boolean> {
@@ -79,6 +84,10 @@ export class DescriptionFixture {
 
   leave(memberId: string, groupId = 'g'): Promise<boolean> {
     return this.#send(idleHeartbeat(groupId, memberId, -1));
+  }
+
+  leaveTemporarily(memberId: string, instanceId: string): Promise<boolean> {
+    return this.#send({ ...idleHeartbeat('g', memberId, -2), instanceId });
   }
 
   /** Pushes as member A, lets `waitMs` pass and returns the error name. */

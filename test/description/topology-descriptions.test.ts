@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { descriptionRevision } from '../../src/admin/api/diagnosis/output-topics.ts';
 import { encodeVersion } from '../../src/description/history.ts';
 import { fromWire } from '../../src/description/wire-format.ts';
 import { CLEANUP_MS, DescriptionFixture, SESSION_MS, TIMEOUT_MS } from './fixture.ts';
@@ -93,6 +94,97 @@ describe('topology descriptions', () => {
       await fixture.push();
       await fixture.advance(TWO_HOURS_MS);
       expect(await fixture.isAsked('A')).to.equal(false);
+    });
+  });
+
+  describe('in a rolling restart', () => {
+    beforeEach(async () => {
+      await fixture.join('A', { instanceId: 'a' });
+      await fixture.push();
+      for (const memberId of ['B', 'C']) await fixture.join(memberId);
+      await fixture.advance(30_000);
+    });
+
+    it('asks again only when the member that pushed has gone', async () => {
+      await fixture.leave('C');
+      expect(await fixture.isAsked('B')).to.equal(false);
+      await fixture.leave('A');
+      expect([await fixture.isAsked('B'), await fixture.status()]).to.deep.equal([
+        true,
+        'AVAILABLE',
+      ]);
+      await fixture.push({ memberId: 'B' });
+      await fixture.advance(TWO_HOURS_MS);
+      expect([await fixture.isAsked('B'), await fixture.status()]).to.deep.equal([
+        false,
+        'AVAILABLE',
+      ]);
+    });
+
+    it('asks the successor of a static member', async () => {
+      await fixture.leaveTemporarily('A', 'a');
+      expect(await fixture.join('A2', { instanceId: 'a' })).to.equal(true);
+    });
+
+    for (const moment of ['during', 'after']) {
+      it(`asks again if a canary is withdrawn ${moment} its push`, async () => {
+        const release = fixture.hold('set');
+        await fixture.push({ memberId: 'C' }, 500);
+        if (moment === 'during') await fixture.leave('C');
+        await release();
+        if (moment === 'after') await fixture.leave('C');
+        await fixture.advance(30_000);
+        expect(await fixture.isAsked('B')).to.equal(true);
+      });
+    }
+
+    for (const profile of ['kip', 'kafka'] as const) {
+      it(`counts ${profile === 'kip' ? 'any' : 'no'} departure after a load in profile ${profile}`, async () => {
+        await fixture.start(undefined, profile);
+        await fixture.leave('C');
+        expect(await fixture.isAsked('B')).to.equal(profile === 'kip');
+      });
+    }
+
+    it('asks twice a minute even if every member that pushes is the next to leave', async () => {
+      await fixture.leave('A');
+      const asked = [];
+      for (let second = 0; second < 70; second++) {
+        const memberId = `m${second}`;
+        if (await fixture.join(memberId)) {
+          asked.push(second);
+          await fixture.push({ memberId });
+        }
+        await fixture.leave(memberId);
+        await fixture.advance(1_000);
+      }
+      expect(asked).to.deep.equal([0, 30, 60]);
+    });
+
+    for (const [title, apiVersion] of [
+      ['are too old to push', 0],
+      ['do not push', 1],
+    ] as const) {
+      it(`stops serving the description after a minute if the new members ${title}`, async () => {
+        await fixture.leave('A');
+        const statuses = [];
+        for (const waitMs of [TWO_HOURS_MS, 59_000, 1_000]) {
+          await fixture.advance(waitMs);
+          await fixture.isAsked('B', apiVersion);
+          statuses.push(await fixture.status());
+        }
+        expect(statuses).to.deep.equal(['AVAILABLE', 'AVAILABLE', 'NOT_STORED']);
+      });
+    }
+
+    it('makes the diagnosis read a description that was pushed between two checks', async () => {
+      const revision = () => {
+        const view = fixture.router.view('g');
+        return view && descriptionRevision(view);
+      };
+      const before = revision();
+      await fixture.push({ topologyDescription: sampleDescription('new') });
+      expect(revision()).not.to.equal(before);
     });
   });
 

@@ -20,8 +20,7 @@ export type OutputTopics = {
 
 /** Changes whenever the stored description may have changed. */
 export function descriptionRevision({ group, transient }: GroupView): string {
-  const isSolicited = transient.pendingPush !== undefined;
-  return `${group.groupEpoch} ${group.storedDescriptionTopologyEpoch} ${isSolicited}`;
+  return `${group.groupEpoch} ${group.storedDescriptionTopologyEpoch} ${transient.lastPush?.atMs}`;
 }
 
 /** Reads the description only if it may have changed. Rejects if it cannot be read. */
