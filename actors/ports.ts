@@ -156,8 +156,12 @@ export interface PatternsPort {
 export interface TopicCreatorPort {
   /** Starts creating the topics, except those that are in progress or failed recently. */
   create(topics: readonly CreatableTopic[], failureTtlMs: number): void;
-  /** Describes any recent failures to create these topics, for the heartbeat's status detail. */
-  failures(topics: readonly CreatableTopic[]): string | undefined;
+  /**
+   * Describes the topics whose latest creation failed.
+   *
+   * @param scope `unexpired` omits a failure once its retry is due, as Kafka's heartbeat status does.
+   */
+  failures(topics: readonly CreatableTopic[], scope?: 'unexpired'): string | undefined;
 }
 
 /** Measures changelogs, so that tasks with little state can move without a warm-up. */

@@ -30,7 +30,7 @@ export class ShardRegistry {
       // A backlog delays both a response and the heartbeat that follows it.
       ownDelayMs: (periodMs) =>
         2 * backlog.recentMs(periodMs) + (options.pauses?.recentMs(periodMs) ?? 0),
-      creationFailures: (topics) => options.topicCreator.failures(topics),
+      creationFailures: (topics) => options.topicCreator.failures(topics, 'unexpired'),
     };
     this.environment = env;
     this.all = Array.from({ length: options.shardCount }, (_, shard) => new ShardActor(shard, env));

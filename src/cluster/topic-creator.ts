@@ -26,7 +26,7 @@ const REASON_LENGTH_MAX = 200;
 
 /**
  * Creates internal topics for all groups, skipping those that exist or are being created. Failures
- * are cached, and a topic is not retried until its cached failure expires.
+ * are kept until the next result, and a topic is not retried until its failure expires.
  */
 export class TopicCreator implements TopicCreatorPort {
   readonly #createTopics: CreateTopics;
@@ -60,7 +60,7 @@ export class TopicCreator implements TopicCreatorPort {
   candidates(topics: readonly CreatableTopic[]): readonly CreatableTopic[] {
     return topics
       .filter(({ name }) => !this.#inFlight.has(name) && !this.#exists(name))
-      .filter(({ name }) => this.#cachedFailure(name) === undefined)
+      .filter(({ name }) => this.#unexpiredFailure(name) === undefined)
       .slice(0, IN_FLIGHT_MAX - this.#inFlight.size);
   }
 
@@ -76,9 +76,10 @@ export class TopicCreator implements TopicCreatorPort {
     void this.#run(candidates, failureTtlMs, send);
   }
 
-  failures(topics: readonly CreatableTopic[]): string | undefined {
+  failures(topics: readonly CreatableTopic[], scope?: 'unexpired'): string | undefined {
     const descriptions = topics.flatMap(({ name }) => {
-      const failure = this.#cachedFailure(name);
+      const failure =
+        scope === 'unexpired' ? this.#unexpiredFailure(name) : this.#failures.get(name);
       return failure === undefined ? [] : [`${name} (${failure.reason})`];
     });
     return descriptions.length === 0 ? undefined : `creation failed: ${truncateList(descriptions)}`;
@@ -91,7 +92,10 @@ export class TopicCreator implements TopicCreatorPort {
     send: CreateTopics,
   ): Promise<void> {
     const reasons = await this.#tryCreate(topics, send);
-    for (const { name } of topics) this.#inFlight.delete(name);
+    for (const { name } of topics) {
+      this.#inFlight.delete(name);
+      this.#failures.delete(name);
+    }
     if (reasons.size === 0) return;
     this.#log.warn({ failures: Object.fromEntries(reasons) }, 'Failed to create internal topics');
     const expiresAtMs = this.#clock.monotonicMs() + failureTtlMs;
@@ -122,11 +126,9 @@ export class TopicCreator implements TopicCreatorPort {
     }
   }
 
-  #cachedFailure(name: string): Failure | undefined {
+  #unexpiredFailure(name: string): Failure | undefined {
     const failure = this.#failures.get(name);
-    if (failure === undefined || failure.expiresAtMs > this.#clock.monotonicMs()) return failure;
-    this.#failures.delete(name);
-    return undefined;
+    return failure && failure.expiresAtMs > this.#clock.monotonicMs() ? failure : undefined;
   }
 
   /** If the cache is full, evicts the failure that expires first. */

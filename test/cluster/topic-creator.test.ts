@@ -85,11 +85,26 @@ describe('TopicCreator', () => {
     await clock.advance(TTL_MS - 1);
     creator.create(topics('a'), TTL_MS);
     expect(requestedNames()).to.deep.equal([['a', 'b']]);
-    expect(creator.failures(topics('a', 'b'))).to.equal('creation failed: a (not here)');
+    expect(creator.failures(topics('a', 'b'), 'unexpired')).to.equal(
+      'creation failed: a (not here)',
+    );
     await clock.advance(1);
-    expect(creator.failures(topics('a', 'b'))).to.equal(undefined);
+    expect(creator.failures(topics('a', 'b'), 'unexpired')).to.equal(undefined);
     creator.create(topics('a'), TTL_MS);
     expect(requestedNames()).to.deep.equal([['a', 'b'], ['a']]);
+  });
+
+  it('reports a failure until a retry has another result', async () => {
+    const { clock, creator, respond } = setUp();
+    creator.create(topics('a'), TTL_MS);
+    for (const reason of ['first', 'second']) {
+      await respond(failed('a', reason));
+      await clock.advance(TTL_MS);
+      creator.create(topics('a'), TTL_MS);
+      expect(creator.failures(topics('a'))).to.equal(`creation failed: a (${reason})`);
+    }
+    await respond(ok('a'));
+    expect(creator.failures(topics('a'))).to.equal(undefined);
   });
 
   it('failures() lists three topics and counts the rest (C-8)', async () => {

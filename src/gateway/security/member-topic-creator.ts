@@ -52,8 +52,9 @@ export class MemberTopicCreator implements TopicCreatorPort {
     if (this.#deps.authorizer.isDormant) this.#deps.shared.create(topics, failureTtlMs);
   }
 
-  failures(topics: readonly CreatableTopic[]): string | undefined {
-    return this.#deps.shared.failures(topics) ?? this.#denials.get(topics);
+  failures(topics: readonly CreatableTopic[], scope?: 'unexpired'): string | undefined {
+    // A denial prevents the retry that would replace an earlier failure, so the denial comes first.
+    return this.#denials.get(topics) ?? this.#deps.shared.failures(topics, scope);
   }
 
   /**
