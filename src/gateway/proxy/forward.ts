@@ -8,12 +8,14 @@ import type {
   IncomingRequest,
 } from '../../server/dispatch.ts';
 import { holdConnection } from '../../server/hold-connection.ts';
+import { decodeUpstreamResponse } from '../../upstream/decode-response.ts';
 import { UpstreamError, undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { COORDINATOR_KEY_TYPES, COORDINATOR_KEYS_SINCE } from '../../wire/find-coordinators.ts';
 import { lengthPrefix } from '../../wire/frame.ts';
 import { type ClientLink, type ClientLinkDependencies, DirectLink } from './client-link.ts';
+import { missingCoordinatorWarning } from './missing-coordinator-warning.ts';
 import { readPrefix } from './request-prefix.ts';
 import type { KnownBrokers, NodeEndpoint, RewrittenApi } from './rewrite.ts';
 import { rewriteResponse } from './rewrite.ts';
@@ -196,6 +198,7 @@ export class Forwarder {
   findCoordinatorHandler(
     isStreamsGroup: (groupId: string, client: IncomingConnection) => boolean,
   ): Handler {
+    const observe = missingCoordinatorWarning(this.deps.log, this.deps.clock);
     return (request) => {
       const { connection } = request;
       const body = decodeBody('FindCoordinator', request);
@@ -205,7 +208,11 @@ export class Forwarder {
         body.keyType === COORDINATOR_KEY_TYPES.group &&
         keys.every((key) => isStreamsGroup(key, connection));
       const node = hasOnlyStreamsGroups ? this.listenerNode(connection) : undefined;
-      const forwarded = this.forwardAndRewrite('FindCoordinator', request, node);
+      const forwarded = this.forwardAndRewrite('FindCoordinator', request, node, (frame) => {
+        const found = decodeUpstreamResponse('FindCoordinator', request.apiVersion, frame);
+        const results = isBatched ? found.coordinators : [{ ...found, key: body.key }];
+        for (const { key, errorCode } of results) observe(body.keyType, key, errorCode);
+      });
       if (node === undefined) return this.closeOnFailure(request, forwarded);
       const response = isBatched ? { coordinators: keys.map((key) => ({ key, ...node })) } : node;
       const fallback = reply('FindCoordinator', request, response);
@@ -243,8 +250,10 @@ export class Forwarder {
     name: RewrittenApi,
     request: IncomingRequest,
     fallbackCoordinator?: NodeEndpoint,
+    onResponse?: (frame: Buffer) => void,
   ): Promise<HandlerResult> {
     const response = await this.link(request.connection).forward(request);
+    onResponse?.(response);
     return (
       (await rewriteResponse(name, request.apiVersion, response, this.deps, fallbackCoordinator)) ??
       withLengthPrefix(response)

@@ -109,6 +109,48 @@ describe('Gateway forwarding', () => {
     });
   });
 
+  describe('while the brokers name no coordinator', () => {
+    /** Makes one lookup per step: `x` fails, `o` succeeds, and `-` succeeds for another key. */
+    async function warningsAfter(steps: string, stepMs: number, keyType = 0, version = 6) {
+      const client = await running.client(1);
+      for (const step of steps) {
+        const key = step === '-' ? 'other' : 'g';
+        const errorCode = step === 'x' ? ERROR_CODES.COORDINATOR_NOT_AVAILABLE : ERROR_CODES.NONE;
+        const result = { nodeId: -1, host: '', port: -1, errorCode };
+        const isBatched = version >= 4;
+        cluster
+          .broker(1)
+          .on('FindCoordinator', () =>
+            isBatched ? { coordinators: [{ key, ...result }] } : result,
+          );
+        await client.call(
+          'FindCoordinator',
+          version,
+          isBatched ? { keyType, coordinatorKeys: [key] } : { keyType, key },
+        );
+        await clock.advance(stepMs);
+      }
+      return running.log
+        .texts('warn')
+        .flatMap((text) => text.match(/\S+replication\.factor/) ?? []);
+    }
+
+    for (const [keyType, version, setting] of [
+      [0, 6, 'offsets.topic.replication.factor'],
+      [1, 3, 'transaction.state.log.replication.factor'],
+    ] as const) {
+      it(`warns of ${setting} after 15 s, and not for each lookup`, async () => {
+        expect(await warningsAfter('x-x-x', 3_000, keyType, version)).to.deep.equal([]);
+        expect(await warningsAfter('xxx', 3_000, keyType, version)).to.deep.equal([setting]);
+      });
+    }
+
+    it('does not add up errors that a success or a long pause separates', async () => {
+      expect(await warningsAfter('xxxxoxxxxo', 3_000)).to.deep.equal([]);
+      expect(await warningsAfter('xx', 16_000)).to.deep.equal([]);
+    });
+  });
+
   it('rewrites addresses in DescribeCluster and hides the controllers', async () => {
     const client = await running.client(1);
     const responses = await callEveryVersion(client, 'DescribeCluster', () => ({}));
