@@ -240,11 +240,9 @@ export function decideExpiry(
   context: Pick<DecisionContext, 'nowMs' | 'coordinator'>,
 ): GroupDecision<number> | undefined {
   const isSubscribed = subscriptionOf(entry);
-  const mayBeRead = staleSubscriptionOf(entry);
   const retentionMs = context.coordinator.offsetsRetentionMs;
   const hasExpired = (topic: string, { expireTimestampMs, commitTimestampMs }: CommittedOffset) =>
     !isSubscribed(topic) &&
-    !mayBeRead(topic) &&
     context.nowMs >= (expireTimestampMs >= 0 ? expireTimestampMs : commitTimestampMs + retentionMs);
   const offsets = sortedOffsets(entry);
   const expired = offsets.filter(({ topic, committed }) => hasExpired(topic, committed));
@@ -382,7 +380,8 @@ function hasOwnedSince(
 
 /**
  * Returns a predicate that tests whether the group's members read a topic. While source topic
- * patterns are unresolved, every topic is assumed to be read.
+ * patterns are unresolved, every topic is assumed to be read. The same applies while a member runs an
+ * earlier topology that is not stored or has patterns, because only the group's patterns are matched.
  */
 function subscriptionOf(entry: GroupEntry): (topic: string) => boolean {
   const group: Group | undefined = entry.group;
@@ -391,18 +390,8 @@ function subscriptionOf(entry: GroupEntry): (topic: string) => boolean {
   const topics = new Set(
     effectiveTopology(group, entry.transient)?.subtopologies.flatMap(inputTopics),
   );
-  return (topic) => topics.has(topic);
-}
-
-/**
- * Returns a predicate that tests whether a member of an earlier topology may read a topic. That can
- * be any topic if its topology is not stored or has patterns, because only the group's are matched.
- */
-function staleSubscriptionOf({ group }: GroupEntry): (topic: string) => boolean {
-  if (group?.topology === undefined) return () => false;
-  const topics = new Set<string>();
   for (const epoch of group.membersByTopologyEpoch.keys()) {
-    if (Number(epoch) >= group.topology.epoch) continue;
+    if (group.topology === undefined || Number(epoch) >= group.topology.epoch) continue;
     const stale = topologyAt(group, Number(epoch));
     if (stale === undefined || hasPatterns(stale)) return () => true;
     for (const topic of stale.subtopologies.flatMap(inputTopics)) topics.add(topic);

@@ -8,7 +8,7 @@ import {
 import type { GroupEntry } from '../../../machines/model/group.ts';
 import { UNKNOWN_TOPIC_ID } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import { REPARTITIONED, topicIdOf } from '../../support/machines/topology-samples.ts';
+import { REPARTITIONED, topicIdOf, topicsOf } from '../../support/machines/topology-samples.ts';
 import { IN, reads, UpdateFixture } from '../../support/machines/update-fixture.ts';
 import {
   COORDINATOR,
@@ -139,6 +139,20 @@ describe('decideExpiry()', () => {
       expect(expiredTopics()).to.deep.equal(['in2', 'other']);
     });
   }
+
+  it('agrees with OffsetDelete about an input that only a stale member reads', () => {
+    const fixture = new UpdateFixture(reads('in', 'in2'));
+    fixture.joinWith('C', 1, [IN]);
+    const deletionError = () => {
+      const { entry } = fixture.coordinator;
+      const request = { groupId: entry.groupId, topics: [{ name: 'in2', partitions: [0] }] };
+      return validateOffsetDelete(entry, request, topicsOf({ in2: 1 })).topics[0]?.partitions[0]
+        ?.error;
+    };
+    expect(deletionError()).to.equal('GROUP_SUBSCRIBED_TO_TOPIC');
+    fixture.leave('A');
+    expect(deletionError()).to.equal('NONE');
+  });
 
   it('S46 keeps the offsets of subscribed topics even if the group is not stable', () => {
     const members = { A: { memberEpoch: 2 } };
