@@ -21,7 +21,10 @@ const SECRET_KEY = { name: 'kafka', key: 'password' };
 const REFUSALS: readonly (readonly [values: object, message: RegExp])[] = [
   [{ replica: 2 }, /replica\b/],
   [{ tls: { secret: 'tls' } }, /tls.*secret\b/],
-  [{ tls: null }, /tls/],
+  [{ tls: { clientAuth: null } }, /clientAuth/],
+  [{ image: null }, /image/],
+  [{ brokers: { bootstrapServers: null } }, /bootstrapServers/],
+  [{ service: { type: 'LoadBalancer' }, settings: null }, /needs advertised\.host/],
   [{ replicas: -1 }, /replicas/],
   [{ image: { repository: '' } }, /image\.repository is required/],
   [{ image: { repository: 'registry.example.com/headgate:1' } }, /image.repository/],
@@ -181,6 +184,28 @@ extendedSuite('the Helm chart', function () {
       'metadata.annotations': { internal: 'true' },
     });
     expect(manifest.map(({ kind }) => kind)).to.include('ServiceAccount');
+  });
+
+  it('treats every emptied section as one without entries', async () => {
+    /** Returns values for each map or list at any depth, in which only that section is null. */
+    const emptied = (section: object): object[] =>
+      Object.entries(section)
+        .filter(([, value]) => typeof value === 'object')
+        .flatMap(([key, value]) => [null, ...emptied(value)].map((inner) => ({ [key]: inner })));
+    const { resources: _, ...defaults } = parse(readFileSync(join(CHART, 'values.yaml'), 'utf8'));
+    const expected = await renderChart({});
+    for (const values of emptied({ ...defaults, global: {} })) {
+      const text = JSON.stringify(values);
+      const isRequired = /"(image|brokers|bootstrapServers)":null/.test(text);
+      if (!isRequired) expect(await renderChart(values), text).to.deep.equal(expected);
+    }
+    const monitored = (empty: object | null) =>
+      renderChart({
+        podAnnotations: empty,
+        monitoring: { scrapeAnnotations: true, podMonitor: { enabled: true, labels: empty } },
+      });
+    expect(await monitored(null)).to.deep.equal(await monitored({}));
+    expect(containerOf(await renderChart({ resources: null }))).not.to.have.property('resources');
   });
 
   it('renders the same without the values that release 0.4.0 lacks, as after --reuse-values', async () => {

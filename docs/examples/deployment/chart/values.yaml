@@ -1,5 +1,6 @@
 # image.repository and brokers.bootstrapServers are required. See README.md.
 # The chart creates no Secret. Those that it names must exist in the release's namespace.
+# A section without entries, such as `tls:`, has the defaults below. Only in `resources` does it remove them.
 
 image:
   repository: ""

@@ -3,6 +3,35 @@
 render without the values that the schema does not require.
 */}}
 
+{{/*
+A section without entries, such as `tls:`, is null, and Helm removes it together with its defaults.
+This restores the sections that templates look into, as values.yaml has them.
+*/}}
+{{- define "headgate.restoreSections" -}}
+{{- include "headgate.addMissing" (list .Values (fromYaml `
+brokers: { tls: { enabled: false, caSecret: { name: "", key: ca.crt }, clientSecretName: "" } }
+tls: { secretName: "", clientAuth: none, clientCaSecret: { name: "", key: ca.crt } }
+sasl: { mechanism: "", username: "", passwordSecret: { name: "", key: password } }
+peerSecret: { name: headgate, key: peer-secret }
+admin: { tokenSecret: { name: "", key: admin-token }, readTokenSecret: { name: "", key: read-token } }
+ports: { peer: 9091, bootstrap: 9092, admin: 10093, metrics: 10094 }
+monitoring: { scrapeAnnotations: false, podMonitor: { enabled: false, labels: {} } }
+settings: {}
+secretSettings: {}
+podAnnotations: {}
+`)) -}}
+{{- end -}}
+
+{{/* Takes a map and its defaults. Unlike `merge`, it keeps an empty string that the map has. */}}
+{{- define "headgate.addMissing" -}}
+{{- $map := first . -}}
+{{- range $key, $default := last . -}}
+  {{- if not (hasKey $map $key) }}{{ $_ := set $map $key $default -}}
+  {{- else if kindIs "map" $default }}{{ include "headgate.addMissing" (list (get $map $key) $default) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The name of the resources. It is also the selector, so it is never truncated. */}}
 {{- define "headgate.name" -}}
 {{- $suffix := contains "headgate" .Release.Name | ternary "" "-headgate" -}}

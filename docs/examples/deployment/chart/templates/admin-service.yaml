@@ -1,3 +1,4 @@
+{{- include "headgate.restoreSections" . -}}
 {{- if .Values.admin.tokenSecret.name -}}
 apiVersion: v1
 kind: Service

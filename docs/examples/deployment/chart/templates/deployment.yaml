@@ -1,3 +1,4 @@
+{{- include "headgate.restoreSections" . -}}
 {{- $settings := include "headgate.plainSettings" . | fromJson }}
 {{- $mounted := include "headgate.mountedSettings" . | fromJson }}
 {{- $securityContext := dict

@@ -1,3 +1,4 @@
+{{- include "headgate.restoreSections" . -}}
 {{- if .Values.monitoring.podMonitor.enabled -}}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor

@@ -1,3 +1,4 @@
+{{- include "headgate.restoreSections" . -}}
 apiVersion: v1
 kind: Service
 metadata:

@@ -210,6 +210,7 @@ brokers.firstNodeId would change, which a rolling update cannot do. {{ $remedy }
 {{- end }}
 {{- end }}
 
+{{- include "headgate.restoreSections" . -}}
 {{- $problems := "" }}
 {{- range list "basic" "port" "setting" "security" "pod" "rollout" }}
 {{- $problems = print $problems (include (printf "headgate.%sProblems" .) $) }}
