@@ -106,10 +106,12 @@ describe('console with a classic group', () => {
 
     await page.goto(`${adminUrl}/console/`);
     const cells = (title: string) =>
-      rows(page, 'Groups').locator(`[data-title=${title}]`).allTextContents();
+      rows(page, 'Groups').locator(`[data-title="${title}"]`).allTextContents();
     await expectCount(rows(page, 'Groups'), 5);
     await stall(async () => (await rows(page, 'Groups').locator('td > .error').count()) === 4);
-    const columns = await Promise.all(['Verdict', 'State', 'Protocol', 'Tasks'].map(cells));
+    const columns = await Promise.all(
+      ['Verdict', 'Protocol state', 'Protocol', 'Tasks'].map(cells),
+    );
     const ids = await rows(page, 'Groups').locator('.group-name a').allTextContents();
     expect(
       ids.map((id, row) => [id, ...columns.map((column) => column[row])].join(' ')),

@@ -16,12 +16,15 @@ export function VerdictBadge({ application }: Props) {
   return <span class={`badge ${toneOf(application)}`}>{application.verdict}</span>;
 }
 
-/** The verdict and the state, beside the title of a group's page. */
+/**
+ * The verdict and the protocol's state, beside the title of a group's page. The two can differ: a
+ * group is Rebalancing during a warm-up, but Stable for the protocol.
+ */
 export function VerdictAndState({ application }: Props) {
   return (
     <>
       <VerdictBadge application={application} />
-      <span class="muted">State: {application.state}</span>
+      <span class="muted">Protocol state: {application.state}</span>
     </>
   );
 }

@@ -28,7 +28,7 @@ export function GroupTable({ list: { mode, nowMs }, groups }: Props) {
             <VerdictBadge application={group} />
           </div>
           <div class="narrow-only">
-            {group.state} · {group.protocol}
+            Protocol state: {group.state} · {group.protocol}
           </div>
           <p class="detail">
             <Text>{group.summary}</Text>
@@ -48,7 +48,7 @@ export function GroupTable({ list: { mode, nowMs }, groups }: Props) {
       cell: (group) => <VerdictBadge application={group} />,
     },
     {
-      title: 'State',
+      title: 'Protocol state',
       class: 'wide-only',
       sortKey: ({ state }) => state,
       cell: ({ state }) => state,
