@@ -6,14 +6,26 @@ import { FakeIo } from './fake-io.ts';
 import { waitFor } from './wait-for.ts';
 
 /** Gives each test of the enclosing suite a `headgate demo --keep` that runs in real time. */
-export function withDemo(): { readonly sandboxUrl: () => string; readonly io: () => FakeIo } {
+export function withDemo(onOutput?: (text: string) => void): {
+  readonly sandboxUrl: () => string;
+  readonly io: () => FakeIo;
+} {
   let io: FakeIo;
   let running: Promise<number>;
   let url: string;
 
   beforeEach(async () => {
     io = new FakeIo();
-    running = runCommand(['demo', '--keep'], { ...io, after: systemClock.after, startCoordinator });
+    const out = (text: string): void => {
+      io.out(text);
+      onOutput?.(text);
+    };
+    running = runCommand(['demo', '--keep'], {
+      ...io,
+      out,
+      after: systemClock.after,
+      startCoordinator,
+    });
     url = await waitFor('the sandbox', async () => /http:\S+#\/sandbox$/m.exec(io.output)?.[0], {
       timeoutMs: 60_000,
       details: () => io.errors,
