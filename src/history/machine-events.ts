@@ -8,7 +8,7 @@ import { formatCount } from '../lib/format.ts';
 const ROLE_NOUNS = { active: 'task', standby: 'standby', warmup: 'warm-up' } as const;
 
 export type StateChange = {
-  readonly machine: 'group' | 'member' | 'migration' | 'shard';
+  readonly machine: 'group' | 'member' | 'migration' | 'shard' | 'handover';
   readonly member: MemberRef | null;
   /** Null if the group or member is new, or if its earlier state is no longer in the journal. */
   readonly from: string | null;

@@ -3,7 +3,15 @@ import type { Page } from 'playwright-core';
 import type { MachinesResponse } from '../../src/admin/api/types.ts';
 import { createTopics } from '../support/server/open-coordinator.ts';
 import { waitFor } from '../support/wait-for.ts';
-import { expectAccessible, expectCount, link, rows, see, withPage } from './browser.ts';
+import {
+  expectAccessible,
+  expectAccessibleAtBothWidths,
+  expectCount,
+  link,
+  rows,
+  see,
+  withPage,
+} from './browser.ts';
 import { withServer } from './console-server.ts';
 
 describe('state machine inspector', () => {
@@ -144,7 +152,7 @@ describe('state machine inspector', () => {
     await page.setViewportSize({ width: 390, height: 844 });
     await waitFor('an enlarged state', async () => (await boxOf(pressed)).height > 60 || undefined);
     await expectFitted([`[data-name=Empty]${pressed}`]);
-    expect(machines).to.have.length(4);
+    expect(machines).to.have.length(5);
     for (const { name, definition } of machines) {
       for (const arrow of new Set(definition.flatMap(({ arrow }) => arrow ?? []))) {
         const drawn = definition.filter((transition) => transition.arrow === arrow);
@@ -184,6 +192,23 @@ describe('state machine inspector', () => {
     await events().first().click();
     await see(current(), 'loading');
     await expectRow(/initial → loading.*LOAD/);
+  });
+
+  it('shows the handover machine with its guards, and without a history', async () => {
+    await server.group('orders').grow('orders-1');
+    await open('machines');
+    await events().first().click();
+    await link(page, 'Handover').click();
+    await see(page, 'Headgate keeps no history of this machine');
+    await expectCount(page.locator('.inspector, .node.current, .recent'), 0);
+    await page.setViewportSize({ width: 390, height: 800 });
+    await waitFor(
+      'a readable state',
+      async () => (await boxOf('[data-name=running]')).height > 40 || undefined,
+    );
+    await page.getByRole('button', { name: 'Transitions from granted' }).click();
+    await expectRow(/granted → granted.*HOLDER_HEARTBEAT.*GuardreceiverSilent/);
+    await expectAccessibleAtBothWidths(page, 'inspector-handover');
   });
 
   it('says what the journal lacks', async () => {

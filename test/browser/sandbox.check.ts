@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import type { Locator, Page } from 'playwright-core';
+import type { SandboxResponse } from '../../src/cli/demo/sandbox-api.ts';
 import { withDemo } from '../support/running-demo.ts';
 import { expectAccessibleAtBothWidths, expectCount, link, rows, see, withPage } from './browser.ts';
 import { withServer } from './console-server.ts';
@@ -38,6 +39,32 @@ describe('the sandbox in the console', () => {
       );
       expect(outside).to.deep.equal([]);
     }
+
+    it('keeps the steps of a crash when a planned move follows, and links to the full chart', async () => {
+      const crash = ['released', 'opening', 'running'];
+      const states = [...crash, 'staged', 'granted', 'revoking', ...crash];
+      await page.route(/api\/sandbox$/, async (route) => {
+        const json = (await (await route.fetch()).json()) as SandboxResponse;
+        const steps = states.map((state, index) => ({
+          ...json.charts.handover.arrows.find(
+            ({ from, to }) => from === states.at(index - 1) && to === state,
+          ),
+          atMs: index * 1_000,
+        }));
+        const tasks = json.tasks.map((task) => ({ ...task, steps }));
+        await route.fulfill({ json: { ...json, tasks } });
+      });
+      await page.goto(demo.sandboxUrl());
+      await see(handover().locator('.mark.from_running.to_staged'), /^D$/);
+      expect(await handover().locator('li .number').allTextContents()).to.deep.equal([
+        ...'ABCDEFGHI',
+      ]);
+      await see(handover().locator('.mark.from_running.to_released'), /^A$/);
+      await see(handover().locator('.mark.from_opening.to_running'), /^C, I$/);
+      await page.unrouteAll({ behavior: 'wait' });
+      await link(handover(), 'Full chart').click();
+      await see(page.locator('.machine .edge'), 'receiver is silent');
+    });
 
     it('kills, starts, freezes, resumes, drains and stops processes, and explains what follows', async () => {
       // The steps wait for real timeouts and warm-ups.
@@ -130,6 +157,25 @@ describe('the sandbox in the console', () => {
       }
       await press('Start a process');
       await see(page.getByRole('alert'), 'The sandbox is limited to 6 processes');
+    });
+  });
+
+  describe('of a demo that starts slowly', () => {
+    // The lag sampler looks for new groups every second, so it is due before the tasks move.
+    const demo = withDemo((text) => {
+      if (text.includes('alpha joined:'))
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_100);
+    });
+
+    it('starts with the stalled task that the demo announces', async () => {
+      await page.goto(new URL('.', demo.sandboxUrl()).href);
+      // The wait must end within the minute for which a move excuses a stall.
+      page.setDefaultTimeout(30_000);
+      await see(rows(page, 'Groups').filter({ hasText: 'Stalled' }), /^0_3 on /);
+      await see(page.locator('.stats'), /Need attention\s*1/);
+      await link(page, 'orders').click();
+      await see(page.getByLabel('Diagnosis'), 'Stalled: 0_3');
+      await see(page, 'Protocol state: Stable');
     });
   });
 

@@ -110,6 +110,7 @@ describe("the console's API", () => {
         ['stable', undefined],
         ['active', 'active'],
         ['Native', undefined],
+        [undefined, undefined],
       ]);
 
       const snapshot = () =>

@@ -323,7 +323,7 @@ export type MachineTransition = Partial<TransitionDetails> & {
 };
 
 export type LiveMachine = {
-  readonly name: 'group' | 'member' | 'shard' | 'migration';
+  readonly name: 'group' | 'member' | 'shard' | 'migration' | 'handover';
   readonly title: string;
   /** Graphviz output without highlights. */
   readonly svg: string;

@@ -48,6 +48,8 @@ export async function machinesView(
         current: [{ state: phaseOf(group), label: group.groupId }],
         transitions: transitionsOf('migration'),
       },
+      // Each task has its own handover state, which is derived on demand and not recorded.
+      { ...(await draw('handover')), current: [], transitions: [] },
     ],
   };
 }

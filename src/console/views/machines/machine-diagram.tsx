@@ -39,7 +39,7 @@ export function MachineDiagram({ machine, timeline, selectable }: Props) {
       svg={machine.svg}
       classify={classify}
       legend={legend}
-      focus={isPhone ? phoneFocus(machine.svg, timeline, selectable) : []}
+      focus={isPhone ? phoneFocus(machine, timeline, selectable) : []}
       selectable={selectable}
     />
   );
@@ -47,7 +47,7 @@ export function MachineDiagram({ machine, timeline, selectable }: Props) {
 
 /** A whole machine is unreadable on a phone, which shows the selection or else the current state. */
 function phoneFocus(
-  svg: string,
+  { name: machine, svg }: LiveMachine,
   { states, arrows: [change], shown }: Timeline,
   selectable: Selectable | undefined,
 ): readonly string[] {
@@ -58,6 +58,8 @@ function phoneFocus(
   const part =
     parts.find(({ name, element }) => selectable?.(name, element)?.isSelected) ??
     parts.find(({ name, element }) => shown && change && isArrowOf(change, name, element));
+  // The handover machine has no current state, so a phone shows its initial state.
+  if (part === undefined && machine === 'handover') return ['running'];
   if (part === undefined) return states.slice(0, 1).flatMap(({ state }) => state ?? []);
   const statesIn = (prefix: string) =>
     Array.from(part.element.classList)

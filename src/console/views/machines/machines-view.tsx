@@ -16,7 +16,13 @@ import { ReplayControls } from './replay-controls.tsx';
 import { journalTimeline, shardTimeline } from './timeline.ts';
 import { TransitionList } from './transition-list.tsx';
 
-const MACHINES = { group: 'Group', member: 'Member', shard: 'Shard', migration: 'Migration' };
+const MACHINES = {
+  group: 'Group',
+  member: 'Member',
+  handover: 'Handover',
+  shard: 'Shard',
+  migration: 'Migration',
+};
 
 export function MachinesView({ group: { groupId } }: ViewProps) {
   const selected = useRoute().parameters['machine'];
@@ -43,12 +49,13 @@ function Inspector({
   const event = wantsFirst ? '' : (parameters['event'] ?? '');
   const { name, title } = machine;
   const isShard = name === 'shard';
+  const hasHistory = name !== 'handover';
   const resource = useResource('machine-events', {
     group: groupId,
     event,
     member,
     rebalance,
-    machine: name === 'migration' || (only && !isShard) ? name : undefined,
+    machine: name === 'migration' || (only && hasHistory && !isShard) ? name : undefined,
   });
   const data = useSteadyResponse(resource, `${event} ${member}`);
   const isLoading = (resource.data === undefined || wantsFirst) && resource.error === undefined;
@@ -62,7 +69,7 @@ function Inspector({
   }, [data === undefined]);
   const timeline = isShard
     ? shardTimeline(machine, parameters)
-    : journalTimeline(machine, data, { ...parameters, event });
+    : journalTimeline(machine, hasHistory ? data : undefined, { ...parameters, event });
   const chosen = partSteps(machine, part);
   // Changes of state come first, because a phone has room for only two rows.
   const steps =
@@ -96,28 +103,35 @@ function Inspector({
               <TransitionList steps={steps} moment={chosen.length > 0 ? null : data?.moment} />
             ) : (
               <p class="muted padded">
-                Select an event, an arrow or a state to see its XState event, guard and actions.
+                {hasHistory
+                  ? 'Select an event, an arrow or a state to see its XState event, guard and actions.'
+                  : 'Headgate keeps no history of this machine. Select an arrow or a state to see its XState event, guard and actions.'}
               </p>
             )}
           </ScrollArea>
         </div>
       </div>
-      <div class="inspector" aria-busy={isLoading || undefined}>
-        <Card title="Events" actions={<ReplayControls timeline={timeline} isLoading={isLoading} />}>
-          {!isShard && (
-            <EventFilters groupId={groupId} machine={name} members={data?.members ?? []} />
-          )}
-          <Loaded resource={isShard ? { data: null } : { data, error: resource.error }}>
-            {(response: MachineEventsResponse | null) => (
-              <>
-                {response && <HistoryNotices history={response} />}
-                <EventList timeline={timeline} />
-              </>
+      {hasHistory && (
+        <div class="inspector" aria-busy={isLoading || undefined}>
+          <Card
+            title="Events"
+            actions={<ReplayControls timeline={timeline} isLoading={isLoading} />}
+          >
+            {!isShard && (
+              <EventFilters groupId={groupId} machine={name} members={data?.members ?? []} />
             )}
-          </Loaded>
-        </Card>
-        <MomentDetails timeline={timeline} moment={isShard ? undefined : data?.moment} />
-      </div>
+            <Loaded resource={isShard ? { data: null } : { data, error: resource.error }}>
+              {(response: MachineEventsResponse | null) => (
+                <>
+                  {response && <HistoryNotices history={response} />}
+                  <EventList timeline={timeline} />
+                </>
+              )}
+            </Loaded>
+          </Card>
+          <MomentDetails timeline={timeline} moment={isShard ? undefined : data?.moment} />
+        </div>
+      )}
     </div>
   );
 }

@@ -1,11 +1,13 @@
-import type { SandboxChart, SandboxTask } from '../../../cli/demo/sandbox-api.ts';
+import {
+  SANDBOX_GROUP,
+  type SandboxChart,
+  type SandboxTask,
+} from '../../../cli/demo/sandbox-api.ts';
 import { Card } from '../../components/card.tsx';
 import { formatDuration } from '../../lib/format.ts';
+import { groupHref } from '../../lib/route.ts';
 import { OutlineChart } from './outline-chart.tsx';
 import { TaskChip } from './task-chip.tsx';
-
-/** A planned move has six steps. */
-const STEPS_SHOWN = 6;
 
 /** The events have numbers, so the steps have letters, which start again after Z. */
 const letterOf = (index: number) => String.fromCharCode('A'.charCodeAt(0) + (index % 26));
@@ -28,25 +30,31 @@ type Props = {
   readonly followed: SandboxTask;
 };
 
-/** Follows one task through the handover machine. */
+/** Follows one task through the handover machine, with every step since the last action. */
 export function TaskHandover({ chart, tasks, followed }: Props) {
-  const steps = followed.steps
-    .map((step, index) => ({
-      ...step,
-      label: letterOf(index),
-      endMs: followed.steps[index + 1]?.atMs,
-    }))
-    .slice(-STEPS_SHOWN);
-  const selector = (
-    <nav class="chips" aria-label="Task to follow">
-      {tasks.map(({ task, isPaused }) => (
-        <TaskChip key={task} task={task} isPaused={isPaused} isSelected={task === followed.task} />
-      ))}
-    </nav>
+  const steps = followed.steps.map((step, index) => ({
+    ...step,
+    label: letterOf(index),
+    endMs: followed.steps[index + 1]?.atMs,
+  }));
+  const actions = (
+    <>
+      <nav class="chips" aria-label="Task to follow">
+        {tasks.map(({ task, isPaused }) => (
+          <TaskChip
+            key={task}
+            task={task}
+            isPaused={isPaused}
+            isSelected={task === followed.task}
+          />
+        ))}
+      </nav>
+      <a href={groupHref(SANDBOX_GROUP, 'machines', { machine: 'handover' })}>Full chart</a>
+    </>
   );
   return (
     <div class="handover">
-      <Card title={`Handover of task ${followed.task}`} actions={selector}>
+      <Card title={`Handover of task ${followed.task}`} actions={actions}>
         <OutlineChart chart={chart} current={[followed.state]} taken={steps} />
         <div class="steps">
           <p>
