@@ -131,11 +131,11 @@ describe('a stalled task in the console', () => {
   withPage((opened) => {
     page = opened;
   });
-  const { lagSimulation, stall } = stallingInput('events-3');
+  const { lagSimulation, stall, catchUp } = stallingInput('events-3');
   const server = withServer({ 'lag.sample.interval.ms': '200' }, { lagSimulation });
   after(restoreClock);
 
-  it('is marked in both layouts of the Tasks view', async () => {
+  it('is marked in both layouts of the Tasks view, and its backlog stays in the banner while it catches up', async () => {
     await server.group('orders', { topology: COUNT_TOPOLOGY }).grow('orders-1');
     await page.goto(server.url('/#/groups/orders/tasks'));
     const chips = page.locator('.chip.troubled');
@@ -150,6 +150,10 @@ describe('a stalled task in the console', () => {
     const status = page.getByLabel('Task details').getByRole('definition').first();
     await see(status, 'Stalled');
     await expectCount(status.getByText('On target'), 0);
+
+    const banner = page.getByLabel('Diagnosis');
+    await catchUp(() => banner.getByText(/^Catching up/).isVisible());
+    await see(banner, /^Catching up: 1 member runs \d+ tasks.* \d+ records.* behind/);
   });
 });
 

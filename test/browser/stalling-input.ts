@@ -6,9 +6,10 @@ import { waitFor } from '../support/wait-for.ts';
 /** Simulates an input in which 250 records wait in one partition, named as `TOPIC-PARTITION`. */
 export function stallingInput(stalled: string) {
   let skippedMs = 0;
+  let committed = 750;
   const source: OffsetSource = {
     committedOffsets: async (_, topic, partitions) =>
-      partitions.map((partition) => (`${topic}-${partition}` === stalled ? 750 : 1_000)),
+      partitions.map((partition) => (`${topic}-${partition}` === stalled ? committed : 1_000)),
     logOffsets: async (position, _, partitions) =>
       partitions.map(() => (position === 'start' ? 0 : 1_000)),
     findRecord: async (_, __, offset) => ({ offset, isRecord: true }),
@@ -27,7 +28,13 @@ export function stallingInput(stalled: string) {
     };
     await waitFor('the stall', isShown, { timeoutMs: 60_000, pause });
   }
-  return { lagSimulation: { source, clock }, stall };
+  /** Lets more minutes pass, in which the waiting records are slowly committed. */
+  const catchUp = (isShown: () => Promise<boolean>): Promise<void> =>
+    stall(() => {
+      committed += 5;
+      return isShown();
+    });
+  return { lagSimulation: { source, clock }, stall, catchUp };
 }
 
 const { nowMs } = systemClock;
