@@ -138,14 +138,14 @@ const MUST_STAY_QUIET: readonly Row[] = [
 ];
 
 /** Runs each row as a group of one Headgate. */
-function playDay(rows: readonly Row[]) {
+function playDay(rows: readonly Row[], hours: number) {
   const cluster = new MonitoredCluster();
   let apps: Application[];
   let alerts: FiredAlert[];
   before(async () => {
     await cluster.start();
     apps = rows.map((row, index) => new Application(cluster, `g${index}`, row));
-    alerts = await alertsOfDay(cluster, async (minute) => {
+    alerts = await alertsOfDay(cluster, 60 * hours, async (minute) => {
       for (const [index, app] of apps.entries())
         await rows[index]?.eachMinute?.(app, minute, cluster);
     });
@@ -164,7 +164,8 @@ describe('the shipped alert rules', function () {
   this.timeout(180_000);
 
   describe('on a day with faults', () => {
-    const resultOf = playDay(MUST_ALERT);
+    // Every deadline of this table has passed by then.
+    const resultOf = playDay(MUST_ALERT, 10);
     for (const [index, { title, alert, fromMinute, withinMinutes }] of MUST_ALERT.entries()) {
       it(`fires for ${title}`, () => {
         const { alerts, behindAtMinute } = resultOf(index);
@@ -176,7 +177,7 @@ describe('the shipped alert rules', function () {
   });
 
   describe('on an ordinary day', () => {
-    const resultOf = playDay(MUST_STAY_QUIET);
+    const resultOf = playDay(MUST_STAY_QUIET, 24);
     for (const [index, { title }] of MUST_STAY_QUIET.entries()) {
       it(`stays quiet for ${title}`, () => {
         expect(resultOf(index)).to.deep.include({ alerts: [], verdict: 'Healthy' });

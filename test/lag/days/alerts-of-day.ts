@@ -3,42 +3,43 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { projectRoot } from '../../support/oracle.ts';
-import { parseSamples } from '../../support/server/metric-samples.ts';
 import type { MonitoredCluster } from './monitored-cluster.ts';
 
 export type FiredAlert = { name: string; group: string | undefined; minute: number };
 
 const RULES = join(projectRoot, 'docs/monitoring/alerts.yml');
-const DAY_MINUTES = 24 * 60;
 
 /** Scrapes a day once a minute, and returns when each alert of the shipped rules first fired. */
 export async function alertsOfDay(
   cluster: MonitoredCluster,
+  minutes: number,
   eachMinute: (minute: number) => Promise<void>,
 ): Promise<FiredAlert[]> {
   const used = new Set(readFileSync(RULES, 'utf8').match(/\bheadgate_\w+/g));
-  const series = new Map<string, (number | string)[]>();
+  const sample = new RegExp(`^(${[...used].join('|')})(?:\\{(.*)\\})? (.+)$`, 'gm');
+  const series = new Map<string, string[]>();
   const instances = new Set();
-  for (let minute = 0; minute < DAY_MINUTES; minute++) {
+  for (let minute = 0; minute < minutes; minute++) {
     await eachMinute(minute);
     // A restarted Headgate is another target, as on Kubernetes.
     const target = `job="headgate",instance="${instances.add(cluster.metrics).size}"`;
-    const samples = parseSamples(await cluster.finish(cluster.metrics.text()));
-    for (const [key, value] of Object.entries(samples)) {
-      const [name = '', labels = '}'] = key.split('{');
-      if (!used.has(name)) continue;
-      const id = `${name}{${target},${labels}`;
-      const values = series.get(id) ?? Array(DAY_MINUTES + 1).fill('_');
+    const text = await cluster.finish(cluster.metrics.text());
+    for (const [, name, labels = '', value = ''] of text.matchAll(sample)) {
+      const id = `${name}{${target},${labels}}`;
+      const values = series.get(id) ?? Array(minutes + 1).fill('_');
       values.splice(minute, 2, value, 'stale');
       series.set(id, values);
     }
     await cluster.run(60);
   }
-  return evaluate([...series].map(([id, values]) => ({ series: id, values: values.join(' ') })));
+  return evaluate(
+    minutes,
+    [...series].map(([id, values]) => ({ series: id, values: values.join(' ') })),
+  );
 }
 
 /** promtool prints the result of a query only if it is unexpected, so the test expects none. */
-function evaluate(inputSeries: readonly object[]): FiredAlert[] {
+function evaluate(minutes: number, inputSeries: readonly object[]): FiredAlert[] {
   const folder = mkdtempSync(join(tmpdir(), 'headgate-'));
   try {
     const write = (name: string, content: object) => {
@@ -48,7 +49,7 @@ function evaluate(inputSeries: readonly object[]): FiredAlert[] {
     const rule = { record: 'fired', expr: 'fired or timestamp(ALERTS{alertstate="firing"})' };
     const query = {
       expr: 'min by (alertname, group) (fired) / 60',
-      eval_time: `${DAY_MINUTES - 1}m`,
+      eval_time: `${minutes - 1}m`,
     };
     const file = write('day.json', {
       rule_files: [RULES, write('fired.json', { groups: [{ name: 'fired', rules: [rule] }] })],
