@@ -611,7 +611,7 @@ tests:
           - exp_labels: { severity: critical, group: orders }
             exp_annotations:
               summary: An open transaction or a stuck restoration blocks group orders
-              description: Run "headgate groups lag" to see the task and the cause. For a transaction, run "kafka-transactions.sh --bootstrap-server BROKER find-hanging --topic TOPIC --max-transaction-timeout 1".
+              description: Run "headgate groups lag" to see the task and the cause. For a transaction, run "kafka-transactions.sh --bootstrap-server BROKER find-hanging --topic TOPIC --max-transaction-timeout 1" as a user who may describe all transactional ids.
 
   - name: a rebalance storm must last for five minutes
     interval: 1m
@@ -724,11 +724,11 @@ tests:
       - alertname: HeadgateApplicationAtRisk
         eval_time: 10m
         exp_alerts:
-          - exp_labels: { severity: warning, group: orders, kind: deletedRecords }
+          - exp_labels: { severity: warning, group: orders, kind: deletedRecords, window: 0m }
             exp_annotations:
               summary: Group orders is at risk (deletedRecords)
               description: Run "headgate groups describe" to see the topic or tasks, and what to change.
-          - exp_labels: { severity: warning, group: orders, kind: doubtfulUpdate }
+          - exp_labels: { severity: warning, group: orders, kind: doubtfulUpdate, window: 0m }
             exp_annotations:
               summary: Group orders is at risk (doubtfulUpdate)
               description: Run "headgate groups describe" to see the topic or tasks, and what to change.

@@ -145,7 +145,7 @@ groups:
           severity: critical
         annotations:
           summary: An open transaction or a stuck restoration blocks group {{ $labels.group }}
-          description: Run "headgate groups lag" to see the task and the cause. For a transaction, run "kafka-transactions.sh --bootstrap-server BROKER find-hanging --topic TOPIC --max-transaction-timeout 1".
+          description: Run "headgate groups lag" to see the task and the cause. For a transaction, run "kafka-transactions.sh --bootstrap-server BROKER find-hanging --topic TOPIC --max-transaction-timeout 1" as a user who may describe all transactional ids.
 
       - alert: HeadgateRebalanceStorm
         expr: max by (job, group) (headgate_group_findings{kind="rebalanceStorm"})
@@ -206,6 +206,7 @@ groups:
         expr: max by (job, group, kind) (headgate_group_findings{kind=~"deletedRecords|doubtfulUpdate|invalidOffset"})
         labels:
           severity: warning
+          window: 0m
         annotations:
           summary: Group {{ $labels.group }} is at risk ({{ $labels.kind }})
           description: Run "headgate groups describe" to see the topic or tasks, and what to change.

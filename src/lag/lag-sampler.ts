@@ -223,7 +223,7 @@ export class LagSampler implements LagReader, ShardWatcher {
     if (rows.length === 0) return;
     this.#deps.log.warn(
       { groupId, offsets: rows.join(' ') },
-      'Committed offsets have expired or been deleted while records waited. Unless you restore them before the next start, auto.offset.reset skips or repeats records',
+      'Committed offsets have expired or been deleted while records waited. If that was not intended, restore them before the next start, or auto.offset.reset skips or repeats records',
     );
   }
 

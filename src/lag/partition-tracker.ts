@@ -81,8 +81,8 @@ export class PartitionTracker {
   lastCommit = NO_COMMIT;
   /** Whether records waited in the last sample that showed `lastCommit`. */
   hadBacklog = false;
-  /** Present if the committed offset has been seen beyond the end of the log. */
-  #overrun: { readonly committed: number; readonly confirmed?: Unknown } | undefined;
+  /** If the committed offset is invalid, the latest end offset that lay below it. */
+  exceededEndOffset: number | undefined;
   readonly #deletions = new DeletionWatch();
   readonly #isRepartition: boolean;
   /** The start of a repartition topic in the previous sample, if it lay beyond the commit. */
@@ -183,8 +183,7 @@ export class PartitionTracker {
     if (typeof committed !== 'number') return this.#becomeUnknown(committed);
     const from = committed === NO_COMMIT ? (start ?? 0) : committed;
     if (typeof from !== 'number') return this.#becomeUnknown(from);
-    const invalid = this.#checkOverrun(committed, end, moment);
-    if (invalid !== undefined) return this.#becomeUnknown(invalid);
+    this.#validateCommit(committed, end, moment);
     const lastEnd = this.#end;
     const lastPosition = this.#position;
     const isMoved = committed !== this.#committed;
@@ -320,22 +319,20 @@ export class PartitionTracker {
       waiting: isKnown ? kindOf(this.#wait, records, hasTaskCommitted) : 'unknown',
       blockedFromOffset: this.blockedRecords > 0 ? (this.#suspicion?.stableEnd ?? null) : null,
     };
-    return isKnown || records.fault === undefined ? lag : { ...lag, fault: records.fault };
+    if (!isKnown) return records.isLeaderless ? { ...lag, isLeaderless: true } : lag;
+    const { exceededEndOffset } = this;
+    return exceededEndOffset === undefined ? lag : { ...lag, exceededEndOffset };
   }
 
   /**
-   * Reports a committed offset that lies beyond the end in two samples. One sample is not enough,
-   * because a commit can overtake the read of the end. In an empty group the report outlasts the
-   * growth of the log, because the application will still skip the records before that offset.
+   * A committed offset is invalid if it lies beyond the end in two samples. One sample is not enough,
+   * because a commit can overtake the read of the end. In an empty group the offset stays invalid when
+   * the log grows past it, because the application will still skip the records before it.
    */
-  #checkOverrun(committed: number, end: number, { isGroupEmpty }: Moment): Unknown | undefined {
-    if (this.#overrun?.committed !== committed)
-      this.#overrun = committed > end ? { committed } : undefined;
-    else if (committed > end) {
-      const reason = `the committed offset ${committed} lay beyond the end offset ${end}`;
-      this.#overrun = { committed, confirmed: { reason, fault: 'invalidOffset' } };
-    } else if (!isGroupEmpty) this.#overrun = undefined;
-    return this.#overrun?.confirmed;
+  #validateCommit(committed: number, end: number, { isGroupEmpty }: Moment): void {
+    const isSame = committed === this.#committed;
+    if (isSame && committed > Math.max(end, this.#end)) this.exceededEndOffset = end;
+    else if (!isSame || !isGroupEmpty) this.exceededEndOffset = undefined;
   }
 
   #followCommit(committed: number, end: number, wasBehind: boolean, { mayBeReset }: Moment): void {

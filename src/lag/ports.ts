@@ -1,6 +1,6 @@
 import type { Group } from '../../machines/model/group.ts';
 import type { Work } from '../lib/time-slicer.ts';
-import type { LagResponse, LagSample, PartitionFault } from './types.ts';
+import type { LagResponse, LagSample } from './types.ts';
 
 /** The total of each task's input log end offsets, by task id. Unknown tasks are omitted. */
 export type InputEnds = ReadonlyMap<string, number>;
@@ -31,10 +31,10 @@ export type ClassicSubjects = {
 };
 
 /** Why a value cannot be read, as a clause that names the topic, group or broker. */
-export type Unknown = { readonly reason: string; readonly fault?: PartitionFault };
+export type Unknown = { readonly reason: string; readonly isLeaderless?: true };
 
 export function noLeader(topic: string): Unknown {
-  return { reason: `a partition of topic ${topic} has no leader`, fault: 'noLeader' };
+  return { reason: `a partition of topic ${topic} has no leader`, isLeaderless: true };
 }
 
 export type Offset = number | Unknown;

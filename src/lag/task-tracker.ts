@@ -234,7 +234,11 @@ export class TaskTracker {
     this.isCommitOverdue = this.#waitedMs >= Math.max(COMMIT_DUE_MS, 1.5 * commitIntervalMs);
   }
 
-  #enter(progress: Progress, { nowMs, wallMs }: Moment): void {
+  #enter(measured: Progress, { nowMs, wallMs }: Moment): void {
+    // An invalid offset hides waiting records, so the lag can then show only that the task is late.
+    const isInvalid = this.partitions.some((each) => each.exceededEndOffset !== undefined);
+    const isLate = measured === 'stalled' || measured === 'fallingBehind';
+    const progress = isInvalid && !isLate ? 'unknown' : measured;
     if (progress === this.progress) return;
     this.progress = progress;
     this.progressSinceMs = wallMs;

@@ -41,9 +41,6 @@ export type Lag = {
  */
 export type WaitingKind = 'none' | 'work' | 'blocked' | 'skipped' | 'unknown';
 
-/** A reason for an unknown lag that harms the application, and not just Headgate's view of it. */
-export type PartitionFault = 'noLeader' | 'invalidOffset';
-
 export type PartitionLag = {
   readonly topic: string;
   readonly partition: number;
@@ -52,7 +49,10 @@ export type PartitionLag = {
   readonly endOffset: number | null;
   readonly records: number | null;
   readonly unknownReason: string | null;
-  readonly fault?: PartitionFault;
+  /** Present if the lag is unknown because the partition has no leader. */
+  readonly isLeaderless?: true;
+  /** Present if the committed offset is invalid. It is the latest end offset that lay below it. */
+  readonly exceededEndOffset?: number;
   readonly waiting: WaitingKind;
   /** The first offset of the open transaction, if one holds records back. */
   readonly blockedFromOffset: number | null;

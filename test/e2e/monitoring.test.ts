@@ -82,6 +82,7 @@ describe('monitoring', function () {
   });
 
   it('has a passing unit test and a manual entry for every alert', () => {
+    promtool(['check', 'rules', '--lint-fatal', docsFile('monitoring/alerts.yml')]);
     promtool(['test', 'rules', docsFile('monitoring/alerts.test.yml')]);
     const alertsIn = (text: string) => new Set(text.match(/\bHeadgate[A-Z]\w+/g));
     expect(alertsIn(readDocs('monitoring/alerts.test.yml'))).to.deep.equal(alertsIn(alerts));

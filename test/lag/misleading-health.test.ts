@@ -44,15 +44,17 @@ describe('a committed offset beyond the end', () => {
     const { cluster, app, findings } = await start();
     await app.stop([1, 2]);
     Object.assign(app.partition(), { committed: 1_000, end: 600 });
-    for (const seconds of [35, 120]) {
+    for (const seconds of [35, 30]) {
       await cluster.run(seconds);
-      expect(findings()).to.deep.equal(['warning invalidOffset']);
+      expect(findings()[0]).to.equal('warning invalidOffset');
       expect(cluster.overview('g').headline).to.equal(
         'Empty: in partition 0 of g-in, the committed offset 1000 lay beyond the end offset 600.',
       );
       expect(cluster.lag('g').verdict?.text).to.match(/^Cannot tell/);
       app.partition().end = 1_100;
     }
+    await cluster.run(90);
+    expect(findings()).to.deep.equal(['warning invalidOffset', 'warning emptyGroup']);
     app.partition().committed = 100;
     await cluster.run(15);
     expect(cluster.lag('g').total.records).to.equal(1_000);
@@ -74,6 +76,7 @@ describe('a committed offset beyond the end', () => {
     app.partition().committed = 105;
     await cluster.run(35);
     expect(findings()).to.deep.equal(['warning invalidOffset']);
+    expect(cluster.lag('g').total).to.include({ records: 0, behindMs: 0 });
     app.partition().end = 105;
     await cluster.run(15);
     expect(findings()).to.deep.equal([]);

@@ -1,13 +1,7 @@
 /** Words the verdicts on a group's tasks as findings. They are the same under both protocols. */
 
 import { SILENCED_CAUSES } from '../../../../machines/config/streams-group-configs.ts';
-import type {
-  Cause,
-  LagSample,
-  PartitionFault,
-  PartitionLag,
-  TaskLag,
-} from '../../../lag/types.ts';
+import type { Cause, LagSample, PartitionLag, TaskLag } from '../../../lag/types.ts';
 import { isRestorationStuck } from '../../../lag/verdict.ts';
 import { formatCount, formatNumber } from '../../../lib/format.ts';
 import { failingRecordAdvice } from './failing-record.ts';
@@ -92,7 +86,7 @@ function transactionAdvice({
   topic: string | undefined;
   partition: number | undefined;
 }): string {
-  return `More instances do not help. Find the producer with "kafka-transactions.sh --bootstrap-server BROKER describe-producers --topic ${topic} --partition ${partition}". The brokers end a transaction at its timeout. Abort it yourself only if "kafka-transactions.sh --bootstrap-server BROKER find-hanging --topic ${topic} --max-transaction-timeout 1" lists it, because that discards its records in this partition.`;
+  return `More instances do not help. Find the producer with "kafka-transactions.sh --bootstrap-server BROKER describe-producers --topic ${topic} --partition ${partition}". The brokers end a transaction at its timeout. Abort it yourself only if "kafka-transactions.sh --bootstrap-server BROKER find-hanging --topic ${topic} --max-transaction-timeout 1" lists it for a user who may describe all transactional ids, because that discards its records in this partition.`;
 }
 
 function toGo(records: number | undefined): string {
@@ -195,16 +189,16 @@ export function runningText(
 }
 
 function partitionsWith(
-  fault: PartitionFault,
+  key: 'isLeaderless' | 'exceededEndOffset',
   tasks: readonly ExplainedTask[],
 ): readonly (PartitionLag & { readonly task: string })[] {
   return tasks.flatMap(({ task, partitions }) =>
-    partitions.flatMap((each) => (each.fault === fault ? { ...each, task } : [])),
+    partitions.flatMap((each) => (key in each ? { ...each, task } : [])),
   );
 }
 
 function invalidOffset(tasks: readonly ExplainedTask[]): Draft | undefined {
-  const invalid = partitionsWith('invalidOffset', tasks);
+  const invalid = partitionsWith('exceededEndOffset', tasks);
   const [first, ...others] = invalid;
   if (first === undefined) return undefined;
   const also =
@@ -212,7 +206,7 @@ function invalidOffset(tasks: readonly ExplainedTask[]): Draft | undefined {
   return {
     kind: 'invalidOffset',
     severity: 'warning',
-    text: `in partition ${first.partition} of ${first.topic}, ${first.unknownReason}${also}`,
+    text: `in partition ${first.partition} of ${first.topic}, the committed offset ${first.committedOffset} lay beyond the end offset ${first.exceededEndOffset}${also}`,
     advice:
       'While the application is stopped, set the right offset with "headgate groups reset-offsets". Otherwise it skips the records before this offset, or continues where auto.offset.reset says. The offset may be mistyped or from another cluster, or the log has lost records.',
     tasks: invalid.map(({ task }) => task),
@@ -227,7 +221,7 @@ export function unknownLag(
   const finding = { kind: 'lagUnknown', severity: 'info' } as const;
   if (lag?.records === null && nowMs - (lag.unknownSinceMs ?? nowMs) >= UNKNOWN_LASTS_MS) {
     const leaderless = partitionsWith(
-      'noLeader',
+      'isLeaderless',
       tasks.filter(({ ownerId }) => ownerId !== undefined),
     );
     const [first] = leaderless;
@@ -242,13 +236,6 @@ export function unknownLag(
         tasks: leaderless.map(({ task }) => task),
       };
     }
-    // Another finding states this reason.
-    if (
-      partitionsWith('invalidOffset', tasks).some(
-        (each) => each.unknownReason === lag.unknownReason,
-      )
-    )
-      return undefined;
     return {
       ...finding,
       text: `the lag is unknown, because ${lag.unknownReason}`,

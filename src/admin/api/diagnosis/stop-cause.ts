@@ -40,7 +40,7 @@ const ORDINARY_REASON =
 const POLL_ADVICE =
   'Take a thread dump to see why processing is slow, and raise max.poll.interval.ms or lower max.poll.records.';
 const EXPIRY_ADVICE =
-  'The brokers expire the offsets of a stopped group after offsets.retention.minutes (seven days by default). Before then, save them with "headgate groups reset-offsets GROUP --all-topics --to-current --export".';
+  'The brokers expire the offsets of a stopped group after offsets.retention.minutes (seven days by default). Before then, save them with "headgate groups reset-offsets GROUP --all-topics --to-current --export-undo offsets.csv".';
 
 export function streamsStop({ observed, settings, nowMs }: Context): Stop {
   const departure = observed?.departure;
