@@ -18,12 +18,12 @@ import { findOversizedBuffers } from '../lib/container-memory.ts';
 import { findOversizedBudget } from '../lib/heap-limit.ts';
 import type { HostPort } from '../lib/host-port.ts';
 import { unlessAborted } from '../lib/unless-aborted.ts';
-import { createMetrics } from '../observe/metrics.ts';
+import { createMetrics, type Metrics } from '../observe/metrics.ts';
 import type { Dispatch } from '../server/dispatch.ts';
 import { type Authorizer, allowAll } from '../server/security/authorizer.ts';
 import { createGatewayMode, createStandaloneMode, type DeploymentMode } from './deployment-mode.ts';
 import { EffectiveGroupSettings } from './group-settings.ts';
-import { createHighAvailability } from './high-availability.ts';
+import { createHighAvailability, type HighAvailability } from './high-availability.ts';
 import { watchUpstreamCredentials } from './listener-security.ts';
 import { Listeners } from './listeners.ts';
 import { createReachability } from './reachability.ts';
@@ -94,19 +94,103 @@ export async function startCoordinator(
   }
 }
 
+type Dependencies = Parameters<typeof startCoordinator>[1];
+
+/** The gateway needs the router, which needs the gateway's topics. Late binding breaks such cycles. */
+type LateBound = { shards?: ShardRegistry; router?: Router; dispatch?: Dispatch };
+
 async function start(
   config: Config,
-  {
-    log,
-    signal,
-    authorizer: defaultAuthorizer = allowAll,
-    assignorThread,
-    lagSimulation,
-    extraRoutes = [],
-    processMetrics = true,
-  }: Parameters<typeof startCoordinator>[1],
+  dependencies: Dependencies,
   closers: (() => Promise<void>)[],
 ): Promise<Omit<RunningCoordinator, 'stop'>> {
+  const { log, signal, lagSimulation, extraRoutes = [] } = dependencies;
+  const lateBound: LateBound = {};
+  const resources = await openResources(config, dependencies, closers);
+  const deployment = await createDeployment(resources, lateBound, closers);
+  const groups = await startGroups(
+    { ...resources, ...deployment },
+    dependencies,
+    lateBound,
+    closers,
+  );
+  const components = { ...resources, ...deployment, ...groups };
+  const { metrics, storage, listeners, mode, shards, router, relay, classic } = components;
+  const lag = createLagSampler(components, lagSimulation);
+  metrics.watchShards(() => router.shards());
+  metrics.watchGroups((groupId) => router.view(groupId));
+  metrics.watchStore({
+    folder: config.store.kind === 'level' ? config.store.dataDir : undefined,
+    journal: storage.journal,
+    health: storage.health,
+  });
+  mode.registerMetrics(metrics);
+
+  const refusals = new JoinRefusals({
+    classic,
+    lag,
+    coordinator: router,
+    isClassicGroup: (groupId) => classic?.subject(groupId) !== undefined,
+    clock: systemClock,
+    log,
+  });
+  shards.watch(refusals);
+  lateBound.dispatch = createRequestDispatch({
+    ...components,
+    coordinator: router,
+    refusals,
+    errorCounter: metrics.server,
+  });
+  const listener = await listeners.open(config.listen, mode.nodeId);
+  const internalTopics = new InternalTopicMonitor({
+    coordinator: router,
+    topics: mode.topics,
+    readTopicConfigs: mode.readTopicConfigs,
+    clock: systemClock,
+    log,
+  });
+  const admin = await startAdmin(
+    config,
+    { ...components, internalTopics, refusals, lag, extraRoutes },
+    closers,
+  );
+  // The handover comes first in a shutdown, so that it does not wait for slow clients.
+  closers.push(async () => relay?.leave());
+  const address = { host: listener.info.host, port: listener.info.port };
+  // Loading a shard starts its members' session timers. Wait for the upstream cluster first, or
+  // sessions could expire while heartbeats cannot be served. Meanwhile clients get retriable
+  // errors.
+  const loading = mode.ready().then(() => relay?.join(address) ?? shards.load());
+  // This wait depends on the cluster and the disk, so it must be abortable.
+  await unlessAborted(loading, signal);
+  internalTopics.start();
+  closers.push(async () => internalTopics.stop());
+  lag.start();
+  closers.push(async () => lag.stop());
+  return {
+    address,
+    adminAddress: admin?.address,
+    nodeAddresses: listeners.nodeAddresses(),
+    coordinator: router,
+    journal: storage.journal,
+  };
+}
+
+type Resources = Awaited<ReturnType<typeof openStartupFiles>> & {
+  readonly config: Config;
+  readonly log: Log;
+  readonly metrics: Metrics;
+  readonly storage: Storage;
+  readonly settings: EffectiveGroupSettings;
+  readonly memory: MemoryBudget;
+};
+
+/** Opens the configured files and the store, and sets up the group settings and memory budget. */
+async function openResources(
+  config: Config,
+  { log, signal, processMetrics = true }: Dependencies,
+  closers: (() => Promise<void>)[],
+): Promise<Resources> {
   const metrics = createMetrics({ processMetrics, legacyNames: config.metrics.legacyNames });
   const { security, modules } = await openStartupFiles(config, { metrics, log, signal }, closers);
   if (config.upstream !== undefined)
@@ -127,9 +211,22 @@ async function start(
     findOversizedBuffers(config.limits.bufferBytesMax),
   ])
     if (oversized !== undefined) log.warn({}, oversized);
+  return { config, log, metrics, security, modules, storage, settings, memory };
+}
 
-  // The gateway needs the router, which needs the gateway's topics. Late binding breaks the cycle.
-  const lateBound: { router?: Router; dispatch?: Dispatch } = {};
+type Deployment = {
+  readonly listeners: Listeners;
+  readonly catalogue: Catalogue;
+  readonly ha: HighAvailability | undefined;
+  readonly mode: DeploymentMode;
+};
+
+/** Sets up standalone or gateway mode. No listener is open yet. */
+async function createDeployment(
+  { config, log, metrics, security, storage, settings }: Resources,
+  lateBound: LateBound,
+  closers: (() => Promise<void>)[],
+): Promise<Deployment> {
   const listeners = new Listeners({
     config,
     dispatch: () => requireStarted(lateBound.dispatch, 'dispatcher'),
@@ -146,7 +243,7 @@ async function start(
     config,
     storage,
     upstream: () => requireStarted(mode.gateway, 'gateway').upstream,
-    shards: (): ShardRegistry => shards,
+    shards: () => requireStarted(lateBound.shards, 'shard registry'),
     log,
   });
   const mode: DeploymentMode =
@@ -169,6 +266,27 @@ async function start(
           log,
         });
   closers.push(async () => mode.close());
+  return { listeners, catalogue, ha, mode };
+}
+
+type Groups = Awaited<ReturnType<typeof startShards>> &
+  ReturnType<typeof startPatterns> & {
+    readonly authorizer: Authorizer;
+    readonly disturbances: Disturbances;
+    readonly relay: Relay | undefined;
+    readonly classic: ReturnType<typeof startClassicHistory> | undefined;
+    readonly isApplication: (groupId: string) => boolean;
+  };
+
+/** Creates the shards, the relay to other instances' shards, and the history of classic groups. */
+async function startGroups(
+  components: Resources & Deployment,
+  { authorizer: defaultAuthorizer = allowAll, assignorThread }: Dependencies,
+  lateBound: LateBound,
+  closers: (() => Promise<void>)[],
+): Promise<Groups> {
+  const { config, log, metrics, security, modules, storage, settings, memory } = components;
+  const { listeners, ha, mode } = components;
   const authorizer = mode.authorizer ?? security.aclAuthorizer ?? defaultAuthorizer;
   const { patterns, visiblePatterns } = startPatterns(
     { config, topics: mode.topics, authorizer, log },
@@ -181,7 +299,7 @@ async function start(
     remoteClients: () => relay?.remote,
     disturbances,
   });
-  const { shards, router, descriptions, history, pool } = await startShards(
+  const sharding = await startShards(
     {
       config,
       log,
@@ -198,6 +316,8 @@ async function start(
     },
     closers,
   );
+  const { shards, router, history } = sharding;
+  lateBound.shards = shards;
   lateBound.router = router;
   const { gateway } = mode;
   const isApplication = (groupId: string): boolean =>
@@ -216,11 +336,29 @@ async function start(
       { gateway, router, shards, history, storage, topics, memory, log },
       closers,
     );
+  return {
+    ...sharding,
+    patterns,
+    visiblePatterns,
+    authorizer,
+    disturbances,
+    relay,
+    classic,
+    isApplication,
+  };
+}
+
+/** Creates the lag sampler, not yet started, and passes its samples to the load balancer. */
+function createLagSampler(
+  components: Resources & Deployment & Groups,
+  lagSimulation: Dependencies['lagSimulation'],
+): LagSampler {
+  const { config, log, storage, settings, mode, shards, router, classic } = components;
   const lag = new LagSampler({
     source: mode.offsetSource,
     coordinator: router,
     classic,
-    topics,
+    topics: mode.topics,
     onDeletions: journalDeletions({
       coordinator: router,
       classic,
@@ -247,94 +385,7 @@ async function start(
     log,
   });
   lag.subscribe((groupId, ends) => void balancer.observe(groupId, ends));
-  metrics.watchShards(() => router.shards());
-  metrics.watchGroups((groupId) => router.view(groupId));
-  metrics.watchStore({
-    folder: config.store.kind === 'level' ? config.store.dataDir : undefined,
-    journal: storage.journal,
-    health: storage.health,
-  });
-  mode.registerMetrics(metrics);
-
-  const refusals = new JoinRefusals({
-    classic,
-    lag,
-    coordinator: router,
-    isClassicGroup: (groupId) => classic?.subject(groupId) !== undefined,
-    clock: systemClock,
-    log,
-  });
-  shards.watch(refusals);
-  lateBound.dispatch = createRequestDispatch({
-    config,
-    storage,
-    settings,
-    memory,
-    mode,
-    coordinator: router,
-    descriptions,
-    patterns,
-    visiblePatterns,
-    catalogue,
-    authorizer,
-    relay,
-    disturbances,
-    refusals,
-    isApplication,
-    security,
-    errorCounter: metrics.server,
-    log,
-  });
-  const listener = await listeners.open(config.listen, mode.nodeId);
-  const internalTopics = new InternalTopicMonitor({
-    coordinator: router,
-    topics,
-    readTopicConfigs: mode.readTopicConfigs,
-    clock: systemClock,
-    log,
-  });
-  const components = {
-    internalTopics,
-    refusals,
-    shards,
-    router,
-    descriptions,
-    history,
-    pool,
-    settings,
-    classic,
-    lag,
-    storage,
-    metrics,
-    mode,
-    ha,
-    relay,
-    listeners,
-    security,
-    extraRoutes,
-    log,
-  };
-  const admin = await startAdmin(config, components, closers);
-  // The handover comes first in a shutdown, so that it does not wait for slow clients.
-  closers.push(async () => relay?.leave());
-  const address = { host: listener.info.host, port: listener.info.port };
-  // Loading a shard starts its members' session timers. Wait for the upstream cluster first, or
-  // sessions could expire while heartbeats cannot be served. Meanwhile clients get retriable
-  // errors.
-  const loading = mode.ready().then(() => relay?.join(address) ?? shards.load());
-  // This wait depends on the cluster and the disk, so it must be abortable.
-  await unlessAborted(loading, signal);
-  internalTopics.start();
-  closers.push(async () => internalTopics.stop());
-  lag.start();
-  closers.push(async () => lag.stop());
-  return {
-    address,
-    adminAddress: admin?.address,
-    nodeAddresses: listeners.nodeAddresses(),
-    coordinator: router,
-    journal: storage.journal,
-  };
+  return lag;
 }
 
 function requireStarted<T>(value: T | undefined, name: string): T {

@@ -33,9 +33,9 @@ export function createRequestDispatch(dependencies: {
   readonly memory: MemoryBudget;
   readonly mode: DeploymentMode;
   readonly coordinator: GroupCoordinator;
-  readonly descriptions: TopologyDescriptions | undefined;
+  readonly descriptions?: TopologyDescriptions | undefined;
   readonly patterns: PatternsPort;
-  readonly visiblePatterns: VisiblePatterns | undefined;
+  readonly visiblePatterns?: VisiblePatterns | undefined;
   readonly catalogue: Catalogue;
   readonly authorizer: Authorizer;
   readonly relay: Relay | undefined;

@@ -15,7 +15,7 @@ export function startPatterns(
     log,
   }: { config: Config; topics: TopicsPort; authorizer: Authorizer; log: Log },
   closers: (() => Promise<void>)[],
-): { patterns: TopicPatterns; visiblePatterns?: VisiblePatterns } {
+): { patterns: TopicPatterns; visiblePatterns?: VisiblePatterns | undefined } {
   const patternPool = new PatternPool({ matchesMax: config.patternTopicsMax, log });
   closers.push(() => patternPool.close());
   const patterns = new TopicPatterns({
