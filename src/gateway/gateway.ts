@@ -24,7 +24,8 @@ import type { SecurityRecorder } from '../security/security-recorder.ts';
 import type { ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import type { Stages } from '../server/pipeline.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
-import type { ClusterStore, Outage } from '../upstream/cluster-monitor.ts';
+import type { ClusterMap } from '../upstream/cluster-map.ts';
+import type { ClusterMonitor, ClusterStore, Outage } from '../upstream/cluster-monitor.ts';
 import { createUpstream } from '../upstream/create-upstream.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
 import { GatewayApiVersions } from './api-versions.ts';
@@ -126,97 +127,24 @@ export interface Gateway {
 
 /** Creates a gateway. It performs no I/O until {@link Gateway.ready} is called. */
 export function createGateway(deps: GatewayDependencies): Gateway {
-  const { config, upstreamConfig, coordinator, ownership, clock, log } = deps;
+  const { config, upstreamConfig, coordinator, ownership, clock } = deps;
   const { streamsEnabled } = config;
   const usesSasl = config.security.sasl !== undefined;
-  const common = {
-    upstreamConfig,
-    coordinator,
-    ownership,
-    shardCount: config.shards.count,
-    clock,
-    log,
-  };
-  const listeners: BrokerListeners = new BrokerListeners({
-    ...common,
-    bootstrapPort: config.listen.port,
-    addressBook: deps.addressBook,
-    openListener: deps.openListener,
-    aliveIds: () => clusterMap.aliveIds,
-  });
-  const {
-    clusterMap,
-    pool,
-    client: upstream,
-    monitor,
-  } = createUpstream({
-    ...common,
-    bootstrap: upstreamConfig.bootstrapServers,
-    security: upstreamConfig.security,
-    store: deps.clusterStore,
-    listeners,
-  });
-  const connected = { ...common, pool, clusterMap, listeners, upstream };
+  const { connected, monitor } = createClusterAccess(deps);
+  const { pool, clusterMap, listeners, upstream } = connected;
   const apiVersions = new GatewayApiVersions({ ...connected, usesSasl, streamsEnabled });
   const forwarder = new Forwarder(connected);
-  const topics = new UpstreamTopics({
-    ...common,
-    fetchTopics: topicFetcher(upstream, clusterMap),
-    fetchAllTopics: allTopicsFetcher(upstream, clusterMap),
-    random: deps.random,
-    namesInUse: () => namesInUse(coordinator()),
-  });
-  const topicCreator = new TopicCreator({
-    ...common,
-    createTopics: upstreamTopicCreator(upstream, () => topics.refresh()),
-    exists: (name) => topics.view().topic(name) !== undefined,
-    timeoutMs: CREATE_TOPICS_TIMEOUT_MS,
-  });
-  // Without SASL, an instance still authorizes the clients of other instances that use it.
-  const security =
-    usesSasl || ownership !== undefined
-      ? createGatewaySecurity({
-          ...common,
-          ...upstreamConfig.authorization,
-          recorder: deps.recorder,
-          trustsOwnClients: !usesSasl,
-          forwarder,
-          shared: topicCreator,
-          onFinished: () => topics.refresh(),
-        })
-      : undefined;
+  const { topics, topicCreator, security } = createTopicAccess(
+    deps,
+    connected,
+    forwarder,
+    usesSasl,
+  );
   const changelogs = new UpstreamChangelogs(connected);
-  const placeholders = new Placeholders({
-    ...connected,
-    storeId: deps.storeId,
-    stateOf: (groupId) => coordinator().view(groupId)?.group.state,
-    topicsOf: (groupId) => topicsInUse(coordinator().view(groupId)),
-  });
-  const migrations = new Migrations({
-    ...connected,
-    placeholders,
-    migrationPolicy: config.behaviour.migrationPolicy,
-    settings: deps.settings,
-  });
-  const groupExpiry = new GroupExpiry({
-    ...connected,
-    placeholders,
-    retentionCheckMs: config.shards.retentionCheckIntervalMs,
-  });
-  const brokerProblems = new BrokerProblems(connected);
-  const locks = new KeyedLocks();
-  const directMode = createDirectMode({
-    ...connected,
-    config,
-    placeholders,
-    locks,
-    settings: deps.settings,
-    directory: deps.directory,
-    lendsIdentity: upstreamConfig.lendsIdentity,
-    isReachable: () => monitor.isReachable,
-  });
+  const groups = createUpstreamGroups(deps, connected, () => monitor.isReachable);
+  const { placeholders, migrations, groupExpiry, brokerProblems } = groups;
+  const { locks, directMode, transactionAborts } = groups;
   const { loans } = directMode;
-  const transactionAborts = new TransactionAborts({ ...connected, loans });
   const handlerDeps = {
     ...connected,
     directMode,
@@ -231,14 +159,6 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     authorizeGroup: security?.layer.authorizeGroup,
   };
   const heartbeatGuard = new HeartbeatGuard({ ...handlerDeps, ownership, config });
-  const shardWatchers: readonly ShardWatcher[] = [
-    migrations,
-    placeholders,
-    heartbeatGuard,
-    loans,
-    directMode.cutOffGroups,
-    transactionAborts,
-  ];
 
   return {
     upstream,
@@ -254,22 +174,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     loans,
     grantObstacle: directMode.grantObstacle,
     transactionAborts,
-    groupWatcher: {
-      groupChanged(groupId, state) {
-        transactionAborts.groupChanged(groupId);
-        // A migration that starts suspends the placeholder, which must not join first.
-        migrations.groupChanged(groupId);
-        loans.groupChanged(groupId, state);
-        placeholders.groupChanged(groupId, state);
-        heartbeatGuard.groupChanged(groupId, state);
-      },
-      shardLoaded(shard, groupIds) {
-        for (const watcher of shardWatchers) watcher.shardLoaded?.(shard, groupIds);
-      },
-      shardUnloaded(shard, groupIds) {
-        for (const watcher of shardWatchers) watcher.shardUnloaded?.(shard, groupIds);
-      },
-    },
+    groupWatcher: createGroupWatcher(groups, heartbeatGuard),
     security,
     stages: {
       authorization: security?.layer.stage,
@@ -312,6 +217,179 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       migrations.close();
       placeholders.close();
       pool.close();
+    },
+  };
+}
+
+/** The dependencies that most of the gateway's components share. */
+type Connected = Pick<GatewayDependencies, 'upstreamConfig' | 'coordinator' | 'clock' | 'log'> & {
+  readonly ownership: GroupOwnership | undefined;
+  readonly shardCount: number;
+  readonly pool: UpstreamPool;
+  readonly clusterMap: ClusterMap;
+  readonly listeners: BrokerListeners;
+  readonly upstream: UpstreamClient;
+};
+
+/** Creates the client and monitor of the upstream cluster, and the listeners for its brokers. */
+function createClusterAccess(deps: GatewayDependencies): {
+  connected: Connected;
+  monitor: ClusterMonitor;
+} {
+  const { config, upstreamConfig, coordinator, ownership, clock, log } = deps;
+  const common = {
+    upstreamConfig,
+    coordinator,
+    ownership,
+    shardCount: config.shards.count,
+    clock,
+    log,
+  };
+  const listeners: BrokerListeners = new BrokerListeners({
+    ...common,
+    bootstrapPort: config.listen.port,
+    addressBook: deps.addressBook,
+    openListener: deps.openListener,
+    aliveIds: () => clusterMap.aliveIds,
+  });
+  const {
+    clusterMap,
+    pool,
+    client: upstream,
+    monitor,
+  } = createUpstream({
+    ...common,
+    bootstrap: upstreamConfig.bootstrapServers,
+    security: upstreamConfig.security,
+    store: deps.clusterStore,
+    listeners,
+  });
+  return { connected: { ...common, pool, clusterMap, listeners, upstream }, monitor };
+}
+
+/** Sets up the reading and creation of topics, and authorization, which also covers their creation. */
+function createTopicAccess(
+  deps: GatewayDependencies,
+  { pool, clusterMap, listeners, upstream, ...common }: Connected,
+  forwarder: Forwarder,
+  usesSasl: boolean,
+): { topics: UpstreamTopics; topicCreator: TopicCreator; security: GatewaySecurity | undefined } {
+  const { upstreamConfig, coordinator, ownership } = deps;
+  const topics = new UpstreamTopics({
+    ...common,
+    fetchTopics: topicFetcher(upstream, clusterMap),
+    fetchAllTopics: allTopicsFetcher(upstream, clusterMap),
+    random: deps.random,
+    namesInUse: () => namesInUse(coordinator()),
+  });
+  const topicCreator = new TopicCreator({
+    ...common,
+    createTopics: upstreamTopicCreator(upstream, () => topics.refresh()),
+    exists: (name) => topics.view().topic(name) !== undefined,
+    timeoutMs: CREATE_TOPICS_TIMEOUT_MS,
+  });
+  // Without SASL, an instance still authorizes the clients of other instances that use it.
+  const security =
+    usesSasl || ownership !== undefined
+      ? createGatewaySecurity({
+          ...common,
+          ...upstreamConfig.authorization,
+          recorder: deps.recorder,
+          trustsOwnClients: !usesSasl,
+          forwarder,
+          shared: topicCreator,
+          onFinished: () => topics.refresh(),
+        })
+      : undefined;
+  return { topics, topicCreator, security };
+}
+
+type UpstreamGroups = {
+  readonly placeholders: Placeholders;
+  readonly migrations: Migrations;
+  readonly groupExpiry: GroupExpiry;
+  readonly brokerProblems: BrokerProblems;
+  readonly locks: KeyedLocks;
+  readonly directMode: DirectMode;
+  readonly transactionAborts: TransactionAborts;
+};
+
+/** Creates the components that act on the upstream cluster on behalf of streams groups. */
+function createUpstreamGroups(
+  deps: GatewayDependencies,
+  connected: Connected,
+  isReachable: () => boolean,
+): UpstreamGroups {
+  const { config, upstreamConfig, coordinator } = deps;
+  const placeholders = new Placeholders({
+    ...connected,
+    storeId: deps.storeId,
+    stateOf: (groupId) => coordinator().view(groupId)?.group.state,
+    topicsOf: (groupId) => topicsInUse(coordinator().view(groupId)),
+  });
+  const migrations = new Migrations({
+    ...connected,
+    placeholders,
+    migrationPolicy: config.behaviour.migrationPolicy,
+    settings: deps.settings,
+  });
+  const groupExpiry = new GroupExpiry({
+    ...connected,
+    placeholders,
+    retentionCheckMs: config.shards.retentionCheckIntervalMs,
+  });
+  const brokerProblems = new BrokerProblems(connected);
+  const locks = new KeyedLocks();
+  const directMode = createDirectMode({
+    ...connected,
+    config,
+    placeholders,
+    locks,
+    settings: deps.settings,
+    directory: deps.directory,
+    lendsIdentity: upstreamConfig.lendsIdentity,
+    isReachable,
+  });
+  const { loans } = directMode;
+  const transactionAborts = new TransactionAborts({ ...connected, loans });
+  return {
+    placeholders,
+    migrations,
+    groupExpiry,
+    brokerProblems,
+    locks,
+    directMode,
+    transactionAborts,
+  };
+}
+
+function createGroupWatcher(
+  { migrations, placeholders, directMode, transactionAborts }: UpstreamGroups,
+  heartbeatGuard: HeartbeatGuard,
+): GroupWatcher {
+  const { loans } = directMode;
+  const shardWatchers: readonly ShardWatcher[] = [
+    migrations,
+    placeholders,
+    heartbeatGuard,
+    loans,
+    directMode.cutOffGroups,
+    transactionAborts,
+  ];
+  return {
+    groupChanged(groupId, state) {
+      transactionAborts.groupChanged(groupId);
+      // A migration that starts suspends the placeholder, which must not join first.
+      migrations.groupChanged(groupId);
+      loans.groupChanged(groupId, state);
+      placeholders.groupChanged(groupId, state);
+      heartbeatGuard.groupChanged(groupId, state);
+    },
+    shardLoaded(shard, groupIds) {
+      for (const watcher of shardWatchers) watcher.shardLoaded?.(shard, groupIds);
+    },
+    shardUnloaded(shard, groupIds) {
+      for (const watcher of shardWatchers) watcher.shardUnloaded?.(shard, groupIds);
     },
   };
 }
