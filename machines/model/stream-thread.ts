@@ -12,7 +12,9 @@ export function configuredClientId(clientId: string): string {
   return clientId.replace(STREAM_THREAD, '');
 }
 
-const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+/** The pattern of a process id in Kafka Streams, without anchors. It captures the first eight digits. */
+export const PROCESS_UUID: string = '([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}';
+const UUID = new RegExp(`^${PROCESS_UUID}$`, 'i');
 
 /**
  * Returns the transactional id that a Java stream thread has under exactly-once. The fixed form of the

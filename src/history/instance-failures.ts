@@ -20,7 +20,11 @@
  */
 
 import type { MemberIdentity, RemovalReason } from '../../machines/explain/events.ts';
-import { configuredClientId, STREAM_THREAD } from '../../machines/model/stream-thread.ts';
+import {
+  configuredClientId,
+  PROCESS_UUID,
+  STREAM_THREAD,
+} from '../../machines/model/stream-thread.ts';
 import { isRecurring } from './repeated-failures.ts';
 import { ThreadReplacements } from './thread-replacements.ts';
 
@@ -45,7 +49,7 @@ const REPLACEMENTS = 'replacements';
 const ANY_THREAD = 'any';
 /** Threads that were last heard within this time of each other count as one failure in `ANY_THREAD`. */
 const TOGETHER_MS = 20_000;
-const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
+const UUID = new RegExp(PROCESS_UUID, 'g');
 
 type Thread = Pick<MemberIdentity, 'memberId' | 'processId' | 'clientId'>;
 

@@ -2,10 +2,10 @@ import type { MemberIdentity, MemberRef } from '../../machines/explain/events.ts
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
-import { STREAM_THREAD } from '../../machines/model/stream-thread.ts';
+import { PROCESS_UUID, STREAM_THREAD } from '../../machines/model/stream-thread.ts';
 import { addCount, ProcessNames } from './process-names.ts';
 
-const UUID = /([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
+const UUID = new RegExp(PROCESS_UUID, 'g');
 /** A UUID in Kafka's base64 form or standard form. */
 const STREAMS_ID = String.raw`[\w-]{22}|[0-9a-f-]{36}`;
 /** A client id followed by a UUID. The lookahead spares shorter words the backtracking. */

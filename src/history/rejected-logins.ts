@@ -18,6 +18,7 @@
  */
 
 import type { Clock } from '../../actors/ports.ts';
+import { PROCESS_UUID } from '../../machines/model/stream-thread.ts';
 import { printable } from '../lib/escape.ts';
 import { putLast } from '../lib/put-last.ts';
 import type { IncomingConnection } from '../server/dispatch.ts';
@@ -36,7 +37,7 @@ const CLIENT_ID_LENGTH_MAX = 400;
 /** Kafka Streams appends one of these to the `client.id` of an instance, for each of its clients. */
 const CLIENT_SUFFIX =
   /-(admin|global-consumer|(StreamThread|StateUpdater)-\d+-(consumer|restore-consumer|(\d+_\d+-)?producer))$/;
-const PROCESS_ID_SUFFIX = /-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+const PROCESS_ID_SUFFIX = new RegExp(`-${PROCESS_UUID}$`);
 /** The key of all claims that match no instance. With a key each, they could evict the claims that do. */
 const UNKNOWN_INSTANCE = '';
 
