@@ -3,6 +3,7 @@
 import type { JournalEntry } from '../../actors/ports.ts';
 import type { EventOf, Handover, JournalEvent, Rebalance } from '../../machines/explain/events.ts';
 import { formatTaskKeys } from '../../machines/model/task-list.ts';
+import { hostAddress } from '../lib/format.ts';
 import { withNames } from './member-names.ts';
 import { pauseText } from './pause-text.ts';
 
@@ -34,7 +35,7 @@ function eventLines(event: JournalEvent): string[] {
     case 'memberRemoved': {
       const { name, memberId, clientHost, processId } = event.member;
       const id = name === memberId ? '' : `member id ${memberId}, `;
-      return [`${name}: ${id}host ${clientHost.replace(/^\//, '')}, process ${processId}`];
+      return [`${name}: ${id}host ${hostAddress(clientHost)}, process ${processId}`];
     }
     case 'stateChanged': {
       const { from, to, trigger } = event;

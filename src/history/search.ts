@@ -2,6 +2,7 @@ import type { JournalEntry } from '../../actors/ports.ts';
 import type { MemberIdentity, MemberRef } from '../../machines/explain/events.ts';
 import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
 import type { Group } from '../../machines/model/group.ts';
+import { hostAddress } from '../lib/format.ts';
 import type { Work } from '../lib/time-slicer.ts';
 import { containsWord } from './contains-word.ts';
 import { memberNames } from './member-names.ts';
@@ -86,7 +87,7 @@ function aliasesOf(member: MemberRef | MemberIdentity): readonly (string | null 
     clientId,
     clientId.replace(/-StreamThread-\d+-consumer$/, ''),
     clientHost,
-    clientHost.replace(/^\//, ''),
+    hostAddress(clientHost),
     processId,
   ];
 }

@@ -32,3 +32,8 @@ export function formatDuration(ms: number): string {
 export function formatBehind(ms: number, isLowerBound: boolean | undefined): string {
   return `${isLowerBound ? 'at least ' : ''}${formatAge(ms)}`;
 }
+
+/** Removes the slash that Kafka puts before a client's address, as in `/10.0.0.1`. */
+export function hostAddress(clientHost: string): string {
+  return clientHost.replace(/^\//, '');
+}

@@ -4,7 +4,7 @@ import { toApplication } from '../../admin/api/applications.ts';
 import type { ClassicGroupResponse } from '../../admin/api/types.ts';
 import type { Lag } from '../../lag/types.ts';
 import { escapeLine } from '../../lib/escape.ts';
-import { formatCount } from '../../lib/format.ts';
+import { formatCount, hostAddress } from '../../lib/format.ts';
 import { type AdminEndpoint, requestAdmin } from '../fetch-admin.ts';
 import { formatTime } from '../output/journal.ts';
 import { formatTotal } from '../output/lag.ts';
@@ -52,7 +52,7 @@ export function formatClassicMembers({ assignment }: ClassicGroupResponse): stri
     .map(({ memberId, name, clientHost, clientId, processId, seenAtMs, active, standby }) => [
       memberId,
       name,
-      clientHost.replace(/^\//, '') || '-',
+      hostAddress(clientHost) || '-',
       clientId,
       processId,
       seenAtMs === null ? 'not seen by the gateway' : formatTime(seenAtMs),

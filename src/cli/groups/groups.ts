@@ -29,7 +29,7 @@ import {
 } from '../../cluster/internal-topic-check.ts';
 import { nameMembers, withNames } from '../../history/member-names.ts';
 import { escapeLine } from '../../lib/escape.ts';
-import { formatCount } from '../../lib/format.ts';
+import { formatCount, hostAddress } from '../../lib/format.ts';
 import { formatHostPort, type HostPort } from '../../lib/host-port.ts';
 import { memberModeLabel } from '../../lib/member-state-labels.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
@@ -457,7 +457,7 @@ function identityCells(
   { memberId, clientHost, clientId, processId }: MemberView | DescribedGroup['members'][number],
   name = memberId,
 ): string[] {
-  return [memberId, name, clientHost.replace(/^\//, '') || '-', clientId, processId];
+  return [memberId, name, hostAddress(clientHost) || '-', clientId, processId];
 }
 
 function noMembersText(groupId: string, state: string): string {

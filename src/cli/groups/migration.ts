@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import type { MigrationStatus } from '../../gateway/migration/status.ts';
 import { escapeLine } from '../../lib/escape.ts';
+import { hostAddress } from '../../lib/format.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
 import { type AdminEndpoint, fetchAdmin } from '../fetch-admin.ts';
 import { adminOption } from '../flags.ts';
@@ -48,7 +49,7 @@ function formatStatus({
   const rows = members.map(({ memberId, protocol, clientId, clientHost }) => [
     memberId,
     protocol,
-    clientHost.replace(/^\//, ''),
+    hostAddress(clientHost),
     clientId,
   ]);
   const lines = [

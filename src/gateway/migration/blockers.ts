@@ -9,6 +9,7 @@ import {
 } from '../../../machines/model/classic-metadata.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import { type MigrationPolicy, policyAllows } from '../../../machines/model/migration.ts';
+import { hostAddress } from '../../lib/format.ts';
 import { mapInSteps, type Work } from '../../lib/time-slicer.ts';
 import { decodeAssignment } from '../../wire/classic-streams/assignment.ts';
 import { decodeSubscription } from '../../wire/classic-streams/subscription.ts';
@@ -52,7 +53,7 @@ export function memberBlocker(
   remedy: string,
 ): Blocker {
   const name = (clientId || memberId).slice(0, NAME_LENGTH_MAX);
-  const host = clientHost.replace(/^\//, '');
+  const host = hostAddress(clientHost);
   return { kind, memberId, text: `Member ${name} (${host}) ${predicate}.`, remedy };
 }
 

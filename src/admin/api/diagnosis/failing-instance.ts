@@ -7,7 +7,7 @@ import type { Member } from '../../../../machines/model/member.ts';
 import { configuredClientId } from '../../../../machines/model/stream-thread.ts';
 import type { FailingInstance, InstanceFailures } from '../../../history/instance-failures.ts';
 import { printable } from '../../../lib/escape.ts';
-import { formatCount } from '../../../lib/format.ts';
+import { formatCount, hostAddress } from '../../../lib/format.ts';
 import type { Outage } from '../../dependencies.ts';
 import type { ProcessDrain } from '../types.ts';
 import { type Draft, duration } from './finding.ts';
@@ -107,5 +107,5 @@ function failureText({ member }: FailingInstance): string {
   // Kafka Streams appends the thread's number to both ids.
   const name =
     (configured === clientId ? instanceId : instanceId?.replace(/-\d+$/, '')) ?? configured;
-  return `"${printable(name, NAME_LENGTH_MAX)}" at ${clientHost.replace(/^\//, '')} keeps failing`;
+  return `"${printable(name, NAME_LENGTH_MAX)}" at ${hostAddress(clientHost)} keeps failing`;
 }

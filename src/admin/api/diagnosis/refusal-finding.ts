@@ -1,6 +1,6 @@
 import type { Refusal } from '../../../history/join-refusals.ts';
 import type { RejectedLogin } from '../../../history/rejected-logins.ts';
-import { formatCount } from '../../../lib/format.ts';
+import { formatCount, hostAddress } from '../../../lib/format.ts';
 import type { WireErrorName } from '../../../wire/errors.ts';
 import { type Draft, duration } from './finding.ts';
 
@@ -26,7 +26,7 @@ export function refusedJoin(refusal: Refusal | undefined, nowMs: number): Draft 
   const { clientId, clientHost, error, text, count, atMs } = refusal;
   const subject =
     count === 1 ? 'a join was refused' : `${formatCount(count, 'join')} were refused, the latest`;
-  const client = `"${clientId}" at ${clientHost.replace(/^\//, '')}`;
+  const client = `"${clientId}" at ${hostAddress(clientHost)}`;
   const reason = text === '' ? '' : `: ${text.replace(/(?<!\.)\.$/, '')}`;
   return {
     kind: 'joinRefused',
@@ -68,7 +68,7 @@ function rejectedLogin(login: RejectedLogin, nowMs: number): Draft {
     // An unknown client's claim must not hide a cause that Headgate has seen for itself.
     sortAs: evidence === 'name' ? 'joinRefused' : undefined,
     severity: 'warning',
-    text: `${subject} ${duration(nowMs - atMs)} ago. A client at ${clientHost.replace(/^\//, '')} claimed ${user} and the client id "${clientId}"`,
+    text: `${subject} ${duration(nowMs - atMs)} ago. A client at ${hostAddress(clientHost)} claimed ${user} and the client id "${clientId}"`,
     advice: `Check whether the user's password or token has changed or expired. Correct the application's sasl.jaas.config, and start it again.${doubt}`,
   };
 }

@@ -6,6 +6,7 @@ import { formatTaskKeys } from '../../../../machines/model/task-list.ts';
 import type { ObservedGroup } from '../../../history/classic/observed-group.ts';
 import type { LagSample } from '../../../lag/types.ts';
 import { printable } from '../../../lib/escape.ts';
+import { hostAddress } from '../../../lib/format.ts';
 import { failingRecordAdvice } from './failing-record.ts';
 import { type Context, type Draft, duration, type Naming } from './finding.ts';
 import { lagFindings } from './lag-findings.ts';
@@ -171,5 +172,5 @@ function lacksFinalCommit(
 
 function instanceOf({ clientId, clientHost }: MemberIdentity): string {
   const name = printable(configuredClientId(clientId), CLIENT_ID_LENGTH_MAX);
-  return `"${name}" at ${clientHost.replace(/^\//, '')}`;
+  return `"${name}" at ${hostAddress(clientHost)}`;
 }

@@ -1,4 +1,5 @@
 import type { ClassicGroupResponse, TroubledTask } from '../../../admin/api/types.ts';
+import { hostAddress } from '../../../lib/format.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { CappedList } from '../../components/capped-list.tsx';
 import { Card } from '../../components/card.tsx';
@@ -41,7 +42,7 @@ const MEMBER_COLUMNS: readonly Column<Member>[] = [
   {
     title: 'Host',
     sortKey: ({ clientHost }) => clientHost,
-    cell: ({ clientHost }) => <Id>{clientHost.replace(/^\//, '')}</Id>,
+    cell: ({ clientHost }) => <Id>{hostAddress(clientHost)}</Id>,
   },
   {
     title: 'Last request',

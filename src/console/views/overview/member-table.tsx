@@ -1,5 +1,6 @@
 import type { MemberRow } from '../../../admin/api/types.ts';
 import type { LagResponse } from '../../../lag/types.ts';
+import { hostAddress } from '../../../lib/format.ts';
 import { memberModeLabel, memberStateLabel } from '../../../lib/member-state-labels.ts';
 import { countColumn } from '../../components/count-column.ts';
 import { LagValue } from '../../components/lag-value.tsx';
@@ -66,7 +67,7 @@ export function MemberTable({ groupId, members, lag }: Props) {
       sortKey: ({ clientHost }) => clientHost,
       cell: ({ clientHost, rackId }) => (
         <>
-          <Id>{clientHost.replace(/^\//, '')}</Id>
+          <Id>{hostAddress(clientHost)}</Id>
           {rackId !== null && (
             <p class="detail">
               Rack <Id>{rackId}</Id>

@@ -1,5 +1,6 @@
 import { useMemo } from 'preact/hooks';
 import type { MemberRow, TasksResponse } from '../../../admin/api/types.ts';
+import { hostAddress } from '../../../lib/format.ts';
 import { CappedList } from '../../components/capped-list.tsx';
 import { MemberStateBadge } from '../../components/member-state-badge.tsx';
 import { progressLabel } from '../../components/progress-badge.tsx';
@@ -40,7 +41,7 @@ const COLUMNS: readonly Column<Row>[] = [
         <p class="detail">
           <Id>
             {[
-              host.replace(/^\//, ''),
+              hostAddress(host),
               formatCount(members.length, 'member'),
               ...Object.entries(tags).map((tag) => tag.join('=')),
             ].join(' · ')}
