@@ -4,6 +4,7 @@ import { VERSION } from '../lib/version.ts';
 import { storeNames } from '../store/kafka/format.ts';
 import type { CommandIo, CoordinatorHandle } from './command-io.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
+import { isNpmStart, withPortAdvice } from './port-advice.ts';
 import { stopSignal, waitForAbort } from './stop-signal.ts';
 
 /** The time allowed for closing resources after `stop.timeout.ms`, before a forced exit. */
@@ -40,14 +41,16 @@ export async function serve(flags: ConfigFlags, io: CommandIo): Promise<void> {
     try {
       io.out(`Headgate ready on ${formatHostPort(coordinator.address)}\n`);
       log.info(readyLogFields(config, coordinator), 'Ready');
-      if (io.isTerminal) print(formatNextSteps(config, coordinator));
+      const program = isNpmStart(io.environment) ? 'npx headgate' : 'headgate';
+      if (io.isTerminal) print(formatNextSteps(config, coordinator, program));
       await waitForAbort(signal);
     } finally {
       await coordinator.stop();
     }
     log.info({}, 'Stopped');
   } catch (error) {
-    if (!signal.aborted || error !== signal.reason) throw error;
+    if (!signal.aborted || error !== signal.reason)
+      throw await withPortAdvice(error, config, flags, io.environment);
     log.info({}, 'Stopped before clients could be served');
   } finally {
     cancelForcedExit();
@@ -79,7 +82,11 @@ function readyLogFields(
   };
 }
 
-function formatNextSteps(config: Config, { address, adminAddress }: CoordinatorHandle): string {
+function formatNextSteps(
+  config: Config,
+  { address, adminAddress }: CoordinatorHandle,
+  program: string,
+): string {
   const storage = {
     level: `in ${config.store.dataDir}`,
     kafka: `in the topic ${storeNames(config.store.name).stateTopic}`,
@@ -103,9 +110,9 @@ function formatNextSteps(config: Config, { address, adminAddress }: CoordinatorH
       : []),
     '',
     '  Try these in another terminal:',
-    `    headgate groups list --bootstrap ${bootstrap}${isSecured ? ' --command-config client.properties' : ''}`,
-    '    headgate demo',
-    '    headgate visualize group --out group.svg',
+    `    ${program} groups list --bootstrap ${bootstrap}${isSecured ? ' --command-config client.properties' : ''}`,
+    `    ${program} demo`,
+    `    ${program} visualize group --out group.svg`,
     '',
   ];
   return lines.map((line) => `${line}\n`).join('');

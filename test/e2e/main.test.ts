@@ -128,11 +128,12 @@ describe('the headgate executable', function () {
     try {
       const args = ['--set', 'store=memory', '--admin-port', 'off', '--port', String(port)];
       const { code, out, err } = await run('serve', ...args);
-      expect([code, out, linesOf(err)]).to.deep.equal([
-        1,
-        '',
-        [`Cannot listen on 127.0.0.1:${port}: the port is in use (--port)`, ''],
-      ]);
+      expect([code, out]).to.deep.equal([1, '']);
+      expect(linesOf(err).join('\n')).to.match(
+        new RegExp(
+          `^Cannot listen on 127.0.0.1:${port}: the port is in use \\(--port\\)\\. .* --port \\d+\n$`,
+        ),
+      );
     } finally {
       taken.close();
     }

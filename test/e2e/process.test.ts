@@ -117,9 +117,12 @@ describe('headgate serve as a child process', () => {
         ];
         expect(await Promise.all([sameFolder.exited, samePort.exited])).to.deep.equal([1, 1]);
         expect([sameFolder.out, samePort.out]).to.deep.equal([[], []]);
-        expect([sameFolder.err, samePort.err]).to.deep.equal([
+        const portErrors = samePort.err.map((line) =>
+          line.replace(/\. .* --port \d+.*/, '. ADVICE'),
+        );
+        expect([sameFolder.err, portErrors]).to.deep.equal([
           [`Cannot open the store in ${folder}: it is in use by another process (--data-dir)`],
-          [`Cannot listen on 127.0.0.1:${port}: the port is in use (--port)`],
+          [`Cannot listen on 127.0.0.1:${port}: the port is in use (--port). ADVICE`],
         ]);
         const member = await joinAndReconcile({ host: '127.0.0.1', port }, 'g');
         expect((await member.heartbeat()).errorCode).to.equal(0);
