@@ -322,6 +322,8 @@ async function installRepository(cwd: string, flags: readonly string[]): Promise
   // A Git dependency needs its scripts, so re2 cannot be skipped. Without a prebuilt binary and
   // Node.js headers, its optional build fails immediately instead of taking minutes.
   await run(cwd, 'npm', [...NPM_INSTALL, ...flags, `git+${pathToFileURL(repository)}`], {
+    // npm 12 refuses a Git URL by default.
+    npm_config_allow_git: 'all',
     DEVELOPMENT_SKIP_GETTING_ASSET: 'true',
     npm_config_nodedir: join(cwd, 'missing-headers'),
   });
