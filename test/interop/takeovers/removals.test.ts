@@ -9,7 +9,9 @@ import { waitForResponse } from '../../support/kafka/lag-api.ts';
 import { requireKafka, requireTools } from '../../support/prerequisites.ts';
 import {
   RETURNS_RELEASE,
+  type Release,
   releasedBuild,
+  releasedLibraryJar,
   skipWithoutRelease,
   TAKEOVER_RELEASE,
 } from '../../support/released-build.ts';
@@ -80,8 +82,9 @@ extendedSuite('takeovers from real applications', function () {
   }
 
   async function stopGroups(): Promise<void> {
-    await jvm.client.kill();
+    await jvm?.client.kill();
     await inEach(groups, ({ app }) => app.stop());
+    groups = [];
   }
 
   describe('with the config', () => {
@@ -171,12 +174,14 @@ extendedSuite('takeovers from real applications', function () {
     });
   });
 
-  describe('with small state and no standby', () => {
-    before(async () => {
-      jvm = site.startJvm('bob');
+  /** Both takeover configs are stored. Process `a` runs the library of a release, if one is given. */
+  function testSmallState(name: string, library?: Release): void {
+    before(async function () {
+      if (library !== undefined) skipWithoutRelease(this, library);
+      jvm = site.startJvm('bob', library && (await releasedLibraryJar(library)));
       groups = MODES.map(
         (mode) =>
-          new WatchedGroup(site, { ...groupOf(mode, 'small', false).kind, lacksStandbys: true }),
+          new WatchedGroup(site, { ...groupOf(mode, name, false).kind, lacksStandbys: true }),
       );
       await inEach(groups, async (group) => {
         await group.enableTakeovers();
@@ -212,7 +217,12 @@ extendedSuite('takeovers from real applications', function () {
         group.expectOnlyDeathsOfRemovedThreads();
       });
     });
-  });
+  }
+
+  describe('with small state and no standby', () => testSmallState('small'));
+
+  describe(`with small state and the library of ${TAKEOVER_RELEASE}`, () =>
+    testSmallState('released', TAKEOVER_RELEASE));
 
   describe('of other groups', () => {
     beforeEach(() => {

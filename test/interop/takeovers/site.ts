@@ -99,11 +99,11 @@ export class Site implements Coordinator {
     await this.instances.settled();
   }
 
-  /** Starts a JVM whose applications log in as this user. */
-  startJvm(user: 'alice' | 'bob'): Cluster {
+  /** Starts a JVM whose applications log in as this user. `jar` replaces this checkout's library. */
+  startJvm(user: 'alice' | 'bob', jar?: string): Cluster {
     const brokers = this.#brokers;
     const options = { clientConfig: this.clientConfig('admin'), jvmOptions: JVM_OPTIONS };
-    const client = startDirectClient(brokers, options);
+    const client = startDirectClient(brokers, { ...options, ...(jar !== undefined && { jar }) });
     this.#cleanUps.push(() => client.kill());
     return { brokers, folder: this.kafka.directory, client, clientConfig: this.clientConfig(user) };
   }
