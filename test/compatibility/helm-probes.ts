@@ -6,7 +6,7 @@ import { parse, stringify } from 'yaml';
 import { runClient } from '../support/kubernetes/helm.ts';
 import { parseManifest } from '../support/kubernetes/manifest.ts';
 import type { Build } from './build.ts';
-import { collect, FIFTH_RELEASE, fixture, type Probe, SIXTH_RELEASE } from './snapshot.ts';
+import { collect, fixture, type Probe } from './snapshot.ts';
 
 const CHART = 'docs/examples/deployment/chart';
 /** No value of release 0.4.0 controls these fields, so a release may tune them. */
@@ -36,7 +36,7 @@ export const HELM_PROBES: Record<string, Probe> = {
     };
   },
 
-  'helm-manifests': (build) => render(build, FIFTH_RELEASE, TUNING),
+  'helm-manifests': (build) => render(build, '3a794f68', TUNING),
 };
 
 /** The values that the sixth release added, some of which control the security contexts. */
@@ -44,7 +44,7 @@ export const HELM_POD_PROBES: Record<string, Probe> = {
   'helm-manifests-pod': (build) =>
     render(
       build,
-      SIXTH_RELEASE,
+      '5cdea609',
       TUNING.filter((field) => field !== 'securityContext'),
     ),
 };

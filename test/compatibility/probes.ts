@@ -5,16 +5,7 @@ import type { Release } from '../support/released-build.ts';
 import { readSource } from './operation-probes.ts';
 import { withDeployment } from './scenario.ts';
 import { probeGroupCommands, probeServer, probeStore } from './server-probes.ts';
-import {
-  collect,
-  FIFTH_RELEASE,
-  fixture,
-  keysOf,
-  type Probe,
-  readSnapshot,
-  SECOND_RELEASE,
-  shapeOf,
-} from './snapshot.ts';
+import { collect, fixture, keysOf, type Probe, readSnapshot, shapeOf } from './snapshot.ts';
 
 const COMMANDS = [
   ...['', 'serve', 'config', 'visualize', 'assign', 'demo', 'codec'],
@@ -43,15 +34,15 @@ const RARE_ENUMS = [
 
 /** The probes for which later releases have recorded what they added, with the first that has. */
 export const EXTENDED_SINCE: Readonly<Record<string, Release>> = {
-  'standalone-server': SECOND_RELEASE,
-  'gateway-server': SECOND_RELEASE,
-  'group-commands': SECOND_RELEASE,
-  settings: SECOND_RELEASE,
-  manifest: SECOND_RELEASE,
-  flags: SECOND_RELEASE,
-  charts: SECOND_RELEASE,
-  'codec-keys': FIFTH_RELEASE,
-  'bench-assign': FIFTH_RELEASE,
+  'standalone-server': 'ee3d0091',
+  'gateway-server': 'ee3d0091',
+  'group-commands': 'ee3d0091',
+  settings: 'ee3d0091',
+  manifest: 'ee3d0091',
+  flags: 'ee3d0091',
+  charts: 'ee3d0091',
+  'codec-keys': '3a794f68',
+  'bench-assign': '3a794f68',
 };
 
 export const PROBES: Record<string, Probe> = {

@@ -5,13 +5,7 @@ import { HELM_POD_PROBES, HELM_PROBES } from './helm-probes.ts';
 import { OBSERVER_PROBES } from './observer-probes.ts';
 import { OPERATION_PROBES } from './operation-probes.ts';
 import { EXTENDED_SINCE, PROBES } from './probes.ts';
-import {
-  FIFTH_RELEASE,
-  FOURTH_RELEASE,
-  type Probe,
-  SIXTH_RELEASE,
-  THIRD_RELEASE,
-} from './snapshot.ts';
+import type { Probe } from './snapshot.ts';
 
 /** The first snapshot is complete, and each later one holds what its release added. */
 type RecordedProbe = { name: string; probe: Probe; snapshots: readonly string[] };
@@ -22,10 +16,10 @@ export const RECORDED_PROBES: readonly RecordedProbe[] = [
     const first = EXTENDED_SINCE[name];
     return { name, probe, snapshots: [name, ...(first ? snapshotsSince(first, name) : [])] };
   }),
-  ...since(THIRD_RELEASE, OPERATION_PROBES),
-  ...since(FOURTH_RELEASE, { ...COMMAND_PROBES, ...DIRECT_PROBES }),
-  ...since(FIFTH_RELEASE, { ...OBSERVER_PROBES, ...HELM_PROBES }),
-  ...since(SIXTH_RELEASE, HELM_POD_PROBES),
+  ...since('ac4f76cc', OPERATION_PROBES),
+  ...since('489bb8ff', { ...COMMAND_PROBES, ...DIRECT_PROBES }),
+  ...since('3a794f68', { ...OBSERVER_PROBES, ...HELM_PROBES }),
+  ...since('5cdea609', HELM_POD_PROBES),
 ];
 
 function since(first: Release, probes: Record<string, Probe>): RecordedProbe[] {

@@ -4,13 +4,8 @@ import { fileURLToPath } from 'node:url';
 import { Build } from './build.ts';
 
 export const PROJECT_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+/** This release has its fixtures directly in `fixtures/`. Each later one has a folder of its name. */
 export const FIRST_RELEASE = '0501eca';
-/** The fixtures of each later release are in a folder of its name. */
-export const SECOND_RELEASE = 'ee3d0091';
-export const THIRD_RELEASE = 'ac4f76cc';
-export const FOURTH_RELEASE = '489bb8ff';
-export const FIFTH_RELEASE = '3a794f68';
-export const SIXTH_RELEASE = '5cdea609';
 
 /** Observes one part of a build's interface. A `Set` in the result may gain elements later. */
 export type Probe = (build: Build) => Promise<unknown>;

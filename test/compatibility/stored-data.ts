@@ -16,22 +16,14 @@ import type { Build, Server, Settings } from './build.ts';
 import { createStatefulTopics } from './running-drain.ts';
 import { type Mode, runScenario, withDeployment } from './scenario.ts';
 import { readMetrics, readRoutes, readStoredData } from './server-probes.ts';
-import {
-  collect,
-  FIRST_RELEASE,
-  fixture,
-  type Probe,
-  readSnapshot,
-  SECOND_RELEASE,
-  shapeOf,
-} from './snapshot.ts';
+import { collect, FIRST_RELEASE, fixture, type Probe, readSnapshot, shapeOf } from './snapshot.ts';
 import { readTakeover, storeTakeover } from './stored-takeover.ts';
 
 /** LevelDB's diagnostic log is excluded because it can contain local paths. */
 const EXCLUDED_FILES = ['LOG', 'LOG.old', 'LOCK'];
 export const KAFKA_STORE = { store: 'kafka', 'offsets.topic.num.partitions': 2 };
 const MIGRATING = 'migrating';
-const USERS_FILE = fixture(SECOND_RELEASE, 'users.txt');
+const USERS_FILE = fixture('ee3d0091', 'users.txt');
 const USERS = ['orders', 'other'];
 
 type RecordedTopics = Record<string, { partitionCount: number; configs: Record<string, string> }>;
@@ -71,18 +63,18 @@ export const storedDataProbes = (release: Release): Record<string, Probe> => ({
       }));
     }),
 
-  ...(release === SECOND_RELEASE && SECOND_RELEASE_PROBES),
+  ...(release === 'ee3d0091' && HISTORY_AND_SECURITY_PROBES),
 });
 
-const SECOND_RELEASE_PROBES: Record<string, Probe> = {
+const HISTORY_AND_SECURITY_PROBES: Record<string, Probe> = {
   /** The journals of both releases lack `lines`, so the kinds come from their sentences. */
   'task-histories': async (build) => ({
     [FIRST_RELEASE]: await withDeployment('standalone', async (settings, dataDir) => {
       await cp(fixture('standalone'), dataDir, { recursive: true });
       return build.serve(settings, (server) => readTaskHistories(server, ['orders']));
     }),
-    [SECOND_RELEASE]: await withGateway(async (settings, dataDir) => {
-      await cp(fixture(SECOND_RELEASE, 'gateway'), dataDir, { recursive: true });
+    ee3d0091: await withGateway(async (settings, dataDir) => {
+      await cp(fixture('ee3d0091', 'gateway'), dataDir, { recursive: true });
       return build.serve(settings, (server) => readTaskHistories(server, ['orders', MIGRATING]));
     }),
   }),
@@ -92,7 +84,7 @@ const SECOND_RELEASE_PROBES: Record<string, Probe> = {
       const security = {
         'security.protocol': 'SASL_PLAINTEXT',
         'sasl.users.file': USERS_FILE,
-        'acl.file': fixture(SECOND_RELEASE, 'acls.txt'),
+        'acl.file': fixture('ee3d0091', 'acls.txt'),
       };
       return build.serve({ ...settings, ...security }, async (server) => ({
         errorCodes: await collect(USERS, (user) => readVerdicts(server, user)),
@@ -132,7 +124,7 @@ export async function recordStoredData(build: Build, release: Release): Promise<
     );
     await saveTopics(kafka, release);
   });
-  if (release !== SECOND_RELEASE) return;
+  if (release !== 'ee3d0091') return;
   await rm(USERS_FILE, { force: true });
   for (const user of USERS) {
     const args = ['users', 'add', user, `--file=${USERS_FILE}`];
