@@ -102,7 +102,11 @@ const DEPLOYMENT_OPERATIONS: readonly Operation[] = [
   ['patient-surge', [CLASSIC.tuned]],
   [
     'deployment',
-    [CLASSIC.tuned, ...[DIRECT_RECIPE, GATEWAY_RECIPE].flatMap(withAndWithoutStandby)],
+    [
+      CLASSIC.tuned,
+      STREAMS_TUNED,
+      ...[DIRECT_RECIPE, GATEWAY_RECIPE].flatMap(withAndWithoutStandby),
+    ],
   ],
 ];
 
@@ -159,7 +163,7 @@ const STANDBY_OPERATIONS: readonly Operation[] = [
 
 const quickCases = [
   timed('patient-surge', CLASSIC_WARMUPS),
-  ...[STREAMS_TUNED, TUNED_DRAIN].map((arm) => timed('surge', arm)),
+  ...[STREAMS_TUNED, DIRECT_RECIPE].map((arm) => timed('deployment', arm)),
 ];
 
 const LAST_RELEASE = 'ac2a8417';

@@ -14,11 +14,11 @@ const POLL_INTERVAL_MS = 5000;
 const REPEAT_MS = 30_000;
 
 const EXPLANATION = `A task pauses while it has input but no output. The task-seconds add up the pauses over 1 s.
+A surge deployment replaces each instance by one with an empty disk. "In a Deployment", it has the waits of the manual's Kubernetes example.
+"Waiting for balance", an old instance stops only when the new one has its share of the tasks and all standbys have caught up.
+A drain moves an instance's tasks before it stops, and Kafka has none. The manual's recipe is direct mode with a drain, and needs no tuning.
 A tuned application has a standby and short client waits. With the classic protocol it also leaves on close, and has a 6 s session.
-Both it and Headgate's send a heartbeat every second. A drain moves an instance's tasks before it stops, and Kafka has none.
-A surge deployment replaces each instance by one with an empty disk. The old one is drained or stopped 15 s after the new one runs,
-unless the deployment is waiting for balance, that is, until the new instance has its share of the tasks and all standbys have caught up.
-With its default of two warm-ups, the classic protocol tends to pause less than with twelve, but takes too long for a short run.
+The classic protocol has twelve warm-ups here, because its default of two takes too long for a short run, although it can pause less.
 Each row is one group, and the tuned ones vary severalfold between runs. docs/performance.md has medians, all settings and other operations.
 `;
 

@@ -97,14 +97,14 @@ describe('npm run compare', () => {
       await expectNothingLeft();
     });
 
-    it("shows Kafka's plain and patient surges, and a shorter pause with a drain", async () => {
+    it("shows Kafka's plain and patient deployments, and a shorter pause with the manual's recipe", async () => {
       const run = compare();
       expect((await run.closed)[0], run.stderr + run.stdout).to.equal(0);
       const rows = [...run.stdout.matchAll(/^((?:Kafka|Headgate), .*?) {2,}([\d,]+) /gm)];
       expect(rows.map(([, name]) => name)).to.deep.equal([
-        'Kafka, streams protocol, tuned',
+        'Kafka, streams protocol, tuned, in a Deployment',
         'Kafka, classic protocol, tuned, max.warmup.replicas=12, acceptable.recovery.lag=1000, waiting for balance',
-        'Headgate, tuned, with a drain',
+        'Headgate, direct mode, defaults, in a Deployment, with a drain',
       ]);
       expect(Number(rows[2]?.[2]), run.stdout).to.be.below(Number(rows[1]?.[2]) / 2);
       expect(run.stdout).to.match(/\nTasks paused for .*\(classic protocol, tuned, .*\).*\.\n$/);

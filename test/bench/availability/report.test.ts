@@ -260,7 +260,7 @@ describe('the availability report', () => {
   });
 
   it('runs only published arms in the quick suite', () => {
-    expect(SUITES['replacements']).to.include.members(
+    expect(['replacements', 'deployments'].flatMap((name) => SUITES[name])).to.include.members(
       SUITES['quick']?.map((title) => `${title}#1`) ?? [],
     );
   });
