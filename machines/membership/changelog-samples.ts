@@ -27,7 +27,10 @@ const SAMPLE_COUNT = 3;
 const SAMPLE_GAP_MIN_MS = 2_000;
 /** A sample without a successor after this time is outdated, and so are the samples before it. */
 const SAMPLE_AGE_MAX_MS = 5_000;
-/** The last sample may precede the end of the recovery by one check, so that its result is there in time. */
+/**
+ * A sample counts as taken after the recovery if it precedes `recoveryEndMs` by at most this long. The
+ * last check before that time can thus request the sample, so that it is ready when the recovery ends.
+ */
 const CONFIRMATION_LEAD_MS = 750;
 
 /**
@@ -118,7 +121,10 @@ export function writesOf(members: readonly Member[], { transient }: SilenceView)
   };
 }
 
-/** Returns undefined if the group's latest measurement was requested for other tasks. */
+/**
+ * Builds a sample of the tasks from the group's latest measurement. Returns undefined if there is no
+ * measurement, or if its request did not include all these tasks.
+ */
 function readSample(
   tasks: TaskList,
   configured: ConfiguredTopology,

@@ -12,7 +12,7 @@ import type { CalmPeriod, SilenceFindings, SilenceWatch } from '../model/transie
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { UNEXAMINED } from './task-protection.ts';
 
-/** The disturbance that a check shows by running much too late or too early. */
+/** The disturbance that is recorded when a check runs much later or earlier than scheduled. */
 export const STALL = 'Headgate stalled or its clock was set';
 /** The findings of a check at which no process is overdue. */
 export const NO_FINDINGS: SilenceFindings = {

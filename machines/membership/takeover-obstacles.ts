@@ -57,8 +57,9 @@ type Holdings = {
 type Rule<Process> = (process: Process, view: SilenceView) => Obstacle | string | false;
 
 /**
- * What keeps the changelogs from showing that a process has died, when it has not been heard since a
- * disturbance. Time alone never shows that: a working process can be stuck on a dead connection for 30 s.
+ * The rules for a process that has not been heard since a disturbance. Each gives a reason why the
+ * changelogs do not show that the process has died. Silence alone is not enough, because a working
+ * process can be stuck on a dead connection for 30 s.
  */
 const CHANGELOG_RULES: readonly Rule<ProcessSilence>[] = [
   ({ members }, { group }) =>
@@ -68,7 +69,9 @@ const CHANGELOG_RULES: readonly Rule<ProcessSilence>[] = [
   ({ members }) =>
     !members.every(({ clientId }) => STREAM_THREAD.test(clientId)) &&
     'it has a member that is not a Java stream thread',
-  // A load does not change the interval, but a change of the group's configs can.
+  // A process that was last heard before the checks began may still use the heartbeat interval from
+  // before a config change. This rule skips a process that has not been heard since the group was
+  // loaded, because loading does not change the interval.
   ({ knowsInterval, states }) =>
     !knowsInterval &&
     states.some(isHeardSinceLoad) &&
@@ -121,7 +124,8 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
       text: 'it was alive when it was last removed for its silence',
       isAnnounced: true,
     },
-  // Clients return from a disturbance many seconds apart.
+  // A process that has not been heard since a disturbance stays unless the changelogs show that it has
+  // died, because some live clients reconnect many seconds later than others.
   (process, view) => {
     if (process.disturbance === undefined) return false;
     const text = `it has not been heard since ${process.disturbance}`;
@@ -133,12 +137,16 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
   ({ states, disturbance }) =>
     !(disturbance === undefined ? states : states.filter(isHeardSinceLoad)).every(isJavaClient) &&
     'it has a member that is not a Java client',
-  // A removal can end a thread of 4.2 (KAFKA-20321). After a load, only the other members show the version.
+  // A client older than 4.4 stays. These clients all send heartbeat version 0, and a removal can kill
+  // a stream thread of Kafka Streams 4.2 (KAFKA-20321). If the process has not been heard since the
+  // group was loaded, its version is unknown, so the versions of the other members are used.
   ({ states }, { transient }) =>
     (states.some(isHeardSinceLoad) ? states : [...transient.members.values()]).some(
       ({ heartbeatVersion }) => heartbeatVersion === 0,
     ) && 'its client may be older than 4.4',
-  // A disturbance often ends connections, so they do not outweigh the evidence of the changelogs.
+  // A process that has lost a connection stays, unless it has not been heard since a disturbance. In
+  // that case the changelogs have already shown a failure, and the disturbance may have ended the
+  // connection.
   ({ states, disturbance }) =>
     disturbance === undefined &&
     states.some(({ connection }) => connection?.state === 'lost') &&
@@ -221,7 +229,10 @@ export function findObstacle(
   );
 }
 
-/** Whether only its tasks can keep the process in the group, so that they are worth a measurement. */
+/**
+ * Whether the process is a suspect: no obstacle of the first two questions applies. Its removal then
+ * depends on its tasks, so their changelogs are worth measuring.
+ */
 export function isSuspect(process: ProcessSilence, view: SilenceView): boolean {
   return firstObstacle(EVIDENCE_RULES, process, view) === undefined;
 }

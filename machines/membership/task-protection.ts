@@ -50,7 +50,8 @@ export function examineTasks(
     withoutStandby,
     (id, partition) => typeof endOf?.(id, partition) !== 'object',
   );
-  // A failed measurement is repeated only at the regular pace.
+  // Measure at once if a task has no recent result (`unmeasured`). A task whose measurement failed
+  // (`unknown`) waits until the next periodic measurement is due.
   const unasked = selectTasks(
     unmeasured,
     (id, partition) => endOf?.(id, partition) === 'unmeasured',

@@ -145,7 +145,10 @@ export type ChangelogEvidence = {
 
 /** What the latest check found out about the overdue processes. */
 export type SilenceFindings = {
-  /** The obstacles that the journal already has, as their `condition`s by process id. */
+  /**
+   * For each process id, the `Obstacle.condition` of every obstacle that has already been journaled.
+   * An obstacle without a condition is listed as undefined.
+   */
   readonly journaled: ReadonlyMap<string, readonly (string | undefined)[]>;
   /** Wall-clock time since which most processes have been overdue, if they are. */
   readonly majoritySinceMs: number | undefined;

@@ -136,7 +136,10 @@ export function isStateOffset(offset: bigint | undefined): boolean {
   return offset !== undefined && offset > 0n && offset !== NOT_STARTED;
 }
 
-/** Replaces some members' slices. The others are built on demand, so they are not copied. */
+/**
+ * Returns a view of `slices` in which the entries of `replaced` take precedence. Slices are built on
+ * demand, and a copy would build them all.
+ */
 function overlay(slices: Slices, replaced: ReadonlyMap<string, TasksByRole>): Slices {
   return {
     has: (memberId) => replaced.has(memberId) || slices.has(memberId),

@@ -23,7 +23,10 @@ export type Loss = (typeof LOSSES)[number];
 export const LOST_HOST = INSTANCE_HOSTS[0];
 
 const BROKERS = 3;
-/** This is coprime to the 6 partitions of the offsets topic, so a group id can select both freely. */
+/**
+ * The number of Headgate shards. A group's shard and its offsets partition come from the same hash of
+ * its id. This number is coprime to the offsets topic's 6 partitions, so every combination can occur.
+ */
 const SHARDS = 7;
 const NAME_ATTEMPTS = 1_000;
 /** The distance of a broker's SASL_PLAINTEXT port from its PLAINTEXT port. */
