@@ -113,6 +113,8 @@ async function withClient(
   try {
     await work(client, await brokers.connect());
   } catch (error) {
+    if (error instanceof StoreError && error.fault === 'wrongShardCount')
+      throw new CommandError(`${error.message} Pass the server's settings with --config.`);
     throw error instanceof StoreError || error instanceof CommandError
       ? error
       : new CommandError(`Cannot ${action}: ${errorMessage(error)}`);

@@ -58,6 +58,30 @@ describe('faults of the Kafka store', function () {
     expect(coordinator.view('app')?.group.members.size).to.equal(1);
   });
 
+  for (const count of [SHARDS - 1, SHARDS + 1]) {
+    it(`refuses to repair with ${count} shards when no claim is left to tell the count`, async () => {
+      await (await deployment.start()).stop();
+      for (let shard = 0; shard < SHARDS; shard++) wipe(shard);
+      const setting = `--set=offsets.topic.num.partitions=${count}`;
+      for (const flags of [[], ['--accept-data-loss']]) {
+        io = new FakeIo();
+        expect(await io.run('store', 'repair', upstream(), setting, ...flags)).to.equal(1);
+        expect(io.errors).to.include(`it has ${SHARDS} partitions`).and.include('--config');
+      }
+      expect(await io.run('store', 'repair', upstream(), '--accept-data-loss')).to.equal(0);
+    });
+  }
+
+  it('repairs a store without claims whose topic has a surplus partition', async () => {
+    kafka.createTopic(STATE_TOPIC, SHARDS + 1, { 'cleanup.policy': 'compact' });
+    for (let shard = 0; shard < SHARDS; shard++) {
+      kafka.partition(STATE_TOPIC, shard).put(Buffer.from('lost'), null);
+      wipe(shard);
+    }
+    expect(await io.run('store', 'repair', upstream(), '--accept-data-loss')).to.equal(0);
+    expect(await io.run('store', 'repair', upstream()), io.errors).to.equal(0);
+  });
+
   it('names the damaged shard that fails a backup, and recovers from an earlier one', () =>
     inTemporaryFolder(async (folder) => {
       const path = (name: string) => join(folder, name);

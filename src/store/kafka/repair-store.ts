@@ -4,21 +4,43 @@ import { identifyStore } from './identify-store.ts';
 import { ShardSnapshot } from './shard-snapshot.ts';
 import { ShardWriter } from './shard-writer.ts';
 import type { StoreClient } from './store-client.ts';
-import { validateTopic } from './topics.ts';
+import { partitionCountError, validateTopic } from './topics.ts';
 
 /** Yields the shards that have lost records. It does not affect their owners. */
 export async function* findDamagedShards(
   client: StoreClient,
 ): AsyncGenerator<{ shard: number; snapshot: ShardSnapshot }> {
+  await checkShardCount(client);
   for (let shard = 0; shard < client.shardCount; shard++) {
     const snapshot = new ShardSnapshot(client, shard);
-    try {
-      await snapshot.update('written');
-    } catch (error) {
-      if (!(error instanceof StoreError) || error.fault !== 'damaged') throw error;
-      yield { shard, snapshot };
-    }
+    if (await isDamaged(snapshot)) yield { shard, snapshot };
   }
+}
+
+async function isDamaged(snapshot: ShardSnapshot): Promise<boolean> {
+  try {
+    await snapshot.update('written');
+    return false;
+  } catch (error) {
+    if (error instanceof StoreError && error.fault === 'damaged') return true;
+    throw error;
+  }
+}
+
+/**
+ * Checks the shard count against the topic, because the claims that record it may be lost, and a
+ * repair would then record a wrong count. Surplus partitions are allowed, but one that has lost
+ * records was probably a shard.
+ */
+async function checkShardCount(client: StoreClient): Promise<void> {
+  const { shardCount, names } = client;
+  const { length } = (await client.requireTopic(names.stateTopic)).partitions;
+  const hasMoreShards =
+    length > shardCount &&
+    (await identifyStore(client)).claim === undefined &&
+    (await isDamaged(new ShardSnapshot(client, shardCount)));
+  if (length < shardCount || hasMoreShards)
+    throw partitionCountError(names.stateTopic, length, shardCount);
 }
 
 /**

@@ -240,7 +240,7 @@ export async function requireExactPartitionCount(client: StoreClient): Promise<v
     throw partitionCountError(stateTopic, partitions.length, shardCount);
 }
 
-function partitionCountError(topic: string, found: number, shardCount: number): StoreError {
+export function partitionCountError(topic: string, found: number, shardCount: number): StoreError {
   const text = `Cannot use the topic ${topic}: it has ${found} partitions, but offsets.topic.num.partitions is ${shardCount}. Restore the setting or use a different ha.name.`;
   return new StoreError('wrongShardCount', text);
 }
