@@ -61,7 +61,8 @@ export const OPEN_TRANSACTION_SCENARIOS: readonly Scenario[] = [
       await app.produce(20_000, { partition: 0, keys: 20_000 });
       await startSecond(app, EXACTLY_ONCE);
       await drain(app);
-      const { text, tasks } = await app.warns('blockedMove');
+      const { text, tasks, advice } = await app.warns('blockedMove');
+      expect(advice).to.include(`find-hanging --topic ${changelog} --max-transaction-timeout 1`);
       const cause = `the open transaction of producer \\d+ at offset \\d+ in partition 0 of ${changelog}`;
       expect(text).to.match(new RegExp(cause));
       expect(tasks).to.deep.equal(['0_0']);

@@ -122,8 +122,7 @@ function blockedMoves(context: Context): Draft | undefined {
     kind: 'blockedMove',
     severity: 'warning',
     text: `${finding.text}; it has been open for at least ${duration(ageMs(holds[0]))}`,
-    advice:
-      'The task stays on its holder, and moves when the transaction ends. Abort it yourself only if "kafka-transactions.sh find-hanging" lists it, because that discards its records in this partition.',
+    advice: `The task stays on its holder, and moves when the transaction ends. Abort it yourself only if "kafka-transactions.sh --bootstrap-server BROKER find-hanging --topic ${holds[0].transaction?.topic} --max-transaction-timeout 1" lists it for a user who may describe all transactional ids, because that discards its records in this partition.`,
   };
 }
 
