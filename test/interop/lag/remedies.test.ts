@@ -243,7 +243,7 @@ const EXPIRY = underBothGuarantees(
     await commits(app, 100);
     await stopLast(app, 'a');
     await produceRange(app, 100, 600);
-    await follow(app, blockWith('> offsets.csv'));
+    await follow(app, blockWith('--export-undo offsets.csv'));
     const { advice } = await app.warns('emptyGroup');
     const fields = { group: app.id, kind: 'consumer', bootstrap: app.rig.broker };
     const hasExpired = async () =>

@@ -131,7 +131,7 @@ export function examine(stop: Stop, tasks: readonly ExplainedTask[]): Stop {
     if (!lacksFinalCommit(tasks, waiting, wentAtMs)) return stop;
     return {
       text: `${stop.text} without a final commit, as after a poll timeout or an uncaught exception`,
-      advice: `Look for either in ${log}. After a poll timeout, the process may still be running. ${POLL_ADVICE} ${failingRecordAdvice(waiting)}`,
+      advice: `Look for either in ${log}. After a poll timeout, the process may still be running. ${POLL_ADVICE} ${failingRecordAdvice(waiting)} If the log has neither, a deployment may have stopped the instance while it was restoring state.`,
     };
   }
   // No thread leaves when an exception shuts its client down, so the last one need not have failed.
