@@ -1,4 +1,5 @@
-// Reads the waits of the manual's example Deployments, so that the benchmark measures what users copy.
+// Reads the probe settings and timeouts of the manual's example Deployments, so that the benchmark
+// measures what users copy.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -27,7 +27,7 @@ const TOPOLOGY = {
   ],
 };
 
-/** Unlike a `ScriptedMember`, this state outlives a connection. */
+/** The state of a simulated member. Unlike a `ScriptedMember`, it outlives a connection. */
 type Member = {
   readonly groupId: string;
   readonly memberId: string;
@@ -101,7 +101,8 @@ async function measure(
     });
     // The members acknowledge their tasks, and get their standbys.
     await sendHeartbeats(address, members, (elapsedMs) => elapsedMs > 2.5 * INTERVAL_MS);
-    // The burst of joins saturates a small machine, and checks for silent processes would prolong it.
+    // Enable takeovers only after the members have joined. The burst of joins saturates a small
+    // machine, and checks for silent processes would prolong the burst.
     if (hasConfigs) await enableTakeovers(address, GROUPS);
     server.kill('SIGTERM');
     await once(server, 'exit');

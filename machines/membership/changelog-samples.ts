@@ -2,11 +2,14 @@
  * Uses the changelogs to tell a dead process from one that is still reconnecting after a disturbance.
  * Silence cannot tell them apart, but a process that works keeps writing its changelogs.
  *
- * A *sample* has the changelog ends of the active tasks of the unheard processes and of their heirs.
- * Three samples, at least 2 s apart, give two intervals. For example, the task of silent process A ends
- * at 70, 70 and 70, and that of its heir B at 50, 54 and 58. The brokers and the application evidently
- * work, and A does not. If B's ends were 50, 50 and 58, the application might write only now and then,
- * and the samples would prove nothing. `takeover-obstacles.ts` has the conditions.
+ * A process is *unheard* if it has not been heard since the last disturbance. The *recovery* is the
+ * time that it gets to reconnect. `silent-processes.ts` defines the other terms.
+ *
+ * A *sample* has the changelog end offsets of the active tasks of the unheard processes and of their
+ * heirs. Three samples, at least 2 s apart, give two intervals. For example, the task of silent process
+ * A ends at 70, 70 and 70, and that of its heir B at 50, 54 and 58. The brokers and the application
+ * evidently work, and A does not. If B's ends were 50, 50 and 58, the application might write only now
+ * and then, and the samples would prove nothing. `takeover-obstacles.ts` has the conditions.
  */
 
 import type { Member } from '../model/member.ts';
@@ -25,7 +28,7 @@ import { measureTasks } from './standby-lag.ts';
 
 const SAMPLE_COUNT = 3;
 const SAMPLE_GAP_MIN_MS = 2_000;
-/** A sample without a successor after this time is outdated, and so are the samples before it. */
+/** All samples are discarded once the latest sample is this old. */
 const SAMPLE_AGE_MAX_MS = 5_000;
 /**
  * A sample counts as taken after the recovery if it precedes `recoveryEndMs` by at most this long. The
@@ -62,7 +65,8 @@ export function updateSamples(
       [...processIds].flatMap((id) => membersOfProcess(group, id)),
       configured,
     );
-  // A group has one measurement at a time, so this one must serve all overdue processes.
+  // Measure the tasks of all overdue processes, and not only of the unheard ones. A group has one
+  // measurement at a time, which `examineTasks` reads too.
   const [overdueTasks, heirTasks] = [tasksOf(overdueIds), tasksOf(heirIds)];
   const isRecent = (sample: ChangelogSample | undefined, ageMs: number): boolean =>
     isWithin(ageMs, sample?.atMs, context.nowMs);
@@ -84,7 +88,10 @@ export function updateSamples(
   return samples.slice(-SAMPLE_COUNT);
 }
 
-/** Whether the last sample would show the writes of a process that has only just recovered from the disturbance. */
+/**
+ * Whether the last sample was taken after the recovery. An earlier sample could miss the writes of
+ * a process that has only just reconnected.
+ */
 export function isSampledAfterRecovery(
   process: ProcessSilence,
   { transient }: SilenceView,
@@ -100,9 +107,15 @@ function isAfterRecovery(atMs: number | undefined, { recoveryEndMs }: ProcessSil
 type Writes = {
   /** Whether all three samples have the end of every task. */
   readonly areKnown: boolean;
-  /** Whether no end has changed. This and the next field cover only the tasks that all samples have. */
+  /**
+   * Whether no end offset has changed. A task that is missing from a sample is ignored, both here
+   * and in `areSteady`.
+   */
   readonly haveStopped: boolean;
-  /** Whether one task's end grew in both intervals. Two tasks could be threads that flush their caches in turn. */
+  /**
+   * Whether the end offset of a single task grew in both intervals. Growth of a different task in
+   * each interval is not enough, because two threads could be flushing their caches in turn.
+   */
   readonly areSteady: boolean;
 };
 

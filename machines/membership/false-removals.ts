@@ -1,10 +1,12 @@
 /**
- * Learns from a false removal, so that a live process that keeps falling silent is removed only once.
+ * Detects a *false removal*, which is the removal of a live process for its silence, so that a process
+ * that keeps falling silent is removed only once.
  *
  * A Java thread keeps its member id for as long as it runs. A join with an id that was removed for
- * silence therefore shows that the removal was false. The process is then *exempt*: the takeover timeout
- * does not apply to it until it has not been overdue for ten minutes, or until the timeout is raised.
- * A restarted process keeps its process id but has new member ids, so it is not exempt.
+ * silence therefore shows that the removal was false. The process is then *exempt*: the takeover
+ * timeout does not apply to it. The exemption ends ten minutes after the process rejoined or was last
+ * overdue, or when the timeout is raised. A restarted process keeps its process id but has new member
+ * ids, so it is not exempt.
  *
  * For example, a process with `retry.backoff.ms=5000` sends a heartbeat only every 5 s. With a timeout
  * of 4 s, it is removed and rejoins. It is overdue every 5 s from then on, so it stays exempt.
@@ -16,12 +18,18 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 import type { SilenceView } from './process-silence.ts';
 
 export const EXEMPTION_MS = 600_000;
-/** A group remembers as many absent ids as it has members, and this many more. */
+/** A group remembers the ids of removed members up to a limit: its size plus this number. */
 const SPARE_IDS = 16;
-/** A Java client's member id has 22 characters. A much longer one would only take memory. */
+/**
+ * A longer member id is not remembered, to bound the memory used. The member id of a Java client
+ * has 22 characters.
+ */
 const ID_LENGTH_MAX = 128;
 
-/** Remembers the members that are about to be removed for silence, and forgets the oldest absent ids. */
+/**
+ * Remembers the members that are about to be removed for silence. To stay within the limit, it
+ * forgets the oldest ids that are no longer in the group.
+ */
 export function rememberRemovals(builder: DecisionBuilder, memberIds: readonly string[]): void {
   const { group, transient, context } = builder;
   const removals = new Map(transient.silentRemovals);
@@ -47,7 +55,7 @@ export function recognizeFalseRemoval(builder: DecisionBuilder, member: Member):
     );
 }
 
-/** Starts the ten minutes again for the exempt ones among the members of overdue processes. */
+/** Restarts the exemption of each member of an overdue process, if that member is exempt. */
 export function extendExemptions(builder: DecisionBuilder, overdue: readonly Member[]): void {
   const exempt = overdue.filter(({ memberId }) => isExempt(builder, memberId));
   if (exempt.length > 0) restartExemption(builder, exempt);

@@ -24,17 +24,23 @@ export type ProcessSilence = {
   /** The transient state of each member. */
   readonly states: readonly MemberTransientState[];
   readonly isOverdue: boolean;
-  /** The time since any session of the process was last extended. A load extends all sessions. */
+  /**
+   * The time since any session of the process was last extended. Loading the group extends all
+   * sessions.
+   */
   readonly silenceMs: number;
-  /** The time until that silence reaches the timeout. It can be negative. */
+  /** The time until `silenceMs` reaches the takeover timeout. It is negative after that. */
   readonly remainingMs: number;
   /** The difference between the longest and the shortest silence of the members. */
   readonly spreadMs: number;
   /** Whether the timeout would have passed, had a session not been extended without a heartbeat. */
   readonly isExtended: boolean;
-  /** Whether the process has been heard since the checks began, and so has their heartbeat interval. */
+  /**
+   * Whether the process has been heard since the checks began, and has therefore been sent the
+   * current heartbeat interval.
+   */
   readonly knowsInterval: boolean;
-  /** Wall-clock time until which the process may still be returning from a disturbance. */
+  /** Wall-clock time until which the process may still be reconnecting after a disturbance. */
   readonly recoveryEndMs: number;
   /** The group's last disturbance, if the process has not been heard since. */
   readonly disturbance: string | undefined;
@@ -58,8 +64,9 @@ export function measureSilence(
   const knowsInterval = states.some(
     ({ lastHeartbeatPeriod }) => lastHeartbeatPeriod?.startedAtMs === startedAtMs,
   );
-  // After a load, the checks begin with the first heartbeat. All processes were cut off until then, so
-  // they get as long again.
+  // A process that has not been heard since the checks began gets as much time to reconnect as it
+  // had been silent before they began. After the group is loaded, the checks begin with its first
+  // heartbeat. If that takes 10 s, all processes were cut off for 10 s, and get another 10 s.
   const cutOffMs = knowsInterval ? 0 : Math.min(...silencesMs) - (nowMs - startedAtMs);
   return {
     processId,
@@ -79,8 +86,9 @@ export function measureSilence(
 }
 
 /**
- * Returns the time until the process with these members is overdue, or 0. A member whose session was
- * extended without an accepted heartbeat has one interval in which to repeat the heartbeat.
+ * Returns the time until the process with these members is overdue, or 0 if it already is. A member
+ * whose session was extended without an accepted heartbeat has one interval in which to repeat the
+ * heartbeat.
  */
 export function msUntilOverdue(
   view: SilenceView,

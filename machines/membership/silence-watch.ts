@@ -2,8 +2,9 @@
  * Starts, schedules and ends a group's checks for silent processes, and records which members have been
  * heard since the last disturbance. `silent-processes.ts` runs the checks and defines the terms.
  *
- * Each disturbance begins a new calm period, and each accepted heartbeat stamps its member with the
- * current period. A member with an earlier stamp has not been heard since the disturbance.
+ * Each disturbance begins a new *calm period*, which lasts until the next disturbance. Each accepted
+ * heartbeat stamps its member with the current period. A member with an earlier stamp has not been
+ * heard since the disturbance.
  */
 
 import { isTakeoverInEffect } from '../model/takeover.ts';
@@ -27,7 +28,8 @@ const IDLE_CHECK_INTERVAL_MS = 2_000;
 
 /**
  * Records an accepted heartbeat, and starts the checks if they are not running. The time of the
- * heartbeat is read from the session timer, so an idle heartbeat changes no state.
+ * heartbeat is read from the session timer, so further heartbeats in the same calm period normally
+ * change no state.
  */
 export function recordAcceptance(builder: DecisionBuilder, memberId: string): void {
   const period = currentWatch(builder)?.period;
@@ -53,8 +55,9 @@ export function recordDisturbance(builder: DecisionBuilder, disturbance: string)
 }
 
 /**
- * Clients get one takeover timeout to return from a disturbance. If most processes have been overdue for
- * longer than that, they get as long again, because a client's waits between its attempts double.
+ * Returns the calm period that a disturbance begins. Clients get one takeover timeout to reconnect.
+ * If most processes have been overdue for longer, say for 10 s, clients get another 10 s instead,
+ * because a client doubles its backoff after each failed attempt.
  */
 function nextPeriod(
   { context: { nowMs, settings } }: DecisionBuilder,
@@ -63,12 +66,13 @@ function nextPeriod(
 ): CalmPeriod {
   const cutOffMs = nowMs - (findings.majoritySinceMs ?? nowMs);
   const waitMs = Math.max(timeoutMs, cutOffMs, period.recoveryEndMs - nowMs);
-  // The limit keeps a step of the clock from suspending the rule for long.
+  // Wait for at most one session timeout. Otherwise a step of the wall clock could suspend
+  // takeovers after a disturbance for a long time.
   const recoveryEndMs = nowMs + Math.min(waitMs, settings.sessionTimeoutMs);
   return { disturbance, startedAtMs: period.startedAtMs, recoveryEndMs };
 }
 
-/** Returns the group's watch, after starting, restarting or ending it as necessary. */
+/** Returns the state of the group's checks, after starting, restarting or ending them as necessary. */
 export function currentWatch(builder: DecisionBuilder): SilenceWatch | undefined {
   const { group, transient, context } = builder;
   const { settings, nowMs } = context;
@@ -100,7 +104,8 @@ export function currentWatch(builder: DecisionBuilder): SilenceWatch | undefined
 
 /**
  * Stores the findings of a check, and schedules the next check: at the next removal's deadline, or at a
- * regular instant. The regular instants are the same in all groups, so that the groups share one wake-up.
+ * multiple of `SUSPECT_CHECK_INTERVAL_MS`, whichever comes first. These multiples are the same in all
+ * groups, so that the groups share one wake-up.
  *
  * @param skippedMs The time for which no check is needed.
  */

@@ -1,13 +1,15 @@
 /**
  * Removes a process that has been silent for the takeover timeout, so that its standbys take over long
  * before its session ends. A failed host closes no connection, so silence is the only evidence. But a
- * live process can be silent too, and its removal is an outage. In doubt, the session timeout applies.
+ * live process can be silent too, and its removal is an outage. When in doubt, Headgate waits for the
+ * session timeout.
  *
  * - A process is *heard* when a heartbeat of one of its members is accepted. It is *overdue* after two
  *   heartbeat intervals without one.
  * - A *disturbance* is anything that can silence a live process, such as an unreachable broker or a
- *   stall of Headgate. Every check looks for one.
- * - An *obstacle* is a reason why a process stays beyond the timeout. `takeover-obstacles.ts` lists all.
+ *   stall of Headgate. Every periodic *check* of the group looks for a disturbance.
+ * - An *obstacle* is a reason why a process stays beyond the timeout. `takeover-obstacles.ts` lists the
+ *   obstacles.
  * - A *suspect* is an overdue process whose silence has no other explanation than a failure.
  * - The *heirs* of a process are the processes that have a replica of one of its active tasks.
  *
@@ -41,10 +43,16 @@ import { findObstacle, isSuspect, type Obstacle } from './takeover-obstacles.ts'
 import { examineTasks } from './task-protection.ts';
 
 const NO_RESPONSE = { kind: 'response', value: undefined } as const;
-/** Each check looks back this much further than to the previous one, because the server has another clock. */
+/**
+ * A check looks for disturbances in a period that starts this long before the previous check. The
+ * server times disturbances with another clock, so periods without an overlap could leave a gap.
+ */
 const OVERLAP_MS = 100;
 
-/** Removes the processes whose deadline has passed, explains the others, and schedules the next check. */
+/**
+ * Runs one check. It removes each process whose takeover timeout has passed, or journals the
+ * obstacle that keeps the process in the group. It also schedules the next check.
+ */
 export function decideSilenceCheck(
   entry: GroupEntry | undefined,
   reachability: Reachability,
@@ -58,7 +66,8 @@ export function decideSilenceCheck(
   const disturbance = disturbanceSinceLastCheck(builder, previous, overdueIds.length, reachability);
   if (disturbance !== undefined) recordDisturbance(builder, disturbance);
   const { silenceWatch: watch = previous } = builder.transient;
-  // A classic member always looks overdue, because its heartbeats are not recorded.
+  // No process is judged during a migration. The heartbeats of classic members are not recorded, so
+  // these members always look overdue.
   if (overdueIds.length === 0 || isMigrating(entry.group)) {
     scheduleCheck(builder, watch, NO_FINDINGS, disturbance === undefined ? nextOverdueInMs : 0);
   } else {
@@ -72,7 +81,11 @@ export function decideSilenceCheck(
   return builder.build(NO_RESPONSE);
 }
 
-/** Stores the facts that the obstacles need after a disturbance, and returns the updated watch. */
+/**
+ * Stores the facts by which a process is judged after a disturbance: the changelog samples, how
+ * long the cluster has been reachable, and since when most processes have been overdue. Returns the
+ * updated watch.
+ */
 function gatherEvidence(
   builder: DecisionBuilder,
   watch: SilenceWatch,
@@ -194,8 +207,9 @@ function isLate(
 }
 
 /**
- * Returns the suspects' next deadline and their heirs. If all deadlines have passed, the latest one
- * counts, because a late report of an heir may still allow that removal.
+ * Returns the earliest upcoming deadline of a suspect, and the heirs of all suspects. If all
+ * deadlines have passed, the latest is returned, because a late offset report from an heir may
+ * still allow that removal.
  */
 function nextRemoval(
   { group, context }: DecisionBuilder,
@@ -212,8 +226,9 @@ function nextRemoval(
 }
 
 /**
- * Journals why each process stays: once per silence, and again for each further condition that the changelogs
- * do not meet. Processes with the same obstacle share a line. Returns what the journal now has.
+ * Journals why each process stays. While a process is silent, it gets one line for each distinct
+ * `Obstacle.condition`, and at most one for all obstacles without a condition. Processes with the
+ * same obstacle share a line. Returns the new value of `SilenceFindings.journaled`.
  */
 function explainObstacles(
   builder: DecisionBuilder,

@@ -8,11 +8,13 @@
  * 1. Does the timeout apply to the group at the moment?
  * 2. Is the silence evidence of a failure, or does something else explain it? After a disturbance, only
  *    the changelogs can show a failure.
- * 3. Can other processes continue the tasks at once? Otherwise a removal gains little, and a false
- *    one is expensive, because a removed exactly-once member wipes the state of its active tasks.
+ * 3. Can other processes continue the tasks at once? Otherwise a removal gains little, and the removal
+ *    of a live process is expensive, because a removed exactly-once member wipes the state of its
+ *    active tasks.
  *
- * No check reaches the list while the timeout does not apply, or while a thread of the process is heard.
- * Only the diagnosis names those reasons.
+ * The periodic check consults the list only for overdue processes, and only while the timeout applies.
+ * The obstacles of the first question, and "another thread of its process has been heard", therefore
+ * appear only in the diagnosis.
  *
  * For example, a process freezes just before a broker restarts, and one of its standbys is far behind.
  * It stays "because it has not been heard since a broker was unreachable", until the changelogs show that
@@ -40,16 +42,22 @@ export type Obstacle = {
   readonly text: string;
   /** The task that the text names, if any. */
   readonly task?: string;
-  /** Set if the journal has said this in advance. A line for every silence would flood the journal. */
+  /**
+   * Set if the obstacle is not journaled, because an earlier line has already reported its cause. A
+   * line for every silence would flood the journal.
+   */
   readonly isAnnounced?: true;
-  /** The part of the text that says what the changelogs have not shown. The journal has a line for each. */
+  /**
+   * The part of `text` that comes from `CHANGELOG_RULES`, if any. Each distinct condition is
+   * journaled once while the process is silent.
+   */
   readonly condition?: string;
 };
 
-/** What the third question needs to know about a process. */
+/** What `TASK_RULES` need to know about a process. */
 type Holdings = {
   readonly members: readonly Member[];
-  /** It may cover the tasks of other processes too. */
+  /** The result of `examineTasks`, which may cover the tasks of other processes too. */
   readonly protection: TaskProtection;
 };
 
@@ -65,7 +73,8 @@ const CHANGELOG_RULES: readonly Rule<ProcessSilence>[] = [
   ({ members }, { group }) =>
     findHeirs(group, members).size === 0 &&
     'it has no task with a standby, so the changelogs cannot show a failure',
-  // After a load, only the client id shows that a member is a Java client.
+  // Every member must have the client id of a Java stream thread. Nothing else identifies a Java
+  // client that has not been heard since the group was loaded.
   ({ members }) =>
     !members.every(({ clientId }) => STREAM_THREAD.test(clientId)) &&
     'it has a member that is not a Java stream thread',
@@ -86,7 +95,9 @@ const CHANGELOG_RULES: readonly Rule<ProcessSilence>[] = [
     !(writesOf(process.members, view).areKnown && isSampledAfterRecovery(process, view)) &&
     'its changelogs have not been measured three times in a row',
   ({ members }, view) => !writesOf(members, view).haveStopped && 'it still writes its changelogs',
-  // An application that is idle, caches its stores or cannot reach the brokers writes nothing either.
+  // More than half of the heirs must write their own changelogs steadily. Otherwise the lack of
+  // writes proves nothing, because the application may be idle, cache its stores or be unable to
+  // reach the brokers.
   ({ members }, view) => {
     const heirIds = [...findHeirs(view.group, members)];
     const writerIds = heirIds.filter(
@@ -99,17 +110,23 @@ const CHANGELOG_RULES: readonly Rule<ProcessSilence>[] = [
   },
 ];
 
-/** The first two questions. */
+/**
+ * The rules for the first two questions: whether the timeout applies, and whether the silence is
+ * evidence of a failure.
+ */
 const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
-  // The heartbeats of classic members follow their own interval, and are not recorded.
+  // Every process stays during a migration, because the heartbeats of classic members follow their
+  // own interval and are not recorded.
   (_, { group }) => isMigrating(group) && 'the group is migrating',
-  // A removed instance of the old version could not rejoin.
+  // Every process stays during a topology update, because an instance with the old topology could
+  // not rejoin after its removal.
   (_, { group }) => group.membersByTopologyEpoch.size > 1 && 'the topology is being updated',
   (_, { transient }) =>
     transient.silenceWatch === undefined &&
     'no heartbeat has been accepted since the group was loaded or its topics became ready',
 
-  // The threads of a dead process fall silent within one interval of each other.
+  // A process that is not overdue stays if one of its threads was heard well after another fell
+  // silent. The threads of a dead process fall silent within one heartbeat interval of each other.
   ({ isOverdue, spreadMs }, { context }) =>
     !isOverdue &&
     hasMissedHeartbeat(spreadMs, context.settings) &&
@@ -118,7 +135,8 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
   ({ members }, { context }) =>
     context.settings.numStandbyReplicas === 0 &&
     members.some(hasTemporarilyLeft) && { text: 'it has left temporarily', isAnnounced: true },
-  // `false-removals.ts` says for how long a false removal counts.
+  // A process stays while it is exempt, which it becomes by rejoining after a removal for silence.
+  // `false-removals.ts` says when the exemption ends.
   ({ members }, view) =>
     members.some(({ memberId }) => isExempt(view, memberId)) && {
       text: 'it was alive when it was last removed for its silence',
@@ -133,7 +151,10 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
     const condition = firstObstacle(CHANGELOG_RULES, process, view)?.text;
     return condition !== undefined && { text: `${text}, and ${condition}`, condition };
   },
-  // Only a Java client is known to send heartbeats while its thread is busy.
+  // A process stays unless all its members are Java clients, because only those are known to send
+  // heartbeats while their thread is busy. After a disturbance, members that have not been heard
+  // since the group was loaded are skipped, because `CHANGELOG_RULES` have checked their client
+  // ids.
   ({ states, disturbance }) =>
     !(disturbance === undefined ? states : states.filter(isHeardSinceLoad)).every(isJavaClient) &&
     'it has a member that is not a Java client',
@@ -151,7 +172,9 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
     disturbance === undefined &&
     states.some(({ connection }) => connection?.state === 'lost') &&
     'it has lost a connection and may be reconnecting',
-  // A rejected heartbeat extends the session, as does the outage of a group in direct mode.
+  // A process stays if the timeout would have passed, had a session not been extended without an
+  // accepted heartbeat. A rejected heartbeat can extend a session, as can the outage of a group in
+  // direct mode. The rule stops applying two heartbeat intervals before the new deadline.
   ({ isExtended, remainingMs }, { context }) =>
     isExtended &&
     remainingMs > INTERVALS.overdue * context.settings.heartbeatIntervalMs &&
@@ -159,8 +182,9 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
 ];
 
 /**
- * The third question. A process without active tasks passes: it has no state to wipe, and its share of
- * the target assignment would hold up other moves.
+ * The rules for the third question: whether other processes can continue the tasks at once. A
+ * process without active tasks may be removed: it has no state to wipe, and its share of the target
+ * assignment would hold up other moves.
  */
 const TASK_RULES: readonly Rule<Holdings>[] = [
   (_, { transient: { configured } }) =>
@@ -184,7 +208,8 @@ const TASK_RULES: readonly Rule<Holdings>[] = [
     const text = `task ${task} has no caught-up standby, and no recent measurement of its size`;
     return task !== undefined && { text, task };
   },
-  // The process may return with its disk sooner than another process can restore the task.
+  // A process stays if one of its tasks has no caught-up standby and is not small. The process may
+  // return with its disk sooner than another process can restore that task.
   ({ members, protection: { withoutStandby, small } }) => {
     const task = firstTaskOf(members, subtractTasks(withoutStandby, small));
     const text = `task ${task} has no caught-up standby, and too much state to move without one`;
@@ -193,9 +218,10 @@ const TASK_RULES: readonly Rule<Holdings>[] = [
 ];
 
 /**
- * Returns the text of an obstacle, or false if the process's tasks may move without a standby. The group
- * must allow that, because a store without a changelog looks stateless, and a false removal would lose it.
- * As for a silent process, the client must be of 4.4 or later.
+ * Returns the text of an obstacle, or false if the process's tasks may move without a standby. The
+ * group must allow that, because a store without a changelog looks stateless, and a false removal
+ * would lose it. The client must also be version 4.4 or later. `EVIDENCE_RULES` check the version
+ * too, but they are not applied to a process that is removed for its closed connections.
  */
 function requireStandby(
   text: string,
@@ -237,7 +263,10 @@ export function isSuspect(process: ProcessSilence, view: SilenceView): boolean {
   return firstObstacle(EVIDENCE_RULES, process, view) === undefined;
 }
 
-/** Asks only the third question, which applies to a process with closed connections too. */
+/**
+ * Returns why other processes cannot continue the tasks, or undefined if they can. These rules also
+ * apply to a process whose connections have closed.
+ */
 export function findTaskObstacle(holdings: Holdings, view: SilenceView): Obstacle | undefined {
   return firstObstacle(TASK_RULES, holdings, view);
 }

@@ -4,7 +4,8 @@
  * A task is protected by a caught-up replica. If the group does not require standbys, a task is also
  * protected if it is cheap to move: it is stateless, or so small that a planned move would skip its
  * warm-up. For example, a changelog of 3,000 records is below the acceptable lag of 10,000, so a
- * process without any copy is as good as caught up. `takeover-obstacles.ts` draws the conclusions.
+ * process without any copy is as good as caught up. `takeover-obstacles.ts` decides from the result
+ * whether the process stays.
  */
 
 import type { Member } from '../model/member.ts';
@@ -18,7 +19,7 @@ import { isRemeasurementDue, taskEndLookup, taskSizeLookup } from '../warmup/tas
 import { statefulTasksOf } from './remove-process.ts';
 import { measureTasks, tasksWithoutStandby } from './standby-lag.ts';
 
-/** The result before any task has been examined. It raises no objection. */
+/** The result before any task has been examined. It prevents no removal. */
 export const UNEXAMINED: TaskProtection = {
   hasReceiver: true,
   withoutStandby: NO_TASKS,
@@ -27,7 +28,8 @@ export const UNEXAMINED: TaskProtection = {
 };
 
 /**
- * Examines the members' active tasks. A gateway requests the measurements that a later call needs.
+ * Examines the members' active tasks. In gateway mode, this function also requests a measurement of
+ * their changelogs when one is due. A later call uses the result.
  *
  * @param mayInherit Whether a process is evidently alive, so that it could take over.
  */

@@ -20,7 +20,7 @@ export type RecordedHeartbeat = {
   /** The assignment epoch at that time. */
   readonly epoch: number;
   readonly atMs: number;
-  /** The interval in its response. */
+  /** The heartbeat interval that was sent in the response. */
   readonly intervalMs: number;
   /** Whether a new target was due, and the member had no tasks in the installed one. */
   readonly isNewcomer: boolean;
@@ -36,13 +36,16 @@ export type MemberTransientState = {
   readonly hasLaggingReplica: boolean;
   /** Wall-clock time at which the member's tasks last changed, in a stateful topology. */
   readonly tasksChangedAtMs: number | undefined;
-  /** Set if that change promoted or demoted a task. `applied` restarts `tasksChangedAtMs`. */
+  /**
+   * Set if the last change of the member's tasks promoted or demoted a task. It turns from `sent`
+   * to `applied` when the member acknowledges the change, which also resets `tasksChangedAtMs`.
+   */
   readonly roleChange?: 'sent' | 'applied' | undefined;
   /** The API version of the last heartbeat. Clients report replica offsets from version 1 on. */
   readonly heartbeatVersion: number | undefined;
   /** Whether the member has reported back the task lists that it was last sent. */
   readonly acknowledged: boolean;
-  /** Wall-clock time from which it has not. */
+  /** Wall-clock time since which `acknowledged` has been false. */
   readonly unacknowledgedSinceMs?: number | undefined;
   /** Whether the last response shortened the heartbeat interval. */
   readonly onShortInterval: boolean;
@@ -56,7 +59,11 @@ export type MemberTransientState = {
   readonly extendedAtMs?: number | undefined;
   /** Present once a classic member has sent JoinGroup. */
   readonly offer?: ClassicOffer;
-  /** The connection of the last heartbeat, if the server watches it. `lost` is any other end. */
+  /**
+   * The connection of the last heartbeat, if the server watches it. The state is `closedByClient`
+   * if the client closed the connection soon after a heartbeat, and `lost` if the connection ended
+   * in any other way.
+   */
   readonly connection?:
     | {
         readonly id: number;
@@ -65,9 +72,12 @@ export type MemberTransientState = {
         readonly endedAtMs?: number;
       }
     | undefined;
-  /** Another connection, on which the member has been asked to repeat its heartbeat. */
+  /** The id of a new connection, on which the member has been asked to repeat its heartbeat. */
   readonly unconfirmedConnectionId?: number | undefined;
-  /** The connections of the joins that would replace the member, and have been asked to repeat. */
+  /**
+   * The connections on which a client has sent a join that would replace this member, and has been
+   * asked to send that join again.
+   */
   readonly successorConnectionIds?: readonly number[] | undefined;
   /** Whether the member has joined again while it was in the group. */
   readonly hasRejoined?: boolean | undefined;
@@ -92,7 +102,7 @@ export type ConnectionLoss = {
 /** The wall-clock time at which a process may be removed. */
 export type DueRemoval = {
   readonly deadlineMs: number;
-  /** The processes with a replica of one of its active tasks. */
+  /** The processes with a replica of an active task of the process to be removed. */
   readonly heirProcessIds: ReadonlySet<string>;
 };
 
@@ -114,7 +124,10 @@ export type CalmPeriod = {
   readonly disturbance: string;
   /** Wall-clock time at which the checks began with the current settings, in this period or an earlier one. */
   readonly startedAtMs: number;
-  /** Wall-clock time until which live clients may still be returning from the disturbances so far. */
+  /**
+   * Wall-clock time until which live clients may still be reconnecting after this disturbance or an
+   * earlier one.
+   */
   readonly recoveryEndMs: number;
 };
 
@@ -124,7 +137,10 @@ export type TaskProtection = {
   readonly hasReceiver: boolean;
   /** The stateful tasks that have no caught-up replica on a process that is being heard. */
   readonly withoutStandby: TaskList;
-  /** Those among them that are small, and those of unknown size. Both are empty if standbys are required. */
+  /**
+   * `small` has the tasks of `withoutStandby` that are small enough to move without a standby, and
+   * `unmeasured` has those of unknown size. Both lists are empty if standbys are required.
+   */
   readonly small: TaskList;
   readonly unmeasured: TaskList;
 };
@@ -136,7 +152,7 @@ export type ChangelogSample = {
   readonly ends: ReadonlyMap<string, bigint>;
 };
 
-/** What can show that a process has died although it has not been heard since a disturbance. */
+/** The facts that can show the death of a process that has not been heard since a disturbance. */
 export type ChangelogEvidence = {
   /** Up to three samples, oldest first. */
   readonly samples: readonly ChangelogSample[];
@@ -154,7 +170,7 @@ export type SilenceFindings = {
   readonly majoritySinceMs: number | undefined;
   /** Undefined if changelogs cannot be measured, as in standalone mode. */
   readonly evidence: ChangelogEvidence | undefined;
-  /** Covers the active tasks of the suspects. */
+  /** Whether other processes could continue the active tasks of the suspects. */
   readonly protection: TaskProtection;
   /** The next deadline of a suspect. Undefined if there is no suspect. */
   readonly removal: DueRemoval | undefined;
@@ -178,7 +194,10 @@ export type SilenceWatch = {
 export type SilentRemoval = {
   /** The takeover timeout that the member exceeded. */
   readonly timeoutMs: number;
-  /** Wall-clock time at which the member returned, or was last overdue since. Undefined until it returns. */
+  /**
+   * Wall-clock time from which the exemption runs: when the member rejoined, or when its process
+   * was last overdue after that. Undefined until the member rejoins.
+   */
   readonly overdueAtMs: number | undefined;
 };
 
@@ -208,7 +227,10 @@ export type CachedRefinement = {
   readonly limits: RefinerLimits;
   readonly changelogSizes: ChangelogSizes | undefined;
   readonly hasFreshSizes: boolean;
-  /** The measurement that the refinement depends on, if any, and whether it is waiting for it. */
+  /**
+   * The measurement that the refinement depends on, if any, and whether the refinement is still
+   * waiting for the result.
+   */
   readonly query: ChangelogQuery | undefined;
   readonly lacksMeasurement: boolean;
 };
@@ -229,7 +251,7 @@ export type MovePart =
 /** The assignment that members reconcile to. It is fixed for the duration of its epoch. */
 export type IntermediateAssignment = {
   readonly assignmentEpoch: number;
-  /** The epoch for which the assignment was derived. A later one may repeat it. */
+  /** The epoch for which the assignment was derived. Later epochs may reuse the assignment. */
   readonly firstEpoch: number;
   /** Wall-clock time at which the assignment was derived. */
   readonly frozenAtMs: number;
@@ -237,13 +259,16 @@ export type IntermediateAssignment = {
     Refinement,
     'slices' | 'moves' | 'keptStandbys' | 'nextInLine' | 'deferredStandbys'
   >;
-  /** By member id. Omits the members that have no part in a move. */
+  /** The parts of each member, by member id. Omits the members that have no part in a move. */
   readonly parts: ReadonlyMap<string, ReadonlySet<MovePart>>;
   /** The number of members that have each part. */
   readonly partCounts: Readonly<Partial<Record<MovePart, number>>>;
   /** Whether the assignor must run again once all members have reconciled. */
   readonly needsNewTarget: boolean;
-  /** By task key. Includes those of recent epochs. */
+  /**
+   * How often each task was taken from a member that was restoring it, by task key. The counts
+   * include recent epochs.
+   */
   readonly interruptions: ReadonlyMap<string, Interruption>;
   /** The changelog sizes that the assignment is based on. */
   readonly changelogSizes: ChangelogSizes | undefined;
@@ -252,7 +277,7 @@ export type IntermediateAssignment = {
 /** A topology update that is not adopted until its topics are ready. */
 export type WaitingUpdate = {
   readonly topologyEpoch: number;
-  /** What the topology lacks, in the words of a status. */
+  /** What the topology lacks, worded like the status detail of a heartbeat response. */
   readonly detail: string;
   /** Wall-clock time of the latest join with this topology. */
   readonly atMs: number;
@@ -305,7 +330,7 @@ export type GroupTransientState = {
    * The join of a new member clears it. See `defer-replicas.ts`.
    */
   readonly returnAwaitedSinceMs: number | undefined;
-  /** When each process that has recently returned did so, as wall-clock times by process id. */
+  /** The wall-clock time of each recent return of a process to the group, by process id. */
   readonly returns: ReadonlyMap<string, number> | undefined;
   /** Whether the initial rebalance delay is running. */
   readonly inInitialDelay: boolean;
@@ -314,7 +339,7 @@ export type GroupTransientState = {
   readonly nextRun: number;
   /** Wall-clock time of the last failed run. The retry waits one assignment interval from then. */
   readonly runFailedAtMs: number | undefined;
-  /** Why that run failed. It is meaningful only while `runFailedAtMs` is set. */
+  /** The reason for the last failure of a run. It is meaningful only while `runFailedAtMs` is set. */
   readonly runFailure?: string;
   /** Set if a fallback assignor computed the installed target. */
   readonly fallback: AssignorFallback | undefined;
@@ -338,7 +363,10 @@ export type GroupTransientState = {
   readonly pendingPush:
     | { readonly attempts: number; readonly solicitAtMs: number; readonly invalidateAtMs?: number }
     | undefined;
-  /** The sender and the wall-clock time of the latest push that has an outcome. */
+  /**
+   * The sender and the wall-clock time of the latest push of a topology description whose outcome
+   * is known.
+   */
   readonly lastPush: { readonly memberId: string; readonly atMs: number } | undefined;
 };
 

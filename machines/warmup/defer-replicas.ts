@@ -1,17 +1,18 @@
 /**
- * Builds no new replica while a process that has gone may return with its state. The replica would be
- * dropped again, and its restoration would compete with the tasks that were taken over. Only a group
- * with a takeover timeout and standbys waits. `refine.ts` defines the terms.
+ * Defers new replicas while a departed process may still return with its state. A new replica would be
+ * dropped when the process returns, and its restoration would compete with the tasks that were taken
+ * over. Only a group with a takeover timeout and standbys waits. `refine.ts` defines the terms.
  *
- * The *wait* begins when a member goes before its session has ended. It ends when a new member joins, or
- * after one session timeout. A replica that the target assignment asks for meanwhile is *deferred*,
- * unless its process already has a copy of the task.
+ * The *wait* begins when a member leaves or is removed before its session has ended. It ends when a new
+ * member joins, or after one session timeout. A replica that the target assignment asks for meanwhile
+ * is *deferred*, unless its process already has a copy of the task.
  *
  * For example, A runs task 0_1 with a standby on B, and restarts at 0 s. B takes over, and the new
  * target puts a standby on C, which would restore the whole changelog. A returns with its disk at 20 s
  * and becomes the standby, so C has restored nothing. If A stays away, C starts its standby at 45 s.
  *
- * The wait is an input of the refinement and changes no target, so its end needs no timer.
+ * The end of the wait needs no timer. The wait never changes the target assignment. It is only an input
+ * of the refinement, which is recomputed when its inputs change.
  */
 
 import type { Group } from '../model/group.ts';
@@ -62,7 +63,8 @@ export function endReturnWait(builder: DecisionBuilder, { processId }: Member): 
   const recent = [...(returns ?? [])].filter(([, atMs]) =>
     isWithin(settings.sessionTimeoutMs, atMs, nowMs),
   );
-  // A join soon after a return is a return too: processes that went together return one by one.
+  // A join within a session timeout of a return also counts as a return. Processes that departed
+  // together rejoin one by one, and the first of them has already ended the wait.
   const isReturn = returnAwaitedSinceMs !== undefined || recent.length > 0;
   builder.updateTransient({
     returnAwaitedSinceMs: undefined,
@@ -70,7 +72,10 @@ export function endReturnWait(builder: DecisionBuilder, { processId }: Member): 
   });
 }
 
-/** Returns for how much longer new replicas are deferred, or 0. A drain needs its replicas at once. */
+/**
+ * Returns for how much longer new replicas are deferred, or 0. Nothing is deferred while a process
+ * is draining, because its tasks need their new replicas at once.
+ */
 export function deferralRemainingMs(
   { group, transient: { returnAwaitedSinceMs: sinceMs } }: Snapshot,
   { settings, behaviour, nowMs }: Pick<DecisionContext, 'settings' | 'behaviour' | 'nowMs'>,
@@ -83,7 +88,7 @@ export function deferralRemainingMs(
   return isDeferring ? sinceMs + settings.sessionTimeoutMs - nowMs : 0;
 }
 
-/** Removes from each slice the standbys of which its process has no copy. */
+/** Removes from each member's slice the new standbys of tasks of which its process has no copy. */
 export function deferStandbys(snapshot: Snapshot, refinement: Refinement): Refinement {
   const { offTarget, members, targets } = snapshot.group;
   const reduced = new Map<string, TasksByRole>();

@@ -14,18 +14,20 @@
  *    has been marked as unreachable yet.
  * 3. Another instance that relays requests to this one is silent or has disconnected. The heartbeats of
  *    its clients may be stuck there.
- * 4. A re-authentication has waited for 1 s, on this instance or on another. A client sends nothing else
- *    on that connection meanwhile. A login names no group, so this protects all groups.
+ * 4. A re-authentication has waited for 1 s, on this instance or on another. A client sends nothing
+ *    else on that connection meanwhile. A login names no group, so this is a disturbance for all
+ *    groups.
  * 5. A request of the group was slow, was throttled, or made its client look up the coordinator.
  *    `src/gateway/disturbances.ts` watches for these.
  *
- * Three more guards are durations, which each caller compares with its own period:
+ * Three more methods return a duration, which each caller compares with its own threshold:
  *
  * - `msSinceAnyBrokerDown`: a client may be blocked on the one broker that is down, or may have closed
- *   its connection in order to find its coordinator again. This suspends takeovers, and the removal of a
- *   process whose connections have closed. Sessions still expire, because a broker can be down for days.
+ *   its connection in order to find its coordinator again. An unreachable broker therefore suspends
+ *   takeovers, and the removal of a process whose connections have closed. Sessions still expire,
+ *   because a broker can be down for days.
  * - `msSinceAllBrokersDown`: without any broker, a client can neither log in nor find its coordinator.
- *   This also defers session and rebalance timeouts.
+ *   An outage of all brokers therefore also defers session and rebalance timeouts.
  * - `clusterReachedForMs`: after a start of this instance or an outage of all brokers, clients return slowly
  *   and may write nothing meanwhile. For one session timeout, the changelogs are therefore no evidence.
  *

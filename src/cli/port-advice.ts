@@ -10,7 +10,10 @@ import type { ConfigFlags } from './load-config.ts';
 
 type Environment = CommandIo['environment'];
 
-/** A suggested port starts a block of free ports, because a gateway needs one more per broker. */
+/**
+ * A suggested port starts a block of free ports, because a gateway needs another port for each
+ * broker.
+ */
 const BLOCK_SIZE = 10;
 const BLOCKS_MAX = 50;
 
@@ -29,7 +32,8 @@ export async function withPortAdvice(
   if (cause?.code !== 'EADDRINUSE') return error;
   if (cause.port !== config.listen.port && cause.port !== config.admin?.port) return error;
 
-  // Startup ends at the first port that is in use, but the other one may be in use too.
+  // Check both ports. Startup ends at the first port that is in use, but the other one may be in
+  // use too.
   const ports: { port?: string; adminPort?: string } = {};
   for (const [flag, address, firstCandidate] of [
     ['port', config.listen, 19_092],
@@ -39,14 +43,14 @@ export async function withPortAdvice(
       ports[flag] = String(await findFreePort(address.host, firstCandidate));
   }
   const command = `${serveCommand(environment)} ${formatFlags({ ...flags, ...ports })}`;
-  // A printed command would reveal a secret in --set, and would lack the variables that were
-  // assigned in front of the original command.
+  // Print the whole command only if it is safe to show and to paste. It could reveal a secret in
+  // --set, or lack HEADGATE_ variables that were assigned in front of the original command.
   const isPrintable =
     !flags.set?.some(mayBeSecret) &&
     !Object.keys(environment).some((name) => name.startsWith('HEADGATE_')) &&
     escapeLine(command) === command;
   if (isPrintable) return new CommandError(`${error.message}. Run this instead: ${command}`);
-  // The command line rejects a flag that is given twice.
+  // Tell the user to remove the old port flags, because a flag that is given twice is rejected.
   const replaced = formatFlags(
     Object.fromEntries(Object.entries(flags).filter(([key]) => key in ports)),
   );
@@ -68,14 +72,17 @@ export function isNpmStart(environment: Environment): boolean {
 function serveCommand(environment: Environment): string {
   if (isNpmStart(environment)) return 'npm start --';
   const program = process.argv[1] ?? '';
-  // npm and npx extend the PATH with folders that the user's shell does not search.
+  // Ignore the PATH under npm and npx, which add folders that the user's shell does not search.
   const isOnPath =
     environment['npm_lifecycle_event'] === undefined &&
     environment['PATH']?.split(delimiter).includes(dirname(program));
   return `${isOnPath ? basename(program) : `node ${quoteForShell(program)}`} serve`;
 }
 
-/** An unknown name may be one of the passwords of a Kafka broker, which Headgate ignores. */
+/**
+ * Whether a `--set` assignment may contain a secret. An unknown setting counts as secret, because
+ * it may be one of a Kafka broker's password settings, which Headgate ignores.
+ */
 function mayBeSecret(assignment: string): boolean {
   const name = assignment.slice(0, assignment.indexOf('=')).trim();
   return !Object.hasOwn(settingsByName, name) || isSecret(name as SettingName);
@@ -95,7 +102,10 @@ function quoteForShell(word: string): string {
   return /^[\w./:,=-]+$/.test(word) ? word : `'${word.replaceAll("'", `'"'"'`)}'`;
 }
 
-/** Returns 0, which lets the operating system choose a port, if no block is free. */
+/**
+ * Returns the first port of a free block. If no block is free, it returns 0, which lets the
+ * operating system choose a port.
+ */
 async function findFreePort(host: string, first: number): Promise<number> {
   for (let port = first; port < first + BLOCKS_MAX * BLOCK_SIZE; port += BLOCK_SIZE) {
     const block = Array.from({ length: BLOCK_SIZE }, (_, index) => ({ host, port: port + index }));

@@ -13,10 +13,10 @@
  *   number, one for removals of any thread, and one for replacements. Any series can cause a report.
  * - A *survivor* is a member of another instance that has stayed throughout the last three failures.
  *
- * For example, instance A has four threads and keeps crashing, so they are all removed at 45 s, 145 s and
- * 245 s. These are three failures within ten minutes, not twelve. If instance B has run all along, A is
- * reported from 245 s on. Without a survivor, that would take five failures. The failures are 100 s apart,
- * so the report ends at 445 s unless A fails again (`repeated-failures.ts`).
+ * For example, instance A has four threads and keeps crashing, so they are all removed at 45 s, 145 s
+ * and 245 s. These are three failures within ten minutes, not twelve. If instance B has run all along,
+ * A is reported from 245 s on. Without a survivor, a report would take five failures. The failures are
+ * 100 s apart, so the report ends at 445 s unless A fails again (`repeated-failures.ts`).
  */
 
 import type { MemberIdentity, RemovalReason } from '../../machines/explain/events.ts';
@@ -40,7 +40,10 @@ const QUIET_MAX_MS = 420_000;
 const INSTANCES_MAX = 50;
 const THREADS_MAX = 16;
 const FAILURES_MAX = 20;
-/** The key of the series of replaced threads. They share a series because a replacement has another number. */
+/**
+ * The key of the series of replaced threads. They share a series because each replacement has a
+ * different thread number than the thread it replaces.
+ */
 const REPLACEMENTS = 'replacements';
 /**
  * The key of the series of removals of any thread. A failed thread of a classic group sends no leave
@@ -159,7 +162,8 @@ export class InstanceFailures {
    * directory. Instances may share a client id, so the previous run must have ended before the member joined.
    */
   #predecessorOf(member: MemberIdentity, joinedAtMs: number): Instance | undefined {
-    // A default client id changes with the process id, so runs that have one must share a host instead.
+    // A default client id changes with the process id, so runs with default client ids are matched
+    // by host instead.
     const isAlike = ({ clientId, clientHost }: MemberIdentity) =>
       clientHost === member.clientHost ||
       configuredClientId(clientId) === configuredClientId(member.clientId);

@@ -24,7 +24,10 @@ import { putLast } from '../lib/put-last.ts';
 import type { IncomingConnection } from '../server/dispatch.ts';
 import type { LoginAttempt } from '../server/security/listener/authentication-gate.ts';
 
-/** An instance is silent after this long without a heartbeat. By default, no heartbeat interval is as long. */
+/**
+ * An instance is silent after this long without a heartbeat. With default settings, every heartbeat
+ * interval is shorter.
+ */
 const SILENT_MS = 20_000;
 /** A rejection is ignored once its instance has sent a heartbeat this long after it. */
 const SURVIVED_MS = 60_000;
@@ -38,7 +41,10 @@ const CLIENT_ID_LENGTH_MAX = 400;
 const CLIENT_SUFFIX =
   /-(admin|global-consumer|(StreamThread|StateUpdater)-\d+-(consumer|restore-consumer|(\d+_\d+-)?producer))$/;
 const PROCESS_ID_SUFFIX = new RegExp(`-${PROCESS_UUID}$`);
-/** The key of all claims that match no instance. With a key each, they could evict the claims that do. */
+/**
+ * The key of all claims that match no instance. With separate keys, these claims could evict the
+ * rejections of known instances.
+ */
 const UNKNOWN_INSTANCE = '';
 
 /** The latest of `count` rejections. The user and the client id are made printable and limited in length. */
@@ -129,8 +135,9 @@ export class RejectedLogins {
   }
 
   /**
-   * Returns the group's latest credible rejection. If that matches no instance and claims a different user
-   * than an earlier rejection of a known instance, the earlier rejection is returned instead.
+   * Returns the group's latest credible rejection. If that rejection matches no instance and claims
+   * a different user than an earlier rejection of a known instance, the earlier rejection is
+   * returned instead.
    */
   latest(groupId: string, asOfMs: number): RejectedLogin | undefined {
     const rejections = this.#rejections.get(groupId);
@@ -175,7 +182,8 @@ export class RejectedLogins {
       principal: isKnown ? printable(principal, ID_LENGTH_MAX) : undefined,
       clientId: printable(clientId, ID_LENGTH_MAX),
       clientHost,
-      // A client retries a failed re-authentication on new connections, so the retries keep its evidence.
+      // A client retries a failed re-authentication on new connections, so a rejection that soon
+      // follows one with `session` evidence gets the same evidence.
       evidence: last?.evidence === 'session' && sinceLastMs < SURVIVED_MS ? 'session' : evidence,
       count: last !== undefined && sinceLastMs < lastsMs ? last.count + 1 : 1,
       atMs,
@@ -192,8 +200,9 @@ export function instanceName(clientId: string): string | undefined {
 }
 
 /**
- * Returns the group ids that an instance's name suggests. The default `client.id` is the group id and the
- * process id. A configured one is often a pod's name, which adds one or two parts to the application's.
+ * Returns the group ids that an instance's name suggests. The default `client.id` is the group id
+ * and the process id. A configured `client.id` is often a pod's name, which is the application's
+ * name with one or two suffixes, such as orders-0.
  */
 function groupIdsIn(name: string): string[] {
   if (PROCESS_ID_SUFFIX.test(name)) return [name.replace(PROCESS_ID_SUFFIX, '')];

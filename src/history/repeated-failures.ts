@@ -1,9 +1,9 @@
 /**
  * Follows a stream thread through repeated failures, and decides whether they are still recurring.
  *
- * No id identifies a thread for that long. Its member id changes when it restarts, its client id changes
- * when it is replaced, and instances may share a client id. Nor does a client report that it has
- * recovered, so a warning has to end when the next failure is overdue.
+ * No id identifies a thread across its failures. Its member id changes when it restarts, its client id
+ * changes when it is replaced, and instances may share a client id. Nor does a client report that it
+ * has recovered, so a warning has to end when the next failure is overdue.
  *
  * - A *failure* is what the caller counts: a rejoin without a commit (`rejoin-tracker.ts`), or a
  *   rebalance that the thread has caused (`classic/rebalance-storm.ts`).
@@ -57,7 +57,7 @@ export class RepeatedFailures<Thread extends ThreadFailures> {
     this.#threads.delete(key);
     this.#threads.set(key, thread);
     if (this.#threads.size <= this.#sizeMax) return;
-    // A thread that departed without a counted failure has most likely stopped for good, so it goes first.
+    // Evict a thread without a counted failure first, because it has most likely stopped for good.
     const all = [...this.#threads];
     const dropped = all.find(([, { count }]) => count === 0) ?? all[0];
     if (dropped !== undefined) this.forget(dropped[0]);
@@ -68,8 +68,9 @@ export class RepeatedFailures<Thread extends ThreadFailures> {
   }
 
   /**
-   * Moves departed threads to the keys of their successors. Joiners first continue the threads that had
-   * their client id, and then any others. In both rounds, the most recently recorded thread comes first.
+   * Moves departed threads to the keys of their successors. The first round matches threads to
+   * joining members with the same client id, and the second round matches the rest. In both rounds,
+   * the most recently recorded thread comes first.
    */
   succeed(joiners: readonly Joiner[], hasDeparted: (thread: Thread, key: string) => boolean): void {
     const unmatched = joiners.filter(([key]) => !this.#threads.has(key));
@@ -87,7 +88,10 @@ export class RepeatedFailures<Thread extends ThreadFailures> {
       this.#threads = new Map(all.map(([key, thread]) => [successors.get(key) ?? key, thread]));
   }
 
-  /** Returns the threads that have failed at least `countMin` times and still do. The latest is last. */
+  /**
+   * Returns the threads that have failed at least `countMin` times and are still failing. The most
+   * recently recorded thread is last.
+   */
   recurring(countMin: number, nowMs: number): readonly Thread[] {
     return [...this.#threads.values()].filter(
       (thread) => thread.count >= countMin && isRecurring(thread, nowMs),

@@ -105,7 +105,7 @@ export class DeletionWatch {
    * Returns the offsets that may have been deleted unprocessed since the previous check.
    *
    * @param start The log's start offset.
-   * @param isPositionKnown Whether it is known where the group reads, as it is after a commit. Otherwise
+   * @param isPositionKnown Whether the group's position is known, for example from a commit. Otherwise
    * a range is reported only if a search had found a waiting record in it.
    */
   check(start: number, isPositionKnown: boolean): OffsetRange | undefined {

@@ -2,7 +2,7 @@ import type { Clock } from '../../actors/ports.ts';
 import type { TopicPartition } from './client.ts';
 import { listOffsets } from './list-offsets.ts';
 
-/** Calls within this time share their requests. */
+/** How long a batch waits for further calls before it is sent. */
 const LINGER_MS = 20;
 /** A batch with this many partitions takes no further call, so that no response holds up the event loop. */
 const PARTITIONS_MAX = 2_000;
@@ -13,8 +13,9 @@ type Batch = {
 };
 
 /**
- * Returns a `listOffsets` that sends the calls of one moment together. A partition's error affects only
- * that partition, but a slow leader can make every call of the batch miss its deadline. All calls must pass the same client.
+ * Returns a `listOffsets` that combines calls made within `LINGER_MS` into one batch. A partition's
+ * error affects only that partition, but a slow leader can make every call of the batch miss its
+ * deadline. All calls must pass the same client.
  */
 export function batchedListOffsets(clock: Pick<Clock, 'after'>): typeof listOffsets {
   const batches = new Map<string, Batch>();

@@ -18,7 +18,8 @@ const SHORT_TIMEOUTS = {
 export const GROUP_CONFIG = {
   'streams.num.standby.replicas': 1,
   'streams.takeover.timeout.ms': 4_000,
-  // With this lag, even a tiny standby counts as caught up only by its report.
+  // This lag is so low that even the standby of a tiny task must report its offsets to count as
+  // caught up.
   'streams.acceptable.recovery.lag': 40,
 };
 

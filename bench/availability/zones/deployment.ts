@@ -118,7 +118,10 @@ export class Deployment {
     );
   }
 
-  /** Whether the controller, the coordinators and the shards are still where the ids assume them. */
+  /**
+   * Whether the controller, the coordinators and the shards are still where they were when the
+   * group ids were chosen.
+   */
   async hasKeptLayout(): Promise<boolean> {
     const current = [await this.probe.call<Layout>('layout'), await this.#readLostShards()];
     return isDeepStrictEqual(current, [this.#layout, this.#lostShards]);
@@ -128,7 +131,8 @@ export class Deployment {
     this.victims.signal('SIGSTOP');
     this.instances.freeze(LOST_HOST);
     if (this.#loss === 'node') return;
-    // `KafkaCluster.pause` runs a script, so the broker would freeze later than the others.
+    // Signal the broker directly. `KafkaCluster.pause` runs a script, which would freeze the broker
+    // later than the other processes.
     const pid = readFileSync(join(this.kafka.directory, `${this.#lostBroker}/pid`), 'utf8');
     process.kill(Number(pid), 'SIGSTOP');
   }

@@ -17,7 +17,10 @@ import {
 } from './measure.ts';
 import type { GroupResult } from './report.ts';
 
-/** For its first session timeout, a Headgate instance removes nobody early after a disturbance. */
+/**
+ * Headgate runs for this long before the loss, because during its first session timeout it removes
+ * no process early after a disturbance.
+ */
 const SESSION_TIMEOUT_MS = 45_000;
 const SETTLE_TIMEOUT_MS = 90_000;
 /** The groups count as settled or resumed once they have been so for this long. */
@@ -36,7 +39,10 @@ export type Observation = {
   readonly results: readonly (GroupResult & { readonly journal: unknown })[];
 };
 
-/** Runs one group for each element of `arms` on the started brokers, and lets all meet the same loss. */
+/**
+ * Runs one group for each element of `arms` on the started brokers, and exposes all groups to the
+ * same loss of a zone or node.
+ */
 export async function observeLoss(
   deployment: Deployment,
   arms: readonly Arm[],
@@ -80,7 +86,8 @@ export async function observeLoss(
   if (arms.some(({ flags }) => flags.includes('pinned') && flags.includes('live'))) {
     await sleepUntil(lostAtMs + PINNED_MS, signal);
     deployment.instances.resume(LOST_HOST);
-    // A process that outlasts its session has been heard again.
+    // Wait for a whole session timeout. If the pinned process is still in its group after that, its
+    // heartbeats have reached Headgate again.
     await sleepUntil(lostAtMs + SESSION_TIMEOUT_MS, signal);
   }
   await becomesSteady(() => holdsForAll(isFlowing), lostAtMs + capMs, signal);

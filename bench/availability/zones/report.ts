@@ -12,7 +12,7 @@ export type GroupResult = {
   readonly arm: Arm;
   readonly tasks: readonly TaskResult[];
   readonly deaths: readonly string[];
-  /** These come from Headgate's journal, so Kafka's arms have none. */
+  /** The removals in Headgate's journal. The list is empty for an arm in `kafka` mode. */
   readonly removals: readonly Removal[];
 };
 type Tasks = readonly TaskResult[];
@@ -43,7 +43,10 @@ export function violationsOf({ id, arm, tasks, deaths, removals }: GroupResult):
   return violations.map((text) => `${arm.name} (${id}): ${text}`);
 }
 
-/** Returns the headings, the floor, and one row for each arm with the medians of its groups in seconds. */
+/**
+ * Returns the headings, a row for the floor (the delay of the input itself), and one row for each
+ * arm with the medians of its groups in seconds.
+ */
 export function tableOf(floor: Tasks, results: readonly GroupResult[]): readonly string[][] {
   const arms = new Map(results.map(({ arm }) => [arm.name, arm]));
   const rows = [...arms.values()].map((arm) => {

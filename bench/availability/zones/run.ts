@@ -48,7 +48,7 @@ await runBench('dist/bench/availability/zones/run.js', { options, notes }, async
   const save = (file: string, text: string): void => {
     if (keep !== undefined) writeFileSync(join(keep, file), `${text}\n`);
   };
-  // Building the library later would compete with the brokers.
+  // Build the Java library now, so that the build does not compete with the brokers for CPU.
   libraryJar();
   const interruption = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])

@@ -11,10 +11,11 @@
  * - The *placeholder* is Headgate's own member in the cluster's group of the same id.
  * - A *hold* makes a group's new requests wait while a migration changes its upstream membership.
  *
- * For example, a hand-back holds a group from 0 s to 3 s. A commit that arrives at 1 s waits for 2 s. Had
- * the hold lasted beyond 9 s, the client would have been told to retry. A hosted member's heartbeat at 2 s
- * succeeds at once. Its heartbeat at 5 s gets REBALANCE_IN_PROGRESS, so the member sends a JoinGroup. The
- * stage forwards that without the hosted id, the cluster issues a new id, and the member keeps its tasks.
+ * For example, a hand-back holds a group from 0 s to 3 s. A commit that arrives at 1 s waits for 2 s.
+ * Had the hold lasted beyond 9 s, the client would have been told to retry. A hosted member's heartbeat
+ * at 2 s succeeds at once. Its heartbeat at 5 s gets REBALANCE_IN_PROGRESS, so the member sends a
+ * JoinGroup. The stage forwards the join without the hosted id, the cluster issues a new id, and the
+ * member keeps its tasks.
  */
 
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
@@ -61,8 +62,8 @@ type Call = { readonly api: GatedApi; readonly groupId: string; readonly request
 type Response = ReturnType<Handler>;
 
 /**
- * The longest wait of a request during a hold. By default, the broker's initial rebalance delay (3 s) is
- * shorter, and the transaction timeout of Kafka Streams (10 s) is longer.
+ * The longest wait of a request during a hold. It lies between two defaults: the broker's initial
+ * rebalance delay (3 s) and the transaction timeout of Kafka Streams (10 s).
  */
 const HOLD_MAX_MS = 8_000;
 const HEARTBEAT_WAIT_MS = 500;
@@ -103,8 +104,8 @@ class ClassicRouter {
    * Turns FENCED_INSTANCE_ID into UNKNOWN_MEMBER_ID if the join has a hosted id that was replaced.
    *
    * A static member that missed the response with its new id repeats its hosted id, even after the
-   * hand-back. The cluster takes it for a second client with the same instance id. FENCED_INSTANCE_ID
-   * would stop the client, whereas UNKNOWN_MEMBER_ID makes it join again.
+   * hand-back. The cluster takes the member for a second client with the same instance id.
+   * FENCED_INSTANCE_ID would stop the client, whereas UNKNOWN_MEMBER_ID makes it join again.
    */
   async #spareReplacedId({ groupId, request }: Call, pending: Response): Promise<HandlerResult> {
     const response = await pending;

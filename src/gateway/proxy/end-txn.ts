@@ -25,13 +25,14 @@ const ABORT_ERRORS: readonly number[] = [
 ];
 
 /**
- * Forwards EndTxn, and answers with PRODUCER_FENCED if a stream thread's commit meets an abort of its
- * transaction, whether Headgate or the transaction timeout caused the abort. The broker's own error
- * would end the thread, whereas a fenced thread rejoins. The Java library does the same in direct mode.
+ * Forwards EndTxn, and answers with PRODUCER_FENCED if a stream thread's commit is rejected because of
+ * an abort of its transaction, whether Headgate or the transaction timeout caused the abort. The
+ * broker's own error would end the thread, whereas a fenced thread rejoins. The Java library does the
+ * same in direct mode.
  *
- * These errors do not prove that the commit failed. Fencing is safe for Kafka Streams, which discards
- * its tasks and resumes from the committed offsets. Another producer might send its records again, so
- * it gets the broker's response.
+ * The errors in `ABORT_ERRORS` do not prove that the commit failed. Fencing is safe for Kafka Streams,
+ * which discards its tasks and resumes from the committed offsets. Another producer might send its
+ * records again, so it gets the broker's response.
  */
 export function endTxnHandler({ forwarder, clock, log }: EndTxnDependencies): Handler {
   const forward = forwarder.opaqueHandler();

@@ -3,7 +3,10 @@ import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { COORDINATOR_KEY_TYPES } from '../../wire/find-coordinators.ts';
 
-/** A new cluster has no coordinator for a moment, while it creates the coordinator's topic. */
+/**
+ * The warning is logged once lookups have failed for this long. A shorter failure is normal while a
+ * new cluster creates the coordinator's topic.
+ */
 const WARN_AFTER_MS = 15_000;
 /** Clients retry about once a second, so errors that are further apart than this are unrelated. */
 const GAP_MAX_MS = 10_000;

@@ -72,7 +72,7 @@ final class DrainExitTest extends RoutedClients {
     }
   }
 
-  /** A gauge is a callback that Kafka runs without a broker. */
+  /** Runs the callback inside a gauge, so that Kafka's code calls it without needing a broker. */
   private static void startCallback(Runnable callback) {
     Metrics metrics = new Metrics();
     var name = metrics.metricName("callback", "test", Map.of());
