@@ -65,8 +65,9 @@ export function updateSamples(
       [...processIds].flatMap((id) => membersOfProcess(group, id)),
       configured,
     );
-  // Measure the tasks of all overdue processes, and not only of the unheard ones. A group has one
-  // measurement at a time, which `examineTasks` reads too.
+  // Measure the tasks of all overdue processes, although the samples concern only the unheard ones.
+  // Each measurement replaces the group's previous measurement, so it must also serve
+  // `examineTasks`, which checks whether the standbys of any suspect are caught up.
   const [overdueTasks, heirTasks] = [tasksOf(overdueIds), tasksOf(heirIds)];
   const isRecent = (sample: ChangelogSample | undefined, ageMs: number): boolean =>
     isWithin(ageMs, sample?.atMs, context.nowMs);

@@ -33,7 +33,11 @@ export type ProcessSilence = {
   readonly remainingMs: number;
   /** The difference between the longest and the shortest silence of the members. */
   readonly spreadMs: number;
-  /** Whether the timeout would have passed, had a session not been extended without a heartbeat. */
+  /**
+   * Whether an extension of a session is postponing the takeover timeout. This is the case if
+   * `remainingMs` is still positive, although a member's session was first extended without an
+   * accepted heartbeat at least one takeover timeout ago.
+   */
   readonly isExtended: boolean;
   /**
    * Whether the process has been heard since the checks began, and has therefore been sent the

@@ -27,9 +27,9 @@ export const NO_FINDINGS: SilenceFindings = {
 const IDLE_CHECK_INTERVAL_MS = 2_000;
 
 /**
- * Records an accepted heartbeat, and starts the checks if they are not running. The time of the
- * heartbeat is read from the session timer, so further heartbeats in the same calm period normally
- * change no state.
+ * Stamps the member of an accepted heartbeat with the current calm period, and starts the checks if
+ * they are not running. The heartbeat's time is not stored, because the checks get it from the
+ * session timer. Further heartbeats in the same calm period therefore normally change no state.
  */
 export function recordAcceptance(builder: DecisionBuilder, memberId: string): void {
   const period = currentWatch(builder)?.period;

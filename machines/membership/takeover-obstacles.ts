@@ -165,16 +165,17 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
     (states.some(isHeardSinceLoad) ? states : [...transient.members.values()]).some(
       ({ heartbeatVersion }) => heartbeatVersion === 0,
     ) && 'its client may be older than 4.4',
-  // A process that has lost a connection stays, unless it has not been heard since a disturbance. In
-  // that case the changelogs have already shown a failure, and the disturbance may have ended the
-  // connection.
+  // A process that has lost a connection stays, because it may be reconnecting. This rule applies
+  // only if the process has been heard since the last disturbance. Any other process reaches this
+  // rule only after the changelogs have shown that it failed, and the disturbance may explain its
+  // lost connection.
   ({ states, disturbance }) =>
     disturbance === undefined &&
     states.some(({ connection }) => connection?.state === 'lost') &&
     'it has lost a connection and may be reconnecting',
-  // A process stays if the timeout would have passed, had a session not been extended without an
-  // accepted heartbeat. A rejected heartbeat can extend a session, as can the outage of a group in
-  // direct mode. The rule stops applying two heartbeat intervals before the new deadline.
+  // A process stays while an extension of a session postpones its takeover timeout. A rejected heartbeat
+  // can extend a session, as can the outage of a group in direct mode. The rule stops applying two
+  // heartbeat intervals before the new deadline.
   ({ isExtended, remainingMs }, { context }) =>
     isExtended &&
     remainingMs > INTERVALS.overdue * context.settings.heartbeatIntervalMs &&
@@ -218,9 +219,13 @@ const TASK_RULES: readonly Rule<Holdings>[] = [
 ];
 
 /**
- * Returns the text of an obstacle, or false if the process's tasks may move without a standby. The
- * group must allow that, because a store without a changelog looks stateless, and a false removal
- * would lose it. The client must also be version 4.4 or later. `EVIDENCE_RULES` check the version
+ * Returns the text of an obstacle, or false if the process's tasks may move without a standby. A
+ * move without a standby has two conditions.
+ *
+ * First, the group's config must make standbys optional. A task whose store has no changelog looks
+ * stateless, so the removal of a live process would lose the contents of that store.
+ *
+ * Second, every member must run client version 4.4 or later. `EVIDENCE_RULES` check the version
  * too, but they are not applied to a process that is removed for its closed connections.
  */
 function requireStandby(

@@ -15,14 +15,20 @@ import type { Interruption, Refinement, RefinerLimits } from './refinement.ts';
 import type { TaskList, TaskOffset } from './tasks.ts';
 import type { ConfiguredTopology } from './topology.ts';
 
-/** The last heartbeat of a member that may receive a task. */
+/**
+ * A member's last recorded heartbeat. The coordinator uses it to check that the member is alive
+ * before a task is handed over to that member. See `receivers.ts`.
+ */
 export type RecordedHeartbeat = {
   /** The assignment epoch at that time. */
   readonly epoch: number;
   readonly atMs: number;
   /** The heartbeat interval that was sent in the response. */
   readonly intervalMs: number;
-  /** Whether a new target was due, and the member had no tasks in the installed one. */
+  /**
+   * Whether the member was waiting to be given tasks: it had none in the current target assignment,
+   * and a new target assignment was due. Always false if the topology has no stateless subtopology.
+   */
   readonly isNewcomer: boolean;
 };
 
@@ -30,11 +36,11 @@ export type RecordedHeartbeat = {
 export type MemberTransientState = {
   readonly taskOffsets: readonly TaskOffset[];
   readonly taskEndOffsets: readonly TaskOffset[];
-  /** Wall-clock time at which either offset list last arrived, if any has. */
+  /** Wall-clock time at which the member last reported `taskOffsets` or `taskEndOffsets`. */
   readonly reportedAtMs: number | undefined;
-  /** Whether the last report showed a replica that is behind or not yet open. */
+  /** Whether the last reported offsets showed a standby or warm-up that is behind or not yet open. */
   readonly hasLaggingReplica: boolean;
-  /** Wall-clock time at which the member's tasks last changed, in a stateful topology. */
+  /** Wall-clock time at which the member's tasks last changed. It is recorded only if the topology has state. */
   readonly tasksChangedAtMs: number | undefined;
   /**
    * Set if the last change of the member's tasks promoted or demoted a task. It turns from `sent`
@@ -57,7 +63,7 @@ export type MemberTransientState = {
    * by a heartbeat that had to be repeated. The next accepted heartbeat clears it.
    */
   readonly extendedAtMs?: number | undefined;
-  /** Present once a classic member has sent JoinGroup. */
+  /** The assignment that a classic member was offered. Undefined until it has sent JoinGroup. */
   readonly offer?: ClassicOffer;
   /**
    * The connection of the last heartbeat, if the server watches it. The state is `closedByClient`
@@ -72,7 +78,10 @@ export type MemberTransientState = {
         readonly endedAtMs?: number;
       }
     | undefined;
-  /** The id of a new connection, on which the member has been asked to repeat its heartbeat. */
+  /**
+   * The id of a new connection whose first heartbeat was not accepted, because that heartbeat may have
+   * been delayed. The member has been asked to repeat the heartbeat on this connection.
+   */
   readonly unconfirmedConnectionId?: number | undefined;
   /**
    * The connections on which a client has sent a join that would replace this member, and has been
@@ -90,16 +99,19 @@ export function isDirectOf(state: MemberTransientState | undefined): boolean | n
   return state?.heartbeatVersion === undefined ? null : state.libraryRoute === 'direct';
 }
 
-/** The latest end of a connection on which a member of the group had sent its last heartbeat. */
+/**
+ * The group's most recent loss of a connection, including a close by the client. A connection
+ * counts only if a member sent its latest heartbeat on it.
+ */
 export type ConnectionLoss = {
   readonly processId: string;
   readonly atMs: number;
-  /** Whether another process lost a connection shortly before. */
+  /** Whether another process lost a connection shortly before, which suggests a common cause. */
   readonly isShared: boolean;
   readonly suspect: Suspect | undefined;
 };
 
-/** The wall-clock time at which a process may be removed. */
+/** The planned removal of a process. `deadlineMs` is the earliest wall-clock time for it. */
 export type DueRemoval = {
   readonly deadlineMs: number;
   /** The processes with a replica of an active task of the process to be removed. */
@@ -133,9 +145,9 @@ export type CalmPeriod = {
 
 /** Whether other processes could continue the active tasks of the processes that seem to have died. */
 export type TaskProtection = {
-  /** Whether any process that is being heard may be given new tasks. */
+  /** Whether at least one process is sending heartbeats and is eligible for new tasks. */
   readonly hasReceiver: boolean;
-  /** The stateful tasks that have no caught-up replica on a process that is being heard. */
+  /** The stateful tasks that have no caught-up replica on a process that is sending heartbeats. */
   readonly withoutStandby: TaskList;
   /**
    * `small` has the tasks of `withoutStandby` that are small enough to move without a standby, and
@@ -159,20 +171,20 @@ export type ChangelogEvidence = {
   readonly clusterReachedForMs: number;
 };
 
-/** What the latest check found out about the overdue processes. */
+/** What the latest check for silent processes found out about those whose heartbeats are overdue. */
 export type SilenceFindings = {
   /**
    * For each process id, the `Obstacle.condition` of every obstacle that has already been journaled.
    * An obstacle without a condition is listed as undefined.
    */
   readonly journaled: ReadonlyMap<string, readonly (string | undefined)[]>;
-  /** Wall-clock time since which most processes have been overdue, if they are. */
+  /** Wall-clock time since which most processes have been overdue. Undefined while fewer are overdue. */
   readonly majoritySinceMs: number | undefined;
   /** Undefined if changelogs cannot be measured, as in standalone mode. */
   readonly evidence: ChangelogEvidence | undefined;
-  /** Whether other processes could continue the active tasks of the suspects. */
+  /** Whether other processes could continue the active tasks of the processes that seem to have died. */
   readonly protection: TaskProtection;
-  /** The next deadline of a suspect. Undefined if there is no suspect. */
+  /** The earliest planned removal of a process that seems to have died, if there is such a process. */
   readonly removal: DueRemoval | undefined;
 };
 
@@ -195,7 +207,8 @@ export type SilentRemoval = {
   /** The takeover timeout that the member exceeded. */
   readonly timeoutMs: number;
   /**
-   * Wall-clock time from which the exemption runs: when the member rejoined, or when its process
+   * A process whose member rejoins is exempt from the takeover timeout for a while. This is the
+   * wall-clock time from which that exemption runs: when the member rejoined, or when its process
    * was last overdue after that. Undefined until the member rejoins.
    */
   readonly overdueAtMs: number | undefined;
@@ -208,7 +221,10 @@ export type RunInFlight = {
   readonly topologyEpoch: number;
   /** Maps instance ids to member ids, as of the start of the run. */
   readonly instanceIds: Group['staticMembers'];
-  /** The member whose response waits for the run. Its next heartbeat replaces the deferred one. */
+  /**
+   * The member whose heartbeat response is deferred until the run ends. If that member sends another
+   * heartbeat first, the new heartbeat replaces the deferred one.
+   */
   readonly waitingMemberId: string | undefined;
 };
 
@@ -218,7 +234,7 @@ export type RunInFlight = {
  */
 export type CachedRefinement = {
   readonly refinement: Refinement;
-  /** Undefined if there are no movements. */
+  /** An index of the tasks that have to move. Undefined if no task has to move. */
   readonly index: MovementIndex | undefined;
   readonly draining: ReadonlySet<string>;
   readonly members: Group['members'];
@@ -228,24 +244,24 @@ export type CachedRefinement = {
   readonly changelogSizes: ChangelogSizes | undefined;
   readonly hasFreshSizes: boolean;
   /**
-   * The measurement that the refinement depends on, if any, and whether the refinement is still
-   * waiting for the result.
+   * `query` names the changelogs whose sizes the refinement needs, if any. `lacksMeasurement` is true
+   * while the refinement is still waiting for those sizes.
    */
   readonly query: ChangelogQuery | undefined;
   readonly lacksMeasurement: boolean;
 };
 
-/** What a member does in the moves of an intermediate assignment. */
+/** A member's role in the task moves of an intermediate assignment. */
 export type MovePart =
-  /** Its warm-ups wait until their changelogs are measured. */
+  /** The member's warm-ups wait until their changelogs are measured. */
   | 'awaitingSizes'
-  /** It is catching up with a staged task. */
+  /** The member is restoring a replica of a task that will move to it once the replica has caught up. */
   | 'catchingUp'
-  /** It is about to take over a staged task. */
+  /** The member's replica of a staged task has caught up, so the member is about to take it over. */
   | 'takingOver'
-  /** It is granted a task that is running elsewhere, and can continue it at once. */
+  /** The member is granted a task that is running elsewhere, and can continue it at once. */
   | 'readyReceiver'
-  /** It loses a task that it was still restoring. */
+  /** The member loses a task that it was still restoring. */
   | 'restoringHolder';
 
 /** The assignment that members reconcile to. It is fixed for the duration of its epoch. */
@@ -259,15 +275,16 @@ export type IntermediateAssignment = {
     Refinement,
     'slices' | 'moves' | 'keptStandbys' | 'nextInLine' | 'deferredStandbys'
   >;
-  /** The parts of each member, by member id. Omits the members that have no part in a move. */
+  /** Each member's roles in the task moves, by member id. Members without a role are omitted. */
   readonly parts: ReadonlyMap<string, ReadonlySet<MovePart>>;
-  /** The number of members that have each part. */
+  /** The number of members that have each role. */
   readonly partCounts: Readonly<Partial<Record<MovePart, number>>>;
   /** Whether the assignor must run again once all members have reconciled. */
   readonly needsNewTarget: boolean;
   /**
    * How often each task was taken from a member that was restoring it, by task key. The counts
-   * include recent epochs.
+   * carry over from one intermediate assignment to the next, until `countInterruptions` expires
+   * them.
    */
   readonly interruptions: ReadonlyMap<string, Interruption>;
   /** The changelog sizes that the assignment is based on. */
@@ -296,7 +313,10 @@ export type TopologyUpdates = {
         readonly atMs: number;
       }
     | undefined;
-  /** The latest search for the patterns of a topology to which the group is due to return. */
+  /**
+   * The latest search for the topics that match the source topic patterns of an earlier topology.
+   * The group needs the result before it can return to that topology.
+   */
   readonly search:
     | {
         readonly topologyEpoch: number;
@@ -308,13 +328,13 @@ export type TopologyUpdates = {
 
 /** Group state that is not persisted. It commits and rolls back with the decision's write batch. */
 export type GroupTransientState = {
-  /** Distinguishes this group from earlier ones with the same id. Unique within the process. */
+  /** Distinguishes this group from earlier ones with the same id. Unique within this Headgate instance. */
   readonly incarnation: number;
   readonly members: PersistentMap<MemberTransientState>;
   readonly configured: ConfiguredTopology | undefined;
   readonly patterns: GroupPatterns;
   readonly updates: TopologyUpdates;
-  /** Topics may have changed since the topology was configured. */
+  /** Whether `configured` must be computed again, because topics may have changed. */
   readonly refreshDue: boolean;
   /** The EndpointInformationEpoch sent in heartbeat responses. */
   readonly endpointEpoch: number;
@@ -341,11 +361,17 @@ export type GroupTransientState = {
   readonly runFailedAtMs: number | undefined;
   /** The reason for the last failure of a run. It is meaningful only while `runFailedAtMs` is set. */
   readonly runFailure?: string;
-  /** Set if a fallback assignor computed the installed target. */
+  /** Set if a fallback assignor computed the current target assignment. */
   readonly fallback: AssignorFallback | undefined;
-  /** The quality of the installed target. Undefined unless this process computed it. */
+  /**
+   * The quality metrics of the current target assignment. Undefined until the metrics have been
+   * computed, and for a target assignment that was loaded from the log.
+   */
   readonly targetQuality: QualityMetrics | undefined;
-  /** Whether load balancing made the target. Undefined unless this process installed it. */
+  /**
+   * Whether the current target assignment came from balancing by load. Undefined for a target
+   * assignment that was loaded from the log.
+   */
   readonly isSwapTarget: boolean | undefined;
   /** Whether members have reported something that the cached refinement does not reflect. */
   readonly hasNewReports: boolean;
@@ -353,7 +379,7 @@ export type GroupTransientState = {
   readonly restoringMembers: PersistentMap<true>;
   readonly cachedRefinement: CachedRefinement | undefined;
   readonly intermediate: IntermediateAssignment | undefined;
-  /** The number of members on the short heartbeat interval. */
+  /** The number of members whose heartbeat interval was shortened by their last response. */
   readonly shortIntervalMembers: number;
   /**
    * Set while the coordinator wants a member to send the topology description. It holds the number

@@ -124,7 +124,9 @@ export class RejectedLogins {
     const namesakes = [...(this.#instances.get(name) ?? [])];
     const matches = namesakes.filter(([, { principal }]) => principal === attempt.principal);
     for (const [groupId] of matches) {
-      // If several groups share the client.id and the user, the connection may belong to any of them.
+      // A failed re-authentication counts as `session` evidence only if exactly one group matches.
+      // If several groups share the client.id and the user, the connection may belong to any of
+      // them.
       const isProven = attempt.isReauthentication && matches.length === 1;
       this.#record(groupId, name, attempt, isProven ? 'session' : 'instance');
     }

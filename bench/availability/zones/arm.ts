@@ -67,7 +67,8 @@ export function propertiesOf(
     ...(mode === 'direct' && directProperties(brokers, headgate)),
     ...(flags.includes('short') && SHORT_TIMEOUTS),
     ...(isExactlyOnce && { 'processing.guarantee': 'exactly_once_v2' }),
-    // docs/applications.md recommends this timeout for the gateway.
+    // Raise the transaction timeout in gateway mode, because its default of 10 s is shorter than a
+    // failover of Headgate. docs/applications.md recommends this value.
     ...(isExactlyOnce && mode === 'gateway' && { 'producer.transaction.timeout.ms': 60_000 }),
   };
 }
