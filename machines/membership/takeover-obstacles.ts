@@ -151,10 +151,12 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
     const condition = firstObstacle(CHANGELOG_RULES, process, view)?.text;
     return condition !== undefined && { text: `${text}, and ${condition}`, condition };
   },
-  // A process stays unless all its members are Java clients, because only those are known to send
-  // heartbeats while their thread is busy. After a disturbance, members that have not been heard
-  // since the group was loaded are skipped, because `CHANGELOG_RULES` have checked their client
-  // ids.
+  // A process stays unless all its members are Java clients, because only Java clients are known to
+  // send heartbeats while their thread is busy.
+  //
+  // A member is recognized as a Java client by its heartbeat, which it may not have sent since the
+  // group was loaded. If the process has not been heard since a disturbance, this rule skips those
+  // members, because `CHANGELOG_RULES` have already recognized them by their client ids.
   ({ states, disturbance }) =>
     !(disturbance === undefined ? states : states.filter(isHeardSinceLoad)).every(isJavaClient) &&
     'it has a member that is not a Java client',
@@ -173,9 +175,11 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
     disturbance === undefined &&
     states.some(({ connection }) => connection?.state === 'lost') &&
     'it has lost a connection and may be reconnecting',
-  // A process stays while an extension of a session postpones its takeover timeout. A rejected heartbeat
-  // can extend a session, as can the outage of a group in direct mode. The rule stops applying two
-  // heartbeat intervals before the new deadline.
+  // A process stays if its takeover deadline has been postponed because a session was extended
+  // without an accepted heartbeat. Headgate extends sessions when it rejects certain heartbeats,
+  // and when a whole group in direct mode is cut off from Headgate. The rule stops applying two
+  // heartbeat intervals before the new deadline, so that the process can become a suspect and have
+  // its changelogs measured in time.
   ({ isExtended, remainingMs }, { context }) =>
     isExtended &&
     remainingMs > INTERVALS.overdue * context.settings.heartbeatIntervalMs &&

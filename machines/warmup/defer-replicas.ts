@@ -88,7 +88,11 @@ export function deferralRemainingMs(
   return isDeferring ? sinceMs + settings.sessionTimeoutMs - nowMs : 0;
 }
 
-/** Removes from each member's slice the new standbys of tasks of which its process has no copy. */
+/**
+ * Removes the deferred standbys from each member's slice (its part of the intermediate assignment).
+ * A standby is deferred if it is new to the member and the member's process has no copy of the
+ * task.
+ */
 export function deferStandbys(snapshot: Snapshot, refinement: Refinement): Refinement {
   const { offTarget, members, targets } = snapshot.group;
   const reduced = new Map<string, TasksByRole>();

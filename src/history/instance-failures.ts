@@ -181,7 +181,9 @@ export class InstanceFailures {
   ): void {
     const failures = known?.failures ?? new Map<string, readonly Failure[]>();
     if (key !== REPLACEMENTS && !failures.has(key) && failures.size >= THREADS_MAX) return;
-    // A reported instance keeps its old failures, or a growing delay between restarts would end the report.
+    // While an instance is reported as failing, keep even the failures that are older than
+    // `WINDOW_MS`. Otherwise a growing delay between restarts would leave too few failures in the
+    // window, and the report would end although the instance is still failing.
     const isReported = known !== undefined && judge(known, atMs) !== undefined;
     const earlier = (failures.get(key) ?? []).filter(
       (failure) => isReported || atMs - failure.atMs <= WINDOW_MS,

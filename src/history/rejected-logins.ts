@@ -29,7 +29,9 @@ import type { LoginAttempt } from '../server/security/listener/authentication-ga
  * interval is shorter.
  */
 const SILENT_MS = 20_000;
-/** A rejection is ignored once its instance has sent a heartbeat this long after it. */
+/**
+ * A rejection is ignored if its instance is still sending heartbeats this long after the rejection.
+ */
 const SURVIVED_MS = 60_000;
 const NAMES_MAX = 20_000;
 const GROUPS_PER_NAME_MAX = 20;

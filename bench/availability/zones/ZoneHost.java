@@ -99,8 +99,12 @@ public class ZoneHost {
     }
 
     /**
-     * Writes one record a second to each input partition, and reports when each input and output record becomes readable.
-     * These clients give up on a silent broker after 1.5 s, so the delay of the input is close to the cluster's own failover.
+     * Writes one record a second to each input partition, and reports when each input and output
+     * record becomes readable.
+     *
+     * The probe's producer and consumer give up on a silent broker after 1.5 s. When a broker is
+     * lost, the longest time until an input record becomes readable is therefore close to the time
+     * that the cluster takes to fail over.
      */
     static void probe(List<String> outputs, int partitions) throws Exception {
         List<String> topics = new ArrayList<>(outputs);

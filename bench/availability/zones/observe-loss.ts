@@ -116,7 +116,11 @@ export function logProgress(text: string): void {
   console.error(`[${Math.round(process.uptime())} s] ${text}`);
 }
 
-/** An exactly-once group has its own topic, because an open transaction hides all later output. */
+/**
+ * Returns a group's output topic. Each exactly-once group has its own topic, because the probe
+ * reads with `read_committed`. In a shared topic, one group's open transaction would hide the later
+ * output of the other groups.
+ */
 function outputTopicOf({ flags }: Arm, index: number): string {
   return `app-output${flags.includes('eos') ? index : ''}`;
 }

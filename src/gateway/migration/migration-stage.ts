@@ -62,8 +62,10 @@ type Call = { readonly api: GatedApi; readonly groupId: string; readonly request
 type Response = ReturnType<Handler>;
 
 /**
- * The longest wait of a request during a hold. It lies between two defaults: the broker's initial
- * rebalance delay (3 s) and the transaction timeout of Kafka Streams (10 s).
+ * The longest time for which a request waits during a hold. It exceeds the broker's initial
+ * rebalance delay (3 s by default), because a hold may wait that long for the placeholder to join.
+ * It is below the transaction timeout of Kafka Streams (10 s by default), so that the wait alone
+ * does not expire a transaction.
  */
 const HOLD_MAX_MS = 8_000;
 const HEARTBEAT_WAIT_MS = 500;
@@ -223,9 +225,12 @@ class ClassicRouter {
   }
 
   /**
-   * Forwards a join during a hand-back, and replaces INCONSISTENT_GROUP_PROTOCOL, which would stop the
-   * client, with a retry. The error is temporary: the shard's previous owner can rejoin the placeholder
-   * with a protocol that classic members lack, and the hand-back then corrects that protocol.
+   * Forwards a join during a hand-back. If the cluster answers INCONSISTENT_GROUP_PROTOCOL, which
+   * would stop the client, the client is told to retry instead.
+   *
+   * The error is temporary. The Headgate instance that previously owned the group's shard may have
+   * made the placeholder rejoin with a protocol that the classic members do not support. The
+   * hand-back then makes the placeholder rejoin with a protocol that they do support.
    */
   async #joinOpenGroup(call: Call): Promise<HandlerResult> {
     const response = await this.#send(call, 'cluster');
