@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { noLeader } from '../../src/lag/ports.ts';
-import { alertsOfDay, type FiredAlert } from '../lag/days/alerts-of-day.ts';
+import { alertsOfDay, scrapeDay } from '../lag/days/alerts-of-day.ts';
 import { Application, batches, type Load } from '../lag/days/application.ts';
 import { MonitoredCluster } from '../lag/days/monitored-cluster.ts';
 
@@ -137,51 +137,49 @@ const MUST_STAY_QUIET: readonly Row[] = [
   },
 ];
 
-/** Runs each row as a group of one Headgate. */
-function playDay(rows: readonly Row[], hours: number) {
-  const cluster = new MonitoredCluster();
-  let apps: Application[];
-  let alerts: FiredAlert[];
-  before(async () => {
-    await cluster.start();
-    apps = rows.map((row, index) => new Application(cluster, `g${index}`, row));
-    alerts = await alertsOfDay(cluster, 60 * hours, async (minute) => {
-      for (const [index, app] of apps.entries())
-        await rows[index]?.eachMinute?.(app, minute, cluster);
-    });
+/** Runs each row as a group of one Headgate. Resolves while the rules are still being evaluated. */
+async function playDay(rows: readonly Row[], hours: number) {
+  const cluster = await new MonitoredCluster().start();
+  const apps = rows.map((row, index) => new Application(cluster, `g${index}`, row));
+  const series = await scrapeDay(cluster, 60 * hours, async (minute) => {
+    for (const [index, app] of apps.entries())
+      await rows[index]?.eachMinute?.(app, minute, cluster);
   });
-  it('fires no alert about Headgate or its members', () => {
-    expect(alerts.filter(({ group }) => group === undefined)).to.deep.equal([]);
-  });
-  return (index: number) => ({
-    alerts: alerts.filter(({ group }) => group === `g${index}`),
-    behindAtMinute: (apps[index]?.behindAtSecond ?? Number.NaN) / 60,
-    verdict: cluster.overview(`g${index}`).verdict,
-  });
+  const alerts = alertsOfDay(60 * hours, series);
+  const alertsOf = async (groupId: string | undefined) =>
+    (await alerts).filter(({ group }) => group === groupId);
+  return { cluster, apps, alertsOf };
 }
 
 describe('the shipped alert rules', function () {
   this.timeout(180_000);
+  let ordinary: Awaited<ReturnType<typeof playDay>>;
+  let faulty: typeof ordinary;
 
-  describe('on a day with faults', () => {
-    // Every deadline of this table has passed by then.
-    const resultOf = playDay(MUST_ALERT, 10);
-    for (const [index, { title, alert, fromMinute, withinMinutes }] of MUST_ALERT.entries()) {
-      it(`fires for ${title}`, () => {
-        const { alerts, behindAtMinute } = resultOf(index);
-        expect(alerts.map(({ name }) => name)).to.deep.equal([alert]);
-        const latest = (fromMinute ?? behindAtMinute) + withinMinutes;
-        expect(alerts[0]?.minute).to.be.within(fromMinute ?? 0, latest);
-      });
-    }
+  before(async () => {
+    ordinary = await playDay(MUST_STAY_QUIET, 24);
+    // Every deadline of this table has passed after ten hours.
+    faulty = await playDay(MUST_ALERT, 10);
   });
 
-  describe('on an ordinary day', () => {
-    const resultOf = playDay(MUST_STAY_QUIET, 24);
-    for (const [index, { title }] of MUST_STAY_QUIET.entries()) {
-      it(`stays quiet for ${title}`, () => {
-        expect(resultOf(index)).to.deep.include({ alerts: [], verdict: 'Healthy' });
-      });
-    }
+  for (const [index, { title, alert, fromMinute, withinMinutes }] of MUST_ALERT.entries()) {
+    it(`fire for ${title}`, async () => {
+      const alerts = await faulty.alertsOf(`g${index}`);
+      expect(alerts.map(({ name }) => name)).to.deep.equal([alert]);
+      const behindAtMinute = (faulty.apps[index]?.behindAtSecond ?? Number.NaN) / 60;
+      const latest = (fromMinute ?? behindAtMinute) + withinMinutes;
+      expect(alerts[0]?.minute).to.be.within(fromMinute ?? 0, latest);
+    });
+  }
+
+  for (const [index, { title }] of MUST_STAY_QUIET.entries()) {
+    it(`stay quiet for ${title}`, async () => {
+      expect(await ordinary.alertsOf(`g${index}`)).to.deep.equal([]);
+      expect(ordinary.cluster.overview(`g${index}`).verdict).to.equal('Healthy');
+    });
+  }
+
+  it('fire no alert without a group, such as that for members that time out', async () => {
+    for (const day of [ordinary, faulty]) expect(await day.alertsOf(undefined)).to.deep.equal([]);
   });
 });

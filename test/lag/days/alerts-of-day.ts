@@ -1,7 +1,8 @@
-import { spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { projectRoot } from '../../support/oracle.ts';
 import type { MonitoredCluster } from './monitored-cluster.ts';
 
@@ -9,12 +10,12 @@ export type FiredAlert = { name: string; group: string | undefined; minute: numb
 
 const RULES = join(projectRoot, 'docs/monitoring/alerts.yml');
 
-/** Scrapes a day once a minute, and returns when each alert of the shipped rules first fired. */
-export async function alertsOfDay(
+/** Runs the cluster, scrapes it once a minute, and returns the series in promtool's notation. */
+export async function scrapeDay(
   cluster: MonitoredCluster,
   minutes: number,
   eachMinute: (minute: number) => Promise<void>,
-): Promise<FiredAlert[]> {
+): Promise<object[]> {
   const used = new Set(readFileSync(RULES, 'utf8').match(/\bheadgate_\w+/g));
   const sample = new RegExp(`^(${[...used].join('|')})(?:\\{(.*)\\})? (.+)$`, 'gm');
   const series = new Map<string, string[]>();
@@ -32,14 +33,14 @@ export async function alertsOfDay(
     }
     await cluster.run(60);
   }
-  return evaluate(
-    minutes,
-    [...series].map(([id, values]) => ({ series: id, values: values.join(' ') })),
-  );
+  return [...series].map(([id, values]) => ({ series: id, values: values.join(' ') }));
 }
 
-/** promtool prints the result of a query only if it is unexpected, so the test expects none. */
-function evaluate(minutes: number, inputSeries: readonly object[]): FiredAlert[] {
+/** Returns when each alert of the shipped rules first fired. */
+export async function alertsOfDay(
+  minutes: number,
+  inputSeries: readonly object[],
+): Promise<FiredAlert[]> {
   const folder = mkdtempSync(join(tmpdir(), 'headgate-'));
   try {
     const write = (name: string, content: object) => {
@@ -56,14 +57,17 @@ function evaluate(minutes: number, inputSeries: readonly object[]): FiredAlert[]
       group_eval_order: ['headgate', 'fired'],
       tests: [{ interval: '1m', input_series: inputSeries, promql_expr_test: [query] }],
     });
-    const run = spawnSync('promtool', ['test', 'rules', file], { encoding: 'utf8' });
+    // promtool prints the result of a query only if it is unexpected, so the test expects none.
+    const run = await promisify(execFile)('promtool', ['test', 'rules', file]).catch(
+      (error) => error,
+    );
     const output = `${run.stdout}${run.stderr}`;
     const alerts = Array.from(
       output.matchAll(/\{alertname="(\w+)"(?:, group="(.+?)")?\} ([\d.E+]+)/g),
       ([, name = '', group, minute]) => ({ name, group, minute: Number(minute) }),
     );
-    if (run.status !== 0 && alerts.length === 0)
-      throw new Error(`promtool failed: ${output}`, { cause: run.error });
+    if (run instanceof Error && alerts.length === 0)
+      throw new Error(`promtool failed: ${output}`, { cause: run });
     return alerts;
   } finally {
     rmSync(folder, { recursive: true, force: true });
