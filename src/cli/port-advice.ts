@@ -42,6 +42,9 @@ export async function withPortAdvice(
     if (address !== undefined && (address.port === cause.port || !(await isFree(address))))
       ports[flag] = String(await findFreePort(address.host, firstCandidate));
   }
+  // A configured address leads clients to the original port, for example through a load balancer.
+  const isAdvertised = (config.advertised.host ?? config.advertised.port) !== undefined;
+  if (ports.port !== undefined && isAdvertised) return error;
   const command = `${serveCommand(environment)} ${formatFlags({ ...flags, ...ports })}`;
   // Print the whole command only if it is safe to show and to paste. It could reveal a secret in
   // --set, or lack HEADGATE_ variables that were assigned in front of the original command.
@@ -81,10 +84,12 @@ function serveCommand(environment: Environment): string {
 
 /**
  * Whether a `--set` assignment may contain a secret. An unknown setting counts as secret, because
- * it may be one of a Kafka broker's password settings, which Headgate ignores.
+ * it may be one of a Kafka broker's password settings, which Headgate ignores. So does a URL, which
+ * can have a key in its query.
  */
 function mayBeSecret(assignment: string): boolean {
   const name = assignment.slice(0, assignment.indexOf('=')).trim();
+  if (name.endsWith('.url')) return true;
   return !Object.hasOwn(settingsByName, name) || isSecret(name as SettingName);
 }
 

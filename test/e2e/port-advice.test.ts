@@ -88,6 +88,13 @@ describe('the advice for a port that is in use', function () {
       `headgate serve --port ${ports[0]} --admin-port 0 --set admin.token=${SECRET}`,
     ));
 
+  it('suggests no other port if clients are sent to a configured address', async () => {
+    const flags = `--port ${ports[0]} --admin-port 0 --set advertised.host=localhost`;
+    const errors = await run(`headgate serve ${flags}`);
+    expect(errors).to.contain('the port is in use');
+    expect(errors).not.to.match(/--port \d/);
+  });
+
   extended(() => {
     it('names the file of a program that is not on the PATH', () =>
       expectWorkingCommand('node dist/src/main.js serve', `--port ${ports[0]} --admin-port 0`));

@@ -55,6 +55,7 @@ describe('a committed offset beyond the end', () => {
     }
     await cluster.run(90);
     expect(findings()).to.deep.equal(['warning invalidOffset', 'warning emptyGroup']);
+    expect(cluster.overview('g').diagnosis.findings[1]?.advice).to.match(/^First correct/);
     app.partition().committed = 100;
     await cluster.run(15);
     expect(cluster.lag('g').total.records).to.equal(1_000);

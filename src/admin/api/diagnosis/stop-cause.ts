@@ -108,11 +108,15 @@ export function stoppedFindings(
 ): readonly (Draft | undefined)[] {
   const cause = causes.find((draft) => draft !== undefined);
   const { text, advice } = cause ? { ...stop, advice: cause.advice } : stop;
+  const drafts = lagFindings(tasks, text, naming);
+  const caution = drafts.some((draft) => draft?.kind === 'invalidOffset')
+    ? 'First correct the invalid offset, or a start skips records. '
+    : '';
   return [
     ...causes,
-    ...lagFindings(tasks, text, naming).map((draft) =>
+    ...drafts.map((draft) =>
       draft?.kind === 'emptyGroup'
-        ? { ...draft, advice: `${advice ?? draft.advice} ${EXPIRY_ADVICE}` }
+        ? { ...draft, advice: `${caution}${advice ?? draft.advice} ${EXPIRY_ADVICE}` }
         : draft,
     ),
   ];
