@@ -1,3 +1,5 @@
+import { unionTasks } from '../../../machines/model/task-list.ts';
+import { NO_TASKS, type TaskList } from '../../../machines/model/tasks.ts';
 import { type Cluster, TAKEOVER_INTERVAL_MS } from './cluster.ts';
 import type { PromiseChecker } from './promise-checker.ts';
 import {
@@ -97,7 +99,7 @@ export class TakeoverChecker {
       if (doubt !== undefined) return `it has not been heard since a disturbance, and ${doubt}`;
       coverage.takeoversAfterDisturbance++;
     }
-    const active = members.flatMap(({ lastExchange }) => lastExchange.received.active);
+    const active = activeTasksOf(members);
     let lacksStandby =
       active.length > 0 && active.every((entry) => statefulTasks([entry]).length === 0);
     // A lost response may have changed the tasks.
@@ -108,9 +110,7 @@ export class TakeoverChecker {
     )
       return 'its tasks are all stateless';
     const heirs = [...others.values()].filter((all) => nowMs - acceptedAtMs(all) < OVERDUE_MS);
-    for (const task of members.flatMap(({ lastExchange }) =>
-      statefulTasks(lastExchange.received.active),
-    )) {
+    for (const task of statefulTasks(active)) {
       const replicas = heirs.flat().filter((heir) => mayHaveReplica(heir, task));
       // A thread that has just stopped has dropped its in-memory stores, which nobody can know yet.
       const isCaughtUp = ({ process, hasStopped }: StreamThread): boolean =>
@@ -152,10 +152,7 @@ export class TakeoverChecker {
   #isReplaceable(members: Members): boolean {
     if (members.some(({ hasLostConnection }) => hasLostConnection)) return false;
     if (members.some(({ memberId }) => this.#removedIds.has(memberId))) return false;
-    const active = members.flatMap(({ lastExchange: { owned, received } }) => [
-      ...owned.active,
-      ...received.active,
-    ]);
+    const active = activeTasksOf(members);
     const stateful = active.flatMap((entry) => statefulTasks([entry]));
     if (stateful.length === 0) return active.length === 0;
     const others = this.#members().filter((thread) => !members.includes(thread));
@@ -191,6 +188,13 @@ function byProcess(threads: Members): Map<string, Members> {
     processes.set(processId, [...(processes.get(processId) ?? []), thread]);
   }
   return processes;
+}
+
+/** A member still has a revoked task until it has acknowledged the revocation. */
+function activeTasksOf(members: Members): TaskList {
+  return members
+    .flatMap(({ lastExchange: { owned, received } }) => [owned.active, received.active])
+    .reduce<TaskList>(unionTasks, NO_TASKS);
 }
 
 function acceptedAtMs(members: Members): number {
