@@ -14,6 +14,11 @@ const FRAME_BYTES_MAX = 2 ** 30;
 const TLS_HANDSHAKE = 0x16;
 /** The length, the header and the throttle time precede the error code of a streams heartbeat. */
 const HEARTBEAT_ERROR_POSITION = 13;
+/**
+ * New connections share one look-up of a cut-off process's ports for this long. A look-up blocks
+ * every proxy of the test, so one for each reconnection would also cut off the other processes.
+ */
+const PORT_LOOKUP_DELAY_MS = 200;
 
 type Connection = {
   readonly socket: Socket;
@@ -38,6 +43,7 @@ export class TrafficMeter {
   readonly #connections: Connection[] = [];
   #cutOffPrefix: string | undefined;
   #cutOffPid: number | undefined;
+  #portLookup: Promise<ReadonlySet<number>> | undefined;
   #refusesConnections = false;
   readonly #brokerAddresses: Replacement[] = [];
   readonly #replacements: Replacement[] = [];
@@ -49,7 +55,7 @@ export class TrafficMeter {
   /** Maps `count` consecutive loopback ports. */
   async listen(from: number, to: number, count: number): Promise<void> {
     for (let offset = 0; offset < count; offset++) {
-      const server = createServer({ noDelay: true }, (client) => this.#relay(client, to + offset));
+      const server = createServer({ noDelay: true }, (client) => this.#accept(client, to + offset));
       this.#servers.push(server);
       await once(server.listen(from + offset, HOST), 'listening');
     }
@@ -141,6 +147,8 @@ export class TrafficMeter {
   }
 
   close(): void {
+    this.restore();
+    this.refuseConnections();
     for (const server of this.#servers) server.close();
     for (const { socket } of this.#connections) socket.destroy();
   }
@@ -150,10 +158,23 @@ export class TrafficMeter {
       socket.destroy();
   }
 
-  #relay(socket: Socket, port: number): void {
+  async #accept(socket: Socket, port: number): Promise<void> {
+    socket.on('error', () => {});
     const isCutOff =
-      this.#cutOffPid !== undefined && localPortsOf(this.#cutOffPid).has(socket.remotePort ?? 0);
-    if (this.#refusesConnections || isCutOff) return void socket.destroy();
+      this.#cutOffPid !== undefined && (await this.#cutOffPorts()).has(socket.remotePort ?? 0);
+    if (this.#refusesConnections || isCutOff) socket.destroy();
+    if (!socket.destroyed) this.#relay(socket, port);
+  }
+
+  #cutOffPorts(): Promise<ReadonlySet<number>> {
+    this.#portLookup ??= sleep(PORT_LOOKUP_DELAY_MS).then(() => {
+      this.#portLookup = undefined;
+      return this.#cutOffPid === undefined ? new Set() : localPortsOf(this.#cutOffPid);
+    });
+    return this.#portLookup;
+  }
+
+  #relay(socket: Socket, port: number): void {
     const connection: Connection = {
       socket,
       apis: new Set(),
@@ -180,7 +201,7 @@ export class TrafficMeter {
       this.#resetIfCutOff(connection);
     });
     const server = connect({ host: HOST, port, noDelay: true });
-    socket.on('error', () => {}).on('close', () => server.destroy());
+    socket.on('close', () => server.destroy());
     server.on('error', () => socket.destroy());
     server.on('data', (chunk: Buffer) => {
       const isHeartbeat = connection.answeredHeartbeatAtMs < connection.heartbeatAtMs;
