@@ -43,7 +43,9 @@ export async function withPortAdvice(
       ports[flag] = String(await findFreePort(address.host, firstCandidate));
   }
   // A configured address leads clients to the original port, for example through a load balancer.
-  const isAdvertised = (config.advertised.host ?? config.advertised.port) !== undefined;
+  const isAdvertised =
+    (config.advertised.host ?? config.advertised.port) !== undefined ||
+    (config.upstream?.advertisedAddresses.size ?? 0) > 0;
   if (ports.port !== undefined && isAdvertised) return error;
   const command = `${serveCommand(environment)} ${formatFlags({ ...flags, ...ports })}`;
   // Print the whole command only if it is safe to show and to paste. It could reveal a secret in

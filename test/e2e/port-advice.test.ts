@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { expect } from 'chai';
 import { extended } from '../support/extended.ts';
+import { FakeDeployment } from '../support/gateway/fake-deployment.ts';
 import { projectRoot } from '../support/oracle.ts';
 
 const DATA_DIR = "Jo's $data";
@@ -91,6 +92,17 @@ describe('the advice for a port that is in use', function () {
   it('suggests no other port if clients are sent to a configured address', async () => {
     const flags = `--port ${ports[0]} --admin-port 0 --set advertised.host=localhost`;
     const errors = await run(`headgate serve ${flags}`);
+    expect(errors).to.contain('the port is in use');
+    expect(errors).not.to.match(/--port \d/);
+  });
+
+  it("suggests no other port if a broker's clients are sent to a configured address", async () => {
+    const deployment = await FakeDeployment.open();
+    const upstream = deployment.settings['upstream.bootstrap.servers'];
+    const flags = `--upstream ${upstream} --port ${ports[0]} --admin-port 0`;
+    const errors = await run(
+      `headgate serve ${flags} --set gateway.advertised.addresses=1=localhost:9093`,
+    ).finally(() => deployment.close());
     expect(errors).to.contain('the port is in use');
     expect(errors).not.to.match(/--port \d/);
   });
