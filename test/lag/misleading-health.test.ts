@@ -40,6 +40,17 @@ describe('an old backlog', () => {
 });
 
 describe('a committed offset beyond the end', () => {
+  it('comes first in the advice for whatever stopped the application', async () => {
+    const { cluster, app, findings } = await start();
+    await app.stop([1], { shutdownApplication: true });
+    await cluster.run(15);
+    await app.stop([2]);
+    Object.assign(app.partition(), { committed: 1_000, end: 600 });
+    await cluster.run(35);
+    expect(findings()).to.include.ordered.members(['error shutdown', 'warning invalidOffset']);
+    expect(cluster.overview('g').diagnosis.findings[0]?.advice).to.match(/^First correct/);
+  });
+
   it('warns with both numbers until it is reset, even once the log has passed it', async () => {
     const { cluster, app, findings } = await start();
     await app.stop([1, 2]);

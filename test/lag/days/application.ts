@@ -67,13 +67,19 @@ export class Application {
   }
 
   /** Closes instances, which commit first. */
-  async stop(instances: readonly number[], { leaves = true } = {}): Promise<void> {
+  async stop(
+    instances: readonly number[],
+    { leaves = true, shutdownApplication = false } = {},
+  ): Promise<void> {
     for (const n of instances) {
       const instance = this.#instances.get(n) ?? expect.fail(`Instance ${n} is not running`);
       const { member, connectionId } = instance;
       forEachTask(member.running.active, (_, index) => this.#commit(index));
       this.#instances.delete(n);
-      if (leaves) await this.#cluster.finish(this.#send(n, instance, member.leave()));
+      if (leaves) {
+        const request = { ...member.leave(), shutdownApplication };
+        await this.#cluster.finish(this.#send(n, instance, request));
+      }
       const closed = { memberId: member.memberId, connectionId, isClosedByClient: true };
       this.#cluster.router.connectionClosed(this.groupId, closed);
     }

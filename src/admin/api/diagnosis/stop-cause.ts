@@ -113,7 +113,9 @@ export function stoppedFindings(
     ? 'First correct the invalid offset, or a start skips records. '
     : '';
   return [
-    ...causes,
+    ...causes.map((draft) =>
+      draft?.advice ? { ...draft, advice: caution + draft.advice } : draft,
+    ),
     ...drafts.map((draft) =>
       draft?.kind === 'emptyGroup'
         ? { ...draft, advice: `${caution}${advice ?? draft.advice} ${EXPIRY_ADVICE}` }
