@@ -171,11 +171,17 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
       await sleep(CUT_OFF_MS);
       site.meter.restore();
       site.meter.cutOffProcess(jvm.client.pid);
+      const returns = inEach(groups, async ({ id }) => {
+        await site.meter.nextHeartbeat(`${id}-a-`);
+        return Date.now();
+      });
       await inEach(groups, ({ id, kind }) =>
         Promise.all(kind.survivors.map((name) => site.meter.nextHeartbeat(`${id}-${name}-`))),
       );
       await sleep(LATE_RETURN_MS);
+      const restoredAtMs = Date.now();
       site.meter.restore();
+      expect(Math.min(...(await returns)), 'the late return').to.be.at.least(restoredAtMs);
     });
     expect(silent).to.deep.equal(groups.map(({ names }) => names));
   });
