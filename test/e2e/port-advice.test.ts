@@ -99,7 +99,7 @@ describe('the advice for a port that is in use', function () {
   it("suggests no other port if a broker's clients are sent to a configured address", async () => {
     const deployment = await FakeDeployment.open();
     const upstream = deployment.settings['upstream.bootstrap.servers'];
-    const flags = `--upstream ${upstream} --port ${ports[0]} --admin-port 0`;
+    const flags = `--upstream ${upstream} --data-dir gateway --port ${ports[0]} --admin-port 0`;
     const errors = await run(
       `headgate serve ${flags} --set gateway.advertised.addresses=1=localhost:9093`,
     ).finally(() => deployment.close());
