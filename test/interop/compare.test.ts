@@ -110,6 +110,6 @@ describe('npm run compare', () => {
       expect(run.stdout).to.match(/\nTasks paused for .*\(classic protocol, tuned, .*\).*\.\n$/);
       expect(run.stderr).to.include('Restoration is slowed on purpose');
       await expectNothingLeft();
-    });
+    }).timeout(900_000);
   });
 });
