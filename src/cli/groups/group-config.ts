@@ -106,7 +106,7 @@ function takeoverWarnings(configs: readonly ConfigEntry[], changes: ConfigChange
       `${TAKEOVER_TIMEOUT} has no effect yet, because the group has no standbys. Set ${NUM_STANDBY_REPLICAS} to 1 or more. If the application has little or no state, set ${STANDBY_REQUIRED}=false instead.`,
     isStandbyOptional &&
       changes.has(STANDBY_REQUIRED) &&
-      `A store without a changelog looks stateless, so a takeover loses its contents, even if the instance returns. If the application has such a store, unset ${STANDBY_REQUIRED}.`,
+      `A store without a changelog looks stateless, so a takeover loses its contents, even if the instance returns. If the application has such a store, unset ${STANDBY_REQUIRED} and ${TAKEOVER_TIMEOUT}.`,
     isStandbyOptional &&
       !hasTimeout &&
       `${STANDBY_REQUIRED}=false has no effect yet, because the group has no takeover timeout. Set ${TAKEOVER_TIMEOUT} to 4000 or more.`,
