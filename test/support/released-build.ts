@@ -16,6 +16,7 @@ const COMMITS = {
   '3a794f68': '3a794f689d4bbfc2e112ca29650582ac0e822b1c',
   '5cdea609': '5cdea6092aa61a75177540076a04e20812d079ff',
   ac2a8417: 'ac2a8417b4f8d6268b54a1e847ac9482b2fc7ea4',
+  '23163e9f': '23163e9f3ef8d4daccb2267f32d5ad681f9980d7',
 };
 export type Release = keyof typeof COMMITS;
 /** The releases that lend no identity, oldest first. */
@@ -28,12 +29,15 @@ export const UPDATES_RELEASE: Release = '3a794f68';
 export const RETURNS_RELEASE: Release = '5cdea609';
 /** Version 0.6.0, the first release with the takeover timeout. */
 export const TAKEOVER_RELEASE: Release = 'ac2a8417';
+/** Version 0.7.0, the first release with optional standbys and unfinished drains. */
+export const OPTIONAL_STANDBY_RELEASE: Release = '23163e9f';
 /** The releases with direct mode and the Java library, oldest first. */
 export const DIRECT_RELEASES: readonly Release[] = [
   DIRECT_RELEASE,
   UPDATES_RELEASE,
   RETURNS_RELEASE,
   TAKEOVER_RELEASE,
+  OPTIONAL_STANDBY_RELEASE,
 ];
 /** The releases whose instances must be able to run beside those of this checkout, oldest first. */
 export const ALL_RELEASES: readonly Release[] = [...RELEASES, ...DIRECT_RELEASES];
