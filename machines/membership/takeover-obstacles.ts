@@ -25,7 +25,7 @@ import type { Member } from '../model/member.ts';
 import { isJavaClient } from '../model/presence.ts';
 import { STREAM_THREAD } from '../model/stream-thread.ts';
 import { isStandbyOptional } from '../model/takeover.ts';
-import { intersectTasks, subtractTasks, taskKeys } from '../model/task-list.ts';
+import { intersectTasks, taskKeys } from '../model/task-list.ts';
 import type { TaskList } from '../model/tasks.ts';
 import { hasMissedHeartbeat, INTERVALS } from '../model/timing.ts';
 import type { MemberTransientState, TaskProtection } from '../model/transient-state.ts';
@@ -208,26 +208,15 @@ const TASK_RULES: readonly Rule<Holdings>[] = [
     const text = requireStandby(`task ${task} has no caught-up standby`, members, view);
     return text && { text, task };
   },
-  ({ members, protection }) => {
-    const task = firstTaskOf(members, protection.unmeasured);
-    const text = `task ${task} has no caught-up standby, and no recent measurement of its size`;
-    return task !== undefined && { text, task };
-  },
-  // A process stays if one of its tasks has no caught-up standby and is not small. The process may
-  // return with its disk sooner than another process can restore that task.
-  ({ members, protection: { withoutStandby, small } }) => {
-    const task = firstTaskOf(members, subtractTasks(withoutStandby, small));
-    const text = `task ${task} has no caught-up standby, and too much state to move without one`;
-    return task !== undefined && { text, task };
-  },
 ];
 
 /**
  * Returns the text of an obstacle, or false if the process's tasks may move without a standby. A
  * move without a standby has two conditions.
  *
- * First, the group's config must make standbys optional. A task whose store has no changelog looks
- * stateless, so the removal of a live process would lose the contents of that store.
+ * First, the group's config must make standbys optional, because the removal of a live process can then
+ * cost a restoration. The size of the state plays no part: a broker reports only the offset range of a
+ * changelog, which keeps growing however few records compaction leaves.
  *
  * Second, every member must run client version 4.4 or later. `EVIDENCE_RULES` check the version
  * too, but they are not applied to a process that is removed for its closed connections.

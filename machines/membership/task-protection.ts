@@ -1,35 +1,25 @@
 /**
  * Finds out whether other processes could continue the tasks of a process that seems to have died.
  *
- * A task is protected by a caught-up replica. If the group does not require standbys, a task is also
- * protected if it is cheap to move: it is stateless, or so small that a planned move would skip its
- * warm-up. For example, a changelog of 3,000 records is below the acceptable lag of 10,000, so a
- * process without any copy is as good as caught up. `takeover-obstacles.ts` decides from the result
- * whether the process stays.
+ * A task is protected by a caught-up replica. If the group does not require standbys, any process that
+ * can take the task is enough. `takeover-obstacles.ts` decides from the result whether the process stays.
  */
 
 import type { Member } from '../model/member.ts';
 import { isStandbyOptional } from '../model/takeover.ts';
-import { selectTasks } from '../model/task-list.ts';
 import { NO_TASKS } from '../model/tasks.ts';
 import type { TaskProtection } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { hasReceiver, NO_PROCESSES } from '../state/draining.ts';
-import { isRemeasurementDue, taskEndLookup, taskSizeLookup } from '../warmup/task-sizes.ts';
 import { statefulTasksOf } from './remove-process.ts';
-import { measureTasks, tasksWithoutStandby } from './standby-lag.ts';
+import { tasksWithoutStandby } from './standby-lag.ts';
 
 /** The result before any task has been examined. It prevents no removal. */
-export const UNEXAMINED: TaskProtection = {
-  hasReceiver: true,
-  withoutStandby: NO_TASKS,
-  small: NO_TASKS,
-  unmeasured: NO_TASKS,
-};
+export const UNEXAMINED: TaskProtection = { hasReceiver: true, withoutStandby: NO_TASKS };
 
 /**
  * Examines the members' active tasks. In gateway mode, this function also requests a measurement of
- * their changelogs when one is due. A later call uses the result.
+ * their changelogs when one is due and they have replicas. A later call uses the result.
  *
  * @param mayInherit Whether a process is evidently alive, so that it could take over.
  */
@@ -47,24 +37,9 @@ export function examineTasks(
       ? NO_TASKS
       : tasksWithoutStandby(builder, configured, stateful, mayInherit);
   if (!isStandbyOptional(group, context.settings)) return { ...UNEXAMINED, withoutStandby };
-  const [sizeOf, endOf] = [taskSizeLookup(configured, context), taskEndLookup(configured, context)];
-  const unmeasured = selectTasks(
-    withoutStandby,
-    (id, partition) => typeof endOf?.(id, partition) !== 'object',
-  );
-  // Measure at once if a task has no recent result (`unmeasured`). A task whose measurement failed
-  // (`unknown`) waits until the next periodic measurement is due.
-  const unasked = selectTasks(
-    unmeasured,
-    (id, partition) => endOf?.(id, partition) === 'unmeasured',
-  );
-  if (unasked.length > 0 || isRemeasurementDue(context))
-    measureTasks(builder, configured, stateful);
   const isGone = (memberId: string): boolean => !mayInherit(builder.member(memberId).processId);
   return {
     hasReceiver: hasReceiver(group, NO_PROCESSES, context.behaviour, isGone),
     withoutStandby,
-    small: selectTasks(withoutStandby, (id, partition) => sizeOf?.(id, partition) === 'small'),
-    unmeasured,
   };
 }

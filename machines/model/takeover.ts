@@ -23,7 +23,7 @@ export function hasStandbyTakeovers(group: Group, settings: GroupSettings): bool
   return settings.numStandbyReplicas > 0 && isTakeoverInEffect(group, settings);
 }
 
-/** Whether a task that is stateless or small may be taken over without a standby. */
+/** Whether a task may be taken over without a standby. */
 export function isStandbyOptional(group: Group, settings: GroupSettings): boolean {
   return settings.isStandbyOptional === true && isTakeoverInEffect(group, settings);
 }

@@ -149,12 +149,6 @@ export type TaskProtection = {
   readonly hasReceiver: boolean;
   /** The stateful tasks that have no caught-up replica on a process that is sending heartbeats. */
   readonly withoutStandby: TaskList;
-  /**
-   * `small` has the tasks of `withoutStandby` that are small enough to move without a standby, and
-   * `unmeasured` has those of unknown size. Both lists are empty if standbys are required.
-   */
-  readonly small: TaskList;
-  readonly unmeasured: TaskList;
 };
 
 /** The changelog ends of some tasks at one time. See `changelog-samples.ts`. */

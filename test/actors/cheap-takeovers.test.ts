@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { taskKeys } from '../../machines/model/task-list.ts';
 import { FakeChangelogs } from '../support/actors/fake-changelogs.ts';
 import { findingOf, freeze, type Group, start } from '../support/actors/takeover-group.ts';
 import {
@@ -34,7 +35,7 @@ async function leaveTemporarily(group: Group, memberId: string) {
 describe('a group that requires no standby for a takeover', () => {
   for (const [kind, topology] of [
     ['stateless', STATELESS],
-    ['small', STATEFUL],
+    ['stateful', STATEFUL],
   ] as const) {
     for (const isStatic of [false, true]) {
       it(`moves the ${kind} tasks of silent ${isStatic ? 'static' : 'dynamic'} members at the timeout`, async () => {
@@ -91,44 +92,56 @@ describe('a group that requires no standby for a takeover', () => {
     });
   }
 
-  for (const [title, size, reason] of [
-    ['is large', 10_001n, 'too much state to move without one'],
-    ['cannot be measured', 'unknown', 'no recent measurement of its size'],
+  for (const [title, size] of [
+    ['span many offsets', 1_000_000_000n],
+    ['cannot be measured', 'unknown'],
   ] as const) {
-    it(`keeps a whole process while one of its tasks ${title}`, async () => {
+    it(`moves tasks whose changelogs ${title}, and measures nothing to decide that`, async () => {
       const group = await startWithoutStandbys({}, ['a1', 'a2', 'b1', 'c1']);
       const { queries } = group.changelogs;
-      const task = group.activeTasks('a2').at(-1);
-      group.changelogs.sizeOf = (partition) => (`0_${partition}` === task ? size : 1n);
+      group.changelogs.sizeOf = () => size;
       await freeze(group, 'a1', 'a2');
-      await expectStay(group, `task ${task} has no caught-up standby, and ${reason}`);
-      expect(group.changelogs.queries - queries).to.be.at.most(11);
-      group.changelogs.sizeOf = () => 10_000n;
-      await group.run(3_000);
+      await group.run(3_900);
+      expect([group.removals(), group.changelogs.queries]).to.deep.equal([[], queries]);
+      await group.run(1_700);
       expect(group.removals()).to.deep.equal([['a1 silent', 'a2 silent']]);
+      expect(group.activeTasks('b1', 'c1')).to.have.length(TASKS);
     });
   }
 
-  it('does not trust an outdated measurement', async () => {
-    const group = await startWithoutStandbys();
-    const thaw = await freeze(group, 'a1');
-    await group.run(3_000);
-    thaw();
+  it('moves tasks while the measurement of their standbys hangs', async () => {
+    const group = await startWithoutStandbys({ settings: { numStandbyReplicas: 1 } });
     group.changelogs.isHung = true;
     await freeze(group, 'a1');
-    await expectStay(
-      group,
-      `task ${group.activeTasks('a1')[0]} has no caught-up standby, and no recent measurement of its size`,
-    );
+    await group.run(5_600);
+    expect(group.activeTasks('b1', 'c1')).to.have.length(TASKS);
   });
 
-  it('keeps a stateful process in standalone mode, which measures nothing', async () => {
+  it('moves stateful tasks in standalone mode, which measures nothing', async () => {
     const group = await startWithoutStandbys({ overrides: {} });
     await freeze(group, 'a1');
-    await expectStay(
-      group,
-      `task ${group.activeTasks('a1')[0]} has no caught-up standby, and no recent measurement of its size`,
-    );
+    await group.run(5_600);
+    expect(group.activeTasks('b1', 'c1')).to.have.length(TASKS);
+  });
+
+  it('gives tasks to their surviving standbys although another task has lost its standby', async () => {
+    const memberIds = ['a1', 'b1', 'c1', 'd1', 'e1'];
+    const options = { settings: { numStandbyReplicas: 1 }, overrides: {} };
+    const group = await startWithoutStandbys(options, memberIds);
+    const standbyOf = (task = '') =>
+      memberIds.find((id) =>
+        taskKeys(group.threadOf(id).member.assigned.standby, TASKS).includes(task),
+      ) ?? expect.fail();
+    const failed = ['a1', standbyOf(group.activeTasks('a1')[0])];
+    const promotions = group
+      .activeTasks(...failed)
+      .map((task) => [task, standbyOf(task)] as const)
+      .filter(([, heir]) => !failed.includes(heir));
+    await freeze(group, ...failed);
+    await group.run(4_600);
+    expect(group.removals()).to.deep.equal([failed.map((id) => `${id} silent`)]);
+    expect(promotions).not.to.have.length(0);
+    for (const [task, heir] of promotions) expect(group.activeTasks(heir)).to.include(task);
   });
 
   it('keeps a process if the only other one has just left temporarily', async () => {

@@ -227,13 +227,6 @@ export const MUTANTS: readonly Mutant[] = [
     expectedFailure: /was removed although .* it still writes/,
   },
   {
-    rule: 'the limit on the size of a task that is taken over without a standby',
-    edit: ['membership/task-protection', "=== 'small'", '!== null'],
-    start: ['zones', 2],
-    overrides: { ...takeoverAfter('freeze', 14_000), standbys: 0 },
-    expectedFailure: /was removed although task .* has no caught-up standby/,
-  },
-  {
     rule: 'the deferral of new standbys while a process may return',
     edit: ['warmup/defer-replicas', 'reduced.size === 0', 'true'],
     start: ['takeovers', 1],

@@ -2,13 +2,7 @@ import { unionTasks } from '../../../machines/model/task-list.ts';
 import { NO_TASKS, type TaskList } from '../../../machines/model/tasks.ts';
 import { type Cluster, TAKEOVER_INTERVAL_MS } from './cluster.ts';
 import type { PromiseChecker } from './promise-checker.ts';
-import {
-  ACCEPTABLE_LAG,
-  STALE_LAG,
-  type StreamThread,
-  statefulTasks,
-  TICK_MS,
-} from './stream-thread.ts';
+import { STALE_LAG, type StreamThread, statefulTasks, TICK_MS } from './stream-thread.ts';
 
 const OVERDUE_MS = 2 * TAKEOVER_INTERVAL_MS;
 const CHECK_INTERVAL_MS = 500;
@@ -116,7 +110,7 @@ export class TakeoverChecker {
       const isCaughtUp = ({ process, hasStopped }: StreamThread): boolean =>
         hasStopped || cluster.lagOn(process, task) <= STALE_LAG;
       if (replicas.some(isCaughtUp)) continue;
-      if (this.#needsNoStandby(task)) {
+      if (scenario.isStandbyOptional) {
         lacksStandby = true;
         continue;
       }
@@ -136,16 +130,6 @@ export class TakeoverChecker {
     if (nowMs - calmSinceMs < this.#timeoutMs) return 'it had no time to reconnect';
     if (members.some(writes)) return 'it still writes';
     return [...threads.values()].some(writes) ? undefined : 'no other process writes';
-  }
-
-  /** Only a gateway can find out that a task is small. */
-  #needsNoStandby(task: number): boolean {
-    const { scenario, changelogs } = this.#cluster;
-    return (
-      scenario.isStandbyOptional === true &&
-      scenario.isGateway &&
-      changelogs.lagOf(task, undefined) <= ACCEPTABLE_LAG
-    );
   }
 
   /** Whether nothing casts doubt on a process's silence, and each of its stateful tasks has an heir. */
