@@ -7,6 +7,7 @@ import { INTERVALS } from '../model/timing.ts';
 import type { GroupTransientState, MemberTransientState } from '../model/transient-state.ts';
 import type { DecisionContext } from '../state/decision.ts';
 import { membersOfProcess } from '../state/process-members.ts';
+import { takeoverTimeoutOf } from './false-removals.ts';
 
 /** The part of a group that both a decision and a diagnosis can see. */
 export type SilenceView = {
@@ -29,7 +30,9 @@ export type ProcessSilence = {
    * sessions.
    */
   readonly silenceMs: number;
-  /** The time until `silenceMs` reaches the takeover timeout. It is negative after that. */
+  /** The takeover timeout of the process. It exceeds that of the group after a false removal. */
+  readonly timeoutMs: number;
+  /** The time until `silenceMs` reaches `timeoutMs`. It is negative after that. */
   readonly remainingMs: number;
   /** The difference between the longest and the shortest silence of the members. */
   readonly spreadMs: number;
@@ -56,12 +59,12 @@ export function measureSilence(
   silenceMs: SilenceLookup,
 ): ProcessSilence {
   const { nowMs, settings } = view.context;
-  const { takeoverTimeoutMs } = settings;
   const members = membersOfProcess(view.group, processId);
+  const timeoutMs = takeoverTimeoutOf(view, members);
   const memberIds = members.map(({ memberId }) => memberId);
   const states = memberIds.map((memberId) => stateOf(view, memberId));
   const silencesMs = memberIds.map(silenceMs);
-  const remainingMs = takeoverTimeoutMs - Math.ceil(Math.min(...silencesMs));
+  const remainingMs = timeoutMs - Math.ceil(Math.min(...silencesMs));
   const period = view.transient.silenceWatch?.period;
   const isHeard = states.some(({ lastHeartbeatPeriod }) => lastHeartbeatPeriod === period);
   const { startedAtMs = nowMs, recoveryEndMs = Number.POSITIVE_INFINITY } = period ?? {};
@@ -72,19 +75,22 @@ export function measureSilence(
   // had been silent before they began. After the group is loaded, the checks begin with its first
   // heartbeat. If that takes 10 s, all processes were cut off for 10 s, and get another 10 s.
   const cutOffMs = knowsInterval ? 0 : Math.min(...silencesMs) - (nowMs - startedAtMs);
+  // A process with a longer timeout than its group also gets that much longer to reconnect.
+  const extraMs = timeoutMs - settings.takeoverTimeoutMs;
   return {
     processId,
     members,
     states,
     isOverdue: msUntilOverdue(view, memberIds, silenceMs) === 0,
     silenceMs: Math.min(...silencesMs),
+    timeoutMs,
     remainingMs,
     spreadMs: Math.max(...silencesMs) - Math.min(...silencesMs),
     isExtended:
       remainingMs > 0 &&
-      states.some(({ extendedAtMs = nowMs }) => nowMs - extendedAtMs >= takeoverTimeoutMs),
+      states.some(({ extendedAtMs = nowMs }) => nowMs - extendedAtMs >= timeoutMs),
     knowsInterval,
-    recoveryEndMs: Math.max(recoveryEndMs, startedAtMs + cutOffMs),
+    recoveryEndMs: Math.max(recoveryEndMs, startedAtMs + cutOffMs) + extraMs,
     disturbance: isHeard ? undefined : period?.disturbance,
   };
 }

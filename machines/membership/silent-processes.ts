@@ -28,7 +28,7 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { updateSamples } from './changelog-samples.ts';
 import type { Reachability } from './closed-connections.ts';
-import { extendExemptions, rememberRemovals } from './false-removals.ts';
+import { keepDoubledTimeouts, rememberRemovals } from './false-removals.ts';
 import { isMigrating } from './migration-phase.ts';
 import { measureSilence, msUntilOverdue, type ProcessSilence } from './process-silence.ts';
 import { findHeirs, removeProcess } from './remove-process.ts';
@@ -72,7 +72,7 @@ export function decideSilenceCheck(
     scheduleCheck(builder, watch, NO_FINDINGS, disturbance === undefined ? nextOverdueInMs : 0);
   } else {
     const overdue = overdueIds.map((id) => measureSilence(builder, id, reachability.silenceMs));
-    extendExemptions(
+    keepDoubledTimeouts(
       builder,
       overdue.flatMap(({ members }) => members),
     );
@@ -124,7 +124,7 @@ function judgeOverdue(
     (processId) => !overdueIds.has(processId) && !isOnlyExtended(builder, processId),
   );
   const obstacles = new Map<string, Obstacle>();
-  const causes = new Map<string, string>();
+  const failed: ProcessSilence[] = [];
   for (const process of overdue) {
     const isDue = suspects.has(process)
       ? process.remainingMs <= 0
@@ -132,17 +132,20 @@ function judgeOverdue(
     if (!isDue) continue;
     const obstacle = findObstacle(process, protection, builder);
     if (obstacle !== undefined) obstacles.set(process.processId, obstacle);
-    else for (const { memberId } of process.members) causes.set(memberId, causeOf(process, watch));
+    else failed.push(process);
   }
   const journaled = explainObstacles(builder, obstacles, watch.findings.journaled);
   const removal = nextRemoval(builder, [...suspects]);
   scheduleCheck(builder, watch, { ...watch.findings, journaled, protection, removal });
-  if (causes.size === 0) return;
-  rememberRemovals(builder, [...causes.keys()]);
-  removeProcess(builder, 'SILENT', causes);
+  if (failed.length === 0) return;
+  rememberRemovals(builder, failed);
+  const causes = failed.flatMap((process) =>
+    process.members.map(({ memberId }) => [memberId, causeOf(process)] as const),
+  );
+  removeProcess(builder, 'SILENT', new Map(causes));
 }
 
-function causeOf({ disturbance }: ProcessSilence, { timeoutMs }: SilenceWatch): string {
+function causeOf({ disturbance, timeoutMs }: ProcessSilence): string {
   const silence = `its process was silent for ${timeoutMs} ms`;
   return disturbance === undefined ? silence : `${silence}, and wrote nothing while its heirs did`;
 }

@@ -31,7 +31,6 @@ import { hasMissedHeartbeat, INTERVALS } from '../model/timing.ts';
 import type { MemberTransientState, TaskProtection } from '../model/transient-state.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import { isSampledAfterRecovery, writesOf } from './changelog-samples.ts';
-import { isExempt } from './false-removals.ts';
 import { isMigrating } from './migration-phase.ts';
 import type { ProcessSilence, SilenceView } from './process-silence.ts';
 import { activeTasksOf, findHeirs, statefulTasksOf } from './remove-process.ts';
@@ -135,13 +134,6 @@ const EVIDENCE_RULES: readonly Rule<ProcessSilence>[] = [
   ({ members }, { context }) =>
     context.settings.numStandbyReplicas === 0 &&
     members.some(hasTemporarilyLeft) && { text: 'it has left temporarily', isAnnounced: true },
-  // A process stays while it is exempt, which it becomes by rejoining after a removal for silence.
-  // `false-removals.ts` says when the exemption ends.
-  ({ members }, view) =>
-    members.some(({ memberId }) => isExempt(view, memberId)) && {
-      text: 'it was alive when it was last removed for its silence',
-      isAnnounced: true,
-    },
   // A process that has not been heard since a disturbance stays unless the changelogs show that it has
   // died, because some live clients reconnect many seconds later than others.
   (process, view) => {

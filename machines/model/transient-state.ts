@@ -201,8 +201,8 @@ export type SilentRemoval = {
   /** The takeover timeout that the member exceeded. */
   readonly timeoutMs: number;
   /**
-   * A process whose member rejoins is exempt from the takeover timeout for a while. This is the
-   * wall-clock time from which that exemption runs: when the member rejoined, or when its process
+   * A process whose member rejoins has twice that timeout for a while. This is the
+   * wall-clock time from which that period runs: when the member rejoined, or when its process
    * was last overdue after that. Undefined until the member rejoins.
    */
   readonly overdueAtMs: number | undefined;

@@ -88,7 +88,7 @@ export class GroupHistory {
       const member = names.identityOf(before);
       const settings = this.#settings.group(entry.groupId);
       const cause = removalCause(entry.cause, before, change);
-      const { reason, predicate } = describeRemoval(cause, before, settings);
+      const { reason, predicate } = describeRemoval(cause, before, settings, change);
       events.push(...taskEvents(names.refOf(memberId), before, undefined));
       events.push({ type: 'memberRemoved', member, reason, text: `${member.name} ${predicate}` });
       events.push(...unfinishedDrainEvents(change.before, before, member.name, predicate));

@@ -30,6 +30,7 @@ export function describeRemoval(
   cause: DecisionCause,
   member: Member,
   settings: GroupSettings,
+  { transientAfter }: GroupChange,
 ): { readonly reason: RemovalReason; readonly predicate: string } {
   switch (cause) {
     case 'session expired': {
@@ -48,8 +49,9 @@ export function describeRemoval(
       return { reason: 'disconnected', predicate };
     }
     case 'process silent': {
-      const timeout = formatDuration(settings.takeoverTimeoutMs);
-      return { reason: 'silent', predicate: `was silent for the takeover timeout (${timeout})` };
+      const removal = transientAfter?.silentRemovals?.get(member.memberId);
+      const timeout = formatDuration(removal?.timeoutMs ?? settings.takeoverTimeoutMs);
+      return { reason: 'silent', predicate: `was silent for its takeover timeout (${timeout})` };
     }
     case 'process restarted':
       return { reason: 'restarted', predicate: 'restarted without leaving the group' };

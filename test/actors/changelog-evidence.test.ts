@@ -251,16 +251,17 @@ describe('a process that has not been heard since a disturbance', () => {
       await group.expectStay('it may still have a longer heartbeat interval');
     });
 
-    it('if it has returned from such a removal', async () => {
+    it('for twice as long if it has returned from such a removal', async () => {
       const group = await startWriting();
       await group.loseZone();
       await group.expectRemovalBetween(3_400, 4_600);
       group.add('a1');
       await group.run(15_000);
       await group.loseZone();
-      await group.run(14_000);
+      await group.run(7_400);
       expect(group.removals()).to.deep.equal(REMOVED);
-      expect(findingOf(group, 'silentMember')?.text).to.contain('it was alive when');
+      await group.run(1_200);
+      expect(group.removals()).to.deep.equal([...REMOVED, ...REMOVED]);
     });
   });
 });

@@ -1,8 +1,7 @@
 import { expect } from 'chai';
 import { findingOf, freeze, type Group, start } from '../support/actors/takeover-group.ts';
+import { TASKS } from '../support/actors/threaded-group.ts';
 import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
-
-const REASON = 'it was alive when it was last removed for its silence';
 
 /** Silences the members beyond the timeout. Returns whether they were removed, and lets them return. */
 async function pause(group: Group, memberIds = ['a1'], durationMs = 4_600): Promise<boolean> {
@@ -32,13 +31,15 @@ describe('a process that returns after its removal for silence', function () {
       expect(group.removals()).to.deep.equal([['a1 silent', 'a2 silent']]);
       expect(group.refusals()).to.deep.equal([]);
       const lines = group.entries.flatMap(({ because }) => because);
-      expect(lines.filter((line) => line.includes('is exempt'))).to.have.length(2);
+      expect(lines.filter((line) => line.endsWith('takeover timeout of 8000 ms'))).to.have.length(
+        2,
+      );
       await freeze(group, 'a1', 'a2');
       await group.run(5_000);
-      expect(findingOf(group, 'silentMember')?.text).to.contain(`because ${REASON}`);
+      expect(findingOf(group, 'silentMember')?.text).to.contain('the first is removed in 3 s');
     });
 
-    it(`has its takeover again after a restart, with ${isStatic ? 'static' : 'dynamic'} members`, async () => {
+    it(`has the group's timeout again after a restart, with ${isStatic ? 'static' : 'dynamic'} members`, async () => {
       const group = await start(undefined, { isStatic });
       await pause(group);
       await group.close('a1');
@@ -49,12 +50,42 @@ describe('a process that returns after its removal for silence', function () {
     });
   }
 
-  it('does not exempt the other processes', async () => {
+  it('loses its tasks at twice the timeout if it then fails for good', async () => {
+    const group = await afterFalseRemoval();
+    await freeze(group, 'a1');
+    await group.run(7_900);
+    expect(group.removals()).to.have.length(1);
+    await group.run(600);
+    expect(group.activeTasks('b1', 'c1')).to.have.length(TASKS);
+    expect(group.entries.flatMap(({ because }) => because).join()).to.contain('silent for 8000 ms');
+    expect(JSON.stringify(group.events())).to.contain('silent for its takeover timeout (8 s)');
+  });
+
+  it('doubles its timeout with each return, up to the session timeout', async () => {
+    const group = await afterFalseRemoval();
+    for (const timeoutMs of [8_000, 16_000, 32_000]) {
+      expect(findingOf(group, 'falseRemoval')?.text).to.contain(
+        `is ${timeoutMs / 1_000} s instead of 4 s`,
+      );
+      expect(await pause(group, ['a1'], timeoutMs - 200)).to.equal(false);
+      expect(await pause(group, ['a1'], timeoutMs + 100)).to.equal(true);
+    }
+    expect(findingOf(group, 'falseRemoval')?.text).to.contain('is 45 s instead of 4 s');
+  });
+
+  it("keeps its timeout if the group's is raised to less than it has already exceeded", async () => {
+    const group = await afterFalseRemoval();
+    expect(await pause(group, ['a1'], 9_000)).to.equal(true);
+    await group.changeSettings({ takeoverTimeoutMs: 6_000 });
+    expect(await pause(group, ['a1'], 9_000)).to.equal(false);
+  });
+
+  it('does not raise the timeout of the other processes', async () => {
     const group = await afterFalseRemoval();
     expect([await pause(group, ['b1']), await pause(group)]).to.deep.equal([true, false]);
   });
 
-  it('stays exempt if its thread leaves and joins again, as it does after a refused commit', async () => {
+  it('keeps its timeout if its thread leaves and joins again, as it does after a refused commit', async () => {
     const group = await afterFalseRemoval();
     Object.assign(group.threadOf('a1').fields, { memberEpoch: -1 });
     await group.heartbeat('a1');
@@ -64,7 +95,7 @@ describe('a process that returns after its removal for silence', function () {
     expect(await pause(group)).to.equal(false);
   });
 
-  it('stays exempt until it has not been overdue for ten minutes', async () => {
+  it('keeps its timeout until it has not been overdue for ten minutes', async () => {
     const group = await afterFalseRemoval();
     const wait = async (ms: number) => {
       group.clock.wallStepMs += ms;
@@ -95,11 +126,12 @@ describe('a process that returns after its removal for silence', function () {
     expect(findingOf(group, 'falseRemoval')).to.equal(undefined);
   });
 
-  it('is removed after the disconnect timeout if it crashes', async () => {
+  it('is removed after the disconnect timeout if it crashes and that is shorter', async () => {
     const group = await afterFalseRemoval();
+    await pause(group, ['a1'], 9_000);
     await group.close('a1');
     await group.run(10_600);
-    expect(group.removals()).to.deep.equal([['a1 silent'], ['a1 disconnected']]);
+    expect(group.removals()).to.deep.equal([['a1 silent'], ['a1 silent'], ['a1 disconnected']]);
   });
 
   it('is remembered while the ids of many dead processes are forgotten', async () => {

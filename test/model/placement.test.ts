@@ -57,7 +57,7 @@ const EXCUSE_BUDGETS: Record<Family, Excuses> = {
     takeoverTimeout: 3,
   },
   departures: {},
-  zones: { memberDown: 20, removedMemberRuns: 25, takeoverTimeout: 29 },
+  zones: { memberDown: 12, removedMemberRuns: 34, standbyMadeWay: 2, takeoverTimeout: 42 },
 };
 
 /** The budgets for missing standbys, which are set in the same way. */
@@ -186,9 +186,25 @@ describe('placement model', () => {
       expect(outcomeOf('hostFailure', 0)).to.deep.equal({ takeovers: 1, exemptions: 0, excuses });
     });
 
-    it('takes over small tasks without a standby', () => {
-      const { coverage } = simulateOrThrow(generateScenario('zones', 12));
-      expect(coverage.takeoversWithoutStandby).to.equal(2);
+    it('takes over large tasks without a standby', () => {
+      const scenario = {
+        ...generateScenario('zones', 2),
+        ...takeoverAfter('freeze', 14_000),
+        standbys: 0,
+      };
+      expect(simulateOrThrow(scenario).coverage.takeoversWithoutStandby).to.equal(1);
+    });
+
+    it('counts the doubled timeout of a process that freezes again, and demands its takeover', () => {
+      const scenario = {
+        ...generateSimpleScenario('takeovers', 1),
+        ...takeoverAfter('freeze', 20_000),
+      };
+      const events = [...scenario.events, ...scenario.events];
+      expect(simulateOrThrow({ ...scenario, events }).coverage).to.include({
+        takeovers: 2,
+        doubledTimeouts: 1,
+      });
     });
 
     for (const kind of DISTURBANCES) {

@@ -43,6 +43,8 @@ export class PromiseChecker {
     takeovers: 0,
     takeoversAfterDisturbance: 0,
     takeoversWithoutStandby: 0,
+    /** The silences in which a process was allowed more time, because it had returned from a removal. */
+    doubledTimeouts: 0,
     exemptions: 0,
   };
   readonly excuses: Excuses = {};

@@ -23,8 +23,8 @@ type Members = readonly StreamThread[];
 export class TakeoverChecker {
   /** The running threads that were rightly removed, until their excuse has been counted. */
   readonly removed = new Set<StreamThread>();
-  /** The ids of all members that were removed for silence. One that has rejoined may exempt its process. */
-  readonly #removedIds = new Set<string>();
+  /** By member id, the longest takeover timeout that its removals for silence can have given its process. */
+  readonly #doubledTimeoutsMs = new Map<string, number>();
   readonly #cluster: Cluster;
   readonly #promises: PromiseChecker;
   readonly #timeoutMs: number;
@@ -63,7 +63,10 @@ export class TakeoverChecker {
       if (heardAtMs < calmSinceMs || !this.#isReplaceable(members)) continue;
       const sinceMs = previous.get(processId) ?? nowMs;
       this.#removableSinceMs.set(processId, sinceMs);
-      const dueAtMs = Math.max(arrivedAtMs(members) + this.#timeoutMs, sinceMs + EVIDENCE_MS);
+      const timeoutMs = this.#longestTimeoutOf(members);
+      if (timeoutMs > this.#timeoutMs && !previous.has(processId))
+        this.#promises.coverage.doubledTimeouts++;
+      const dueAtMs = Math.max(arrivedAtMs(members) + timeoutMs, sinceMs + EVIDENCE_MS);
       if (nowMs > dueAtMs + CHECK_INTERVAL_MS)
         throw new Error(`Promise 1: ${processId} was not removed after the takeover timeout`);
     }
@@ -75,9 +78,17 @@ export class TakeoverChecker {
       if (objection !== undefined)
         throw new Error(`Promise 1: ${processId} was removed although ${objection}`);
       this.#promises.coverage.takeovers++;
+      const doubledMs = 2 * this.#longestTimeoutOf(members);
+      for (const { memberId } of members) this.#doubledTimeoutsMs.set(memberId, doubledMs);
     }
-    for (const { memberId } of threads) this.#removedIds.add(memberId);
     for (const thread of threads) if (!thread.hasStopped) this.removed.add(thread);
+  }
+
+  /** The real timeout can be shorter, because a doubling expires, and a load of the group forgets it. */
+  #longestTimeoutOf(members: Members): number {
+    return Math.max(
+      ...members.map(({ memberId }) => this.#doubledTimeoutsMs.get(memberId) ?? this.#timeoutMs),
+    );
   }
 
   #findObjection(processId: string, members: Members): string | undefined {
@@ -135,7 +146,6 @@ export class TakeoverChecker {
   /** Whether nothing casts doubt on a process's silence, and each of its stateful tasks has an heir. */
   #isReplaceable(members: Members): boolean {
     if (members.some(({ hasLostConnection }) => hasLostConnection)) return false;
-    if (members.some(({ memberId }) => this.#removedIds.has(memberId))) return false;
     const active = activeTasksOf(members);
     const stateful = active.flatMap((entry) => statefulTasks([entry]));
     if (stateful.length === 0) return active.length === 0;

@@ -1,5 +1,9 @@
 import { sessionKey } from '../../../../actors/shard/shard-timers.ts';
-import { EXEMPTION_MS, isExempt } from '../../../../machines/membership/false-removals.ts';
+import {
+  DOUBLING_EXPIRY_MS,
+  doubledTimeoutOf,
+  takeoverTimeoutOf,
+} from '../../../../machines/membership/false-removals.ts';
 import { measureSilence } from '../../../../machines/membership/process-silence.ts';
 import { activeTasksOf, statefulTasksOf } from '../../../../machines/membership/remove-process.ts';
 import { findObstacle } from '../../../../machines/membership/takeover-obstacles.ts';
@@ -53,17 +57,18 @@ export function statelessAdvice(
     : '';
 }
 
-/** Reports the members that a false removal has exempted from the takeover timeout. */
+/** Reports the members whose takeover timeout a false removal has doubled. */
 export function falseRemoval(context: Context): Draft | undefined {
   const { group, transient, settings } = context;
+  const view = { group, transient, context };
   const members = [...(transient.silentRemovals?.keys() ?? [])]
-    .filter((memberId) => isExempt({ group, transient, context }, memberId))
+    .filter((memberId) => doubledTimeoutOf(view, memberId) !== undefined)
     .flatMap((memberId) => group.members.get(memberId) ?? []);
-  if (members.length === 0 || settings.takeoverTimeoutMs === 0) return undefined;
+  if (members.length === 0) return undefined;
   return {
     kind: 'falseRemoval',
     severity: 'warning',
-    text: `${who(members, context)} returned after a removal for silence; the takeover timeout (${duration(settings.takeoverTimeoutMs)}) applies again after ${duration(EXEMPTION_MS)} without an overdue heartbeat`,
+    text: `${who(members, context)} returned after a removal for silence; ${members.length === 1 ? 'its' : 'their longest'} takeover timeout is ${duration(takeoverTimeoutOf(view, members))} instead of ${duration(settings.takeoverTimeoutMs)}, until ${duration(DOUBLING_EXPIRY_MS)} pass without an overdue heartbeat`,
     advice:
       "Raise streams.takeover.timeout.ms to the instance's longest pause plus 2 s, which also ends this warning. Look for long garbage collections, and for a retry.backoff.ms above 1000.",
     members,
