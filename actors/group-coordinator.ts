@@ -1,6 +1,5 @@
 import type { ShardState } from '../machines/charts/shard-machine.ts';
 import type { ProgressQuery } from '../machines/drain/progress.ts';
-import type { ClosedConnection } from '../machines/membership/closed-connections.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
 import type { DrainOutcome, DrainRequest } from '../machines/model/drain.ts';
 import type { ApiError, ErrorName } from '../machines/model/errors.ts';
@@ -22,6 +21,7 @@ import type {
   RequestedPartitions,
 } from '../machines/state/commands.ts';
 import type { DecisionContext } from '../machines/state/decision.ts';
+import type { ClosedConnection } from '../machines/takeover/closed-connections.ts';
 import type { MigrationCoordinator } from './migration-coordinator.ts';
 import type { DecisionCause } from './ports.ts';
 

@@ -18,7 +18,6 @@ import { decideRebalance, type RebalanceOutcome } from '../machines/admin/rebala
 import { problemOf } from '../machines/assignment/assignment-run.ts';
 import { decideExtendSession } from '../machines/heartbeat/extend-session.ts';
 import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
-import type { ClosedConnection } from '../machines/membership/closed-connections.ts';
 import { requireGroup } from '../machines/membership/find-member.ts';
 import { decideConvertToClassic } from '../machines/migration/convert-to-classic.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
@@ -42,6 +41,7 @@ import type {
 import { heartbeatErrorResponse } from '../machines/state/commands.ts';
 import type { DecisionContext, GroupDecision } from '../machines/state/decision.ts';
 import { DecisionBuilder } from '../machines/state/decision-builder.ts';
+import type { ClosedConnection } from '../machines/takeover/closed-connections.ts';
 import { decideDeniedUpdate } from '../machines/topology/guard-update.ts';
 import { DrainRouter } from './drain-router.ts';
 import { createDecisionContext, type ShardOptions } from './environment.ts';

@@ -57,6 +57,7 @@ const MACHINE_FOLDERS = [
   'warmup',
   'handover',
   'membership',
+  'takeover',
   'drain',
   'balancing',
   'admin',

@@ -2,12 +2,12 @@
 
 import type { QualityUpdate } from '../../machines/assignment/record-quality.ts';
 import type { PersistentMap } from '../../machines/lib/persistent-map.ts';
-import type { ClosedConnection } from '../../machines/membership/closed-connections.ts';
 import type { ErrorName } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { SearchOutcome } from '../../machines/model/patterns.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
 import type { DecisionContext, GroupDecision, RunOutcome } from '../../machines/state/decision.ts';
+import type { ClosedConnection } from '../../machines/takeover/closed-connections.ts';
 import type { DecisionCause, PendingAnalysis } from '../ports.ts';
 import type { MessageCost } from '../runtime/mailbox.ts';
 import type { FiredTimer } from '../runtime/timers.ts';

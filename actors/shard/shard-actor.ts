@@ -9,12 +9,12 @@ import type {
 import { decideLoadedMarks } from '../../machines/drain/marks.ts';
 import { decideExtendSession } from '../../machines/heartbeat/extend-session.ts';
 import { mayAwaitRun } from '../../machines/heartbeat/target.ts';
-import { decideConnectionClosed } from '../../machines/membership/closed-connections.ts';
 import { copyEntry } from '../../machines/model/copy.ts';
 import { ApiError } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
 import { MemberOverBudgetError } from '../../machines/state/validate-growth.ts';
+import { decideConnectionClosed } from '../../machines/takeover/closed-connections.ts';
 import { decideSearch, decideSearchFinished } from '../../machines/topology/patterns.ts';
 import { topicsChanged } from '../../machines/topology/topics-changed.ts';
 import { createDecisionContext, type ShardEnvironment } from '../environment.ts';

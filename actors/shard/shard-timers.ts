@@ -1,8 +1,8 @@
 /** The keys of a shard's timers, and how the timers are rebuilt after a load or a rollback. */
 
 import { decideLoaded } from '../../machines/heartbeat/loaded.ts';
-import type { Reachability } from '../../machines/membership/closed-connections.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
+import type { Reachability } from '../../machines/model/reachability.ts';
 import type { DecisionContext } from '../../machines/state/decision.ts';
 import type { ShardOptions } from '../environment.ts';
 import type { Stalls } from '../runtime/stalls.ts';

@@ -3,13 +3,11 @@ import {
   decideRebalanceExpired,
   decideSessionExpired,
 } from '../../machines/heartbeat/timeouts.ts';
-import {
-  decideSuspectCheck,
-  type Reachability,
-} from '../../machines/membership/closed-connections.ts';
-import { decideSilenceCheck } from '../../machines/membership/silent-processes.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
+import type { Reachability } from '../../machines/model/reachability.ts';
 import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
+import { decideSuspectCheck } from '../../machines/takeover/closed-connections.ts';
+import { decideSilenceCheck } from '../../machines/takeover/silent-processes.ts';
 import type { DecisionCause } from '../ports.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 

@@ -5,9 +5,7 @@ import {
   awaitFullStop,
   removeReplacedCanary,
 } from '../membership/absent-members.ts';
-import { recordConnection } from '../membership/closed-connections.ts';
 import { ownsOnlyAssigned, rejectUnknownState, validateMemberEpoch } from '../membership/epoch.ts';
-import { recognizeFalseRemoval } from '../membership/false-removals.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
 import { classifyJoin } from '../membership/join.ts';
 import { ownedTasks } from '../membership/owned.ts';
@@ -45,6 +43,8 @@ import {
   updateBorrowerMark,
   updateMetadata,
 } from '../state/member-fields.ts';
+import { recordConnection } from '../takeover/closed-connections.ts';
+import { recognizeFalseRemoval } from '../takeover/false-removals.ts';
 import { guardUpdate } from '../topology/guard-update.ts';
 import { awaitPatterns, refreshPatterns } from '../topology/patterns.ts';
 import { dropInheritedTasks } from '../topology/stale-members.ts';

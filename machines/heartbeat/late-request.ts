@@ -10,7 +10,6 @@
 import { isOverdue } from '../handover/receivers.ts';
 import { ownedTasks } from '../membership/owned.ts';
 import { findSupersededMembers, releaseCrashedHolder } from '../membership/predecessor.ts';
-import { recordDisturbance } from '../membership/silence-watch.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import { LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
@@ -20,6 +19,7 @@ import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../s
 import type { HeartbeatDecision } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { extendSession } from '../state/session-timer.ts';
+import { recordDisturbance } from '../takeover/silence-watch.ts';
 import { isReportLost } from './lost-report.ts';
 
 /** Processes with copies of one state directory may join at once. Any further ones are not asked. */

@@ -8,12 +8,11 @@ import type { Group } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import { isClosedByClient } from '../model/presence.ts';
 import { isFirstThread, isSameInstance } from '../model/stream-thread.ts';
-import { INTERVALS } from '../model/timing.ts';
+import { disconnectTimeoutOf, INTERVALS } from '../model/timing.ts';
 import type { Client, HeartbeatRequest } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import { abandonTransaction } from './abandoned-transaction.ts';
-import { disconnectTimeoutOf } from './closed-connections.ts';
 import { removeMember } from './remove-member.ts';
 import { leaveTemporarily } from './static-member.ts';
 

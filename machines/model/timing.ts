@@ -85,6 +85,14 @@ export function hasMissedHeartbeat(
   return silenceMs > (1 + INTERVALS.grace) * heartbeatIntervalMs;
 }
 
+/** Returns the time that a process gets to reconnect after it has closed its connections. */
+export function disconnectTimeoutOf({
+  disconnectTimeoutMs,
+  heartbeatIntervalMs,
+}: GroupSettings): number {
+  return Math.max(disconnectTimeoutMs, INTERVALS.reconnection * heartbeatIntervalMs);
+}
+
 /** Returns the longest silence after which a member's connection still counts as having worked. */
 export function liveSilenceMaxMs({
   heartbeatIntervalMs,

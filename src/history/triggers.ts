@@ -2,11 +2,11 @@
 
 import type { DecisionCause, GroupChange, UnwordedEntry } from '../../actors/ports.ts';
 import type { RemovalReason, Trigger } from '../../machines/explain/events.ts';
-import { disconnectTimeoutOf } from '../../machines/membership/closed-connections.ts';
 import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
 import type { Member } from '../../machines/model/member.ts';
 import { joinText } from '../../machines/model/member-steps.ts';
 import type { GroupSettings } from '../../machines/model/settings.ts';
+import { disconnectTimeoutOf } from '../../machines/model/timing.ts';
 import { sessionTimeoutOf } from '../../machines/state/session-timer.ts';
 import { formatDuration } from './entry-text.ts';
 import { withNames } from './member-names.ts';

@@ -1,13 +1,9 @@
-import {
-  decideConnectionClosed,
-  decideSuspectCheck,
-  type Reachability,
-} from '../../machines/membership/closed-connections.ts';
 import { emptyGroupEntry, newTransientState } from '../../machines/model/empty.ts';
 import { ApiError } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { PatternSearch } from '../../machines/model/patterns.ts';
 import { resolveBehaviour } from '../../machines/model/profile.ts';
+import type { Reachability } from '../../machines/model/reachability.ts';
 import type { TopicsView } from '../../machines/model/topics.ts';
 import { apply } from '../../machines/state/apply.ts';
 import {
@@ -24,6 +20,10 @@ import type {
   RunOutcome,
 } from '../../machines/state/decision.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
+import {
+  decideConnectionClosed,
+  decideSuspectCheck,
+} from '../../machines/takeover/closed-connections.ts';
 import { decideSearchFinished } from '../../machines/topology/patterns.ts';
 import { patternsOf } from '../../machines/topology/resolve-topology.ts';
 import { runAssignor } from '../support/assignors/run-assignor.ts';

@@ -1,8 +1,8 @@
 /** The admin routes that only `headgate demo --keep` adds. */
 
 import { type Chart, charts } from '../../../machines/charts/index.ts';
-import { disconnectTimeoutOf } from '../../../machines/membership/closed-connections.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
+import { disconnectTimeoutOf } from '../../../machines/model/timing.ts';
 import type { AdminDependencies } from '../../admin/dependencies.ts';
 import { STRING } from '../../admin/json-schema.ts';
 import { json, type Route } from '../../admin/route.ts';

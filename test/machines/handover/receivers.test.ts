@@ -3,7 +3,7 @@ import { decideRebalance } from '../../../machines/admin/rebalance.ts';
 import {
   decideConnectionClosed,
   decideSuspectCheck,
-} from '../../../machines/membership/closed-connections.ts';
+} from '../../../machines/takeover/closed-connections.ts';
 import { DrainFixture } from '../../support/machines/drain-fixture.ts';
 import { GroupFixture } from '../../support/machines/group-fixture.ts';
 import { COORDINATOR_SETTINGS } from '../../support/machines/in-memory-coordinator.ts';

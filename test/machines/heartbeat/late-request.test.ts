@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { decideRebalance } from '../../../machines/admin/rebalance.ts';
-import { decideConnectionClosed } from '../../../machines/membership/closed-connections.ts';
 import { type Profile, resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
+import { decideConnectionClosed } from '../../../machines/takeover/closed-connections.ts';
 import { activeOf, GroupFixture, statusesOf } from '../../support/machines/group-fixture.ts';
 import { readTasks } from '../../support/machines/task-notation.ts';
 

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { decideDrain } from '../../../machines/drain/drain.ts';
-import { tasksWithoutStandby } from '../../../machines/membership/standby-lag.ts';
 import { NOT_STARTED } from '../../../machines/model/lag.ts';
 import { DecisionBuilder } from '../../../machines/state/decision-builder.ts';
+import { tasksWithoutStandby } from '../../../machines/takeover/standby-lag.ts';
 import { latestRefinement } from '../../../machines/warmup/cached-refinement.ts';
 import { drainProgress } from '../../support/machines/drain-progress.ts';
 import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';

@@ -5,16 +5,11 @@ import { decideDrain, decideUndrain } from '../../../machines/drain/drain.ts';
 import { decideLoadedMarks } from '../../../machines/drain/marks.ts';
 import { decideSessionExpired } from '../../../machines/heartbeat/timeouts.ts';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
-import {
-  decideConnectionClosed,
-  decideSuspectCheck,
-  type Reachability,
-} from '../../../machines/membership/closed-connections.ts';
-import { decideSilenceCheck } from '../../../machines/membership/silent-processes.ts';
 import { NOT_MEASURED } from '../../../machines/model/changelog-sizes.ts';
 import type { DrainProgress, DrainState } from '../../../machines/model/drain.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import { NOT_STARTED } from '../../../machines/model/lag.ts';
+import type { Reachability } from '../../../machines/model/reachability.ts';
 import {
   forEachTask,
   hasTask,
@@ -25,6 +20,11 @@ import { ROLES, type TaskOffset } from '../../../machines/model/tasks.ts';
 import type { Client, HeartbeatRequest } from '../../../machines/state/commands.ts';
 import type { GroupDecision } from '../../../machines/state/decision.ts';
 import { drainingProcesses } from '../../../machines/state/draining.ts';
+import {
+  decideConnectionClosed,
+  decideSuspectCheck,
+} from '../../../machines/takeover/closed-connections.ts';
+import { decideSilenceCheck } from '../../../machines/takeover/silent-processes.ts';
 import { Chance } from '../../differential/chance.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
 import { drainProgress } from '../../support/machines/drain-progress.ts';

@@ -204,7 +204,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     rule: 'the need for caught-up standbys in a takeover',
     edit: [
-      'membership/silent-processes',
+      'takeover/silent-processes',
       '(process, protection, builder)',
       '(process, NO_FINDINGS.protection, builder)',
     ],
@@ -213,7 +213,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     rule: 'the exemption of a silent process that still writes',
-    edit: ['membership/takeover-obstacles', '!writesOf(members, view).haveStopped', 'false'],
+    edit: ['takeover/takeover-obstacles', '!writesOf(members, view).haveStopped', 'false'],
     start: ['takeovers', 1],
     overrides: {
       ...takeoverAfter('load', 0),

@@ -1,4 +1,4 @@
-import { disconnectTimeoutOf } from '../../../machines/membership/closed-connections.ts';
+import { disconnectTimeoutOf } from '../../../machines/model/timing.ts';
 import type { CurrentAssignmentRecord } from '../../../machines/state/records.ts';
 import type { ExceptionId } from '../exceptions.ts';
 import { MEMBER_HEARTBEAT_MS, REBALANCE_TIMEOUT_MS } from './parameters.ts';

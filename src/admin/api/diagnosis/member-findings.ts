@@ -1,7 +1,6 @@
 /** Diagnoses which members a group is waiting for, and why. */
 
 import { predecessorKey, rebalanceKey, sessionKey } from '../../../../actors/shard/shard-timers.ts';
-import { statefulTasksOf } from '../../../../machines/membership/remove-process.ts';
 import type { Hold } from '../../../../machines/model/handover.ts';
 import { byCodeUnits } from '../../../../machines/model/ids.ts';
 import type { Member } from '../../../../machines/model/member.ts';
@@ -10,6 +9,7 @@ import { isStandbyOptional } from '../../../../machines/model/takeover.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
 import { flooredIntervalMs } from '../../../../machines/model/timing.ts';
+import { statefulTasksOf } from '../../../../machines/takeover/remove-process.ts';
 import { deferralRemainingMs } from '../../../../machines/warmup/defer-replicas.ts';
 import { generatedIdsIn, withNames } from '../../../history/member-names.ts';
 import { formatCount } from '../../../lib/format.ts';

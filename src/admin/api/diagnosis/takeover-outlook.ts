@@ -1,14 +1,14 @@
 import { sessionKey } from '../../../../actors/shard/shard-timers.ts';
+import { membersOfProcess } from '../../../../machines/state/process-members.ts';
 import {
   DOUBLING_EXPIRY_MS,
   doubledTimeoutOf,
   takeoverTimeoutOf,
-} from '../../../../machines/membership/false-removals.ts';
-import { measureSilence } from '../../../../machines/membership/process-silence.ts';
-import { activeTasksOf, statefulTasksOf } from '../../../../machines/membership/remove-process.ts';
-import { findObstacle } from '../../../../machines/membership/takeover-obstacles.ts';
-import { UNEXAMINED } from '../../../../machines/membership/task-protection.ts';
-import { membersOfProcess } from '../../../../machines/state/process-members.ts';
+} from '../../../../machines/takeover/false-removals.ts';
+import { measureSilence } from '../../../../machines/takeover/process-silence.ts';
+import { activeTasksOf, statefulTasksOf } from '../../../../machines/takeover/remove-process.ts';
+import { findObstacle } from '../../../../machines/takeover/takeover-obstacles.ts';
+import { UNEXAMINED } from '../../../../machines/takeover/task-protection.ts';
 import { type Context, type Draft, duration, who } from './finding.ts';
 
 export type TakeoverOutlook = {

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import { FakeChangelogs } from '../support/actors/fake-changelogs.ts';
-import { fakeReachability } from '../support/actors/fake-reachability.ts';
-import { findingOf, freeze, start } from '../support/actors/takeover-group.ts';
-import { type Options, StallingClock, TASKS } from '../support/actors/threaded-group.ts';
+import { FakeChangelogs } from '../../support/actors/fake-changelogs.ts';
+import { fakeReachability } from '../../support/actors/fake-reachability.ts';
+import { findingOf, freeze, start } from '../../support/actors/takeover-group.ts';
+import { type Options, StallingClock, TASKS } from '../../support/actors/threaded-group.ts';
 
 const REMOVED = [['a1 silent']];
 const HEIRS_IDLE =

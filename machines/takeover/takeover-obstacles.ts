@@ -21,6 +21,8 @@
  * it has stopped working. It then stays "because task 0_3 has no caught-up standby".
  */
 
+import { isMigrating } from '../membership/migration-phase.ts';
+import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import type { Member } from '../model/member.ts';
 import { isJavaClient } from '../model/presence.ts';
 import { STREAM_THREAD } from '../model/stream-thread.ts';
@@ -31,10 +33,8 @@ import { hasMissedHeartbeat, INTERVALS } from '../model/timing.ts';
 import type { MemberTransientState, TaskProtection } from '../model/transient-state.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import { isSampledAfterRecovery, writesOf } from './changelog-samples.ts';
-import { isMigrating } from './migration-phase.ts';
 import type { ProcessSilence, SilenceView } from './process-silence.ts';
 import { activeTasksOf, findHeirs, statefulTasksOf } from './remove-process.ts';
-import { hasTemporarilyLeft } from './static-member.ts';
 
 export type Obstacle = {
   /** A clause that follows "because". */

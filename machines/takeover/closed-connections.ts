@@ -8,11 +8,14 @@
  * has at most one suspect.
  */
 
+import { isFrozen } from '../membership/migration-phase.ts';
+import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import type { GroupEntry } from '../model/group.ts';
 import { NOTE } from '../model/line-facts.ts';
 import { isClosedByClient } from '../model/presence.ts';
-import type { GroupSettings } from '../model/settings.ts';
+import type { Reachability } from '../model/reachability.ts';
 import {
+  disconnectTimeoutOf,
   hasMissedHeartbeat,
   INTERVALS,
   liveSilenceMaxMs,
@@ -24,9 +27,7 @@ import type { Client } from '../state/commands.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { membersOfProcess } from '../state/process-members.ts';
-import { isFrozen } from './migration-phase.ts';
 import { findHeirs, removeProcess } from './remove-process.ts';
-import { hasTemporarilyLeft } from './static-member.ts';
 import { findTaskObstacle, type Obstacle } from './takeover-obstacles.ts';
 import { examineTasks, UNEXAMINED } from './task-protection.ts';
 
@@ -36,18 +37,6 @@ export type ClosedConnection = {
   readonly connectionId: number;
   /** False if Headgate closed the connection, or if it is unknown who did. */
   readonly isClosedByClient: boolean;
-};
-
-/** What the shard knows about the members' ability to reach it. */
-export type Reachability = {
-  /** Returns the time since a member's session was last extended. */
-  readonly silenceMs: (memberId: string) => number;
-  /** The time since an upstream problem could last have kept a client from reconnecting. */
-  readonly msSinceAnyBrokerDown: number;
-  /** How long this instance has reached some broker without interruption. It counts as 0 if it is absent. */
-  readonly clusterReachedForMs?: number;
-  /** Returns anything else that may have silenced a live member lately, as a clause that follows "since". */
-  readonly findDisturbance?: (periodMs: number) => string | undefined;
 };
 
 const NO_RESPONSE = { kind: 'response', value: undefined } as const;
@@ -153,13 +142,6 @@ export function decideSuspectCheck(
     watch(builder, { ...loss, suspect: { ...suspect, deadlineMs, obstacle: obstacle.text } });
   }
   return builder.build(NO_RESPONSE);
-}
-
-export function disconnectTimeoutOf({
-  disconnectTimeoutMs,
-  heartbeatIntervalMs,
-}: GroupSettings): number {
-  return Math.max(disconnectTimeoutMs, INTERVALS.reconnection * heartbeatIntervalMs);
 }
 
 /** Stores the loss, and schedules the next check if it has a suspect. */

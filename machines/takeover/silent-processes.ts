@@ -20,16 +20,16 @@
  * showed that it had stopped working (`changelog-samples.ts`).
  */
 
+import { isMigrating } from '../membership/migration-phase.ts';
 import type { Group, GroupEntry } from '../model/group.ts';
 import { NOTE } from '../model/line-facts.ts';
+import type { Reachability } from '../model/reachability.ts';
 import { DISTURBING_DELAY_MS, flooredIntervalMs, INTERVALS } from '../model/timing.ts';
 import type { DueRemoval, SilenceFindings, SilenceWatch } from '../model/transient-state.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { updateSamples } from './changelog-samples.ts';
-import type { Reachability } from './closed-connections.ts';
 import { keepDoubledTimeouts, rememberRemovals } from './false-removals.ts';
-import { isMigrating } from './migration-phase.ts';
 import { measureSilence, msUntilOverdue, type ProcessSilence } from './process-silence.ts';
 import { findHeirs, removeProcess } from './remove-process.ts';
 import {

@@ -1,3 +1,4 @@
+import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import type { TaskEndLookup } from '../model/changelog-sizes.ts';
 import { isLagAcceptable, lagBetween, NOT_STARTED, offsetsByTask } from '../model/lag.ts';
 import { forEachTask, hasTask, selectTasks, taskKey, unionTasks } from '../model/task-list.ts';
@@ -8,7 +9,6 @@ import { subtopologiesWithOtherChangelogs } from '../topology/stale-members.ts';
 import { positionOf } from '../warmup/emptied-changelogs.ts';
 import { sumRestoringLags } from '../warmup/reports.ts';
 import { changelogQuery, isRemeasurementDue, taskEndLookup } from '../warmup/task-sizes.ts';
-import { hasTemporarilyLeft } from './static-member.ts';
 
 /**
  * Returns those of the tasks that have no caught-up replica on a member that

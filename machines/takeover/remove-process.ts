@@ -4,6 +4,7 @@
  */
 
 import { startRun } from '../assignment/assignment-run.ts';
+import { removeMember } from '../membership/remove-member.ts';
 import type { Group } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import { forEachTask, taskKey, unionTasks } from '../model/task-list.ts';
@@ -13,7 +14,6 @@ import type { ConfiguredTopology } from '../model/topology.ts';
 import type { DueRemoval } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
-import { removeMember } from './remove-member.ts';
 
 /** Returns the processes with a replica of one of the members' active tasks. */
 export function findHeirs({ holders }: Group, members: readonly Member[]): ReadonlySet<string> {

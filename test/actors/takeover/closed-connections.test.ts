@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import type { ChangelogsPort } from '../../actors/ports.ts';
-import { NOT_MEASURED } from '../../machines/model/changelog-sizes.ts';
-import { resolveBehaviour } from '../../machines/model/profile.ts';
-import { taskKeys } from '../../machines/model/task-list.ts';
-import { fakeReachability } from '../support/actors/fake-reachability.ts';
+import type { ChangelogsPort } from '../../../actors/ports.ts';
+import { NOT_MEASURED } from '../../../machines/model/changelog-sizes.ts';
+import { resolveBehaviour } from '../../../machines/model/profile.ts';
+import { taskKeys } from '../../../machines/model/task-list.ts';
+import { fakeReachability } from '../../support/actors/fake-reachability.ts';
 import {
   type Options,
   SETTINGS,
@@ -12,10 +12,10 @@ import {
   startGroup,
   TASKS,
   uuidOf,
-} from '../support/actors/threaded-group.ts';
-import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
-import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
-import { STATEFUL, STATELESS } from '../support/machines/topology-samples.ts';
+} from '../../support/actors/threaded-group.ts';
+import { idleHeartbeat } from '../../support/machines/idle-heartbeat.ts';
+import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';
+import { STATEFUL, STATELESS } from '../../support/machines/topology-samples.ts';
 
 describe('a process that closes its connections', () => {
   it('is removed after 10 s in one decision, and its tasks run on standbys a second later', async () => {

@@ -1,14 +1,14 @@
 import { expect } from 'chai';
-import { decideDrain } from '../../machines/drain/drain.ts';
-import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
-import type { GroupSettings } from '../../machines/model/settings.ts';
-import { taskKeys } from '../../machines/model/task-list.ts';
-import { ROLES, type Role } from '../../machines/model/tasks.ts';
-import { standbyWaits } from '../../src/admin/api/diagnosis/standbys.ts';
-import { tasksView } from '../../src/admin/api/views/tasks.ts';
-import { PendingTasks } from '../../src/admin/pending-tasks.ts';
-import { overviewOf } from '../admin/api/api-fixture.ts';
-import { RecordedGroup } from '../history/recorded-group.ts';
+import { decideDrain } from '../../../machines/drain/drain.ts';
+import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
+import type { GroupSettings } from '../../../machines/model/settings.ts';
+import { taskKeys } from '../../../machines/model/task-list.ts';
+import { ROLES, type Role } from '../../../machines/model/tasks.ts';
+import { standbyWaits } from '../../../src/admin/api/diagnosis/standbys.ts';
+import { tasksView } from '../../../src/admin/api/views/tasks.ts';
+import { PendingTasks } from '../../../src/admin/pending-tasks.ts';
+import { overviewOf } from '../../admin/api/api-fixture.ts';
+import { RecordedGroup } from '../../history/recorded-group.ts';
 
 const TASKS = 6;
 const CAUGHT_UP = { lag: 0 };

@@ -1,15 +1,15 @@
 import { expect } from 'chai';
-import { taskKeys } from '../../machines/model/task-list.ts';
-import { FakeChangelogs } from '../support/actors/fake-changelogs.ts';
-import { findingOf, freeze, type Group, start } from '../support/actors/takeover-group.ts';
+import { taskKeys } from '../../../machines/model/task-list.ts';
+import { FakeChangelogs } from '../../support/actors/fake-changelogs.ts';
+import { findingOf, freeze, type Group, start } from '../../support/actors/takeover-group.ts';
 import {
   type Options,
   StallingClock,
   startGroup,
   TASKS,
-} from '../support/actors/threaded-group.ts';
-import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
-import { STATEFUL, STATELESS } from '../support/machines/topology-samples.ts';
+} from '../../support/actors/threaded-group.ts';
+import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';
+import { STATEFUL, STATELESS } from '../../support/machines/topology-samples.ts';
 
 async function startWithoutStandbys(options: Options = {}, memberIds?: string[]) {
   const clock = new StallingClock();

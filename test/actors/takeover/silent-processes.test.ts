@@ -1,20 +1,20 @@
 import { expect } from 'chai';
-import type { ChangelogsPort } from '../../actors/ports.ts';
-import { Stalls } from '../../actors/runtime/stalls.ts';
-import { NOT_MEASURED } from '../../machines/model/changelog-sizes.ts';
-import { taskKeys } from '../../machines/model/task-list.ts';
-import { fakeReachability } from '../support/actors/fake-reachability.ts';
+import type { ChangelogsPort } from '../../../actors/ports.ts';
+import { Stalls } from '../../../actors/runtime/stalls.ts';
+import { NOT_MEASURED } from '../../../machines/model/changelog-sizes.ts';
+import { taskKeys } from '../../../machines/model/task-list.ts';
+import { fakeReachability } from '../../support/actors/fake-reachability.ts';
 import {
   findingOf,
   freeze,
   type Group,
   start,
   TAKEOVER,
-} from '../support/actors/takeover-group.ts';
-import { SETTINGS, StallingClock, startGroup, TASKS } from '../support/actors/threaded-group.ts';
-import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
-import { SimulatedMember } from '../support/machines/simulated-member.ts';
-import { STATEFUL, STATELESS } from '../support/machines/topology-samples.ts';
+} from '../../support/actors/takeover-group.ts';
+import { SETTINGS, StallingClock, startGroup, TASKS } from '../../support/actors/threaded-group.ts';
+import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';
+import { SimulatedMember } from '../../support/machines/simulated-member.ts';
+import { STATEFUL, STATELESS } from '../../support/machines/topology-samples.ts';
 
 const FIVE = ['a1', 'b1', 'c1', 'd1', 'e1'];
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { findingOf, freeze, type Group, start } from '../support/actors/takeover-group.ts';
-import { TASKS } from '../support/actors/threaded-group.ts';
-import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
+import { findingOf, freeze, type Group, start } from '../../support/actors/takeover-group.ts';
+import { TASKS } from '../../support/actors/threaded-group.ts';
+import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';
 
 /** Silences the members beyond the timeout. Returns whether they were removed, and lets them return. */
 async function pause(group: Group, memberIds = ['a1'], durationMs = 4_600): Promise<boolean> {
