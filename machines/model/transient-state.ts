@@ -167,11 +167,8 @@ export type ChangelogEvidence = {
 
 /** What the latest check for silent processes found out about those whose heartbeats are overdue. */
 export type SilenceFindings = {
-  /**
-   * For each process id, the `Obstacle.condition` of every obstacle that has already been journaled.
-   * An obstacle without a condition is listed as undefined.
-   */
-  readonly journaled: ReadonlyMap<string, readonly (string | undefined)[]>;
+  /** For each process id, the ids of the obstacles that have already been journaled. */
+  readonly journaled: ReadonlyMap<string, readonly string[]>;
   /** Wall-clock time since which most processes have been overdue. Undefined while fewer are overdue. */
   readonly majoritySinceMs: number | undefined;
   /** Undefined if changelogs cannot be measured, as in standalone mode. */

@@ -67,7 +67,7 @@ export function updateSamples(
     );
   // Measure the tasks of all overdue processes, although the samples concern only the unheard ones.
   // Each measurement replaces the group's previous measurement, so it must also serve
-  // `examineTasks`, which checks whether the standbys of any suspect are caught up.
+  // `examineTasks`, which checks whether the standbys of any overdue process are caught up.
   const [overdueTasks, heirTasks] = [tasksOf(overdueIds), tasksOf(heirIds)];
   const isRecent = (sample: ChangelogSample | undefined, ageMs: number): boolean =>
     isWithin(ageMs, sample?.atMs, context.nowMs);

@@ -28,7 +28,7 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import { findHeirs, removeProcess } from './remove-process.ts';
-import { findTaskObstacle, type Obstacle } from './takeover-obstacles.ts';
+import { findTaskObstacle, type Reason } from './takeover-obstacles.ts';
 import { examineTasks, UNEXAMINED } from './task-protection.ts';
 
 /** The end of a connection on which a member has sent heartbeats. */
@@ -126,7 +126,7 @@ export function decideSuspectCheck(
     { ...suspect, memberIds },
     reachability,
   );
-  const obstacle: Obstacle | undefined =
+  const obstacle: Reason | undefined =
     text === undefined ? findTaskObstacle({ members, protection }, builder) : { text };
   if (obstacle === undefined) {
     watch(builder, { ...loss, suspect: undefined });

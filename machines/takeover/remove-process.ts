@@ -1,5 +1,5 @@
 /**
- * Removes a process that seems to have died, so that its standbys take over before its session ends.
+ * Removes a process that seems to have died, so that other processes take over before its session ends.
  * `closed-connections.ts` and `silent-processes.ts` supply the evidence.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Removes a process that has been silent for the takeover timeout, so that its standbys take over long
+ * Removes a process that has been silent for the takeover timeout, so that its tasks move long
  * before its session ends. A failed host closes no connection, so silence is the only evidence. But a
  * live process can be silent too, and its removal is an outage. When in doubt, Headgate waits for the
  * session timeout.
@@ -10,11 +10,11 @@
  *   stall of Headgate. Every periodic *check* of the group looks for a disturbance.
  * - An *obstacle* is a reason why a process stays beyond the timeout. `takeover-obstacles.ts` lists the
  *   obstacles.
- * - A *suspect* is an overdue process whose silence has no other explanation than a failure.
+ * - An overdue process is *presumed dead* if its silence has no other explanation than a failure.
  * - The *heirs* of a process are the processes that have a replica of one of its active tasks.
  *
  * For example, the timeout is 4 s and the interval 1 s, and process A is last heard at 0 s. At 2 s it is
- * overdue and a suspect, so its changelogs are measured and its heirs are asked for their offsets. At
+ * overdue and presumed dead, so its changelogs are measured and its heirs are asked for their offsets. At
  * 4 s the heirs have shown that they are caught up, and all members of A are removed in one epoch. If a
  * broker had been unreachable at 1 s, A might be reconnecting. It would then stay until the changelogs
  * showed that it had stopped working (`changelog-samples.ts`).
@@ -39,7 +39,7 @@ import {
   STALL,
   scheduleCheck,
 } from './silence-watch.ts';
-import { findObstacle, isSuspect, type Obstacle } from './takeover-obstacles.ts';
+import { findObstacle, isPresumedDead, type Obstacle } from './takeover-obstacles.ts';
 import { examineTasks } from './task-protection.ts';
 
 const NO_RESPONSE = { kind: 'response', value: undefined } as const;
@@ -116,17 +116,17 @@ function judgeOverdue(
   overdue: readonly ProcessSilence[],
 ): void {
   const overdueIds = new Set(overdue.map(({ processId }) => processId));
-  const suspects = new Set(overdue.filter((process) => isSuspect(process, builder)));
+  const presumedDead = new Set(overdue.filter((process) => isPresumedDead(process, builder)));
   // The tasks are examined before the deadline too, so that their changelogs are measured by then.
   const protection = examineTasks(
     builder,
-    [...suspects].flatMap(({ members }) => members),
+    [...presumedDead].flatMap(({ members }) => members),
     (processId) => !overdueIds.has(processId) && !isOnlyExtended(builder, processId),
   );
   const obstacles = new Map<string, Obstacle>();
   const failed: ProcessSilence[] = [];
   for (const process of overdue) {
-    const isDue = suspects.has(process)
+    const isDue = presumedDead.has(process)
       ? process.remainingMs <= 0
       : isLate(builder, watch, process);
     if (!isDue) continue;
@@ -135,7 +135,7 @@ function judgeOverdue(
     else failed.push(process);
   }
   const journaled = explainObstacles(builder, obstacles, watch.findings.journaled);
-  const removal = nextRemoval(builder, [...suspects]);
+  const removal = nextRemoval(builder, [...presumedDead]);
   scheduleCheck(builder, watch, { ...watch.findings, journaled, protection, removal });
   if (failed.length === 0) return;
   rememberRemovals(builder, failed);
@@ -210,41 +210,41 @@ function isLate(
 }
 
 /**
- * Returns the earliest upcoming deadline of a suspect, and the heirs of all suspects. If all
+ * Returns the earliest upcoming deadline of the processes, and the heirs of all of them. If all
  * deadlines have passed, the latest is returned, because a late offset report from an heir may
  * still allow that removal.
  */
 function nextRemoval(
   { group, context }: DecisionBuilder,
-  suspects: readonly ProcessSilence[],
+  presumedDead: readonly ProcessSilence[],
 ): DueRemoval | undefined {
-  if (suspects.length === 0) return undefined;
-  const upcoming = suspects.filter(({ remainingMs }) => remainingMs > 0);
+  if (presumedDead.length === 0) return undefined;
+  const upcoming = presumedDead.filter(({ remainingMs }) => remainingMs > 0);
   const remainingMs =
     upcoming.length > 0
       ? Math.min(...upcoming.map((process) => process.remainingMs))
-      : Math.max(...suspects.map((process) => process.remainingMs));
-  const members = suspects.flatMap((process) => process.members);
+      : Math.max(...presumedDead.map((process) => process.remainingMs));
+  const members = presumedDead.flatMap((process) => process.members);
   return { deadlineMs: context.nowMs + remainingMs, heirProcessIds: findHeirs(group, members) };
 }
 
 /**
- * Journals why each process stays. While a process is silent, it gets one line for each distinct
- * `Obstacle.condition`, and at most one for all obstacles without a condition. Processes with the
- * same obstacle share a line. Returns the new value of `SilenceFindings.journaled`.
+ * Journals why each process stays. While a process is silent, it gets one line for each rule that keeps
+ * it. Processes with the same reason share a line. Returns the new value of `SilenceFindings.journaled`.
  */
 function explainObstacles(
   builder: DecisionBuilder,
   obstacles: ReadonlyMap<string, Obstacle>,
   previous: SilenceFindings['journaled'],
 ): SilenceFindings['journaled'] {
-  const journaled = new Map<string, readonly (string | undefined)[]>();
+  const journaled = new Map<string, readonly string[]>();
   const lines = new Map<string, Obstacle & { readonly processIds: string[] }>();
   for (const [processId, obstacle] of obstacles) {
-    const conditions = previous.get(processId) ?? [];
-    const isNew = !conditions.includes(obstacle.condition);
-    journaled.set(processId, isNew ? [...conditions, obstacle.condition] : conditions);
-    if (!isNew || obstacle.isAnnounced) continue;
+    const ids = previous.get(processId) ?? [];
+    const isNew = !ids.includes(obstacle.id);
+    journaled.set(processId, isNew ? [...ids, obstacle.id] : ids);
+    // A temporary leave already has its own line.
+    if (!isNew || obstacle.id === 'temporarilyLeft') continue;
     const line = lines.get(obstacle.text) ?? { ...obstacle, processIds: [] };
     lines.set(obstacle.text, line);
     line.processIds.push(processId);

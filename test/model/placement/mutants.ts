@@ -213,7 +213,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     rule: 'the exemption of a silent process that still writes',
-    edit: ['takeover/takeover-obstacles', '!writesOf(members, view).haveStopped', 'false'],
+    edit: ['takeover/takeover-obstacles', '!writesOf(process.members, view).haveStopped', 'false'],
     start: ['takeovers', 1],
     overrides: {
       ...takeoverAfter('load', 0),
