@@ -74,7 +74,10 @@ export function measureSilence(
   // A process that has not been heard since the checks began gets as much time to reconnect as it
   // had been silent before they began. After the group is loaded, the checks begin with its first
   // heartbeat. If that takes 10 s, all processes were cut off for 10 s, and get another 10 s.
-  const cutOffMs = knowsInterval ? 0 : Math.min(...silencesMs) - (nowMs - startedAtMs);
+  const cutOffMs = Math.min(...silencesMs) - (nowMs - startedAtMs);
+  const reconnectedAtMs = knowsInterval
+    ? recoveryEndMs
+    : Math.max(recoveryEndMs, startedAtMs + cutOffMs);
   // A process with a longer timeout than its group also gets that much longer to reconnect.
   const extraMs = timeoutMs - settings.takeoverTimeoutMs;
   return {
@@ -90,7 +93,7 @@ export function measureSilence(
       remainingMs > 0 &&
       states.some(({ extendedAtMs = nowMs }) => nowMs - extendedAtMs >= timeoutMs),
     knowsInterval,
-    recoveryEndMs: Math.max(recoveryEndMs, startedAtMs + cutOffMs) + extraMs,
+    recoveryEndMs: reconnectedAtMs + extraMs,
     disturbance: isHeard ? undefined : period?.disturbance,
   };
 }
