@@ -32,6 +32,7 @@ const KINDS: readonly GroupKind[] = (
     { mode: 'gateway', name: 'eos', isStatic: false, options: EOS },
     { mode: 'direct', name: 'alos', isStatic: false, options: AT_LEAST_ONCE },
     { mode: 'direct', name: 'eos', isStatic: true, options: EOS },
+    { mode: 'gateway', name: 'large', isStatic: false, lacksStandbys: true, options: EOS },
     { mode: 'gateway', isStatic: false, ...STATELESS },
     { mode: 'direct', isStatic: true, ...STATELESS },
   ] as const
@@ -76,6 +77,7 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
       await group.enableTakeovers();
       await group.run(jvm);
       await group.caughtUp();
+      if (group.kind.name === 'large') await group.growState();
       await group.processes();
     });
   });
@@ -293,7 +295,7 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
     await expectTakeovers(Date.now());
     await inEach(groups, async (group) => {
       await group.processes();
-      if (group.kind.name === 'eos') await group.app.expectExactOutput();
+      if (['eos', 'large'].includes(group.kind.name)) await group.app.expectExactOutput();
     });
   });
 });

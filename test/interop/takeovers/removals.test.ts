@@ -19,8 +19,10 @@ import { waitFor } from '../../support/wait-for.ts';
 import { type Mode, Site } from './site.ts';
 import {
   inEach,
+  NO_STANDBY_CONFIGS,
   prepareTakeovers,
   TAKEOVER_CONFIGS,
+  TAKEOVER_TIMEOUT_MS,
   WatchedGroup,
   withoutRemoval,
 } from './watched-group.ts';
@@ -175,7 +177,7 @@ extendedSuite('takeovers from real applications', function () {
   });
 
   /** Both takeover configs are stored. Process `a` runs the library of a release, if one is given. */
-  function testSmallState(name: string, library?: Release): void {
+  function testWithoutStandbys(name: string, library?: Release): void {
     before(async function () {
       if (library !== undefined) skipWithoutRelease(this, library);
       jvm = site.startJvm('bob', library && (await releasedLibraryJar(library)));
@@ -187,7 +189,7 @@ extendedSuite('takeovers from real applications', function () {
         await group.enableTakeovers();
         await group.run(jvm);
         await group.caughtUp();
-        await group.processes();
+        await (name === 'large' ? group.growState() : group.processes());
       });
     });
 
@@ -219,10 +221,10 @@ extendedSuite('takeovers from real applications', function () {
     });
   }
 
-  describe('with small state and no standby', () => testSmallState('small'));
+  describe('with large state and no standby', () => testWithoutStandbys('large'));
 
   describe(`with small state and the library of ${TAKEOVER_RELEASE}`, () =>
-    testSmallState('released', TAKEOVER_RELEASE));
+    testWithoutStandbys('released', TAKEOVER_RELEASE));
 
   describe('of other groups', () => {
     beforeEach(() => {
@@ -312,6 +314,42 @@ extendedSuite('takeovers from real applications', function () {
         if (group.id.includes('eos')) await group.app.expectExactOutput();
       });
     });
+
+    for (const freezesMs of [[9_000], [4_400, 4_400, 4_400]]) {
+      it(`remove a process once in freezes of ${freezesMs.join(', ')} ms, and at twice the timeout when it fails`, async () => {
+        groups = everyKind(`doubled-${freezesMs.length}`, ['b']);
+        const recovered = () =>
+          inEach(groups, async (group) => {
+            await group.caughtUp();
+            await group.processes();
+          });
+        await inEach(groups, async (group) => {
+          await group.configure({ ...TAKEOVER_CONFIGS, ...NO_STANDBY_CONFIGS });
+          await group.run(jvm, group.kind.mode === 'gateway' ? { onError: 'thread' } : {});
+        });
+        await recovered();
+        for (const freezeMs of freezesMs) {
+          jvm.client.signal('SIGSTOP');
+          await sleep(freezeMs);
+          jvm.client.signal('SIGCONT');
+          await recovered();
+        }
+        for (const group of groups)
+          expect(await group.journal(0, /process was silent/), group.id).to.have.length(1);
+        const expectTakeovers = await prepareTakeovers(groups, 2 * TAKEOVER_TIMEOUT_MS);
+        jvm.client.signal('SIGSTOP');
+        const frozenAtMs = Date.now();
+        const pausesMs = await inEach(groups, (group) =>
+          group.processes().then(() => Date.now() - frozenAtMs),
+        );
+        console.log(`      committed again after ${pausesMs.join(', ')} ms`);
+        await expectTakeovers(frozenAtMs);
+        await inEach(groups, async (group) => {
+          group.expectOnlyDeathsOfRemovedThreads();
+          if (group.id.includes('eos')) await group.app.expectExactOutput();
+        });
+      });
+    }
 
     it('let a changed topology wait for the instances that stopped without leaving', async () => {
       groups = everyKind('changed', []);

@@ -99,6 +99,23 @@ export class WatchedGroup {
     return this.app.feed(2 * this.names.length);
   }
 
+  /** Gives each task more keys than the acceptable lag. */
+  async growState(): Promise<void> {
+    const { input, cluster } = this.app;
+    const count = 1.2 * ACCEPTABLE_LAG * this.names.length;
+    await cluster.client.call('produce', {
+      topic: input,
+      count,
+      keys: count,
+      keyPrefix: 'state',
+      now: true,
+    });
+    await this.processes();
+    const topic = `${this.id}-counts-changelog`;
+    const ends = (await cluster.client.call('endOffsets', { topic })) as number[];
+    expect(Math.min(...ends), `the changelog of ${this.id}`).to.be.above(ACCEPTABLE_LAG);
+  }
+
   /** Starts process `a`, always with the same state directory. */
   startVictim(jvm: Cluster, options: Options = {}): Promise<void> {
     this.#victim = new DirectApplication(this.id, jvm, this.#site, this.#options);
@@ -183,7 +200,11 @@ export class WatchedGroup {
   }
 
   /** Expects that only `a` is removed, for its silence and in about the timeout. Returns the delay. */
-  async expectTakeover(before: GroupStateResponse, frozenAtMs: number): Promise<number> {
+  async expectTakeover(
+    before: GroupStateResponse,
+    frozenAtMs: number,
+    timeoutMs: number,
+  ): Promise<number> {
     const poll = async () => {
       const lines = await this.journal(frozenAtMs, /was removed/);
       return lines.length > 0 && lines;
@@ -191,12 +212,12 @@ export class WatchedGroup {
     const lines = await waitFor(`a removal from ${this.id}`, poll, WAIT);
     const memberId = this.memberOfVictim(before)?.memberId;
     expect(lines.map(({ text }) => text.split(';')[0])).to.deep.equal([
-      `${memberId} was removed because its process was silent for ${TAKEOVER_TIMEOUT_MS} ms`,
+      `${memberId} was removed because its process was silent for ${timeoutMs} ms`,
     ]);
     const delayMs = (lines[0]?.atMs ?? 0) - frozenAtMs;
     expect(delayMs, `the removal from ${this.id}`).to.be.within(
-      TAKEOVER_TIMEOUT_MS - 2 * HEARTBEAT_INTERVAL_MS,
-      TAKEOVER_TIMEOUT_MS + REMOVAL_DELAY_MAX_MS,
+      timeoutMs - 2 * HEARTBEAT_INTERVAL_MS,
+      timeoutMs + REMOVAL_DELAY_MAX_MS,
     );
     return delayMs;
   }
@@ -255,10 +276,11 @@ export function inEach<T>(
 /** Waits for caught-up standbys. The result expects the takeovers after `a` was frozen at a time. */
 export async function prepareTakeovers(
   groups: readonly WatchedGroup[],
+  timeoutMs = TAKEOVER_TIMEOUT_MS,
 ): Promise<(frozenAtMs: number) => Promise<void>> {
   const checks = await inEach(groups, async (group) => {
     const before = await group.caughtUp();
-    return (frozenAtMs: number) => group.expectTakeover(before, frozenAtMs);
+    return (frozenAtMs: number) => group.expectTakeover(before, frozenAtMs, timeoutMs);
   });
   return async (frozenAtMs) => {
     const delaysMs = await Promise.all(checks.map((check) => check(frozenAtMs)));
