@@ -9,7 +9,7 @@ export type GroupSettings = {
   readonly disconnectTimeoutMs: number;
   /** How long a process may be silent before others take over. 0 if off, or if it lacks required standbys. */
   readonly takeoverTimeoutMs: number;
-  /** Set if a takeover needs no standby for a task that is stateless or small. */
+  /** Set if a takeover needs no standby. */
   readonly isStandbyOptional?: true;
   readonly heartbeatIntervalMs: number;
   readonly numStandbyReplicas: number;

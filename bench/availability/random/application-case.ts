@@ -171,7 +171,7 @@ export type ApplicationCase = {
   readonly hasShortHeartbeats?: boolean;
   /** The group has the takeover timeout that the manual recommends. */
   readonly hasTakeoverTimeout?: boolean;
-  /** The takeover timeout also applies to stateless and small tasks without a standby. */
+  /** The takeover timeout also applies to tasks without a standby. */
   readonly isStandbyOptional?: boolean;
   /** The group must settle after each round. */
   readonly rounds: readonly (readonly Operation[])[];

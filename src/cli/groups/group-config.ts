@@ -99,14 +99,23 @@ function takeoverWarnings(configs: readonly ConfigEntry[], changes: ConfigChange
   const settingOf = (key: string) => configs.find(({ name }) => name === key)?.value;
   const hasTimeout = Number(settingOf(TAKEOVER_TIMEOUT)) > 0;
   const isStandbyOptional = isFalse(settingOf(STANDBY_REQUIRED));
+  const lacksStandbys = Number(settingOf(NUM_STANDBY_REPLICAS)) === 0;
+  const isChanged = [TAKEOVER_TIMEOUT, STANDBY_REQUIRED, NUM_STANDBY_REPLICAS].some((name) =>
+    changes.has(name),
+  );
   return [
     hasTimeout &&
       !isStandbyOptional &&
-      Number(settingOf(NUM_STANDBY_REPLICAS)) === 0 &&
+      lacksStandbys &&
       `${TAKEOVER_TIMEOUT} has no effect yet, because the group has no standbys. Set ${NUM_STANDBY_REPLICAS} to 1 or more. If the application has little or no state, set ${STANDBY_REQUIRED}=false instead.`,
-    isStandbyOptional &&
-      changes.has(STANDBY_REQUIRED) &&
-      `A store without a changelog looks stateless, so a takeover loses its contents, even if the instance returns. If the application has such a store, unset ${STANDBY_REQUIRED} and ${TAKEOVER_TIMEOUT}.`,
+    isChanged &&
+      isStandbyOptional &&
+      lacksStandbys &&
+      `The group has no standbys, so the other instances restore all state of a removed instance, and need room for it. Under exactly-once, even the false removal of a live instance costs that restoration. If the state is large, set ${NUM_STANDBY_REPLICAS} to 1.`,
+    isChanged &&
+      hasTimeout &&
+      (isStandbyOptional || !lacksStandbys) &&
+      `A live instance that pauses for ${TAKEOVER_TIMEOUT} is removed too, and can then overwrite newer output under at-least-once. A store without a changelog is lost whenever its task moves.`,
     isStandbyOptional &&
       !hasTimeout &&
       `${STANDBY_REQUIRED}=false has no effect yet, because the group has no takeover timeout. Set ${TAKEOVER_TIMEOUT} to 4000 or more.`,

@@ -35,7 +35,7 @@ export const protocolSettings = {
       parse: (text) => (checkTakeoverTimeout(text) === undefined ? Number(text) : undefined),
       allowed: String(checkTakeoverTimeout('')),
     },
-    'How long a Java process may be silent before caught-up standbys take over its tasks. The kafka profile ignores it.',
+    'How long a Java process may be silent before other processes take over its tasks. They need caught-up standbys, unless the group does not require them. The kafka profile ignores it.',
   ),
   'join.with.stale.topology': flag(
     { kip: false, kafka: true },

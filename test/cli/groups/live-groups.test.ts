@@ -226,11 +226,32 @@ describe('headgate groups against a coordinator', () => {
     await config('--set=streams.takeover.timeout.ms=4000');
     expect(io.errors).to.contain('set streams.takeover.standby.required=false instead');
     await config('--set=streams.takeover.standby.required=FALSE');
-    expect(io.errors).to.contain('A store without a changelog looks stateless');
+    expect(io.errors)
+      .to.contain('the false removal of a live instance costs that restoration')
+      .and.contain('can then overwrite newer output')
+      .and.contain('A store without a changelog is lost whenever its task moves');
     expect(io.errors).to.not.contain('has no takeover timeout');
     expect(io.output).to.match(/streams.heartbeat.interval.ms +1000 /);
     await config('--unset=streams.takeover.timeout.ms');
     expect(io.errors).to.contain('has no effect yet, because the group has no takeover timeout');
+  });
+
+  it('config gives only the two general warnings for the recommended takeover configs', async () => {
+    const configs = [
+      'num.standby.replicas=1',
+      'takeover.timeout.ms=4000',
+      'takeover.standby.required=false',
+    ];
+    await io.run(
+      'groups',
+      'config',
+      'recommended',
+      ...configs.map((config) => `--set=streams.${config}`),
+      ...bootstrap(),
+    );
+    expect(io.errors)
+      .to.contain('can then overwrite newer output')
+      .and.not.match(/no standbys|no effect/);
   });
 
   it('config accepts a heartbeat interval of 1 s, and refuses a shorter one with the allowed range', async () => {

@@ -53,7 +53,7 @@ export function statelessAdvice(
     activeTasksOf(members).length > 0 &&
     statefulTasksOf(members, transient.configured).length === 0;
   return wouldHelp
-    ? ' In the default profile, stateless tasks move sooner with streams.takeover.timeout.ms=4000 and streams.takeover.standby.required=false. Set neither if a store has no changelog.'
+    ? ' In the default profile, stateless tasks move sooner with streams.takeover.timeout.ms=4000 and streams.takeover.standby.required=false. A store without a changelog looks stateless too, and is lost whenever its task moves.'
     : '';
 }
 
