@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { OpenTransaction } from '../../machines/model/changelog-sizes.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { GatewayFixture } from '../support/gateway/gateway-fixture.ts';
-import { waitFor } from '../support/wait-for.ts';
+import { SHORT_PAUSE, waitFor } from '../support/wait-for.ts';
 
 const HOLDER = 7n;
 const STRANGER = 9n;
@@ -73,12 +73,16 @@ describe('the open transactions of a measured changelog', () => {
     changelogs.measure('g', { partitions, timeoutMs: 2_000, ttlMs: 30_000 });
     await waitFor('the offsets', () => broker().requests('ListOffsets').length >= requests + 3);
     meanwhile();
-    await waitFor('the result', async () => {
-      const isPending = () => changelogs.sizesOf('g').areTransactionsPending === true;
-      if (isPending()) whilePending();
-      await fixture.clock.advance(isPending() ? 200 : 10);
-      return changelogs.sizesOf('g') !== before && !isPending();
-    });
+    await waitFor(
+      'the result',
+      async () => {
+        const isPending = () => changelogs.sizesOf('g').areTransactionsPending === true;
+        if (isPending()) whilePending();
+        await fixture.clock.advance(isPending() ? 200 : 10);
+        return changelogs.sizesOf('g') !== before && !isPending();
+      },
+      SHORT_PAUSE,
+    );
     return changelogs.sizesOf('g').openTransactions ?? [];
   }
 
@@ -181,10 +185,14 @@ describe('the open transactions of a measured changelog', () => {
     const partitions = [{ topic: 'log', partition: 0 }];
     for (const groupId of groupIds)
       changelogs.measure(groupId, { partitions, timeoutMs: 2_000, ttlMs: 30_000, isBatched: true });
-    await waitFor('the results', async () => {
-      await fixture.clock.advance(5);
-      return groupIds.every((id) => changelogs.sizesOf(id).endOffsets?.has('log'));
-    });
+    await waitFor(
+      'the results',
+      async () => {
+        await fixture.clock.advance(5);
+        return groupIds.every((id) => changelogs.sizesOf(id).endOffsets?.has('log'));
+      },
+      SHORT_PAUSE,
+    );
     expect(broker().requests('ListOffsets')).to.have.length(3);
   });
 

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { NOT_MEASURED } from '../../machines/model/changelog-sizes.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { GatewayFixture } from '../support/gateway/gateway-fixture.ts';
-import { waitFor } from '../support/wait-for.ts';
+import { SHORT_PAUSE, waitFor } from '../support/wait-for.ts';
 
 type Listed = { readonly offset: bigint; readonly errorCode?: number };
 
@@ -74,10 +74,14 @@ describe('UpstreamChangelogs', () => {
     const query = { partitions: [{ topic: 'log', partition: 0 }], timeoutMs: 9_000, ttlMs: 9_000 };
     fixture.running.gateway.changelogs.measure('g', query);
     // The result waits for the search for the transaction's owner, which needs the clock.
-    await waitFor('the sizes', async () => {
-      await fixture.clock.advance(20);
-      return latest().byTopic.get('log');
-    });
+    await waitFor(
+      'the sizes',
+      async () => {
+        await fixture.clock.advance(20);
+        return latest().byTopic.get('log');
+      },
+      SHORT_PAUSE,
+    );
     const { endOffsets, highWatermarks } = latest();
     expect([endOffsets, highWatermarks].map((ends) => ends?.get('log')?.get(0))).to.deep.equal([
       5n,

@@ -64,6 +64,9 @@ export async function waitFor<T>(
   throw new Error(`Timed out after ${timeoutMs} ms waiting for ${description}${suffix}`);
 }
 
+/** For a poll that advances a fake clock itself. The pause only lets sockets deliver their data. */
+export const SHORT_PAUSE: WaitOptions = { pause: () => sleep(1) };
+
 /** Advances a fake clock between polls, for code that alternates between sockets and timers. */
 export function advancing(
   clock: { advance(ms: number): Promise<unknown> },

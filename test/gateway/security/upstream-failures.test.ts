@@ -6,7 +6,7 @@ import { SASL_GATEWAY_SETTINGS } from '../../support/fake-kafka/fake-security.ts
 import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { FakeConnection, incoming } from '../../support/server/incoming.ts';
-import { waitFor } from '../../support/wait-for.ts';
+import { SHORT_PAUSE, waitFor } from '../../support/wait-for.ts';
 
 describe('a secured gateway whose broker fails', () => {
   let clock: ManualClock;
@@ -37,10 +37,14 @@ describe('a secured gateway whose broker fails', () => {
     expect(running.gateway.msSinceAllBrokersDown()).to.equal(Number.POSITIVE_INFINITY);
     await cluster.stop();
     await waitFor('the client to be closed', async () => connection.closeReasons[0]);
-    await waitFor('the outage to be noticed', async () => {
-      await clock.advance(10_000);
-      return running.gateway.msSinceAllBrokersDown() === 0 || undefined;
-    });
+    await waitFor(
+      'the outage to be noticed',
+      async () => {
+        await clock.advance(10_000);
+        return running.gateway.msSinceAllBrokersDown() === 0 || undefined;
+      },
+      SHORT_PAUSE,
+    );
   });
 
   it('sends no probe in a session that the broker has ended', async () => {
