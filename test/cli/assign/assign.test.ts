@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { type AssignorSuccess, formatResults } from '../../../src/cli/assign/results.ts';
 import { ProblemOnDisk, SAMPLE_PROBLEM } from '../../support/assignors/problem-on-disk.ts';
 import { FakeIo } from '../../support/fake-io.ts';
 import { projectRoot } from '../../support/oracle.ts';
@@ -349,14 +350,13 @@ describe('headgate assign', () => {
     ]);
   });
 
-  it('prints a table of 150,000 moves', async () => {
-    saveProblem({
-      cell: 'large',
-      topology: [{ id: '0', tasks: 150_000 }],
-      members: [{ id: 'a', process: 'pa' }],
-    });
-    expect(await assign('--limit', '150000')).to.equal(0);
-    expect(lines()).to.have.length.above(150_000);
+  it('formats a table of 150,000 moves', async () => {
+    // The result for the sample problem supplies one move and the metrics.
+    expect(await assign('--json')).to.equal(0);
+    const [result]: [AssignorSuccess] = JSON.parse(io.output).answers;
+    const moves = new Array(150_000).fill({ ...result.moves[0], reason: null });
+    const text = formatResults(SAMPLE_PROBLEM, [{ ...result, moves }], moves.length);
+    expect(text.match(/^0_1 +active +a +c\b/gm)?.length).to.equal(150_000);
   });
 
   it('uses singular nouns for a count of one', async () => {
