@@ -22,6 +22,9 @@ export const RECORDED_PROBES: readonly RecordedProbe[] = [
   ...since('5cdea609', HELM_POD_PROBES),
 ];
 
+/** The probes that run benchmarks. CI runs them with the benchmarks' tests, outside its core. */
+export const BENCHMARK_PROBES: readonly string[] = ['bench-assign', 'benchmarks'];
+
 function since(first: Release, probes: Record<string, Probe>): RecordedProbe[] {
   return Object.entries(probes).map(([name, probe]) => ({
     name,

@@ -2,7 +2,7 @@ import { libraryJar } from '../support/direct/java-library.ts';
 import { extendedSuite } from '../support/extended.ts';
 import { requireKafka, requireTools } from '../support/prerequisites.ts';
 import { ALL_RELEASES } from '../support/released-build.ts';
-import { RECORDED_PROBES } from './recorded-probes.ts';
+import { BENCHMARK_PROBES, RECORDED_PROBES } from './recorded-probes.ts';
 import { testProbe } from './snapshot.ts';
 import { probeBackup, storedDataProbes } from './stored-data.ts';
 
@@ -24,7 +24,7 @@ describe('compatibility with the releases', () => {
         });
         testProbe(probe, snapshots);
       });
-    } else {
+    } else if (!BENCHMARK_PROBES.includes(name)) {
       testProbe(probe, snapshots);
     }
   }
