@@ -1,8 +1,9 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { matchesGlob } from 'node:path';
 import { PARTS } from './parts.ts';
 
 export const TABLE = 'test/mocha/jobs.tsv';
+export const EXTENDED_TIMES = 'test/mocha/extended-times.tsv';
 const ROW = /^(\S+)\t(yes|long|no)\t(\d+)\t(\d+)\t(.+)$/;
 const SUITES = ['unit', 'slow', 'model', 'recorded', 'install', 'e2e', 'browser', 'interop'];
 
@@ -27,12 +28,14 @@ function parseRow(line: string) {
   return { part, name, timers, hasShortTimers, ...times, suite: 'unit', files: [] as string[] };
 }
 
+const parseRows = (text: string): Row[] => text.trimEnd().split('\n').slice(1).map(parseRow);
+
 /** Gives each test file to `npm test`, or to the row with the longest pattern that matches it. */
 export function parseTable(
   text: string = readFileSync(TABLE, 'utf8'),
   paths: readonly string[] = readdirSync('dist/test', { recursive: true, encoding: 'utf8' }),
 ): Row[] {
-  const rows = text.trimEnd().split('\n').slice(1).map(parseRow);
+  const rows = parseRows(text);
   const longestFirst = [...rows].sort((a, b) => b.name.length - a.name.length);
   for (const path of paths.filter((name) => /\.(test|check)\.js$/.test(name)).sort()) {
     const file = `dist/test/${path}`;
@@ -48,6 +51,24 @@ export function parseTable(
   const unused = rows.find(({ name, files }) => files.length === 0 && !name.startsWith('npm '));
   if (unused) throw new Error(`No test file belongs to ${unused.name} in ${TABLE}.`);
   return rows;
+}
+
+/**
+ * Returns a row for each job of an extended run, in which each file with real timers is a job.
+ * The times come from `text`, and are 0 for a job that it does not list.
+ */
+export function extendedRows(
+  rows: readonly Row[],
+  text: string = existsSync(EXTENDED_TIMES) ? readFileSync(EXTENDED_TIMES, 'utf8') : '',
+): Row[] {
+  const recorded = parseRows(text);
+  return rows.flatMap((row) => {
+    const isSplit = row.timers !== 'no' && row.files.length > 1;
+    return (isSplit ? row.files.map(nameOf) : [row.name]).map((name) => {
+      const { elapsedSeconds = 0, cpuSeconds = 0 } = recorded.find((r) => r.name === name) ?? {};
+      return { ...row, name, elapsedSeconds, cpuSeconds };
+    });
+  });
 }
 
 export function formatTable(rows: readonly Row[], measured: readonly Times[]): string {

@@ -6,7 +6,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { IS_EXTENDED } from '../support/extended.ts';
-import { configOf, formatTable, nameOf, parseTable, type Row, TABLE } from './job-table.ts';
+import {
+  configOf,
+  EXTENDED_TIMES,
+  extendedRows,
+  formatTable,
+  nameOf,
+  parseTable,
+  type Row,
+  TABLE,
+} from './job-table.ts';
 import { affectedAreas, PARTS, STEPS } from './parts.ts';
 import { type Job, killJobs, runJob } from './run-job.ts';
 import { schedule } from './schedule.ts';
@@ -82,7 +91,10 @@ for (const command of commands) await run(command, 0);
 await schedule(others, run);
 
 const passed = results.filter((result) => tallyOf(result).failed === 0);
-if (options.measure) writeFileSync(TABLE, formatTable(rows, passed));
+if (options.measure) {
+  if (IS_EXTENDED) writeFileSync(EXTENDED_TIMES, formatTable(extendedRows(rows), passed));
+  else writeFileSync(TABLE, formatTable(rows, passed));
+}
 const parts = new Set([...wholeParts, ...results.map(({ part }) => part)]);
 const { lines, total } = summarize([...parts], results);
 console.log(`The jobs finished after ${Math.round(process.uptime())} s.\n\n${lines.join('\n')}`);

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect } from 'chai';
 import { parse } from 'yaml';
-import { formatTable, nameOf, parseTable, type Row, TABLE } from './job-table.ts';
+import { extendedRows, formatTable, nameOf, parseTable, type Row, TABLE } from './job-table.ts';
 import { AREAS, affectedAreas, PARTS } from './parts.ts';
 
 describe('the selection of tests in CI', () => {
@@ -28,6 +28,16 @@ describe('the selection of tests in CI', () => {
     expect(formatTable(rows, [result])).to.equal(
       text.replace(/.*npm run check/, 'check\tno\t8\t3\tnpm run check'),
     );
+  });
+
+  it('collects the times of several extended runs, with a row for each file with real timers', () => {
+    const measure = (earlier: string, name: string) =>
+      formatTable(extendedRows(rows, earlier), [{ name, elapsedSeconds: 7.2, cpuSeconds: 3 }]);
+    const lines = measure(measure('', 'e2e/limits'), 'model/*').trimEnd().split('\n').slice(1);
+    expect(lines.filter((line) => !line.includes('\t0\t0\t'))).to.deep.equal([
+      'models\tno\t8\t3\tmodel/*',
+      'server\tyes\t8\t3\te2e/limits',
+    ]);
   });
 
   it('gives a file to the longest pattern that matches it', () => {
@@ -67,6 +77,7 @@ describe('the selection of tests in CI', () => {
     ['src/ha/deleted.ts', ['models', 'cluster', 'server']],
     ['src/java/pom.xml', ['java']],
     ['src/cli/main.ts', ['server', 'install']],
+    ['src/cli/bench.ts', ['assignors', 'server', 'install']],
     ['docs/getting-started.md', ['install']],
     ['test/e2e/limits.test.ts', ['server']],
     ['test/model/placement/mutants.ts', ['models']],
@@ -81,7 +92,6 @@ describe('the selection of tests in CI', () => {
   for (const [args, message] of [
     [['--since', 'no-such-revision'], 'Unknown revision "no-such-revision"'],
     [['--since'], 'Unknown revision ""'],
-    [['--extended', '--measure'], 'The table has no times for --extended'],
     [['--sinse', 'HEAD'], 'Unknown option "--sinse"'],
   ] as const) {
     it(`fails at once for ${args.join(' ')}`, () => {
