@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { decodeRecord, encodeRecord } from '../../src/wire/records/group-record.ts';
 
-/** Release 489bb8ff wrote these bytes. No recorded store has a drain record, because it would expire. */
+/** Release 489bb8ff wrote these bytes. No recorded store has a running drain, because it would expire. */
 const RECORDED = {
   key: Buffer.from('759600016700016d', 'hex'),
   value: Buffer.from(

@@ -2,9 +2,10 @@ import { expect } from 'chai';
 import { extended } from '../support/extended.ts';
 import {
   ALL_RELEASES,
+  isSince,
+  OPTIONAL_STANDBY_RELEASE,
   releasedBuild,
   skipWithoutRelease,
-  TAKEOVER_RELEASE,
 } from '../support/released-build.ts';
 import { Build, type Server } from './build.ts';
 import { configure, topology, withDeployment } from './scenario.ts';
@@ -28,8 +29,9 @@ describe('a group with optional standbys', function () {
   this.timeout(300_000);
 
   for (const release of ALL_RELEASES) {
+    const isKnown = isSince(release, OPTIONAL_STANDBY_RELEASE);
     const register = () =>
-      it(`is loaded by ${release}, which ignores the config and keeps it`, async function () {
+      it(`is loaded by ${release}, which ${isKnown ? 'applies' : 'ignores'} the config and keeps it`, async function () {
         skipWithoutRelease(this, release);
         const released = new Build(await releasedBuild(release));
         let memberEpoch = 0;
@@ -64,9 +66,9 @@ describe('a group with optional standbys', function () {
             return intervalMs(server);
           });
           const after = await CURRENT.serve(settings, intervalMs);
-          expect([before, during, after]).to.deep.equal([1_000, 5_000, 1_000]);
+          expect([before, during, after]).to.deep.equal([1_000, isKnown ? 1_000 : 5_000, 1_000]);
         });
       });
-    extended(register, release !== TAKEOVER_RELEASE);
+    extended(register, release !== ALL_RELEASES.at(-1));
   }
 });

@@ -14,6 +14,10 @@ type Heartbeat = RequestInput<'StreamsGroupHeartbeat'>;
 
 export const RESOURCE_TYPE = { topic: 2, broker: 4, group: 32 };
 export const GROUPS = ['orders', 'fallback', 'not-ready', 'expired'];
+export const STATELESS_TOPOLOGY = {
+  epoch: 1,
+  subtopologies: [{ subtopologyId: '0', sourceTopics: ['input'] }],
+};
 
 /** Provides a temporary directory and server settings; a gateway also gets a fake cluster. */
 export async function withDeployment<T>(
@@ -190,6 +194,25 @@ export function createMember({ client }: Server, identity: Heartbeat) {
       ...(activeTasks && { activeTasks, standbyTasks, warmupTasks }),
     };
   };
+}
+
+/** Sends the heartbeats until the group is stable, and as many members have active tasks. */
+export async function waitForShares(
+  { client }: Server,
+  groupId: string,
+  heartbeats: readonly (() => Promise<void>)[],
+): Promise<void> {
+  await waitFor(
+    `a stable group in which ${heartbeats.length} members have active tasks`,
+    async () => {
+      for (const heartbeat of heartbeats) await heartbeat();
+      const [group] = (await client.call('StreamsGroupDescribe', 0, { groupIds: [groupId] }))
+        .groups;
+      const owners = group?.members.filter(({ assignment }) => assignment.activeTasks.length > 0);
+      return group?.groupState === 'Stable' && owners?.length === heartbeats.length;
+    },
+    SERVER_WAIT,
+  );
 }
 
 export async function configure(

@@ -8,7 +8,12 @@ import { toWire } from '../../src/description/wire-format.ts';
 import { decodeRecordBatches, encodeRecordBatches } from '../../src/wire/record-batch.ts';
 import type { FakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { ScriptedGroup } from '../support/migration/scripted-group.ts';
-import { isSince, type Release, TAKEOVER_RELEASE } from '../support/released-build.ts';
+import {
+  isSince,
+  OPTIONAL_STANDBY_RELEASE,
+  type Release,
+  TAKEOVER_RELEASE,
+} from '../support/released-build.ts';
 import { plainLogin } from '../support/security/plain-login.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { counting } from '../topology-view/samples.ts';
@@ -17,7 +22,8 @@ import { createStatefulTopics } from './running-drain.ts';
 import { type Mode, runScenario, withDeployment } from './scenario.ts';
 import { readMetrics, readRoutes, readStoredData } from './server-probes.ts';
 import { collect, FIRST_RELEASE, fixture, type Probe, readSnapshot, shapeOf } from './snapshot.ts';
-import { readTakeover, storeTakeover } from './stored-takeover.ts';
+import { readUnfinishedDrain, storeUnfinishedDrain } from './stored-drain.ts';
+import { readTakeover, storeTakeover, WITH_STANDBY, WITHOUT_STANDBY } from './stored-takeover.ts';
 
 /** LevelDB's diagnostic log is excluded because it can contain local paths. */
 const EXCLUDED_FILES = ['LOG', 'LOG.old', 'LOCK'];
@@ -149,7 +155,7 @@ export function withGateway<T>(
   });
 }
 
-/** Adds topology descriptions, a takeover and a group in migration to the scenario. */
+/** Adds topology descriptions, takeovers, an unfinished drain and a migration to the scenario. */
 async function storeAllData(server: Server, mode: Mode, release: Release): Promise<void> {
   // An assignor failure would write a local path to the journal.
   await runScenario(server, mode, { failAssignor: false });
@@ -162,7 +168,11 @@ async function storeAllData(server: Server, mode: Mode, release: Release): Promi
     const response = await server.client.call('StreamsGroupTopologyDescriptionUpdate', 0, request);
     expect(response.errorCode, response.errorMessage ?? groupId).to.equal(0);
   }
-  if (isSince(release, TAKEOVER_RELEASE)) await storeTakeover(server);
+  if (isSince(release, TAKEOVER_RELEASE)) await storeTakeover(server, WITH_STANDBY);
+  if (isSince(release, OPTIONAL_STANDBY_RELEASE)) {
+    await storeTakeover(server, WITHOUT_STANDBY);
+    await storeUnfinishedDrain(server);
+  }
   if (mode === 'standalone') return;
   const group = new ScriptedGroup(
     { port: server.port, adminPort: Number(server.admin.split(':')[1]) },
@@ -185,7 +195,13 @@ async function readAllData(server: Server, mode: Mode, release: Release) {
     topologies: await collect(['orders', 'fallback'], (group) =>
       server.get(`/groups/${group}/topology?format=json`),
     ),
-    ...(isSince(release, TAKEOVER_RELEASE) && { takeover: await readTakeover(server) }),
+    ...(isSince(release, TAKEOVER_RELEASE) && {
+      takeover: await readTakeover(server, WITH_STANDBY),
+    }),
+    ...(isSince(release, OPTIONAL_STANDBY_RELEASE) && {
+      optionalStandbys: await readTakeover(server, WITHOUT_STANDBY),
+      unfinishedDrain: await readUnfinishedDrain(server),
+    }),
   };
   if (mode === 'standalone') return data;
   // `pending` is not stored, and depends on when the group's topics are first fetched.
