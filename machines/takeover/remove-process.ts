@@ -14,6 +14,7 @@ import type { ConfiguredTopology } from '../model/topology.ts';
 import type { DueRemoval } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
+import { forgetInterruptions } from '../warmup/interruptions.ts';
 
 /** Returns the processes with a replica of one of the members' active tasks. */
 export function findHeirs({ holders }: Group, members: readonly Member[]): ReadonlySet<string> {
@@ -61,6 +62,7 @@ export function removeProcess(
   causes: ReadonlyMap<string, string>,
 ): void {
   const { settings, behaviour } = builder.context;
+  forgetInterruptions(builder, activeTasksOf([...causes.keys()].map((id) => builder.member(id))));
   for (const memberId of causes.keys()) removeMember(builder, memberId, { type });
   bumpGroupEpoch(
     builder,

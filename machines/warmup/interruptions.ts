@@ -4,7 +4,8 @@
  */
 
 import type { Interruption, TaskMove } from '../model/refinement.ts';
-import { hasTask, taskKey } from '../model/task-list.ts';
+import { forEachTask, hasTask, taskKey } from '../model/task-list.ts';
+import type { TaskList } from '../model/tasks.ts';
 import { isWithin } from '../model/timing.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 
@@ -35,6 +36,18 @@ export function countInterruptions(
     interruptions.set(task, { count: (interruptions.get(task)?.count ?? 0) + added, atMs: nowMs });
   }
   return interruptions;
+}
+
+/**
+ * Forgets the interruptions of the tasks of a process that has died. Each return of that process with its
+ * disk interrupts a restoration, so its fourth crash would otherwise cost the whole restoration.
+ */
+export function forgetInterruptions(builder: DecisionBuilder, tasks: TaskList): void {
+  const { intermediate } = builder.transient;
+  if (intermediate === undefined || intermediate.interruptions.size === 0) return;
+  const interruptions = new Map(intermediate.interruptions);
+  forEachTask(tasks, (id, partition) => interruptions.delete(taskKey(id, partition)));
+  builder.updateTransient({ intermediate: { ...intermediate, interruptions } });
 }
 
 function taskAndHolder({ subtopologyId, partition, holder }: TaskMove): string {

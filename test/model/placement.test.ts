@@ -195,6 +195,33 @@ describe('placement model', () => {
       expect(simulateOrThrow(scenario).coverage.takeoversWithoutStandby).to.equal(1);
     });
 
+    it('returns the tasks to their disk after every crash of a loop', () => {
+      const tasks = Array.from({ length: 12 }, (_, task) => task);
+      const cluster = new Cluster({
+        ...generateSimpleScenario('zones', 1),
+        assignor: 'sticky',
+        hasSlowRuns: false,
+        takeoverTimeoutMs: 4_000,
+        standbys: 0,
+        threads: 2,
+        changelogs: tasks.map(() => ({ records: 1_000_000, recordsPerSecond: 20 })),
+      });
+      const run = (durationMs: number): void => {
+        for (const endMs = cluster.nowMs + durationMs; cluster.nowMs < endMs; ) cluster.tick();
+      };
+      const isPaused = (task: number) =>
+        cluster.ownerOf(task)?.tasks.get(task)?.runningSinceMs === undefined;
+      let [victim = expect.fail()] = Array.from({ length: 4 }, () => cluster.start());
+      run(450_000);
+      for (let crash = 1; crash <= 5; crash++) {
+        cluster.stop(victim, 'kill');
+        run(8_000);
+        victim = cluster.start(victim);
+        run(6_000);
+        expect(tasks.filter(isPaused), `after crash ${crash}`).to.deep.equal([]);
+      }
+    });
+
     it('counts the doubled timeout of a process that freezes again, and demands its takeover', () => {
       const scenario = {
         ...generateSimpleScenario('takeovers', 1),
