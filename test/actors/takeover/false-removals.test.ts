@@ -80,6 +80,16 @@ describe('a process that returns after its removal for silence', function () {
     expect(await pause(group, ['a1'], 9_000)).to.equal(false);
   });
 
+  it('does not hide the earlier removal of another process from the diagnosis', async () => {
+    const group = await start(['a1', 'b1', 'c1', 'd1', 'e1']);
+    await pause(group);
+    await freeze(group, 'a1');
+    await group.run(500);
+    await freeze(group, 'b1');
+    await group.run(3_500);
+    expect(findingOf(group, 'silentMember')?.remainingMs).to.equal(500);
+  });
+
   it('does not raise the timeout of the other processes', async () => {
     const group = await afterFalseRemoval();
     expect([await pause(group, ['b1']), await pause(group)]).to.deep.equal([true, false]);

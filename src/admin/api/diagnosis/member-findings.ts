@@ -9,6 +9,7 @@ import { isStandbyOptional } from '../../../../machines/model/takeover.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
 import { flooredIntervalMs } from '../../../../machines/model/timing.ts';
+import { takeoverTimeoutOf } from '../../../../machines/takeover/false-removals.ts';
 import { statefulTasksOf } from '../../../../machines/takeover/remove-process.ts';
 import { deferralRemainingMs } from '../../../../machines/warmup/defer-replicas.ts';
 import { generatedIdsIn, withNames } from '../../../history/member-names.ts';
@@ -202,7 +203,11 @@ function silence(waits: readonly Wait[], context: Context): Draft | undefined {
     (least, { elapsedMs }) => Math.min(least, elapsedMs),
     first.elapsedMs,
   );
-  const takeover = takeoverOutlook(first.member.processId, context);
+  // The process that fell silent first may have a doubled timeout.
+  const view = { group: context.group, transient: context.transient, context };
+  const orderOf = (wait: Wait): number => wait.remainingMs + takeoverTimeoutOf(view, [wait.member]);
+  const next = waits.reduce((best, wait) => (orderOf(wait) < orderOf(best) ? wait : best));
+  const takeover = takeoverOutlook(next.member.processId, context);
   const isTakenOver = takeover !== undefined && takeover.obstacle === undefined;
   const remainingMs = Math.min(first.remainingMs, isTakenOver ? takeover.remainingMs : Infinity);
   let condition = '';
