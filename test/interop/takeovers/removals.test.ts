@@ -279,7 +279,8 @@ extendedSuite('takeovers from real applications', function () {
     it('remove a process that keeps falling silent once, and again after its restart', async () => {
       groups = everyKind('backoff', ['b']);
       const slow = { config: { 'retry.backoff.ms': 5_000, 'retry.backoff.max.ms': 30_000 } };
-      const removalsOf = (group: WatchedGroup) => group.journal(0, /process was silent/);
+      // The killed run is rightly removed at its doubled timeout, unless its successor joins first.
+      const removalsOf = (group: WatchedGroup) => group.journal(0, /returned after its removal/);
       const warns = (group: WatchedGroup, isExpected: boolean) =>
         waitForResponse(
           `${group.id}: falseRemoval is ${isExpected}`,
