@@ -112,7 +112,7 @@ export function generateCase(seed: number): ApplicationCase {
   const checks = isSurvival ? 'survival' : 'placement';
   const hasTakeoverTimeout = seed >= FIRST_TAKEOVER_SEED;
   const isStandbyOptional = seed >= FIRST_OPTIONAL_STANDBY_SEED;
-  // One large task without a standby keeps its process in the group, so many of these cases have none.
+  // The takeover of a large task without a standby costs a long restoration, so many of these cases have none.
   const hasOnlySmallState = isSurvival || (isStandbyOptional && chance.percent(60));
   const mustBeStatic = hasTakeoverTimeout && seed % 2 === 0;
   const clientVersion = isSurvival && !mustBeStatic ? chance.pick(CLIENT_VERSIONS) : '4.4.0';

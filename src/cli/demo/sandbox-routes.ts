@@ -132,7 +132,7 @@ function explanations(
       : `The coordinator gives it ${disconnectTimeoutOf(settings) / 1_000} s to reconnect and then removes it. If it was frozen, or no standby can take over its tasks, the coordinator waits for the session timeout of ${session} instead.`;
   const takeover =
     settings.takeoverTimeoutMs > 0
-      ? ` If standbys can take over, a silence of ${settings.takeoverTimeoutMs / 1_000} s is enough.`
+      ? ` If other processes can take over, a silence of ${settings.takeoverTimeoutMs / 1_000} s is enough.`
       : '';
   const rebalance =
     'The removal starts a rebalance, in which the remaining members take over its tasks.';

@@ -107,7 +107,7 @@ function takeoverWarnings(configs: readonly ConfigEntry[], changes: ConfigChange
     hasTimeout &&
       !isStandbyOptional &&
       lacksStandbys &&
-      `${TAKEOVER_TIMEOUT} has no effect yet, because the group has no standbys. Set ${NUM_STANDBY_REPLICAS} to 1 or more. If the application has little or no state, set ${STANDBY_REQUIRED}=false instead.`,
+      `${TAKEOVER_TIMEOUT} has no effect yet, because the group has no standbys. Set ${NUM_STANDBY_REPLICAS} to 1 or more. If the application is stateless or can wait for a restoration, set ${STANDBY_REQUIRED}=false instead.`,
     isChanged &&
       isStandbyOptional &&
       lacksStandbys &&
@@ -115,7 +115,7 @@ function takeoverWarnings(configs: readonly ConfigEntry[], changes: ConfigChange
     isChanged &&
       hasTimeout &&
       (isStandbyOptional || !lacksStandbys) &&
-      `A live instance that pauses for ${TAKEOVER_TIMEOUT} is removed too, and can then overwrite newer output under at-least-once. A store without a changelog is lost whenever its task moves.`,
+      `${TAKEOVER_TIMEOUT} must exceed an instance's longest pause by 2 s. Otherwise a live instance is removed too, and can then overwrite newer output under at-least-once. A store without a changelog is lost whenever its task moves.`,
     isStandbyOptional &&
       !hasTimeout &&
       `${STANDBY_REQUIRED}=false has no effect yet, because the group has no takeover timeout. Set ${TAKEOVER_TIMEOUT} to 4000 or more.`,
