@@ -56,7 +56,9 @@ export class DrainRouter implements DrainCoordinator {
     );
     if (decision instanceof ApiError) return unavailable(groupId, decision.error);
     if (decision.kind === 'refused') return decision;
-    return this.progress(groupId, { processIds: decision.processIds, activeOnly });
+    const { processIds, isProtected } = decision;
+    const outcome = await this.progress(groupId, { processIds, activeOnly });
+    return isProtected && outcome.kind === 'progress' ? { ...outcome, isProtected } : outcome;
   }
 }
 

@@ -21,6 +21,7 @@ import { markedProcesses } from '../state/draining.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import { unmarkProcesses } from './marks.ts';
 import { isStateful } from './progress.ts';
+import { areRemainingTasksProtected } from './remaining-tasks.ts';
 import { type SilenceOf, selectProcesses } from './select-processes.ts';
 
 /**
@@ -89,7 +90,7 @@ export function unknownGroup(groupId: string): DrainRefusal {
 /** Resolves the selectors and responds with their processes, unless `change` refuses before writing. */
 function decideForProcesses(
   entry: GroupEntry | undefined,
-  { groupId, selectors }: DrainRequest,
+  { groupId, selectors, checksProtection }: DrainRequest,
   context: DecisionContext,
   silenceMs: SilenceOf,
   change: (builder: DecisionBuilder, processIds: readonly string[]) => DrainRefusal | undefined,
@@ -99,7 +100,10 @@ function decideForProcesses(
   if (!builder.hasGroup) return respond(unknownGroup(groupId));
   const processIds = selectProcesses(builder, selectors, silenceMs);
   if ('kind' in processIds) return respond(processIds);
-  return respond(change(builder, processIds) ?? { kind: 'accepted', processIds });
+  const refusal = change(builder, processIds);
+  if (refusal !== undefined) return respond(refusal);
+  const isProtected = checksProtection && areRemainingTasksProtected(builder, processIds);
+  return respond({ kind: 'accepted', processIds, ...(isProtected && { isProtected }) });
 }
 
 /** Returns why the group's tasks cannot move without a pause, if that is so. */

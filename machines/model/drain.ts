@@ -39,6 +39,8 @@ export type DrainRequest = {
   readonly selectors: readonly ProcessSelector[];
   /** Whether a process is safe to stop while it still has standbys. It is not stored. */
   readonly activeOnly?: boolean | undefined;
+  /** Whether the result is to include `isProtected`, which takes a measurement of changelogs. */
+  readonly checksProtection?: boolean;
 };
 
 /** A request that was refused and changed nothing. */
@@ -67,13 +69,19 @@ export type DrainProgress = {
   readonly kind: 'progress';
   /** Whether every listed process is `safe` or has `left`. */
   readonly isSafe: boolean;
+  /** Set on request, if each remaining active task is stateless, small or has a caught-up replica. */
+  readonly isProtected?: true;
   readonly processes: readonly ProcessProgress[];
   readonly warnings: readonly string[];
 };
 
 /** The progress of an accepted request is computed afterwards, so that it does not hold the shard. */
 export type DrainDecision =
-  | { readonly kind: 'accepted'; readonly processIds: readonly string[] }
+  | {
+      readonly kind: 'accepted';
+      readonly processIds: readonly string[];
+      readonly isProtected?: true;
+    }
   | DrainRefusal;
 
 export type DrainOutcome = DrainProgress | DrainRefusal;

@@ -32,7 +32,9 @@ export type LentIdentity = {
 
 /** The answer to a heartbeat that asks for a drain. */
 export type DrainResult =
-  | { readonly state: 'draining' | 'safe' }
+  /** `isProtected` is set if each remaining task is stateless, small or has a caught-up replica. */
+  | { readonly state: 'draining'; readonly isProtected?: true }
+  | { readonly state: 'safe' }
   | { readonly state: 'refused'; readonly message: string };
 
 type Field = readonly [tag: number, writeValue: (writer: Writer) => void];
@@ -100,6 +102,7 @@ function writeIdentity(writer: Writer, identity: LentIdentity | 'keep'): void {
 
 function writeDrainResult(writer: Writer, result: DrainResult): void {
   writer.i8(DRAIN_STATES[result.state]);
+  if (result.state === 'draining' && result.isProtected) writer.i8(1);
   if (result.state === 'refused') writer.raw(Buffer.from(result.message));
 }
 

@@ -84,6 +84,14 @@ describe('the tagged field of direct mode', () => {
     }
   });
 
+  it('appends a byte to a drain in progress only if its tasks are protected', () => {
+    const plain = encodeResponseFrame('StreamsGroupHeartbeat', 1, 7, { memberEpoch: 3 });
+    const drains = [{ state: 'draining' }, { state: 'draining', isProtected: true }] as const;
+    expect(
+      drains.map((drain) => withHeartbeatFields(plain, undefined, drain).subarray(plain.length)),
+    ).to.deep.equal([Buffer.of(0x8f, 0x4e, 1, 0), Buffer.of(0x8f, 0x4e, 2, 0, 1)]);
+  });
+
   it('carries the result of a drain before the loan, or alone', () => {
     const plain = encodeResponseFrame('StreamsGroupHeartbeat', 1, 7, { memberEpoch: 3 });
     expect(

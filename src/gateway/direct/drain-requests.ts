@@ -52,7 +52,7 @@ export class DrainRequests {
     );
     const selectors = [{ kind: 'processId', value: processId }] as const;
     const result = coordinator()
-      .drains.start({ groupId, selectors, activeOnly: true })
+      .drains.start({ groupId, selectors, activeOnly: true, checksProtection: true })
       .then(toResult);
     this.#results.set(key, result);
     void Promise.allSettled([result, interval]).then(() => this.#results.delete(key));
@@ -67,5 +67,6 @@ function toResult(outcome: DrainOutcome): DrainResult {
   }
   const state = outcome.processes[0]?.state;
   if (state === 'suspended') return { state: 'refused', message: SUSPENDED_TEXT };
-  return state === 'safe' ? { state } : DRAINING;
+  if (state === 'safe') return { state };
+  return outcome.isProtected ? { state: 'draining', isProtected: true } : DRAINING;
 }

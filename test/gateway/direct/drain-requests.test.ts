@@ -50,6 +50,14 @@ describe('a drain that is requested in heartbeats', () => {
     ]);
   });
 
+  it('says that stateless tasks are protected, also through other instances', async () => {
+    const [leaving] = await start(3);
+    ask(leaving);
+    for (let ms = 0; ms < SETTLE_MS && !leaving.client.drainResult; ms += 5)
+      await world.time.advance(5);
+    expect(leaving.client.drainResult).to.deep.equal({ state: 'draining', isProtected: true });
+  });
+
   it('outlives the requests', async () => {
     const [leaving] = await start();
     ask(leaving);

@@ -35,7 +35,9 @@ export function readDrainResponse(response: Buffer): {
   const state = (['draining', 'safe'] as const)[value.readInt8()];
   const loan = response.subarray(reader.offset + size);
   return {
-    drain: state ? { state } : { state: 'refused', message: value.toString('utf8', 1) },
+    drain: state
+      ? { state, ...(value[1] === 1 && { isProtected: true }) }
+      : { state: 'refused', message: value.toString('utf8', 1) },
     identity:
       response[start] === 2 ? readLentIdentity(Buffer.concat([Buffer.of(1), loan])) : undefined,
   };
