@@ -3,16 +3,19 @@ import type { Group } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Endpoint, Member } from '../model/member.ts';
 import type { Behaviour } from '../model/profile.ts';
-import type { TaskList } from '../model/tasks.ts';
+import { sameTasks, unionTasks } from '../model/task-list.ts';
+import { NO_TASKS, type TaskList } from '../model/tasks.ts';
 import type { TopicsView } from '../model/topics.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
 import type { EndpointToPartitions, TopicPartitions } from '../state/commands.ts';
+import { tasksInTransit } from './tasks-in-transit.ts';
 
 /**
  * Builds the interactive query map: for each endpoint, the partitions that its assigned tasks read.
- * Warm-up tasks count as standbys. Tasks pending revocation and unknown topics are omitted. Entries
- * are empty while source topics are missing or incorrectly partitioned.
+ * Warm-up tasks count as standbys. Unknown topics are omitted, and so are tasks that are assigned
+ * to no member, except with `listTasksInTransit`. Entries are empty while source topics are
+ * missing or incorrectly partitioned.
  *
  * With `mergeEndpoints` there is one entry per endpoint, sorted by host and port, which lists each
  * topic once. Otherwise there is one entry per member, sorted by member id, which lists a topic
@@ -34,7 +37,9 @@ export function endpointMap(input: {
   const inputs = configured === undefined ? NO_INPUTS : inputsOf(configured, topics);
   const cached = mapCache.get(group.members);
   if (cached?.inputs === inputs && cached.behaviour === behaviour) return cached.map;
-  const map = computeMap(group, inputs, behaviour);
+  const inTransit =
+    behaviour.listTasksInTransit && configured ? tasksInTransit(group, configured) : undefined;
+  const map = computeMap(group, inputs, behaviour, inTransit);
   mapCache.set(group.members, { inputs, behaviour, map });
   return map;
 }
@@ -67,12 +72,20 @@ function computeMap(
   group: Group,
   inputs: InputTopics,
   behaviour: Behaviour,
+  inTransit: ReadonlyMap<string, TaskList> | undefined,
 ): readonly EndpointToPartitions[] {
   const members = [...group.members.values()];
   const entries = behaviour.mergeEndpoints ? byEndpoint(members) : byMember(members);
   return entries.map(({ userEndpoint, members: sharing }) => ({
     userEndpoint,
-    ...entryPartitions(sharing, inputs, behaviour),
+    ...entryPartitions(
+      sharing,
+      inTransit?.size
+        ? sharing.map(({ memberId }) => inTransit.get(memberId) ?? NO_TASKS).reduce(unionTasks)
+        : NO_TASKS,
+      inputs,
+      behaviour,
+    ),
   }));
 }
 
@@ -86,6 +99,7 @@ const partitionCache = new WeakMap<
   Member,
   {
     readonly sharing: readonly Member[];
+    readonly inTransit: TaskList;
     readonly inputs: InputTopics;
     readonly behaviour: Behaviour;
     readonly partitions: EntryPartitions;
@@ -94,6 +108,7 @@ const partitionCache = new WeakMap<
 
 function entryPartitions(
   sharing: readonly Member[],
+  inTransit: TaskList,
   inputs: InputTopics,
   behaviour: Behaviour,
 ): EntryPartitions {
@@ -104,7 +119,8 @@ function entryPartitions(
     cached !== undefined &&
     cached.inputs === inputs &&
     cached.behaviour === behaviour &&
-    sameElements(cached.sharing, sharing)
+    sameElements(cached.sharing, sharing) &&
+    sameTasks(cached.inTransit, inTransit)
   ) {
     return cached.partitions;
   }
@@ -113,12 +129,15 @@ function entryPartitions(
     return behaviour.mergeEndpoints ? mergeTopics(read) : read;
   };
   const computed: EntryPartitions = {
-    activePartitions: listPartitions(sharing.map((member) => member.assigned.active)),
+    activePartitions: listPartitions([
+      ...sharing.map((member) => member.assigned.active),
+      inTransit,
+    ]),
     standbyPartitions: listPartitions(
       sharing.flatMap((member) => [member.assigned.standby, member.assigned.warmup]),
     ),
   };
-  partitionCache.set(first, { sharing, inputs, behaviour, partitions: computed });
+  partitionCache.set(first, { sharing, inTransit, inputs, behaviour, partitions: computed });
   return computed;
 }
 

@@ -70,6 +70,8 @@ export type Behaviour = {
    * an endpoint is removed. If false, responses have one entry per member.
    */
   readonly mergeEndpoints: boolean;
+  /** Keep a task in the endpoint map while it is between two owners. */
+  readonly listTasksInTransit: boolean;
   /** Ignore ShutdownApplication in a leave request that is rejected. */
   readonly shutdownNeedsAcceptedLeave: boolean;
   /**
@@ -172,6 +174,7 @@ export function resolveBehaviour(profile: Profile, switches: BehaviourSwitches =
     ignoreTopologyListOrder: kip,
     recoveryLagInVersion0: kip,
     mergeEndpoints: kip,
+    listTasksInTransit: kip,
     shutdownNeedsAcceptedLeave: kip,
     defaultAssignorByTopology: kip,
     countEndpointsOfCreatingJoin: kip,

@@ -92,7 +92,32 @@ describe('interactive-query endpoints', () => {
       );
       expect(map('A1')).to.deep.equal(map('B1'));
       fixture.leave('A2');
-      expect(map('B1'), 'A1 is there').to.deep.equal(['host-a:50000 in[0]/', entryB]);
+      expect(map('B1'), 'A1 is there').to.deep.equal([
+        profile === 'kip' ? 'host-a:50000 in[0,1]/' : 'host-a:50000 in[0]/',
+        entryB,
+      ]);
+    });
+
+    it(`lists every partition throughout a move and after a leave only in the kip profile (${profile})`, () => {
+      const fixture = createFixture(profile);
+      const maps: unknown[] = [];
+      fixture.join('A', { with: { userEndpoint: HOST_A } });
+      fixture.settle('A');
+      fixture.join('B', { with: { userEndpoint: HOST_B } });
+      maps.push(fetchEndpoints(fixture, 'A', -1)[1], fetchEndpoints(fixture, 'A', -1, 'told')[1]);
+      fixture.settle('A', 'B');
+      fixture.coordinator.settings = {
+        ...fixture.coordinator.settings,
+        assignmentIntervalMs: 9_000,
+      };
+      fixture.leave('B');
+      maps.push(fetchEndpoints(fixture, 'A', -1)[1]);
+      const [one, both] = ['host-a:50000 in[0]/', 'host-a:50000 in[0,1]/'];
+      expect(maps).to.deep.equal(
+        profile === 'kip'
+          ? [[both, 'host-b:65535 /'], [one, 'host-b:65535 in[1]/'], [both]]
+          : [[one, 'host-b:65535 /'], [one, 'host-b:65535 /'], [one]],
+      );
     });
 
     it(`drops an endpoint when its member’s session expires (I-3, ${profile})`, () => {

@@ -20,6 +20,8 @@ import { entryOf, groupRecords } from '../group-samples.ts';
 
 const kip = resolveBehaviour('kip');
 const kafka = resolveBehaviour('kafka');
+/** For the samples in which some tasks have no owner. */
+const assignedOnly = { ...kip, listTasksInTransit: false };
 
 type Members = Parameters<typeof groupRecords>[0];
 
@@ -86,7 +88,7 @@ describe('endpointMap()', () => {
     const topics = topicsOf({ in: 2, 'app-r-repartition': 2, 'app-agg-changelog': 2 });
     const assigned = { active: [active('0', 5), active('1', 0)], standby: [], warmup: [] };
     const entry = configuredEntry({ A: { userEndpoint: HOST_A, assigned } }, REPARTITIONED, topics);
-    expect(mapOf(entry, topics, kip)).to.deep.equal([
+    expect(mapOf(entry, topics, assignedOnly)).to.deep.equal([
       {
         userEndpoint: HOST_A,
         activePartitions: [{ topic: 'app-r-repartition', partitions: [0] }],
@@ -116,7 +118,7 @@ describe('endpointMap()', () => {
       STATELESS,
       topics,
     );
-    expect(mapOf(entry, topics, kip)).to.deep.equal([
+    expect(mapOf(entry, topics, assignedOnly)).to.deep.equal([
       {
         userEndpoint: HOST_A,
         activePartitions: [{ topic: 'in', partitions: [1] }],
@@ -272,11 +274,11 @@ describe('endpointMap()', () => {
   it('updates a shared entry when one of its members leaves (I-6, I-10)', () => {
     const topics = topicsOf({ in: 3 });
     const entry = configuredEntry(threads, STATELESS, topics);
-    mapOf(entry, topics, kip);
+    mapOf(entry, topics, assignedOnly);
     const { group } = entry;
     invariant(group !== undefined, 'the sample has a group');
     const left = { ...entry, group: { ...group, members: group.members.delete('A2') } };
-    expect(mapOf(left, topics, kip)[0]).to.deep.equal({
+    expect(mapOf(left, topics, assignedOnly)[0]).to.deep.equal({
       userEndpoint: HOST_A,
       activePartitions: [{ topic: 'in', partitions: [2] }],
       standbyPartitions: [],
