@@ -14,7 +14,7 @@ import { JOIN_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import { sameTasksByRole } from '../model/task-list.ts';
 import type { TasksByRole } from '../model/tasks.ts';
-import { RESTORING_HEARTBEAT_INTERVAL_MS } from '../model/timing.ts';
+import { QUERY_HEARTBEAT_INTERVAL_MS, RESTORING_HEARTBEAT_INTERVAL_MS } from '../model/timing.ts';
 import type { MemberTransientState } from '../model/transient-state.ts';
 import type { HeartbeatResponse, Status } from '../state/commands.ts';
 import type { DeferredHeartbeat } from '../state/decision.ts';
@@ -173,10 +173,36 @@ function chooseInterval(
   const shortIntervalMs = isHandingOver
     ? handoverIntervalOf(builder, member)
     : Math.max(handoverHeartbeatIntervalMs, RESTORING_HEARTBEAT_INTERVAL_MS);
-  const intervalMs = onShortInterval
-    ? Math.min(shortIntervalMs, heartbeatIntervalMs)
-    : heartbeatIntervalMs;
-  return { intervalMs, onShortInterval, isAwaited };
+  const wantedMs = onShortInterval ? shortIntervalMs : queryIntervalMs(builder, member, statuses);
+  return { intervalMs: Math.min(wantedMs, heartbeatIntervalMs), onShortInterval, isAwaited };
+}
+
+/** Each member gets a map of all endpoints, so the cost of a move grows with their square. */
+const FAST_ENDPOINTS_MAX = 1_000;
+
+/**
+ * Returns the longest heartbeat interval for a member that serves interactive queries, or infinity
+ * if it needs none. It learns of other members' moves only from a response, and sends queries to the
+ * former owner until then. It does not count toward `handover.members.max`, which leaves the short
+ * interval to the members of those moves, and it slows down while they exhaust that limit.
+ */
+function queryIntervalMs(
+  { group, context }: DecisionBuilder,
+  member: Member,
+  statuses: readonly Status[],
+): number {
+  const { handoverHeartbeatIntervalMs } = context.coordinator;
+  const followsMoves =
+    member.userEndpoint !== null &&
+    group.offTarget.size > 0 &&
+    group.endpointCount <= FAST_ENDPOINTS_MAX &&
+    handoverHeartbeatIntervalMs > 0 &&
+    context.mayShortenInterval &&
+    context.behaviour.warmups &&
+    allowsProgress(statuses);
+  return followsMoves
+    ? Math.max(handoverHeartbeatIntervalMs, QUERY_HEARTBEAT_INTERVAL_MS)
+    : Number.POSITIVE_INFINITY;
 }
 
 /** Reconciles the member. If it changed, writes its record and updates its rebalance timer. */
