@@ -27,6 +27,8 @@ export type BrokerGroupSettings = {
   readonly taskOffsetIntervalMs: number;
   readonly taskOffsetIntervalMsMin: number;
   readonly numWarmupReplicas: number;
+  /** Whether `group.streams.num.warmup.replicas` was set explicitly. It then limits drains too. */
+  readonly numWarmupReplicasExplicit: boolean;
   readonly numWarmupReplicasMax: number;
   readonly acceptableRecoveryLag: bigint;
   readonly rackAwareAssignmentTags: readonly string[];

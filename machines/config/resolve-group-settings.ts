@@ -78,6 +78,7 @@ export function resolveGroupSettings(
   }
   const silenced = parseList(overrides.get(SILENCED_CAUSES) ?? '');
   const silencedCauses = SILENCEABLE_CAUSES.filter((cause) => silenced.includes(cause));
+  const limitsDrains = broker.numWarmupReplicasExplicit || overrides.has(NUM_WARMUP_REPLICAS);
   return {
     sessionTimeoutMs,
     disconnectTimeoutMs: Number(resolveNumber(DISCONNECT_TIMEOUT, broker.disconnectTimeoutMs)),
@@ -87,6 +88,7 @@ export function resolveGroupSettings(
     heartbeatIntervalMs,
     numStandbyReplicas,
     numWarmupReplicas: Number(resolveNumber(NUM_WARMUP_REPLICAS, broker.numWarmupReplicas)),
+    ...(!limitsDrains && { drainWarmupsMax: broker.numWarmupReplicasMax }),
     acceptableRecoveryLag: resolveNumber(ACCEPTABLE_RECOVERY_LAG, broker.acceptableRecoveryLag),
     taskOffsetIntervalMs: Number(resolveNumber(TASK_OFFSET_INTERVAL, broker.taskOffsetIntervalMs)),
     initialRebalanceDelayMs: Number(

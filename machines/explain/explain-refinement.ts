@@ -210,7 +210,10 @@ const WAIT_TEXT: Readonly<Record<WarmupStatus, Phrase>> = {
       ? `until ${move.owner} has opened the state on its process as a standby (${lagText(move, limits)})`
       : `until the standby on the process of ${move.owner} catches up (${lagText(move, limits)})`,
   noRoom: ({ owner }, { settings }) =>
-    `until a warm-up slot is free for ${owner} (num.warmup.replicas is ${settings.numWarmupReplicas})`,
+    `until a warm-up slot is free for ${owner} (num.warmup.replicas is ${settings.numWarmupReplicas}` +
+    (settings.drainWarmupsMax === undefined
+      ? ')'
+      : `, and drains may use ${settings.drainWarmupsMax})`),
   deferred: ({ owner }) => `until ${owner} has had a warm-up, which is deferred`,
   measuring: ({ owner }) => `until the changelog size shows whether ${owner} needs a warm-up`,
   unheard: ({ owner }) => `until ${owner} sends its first heartbeat since the group was loaded`,

@@ -234,6 +234,8 @@ export type Refinement = {
 export type RefinerLimits = {
   /** The number of warm-up slots in the group (`num.warmup.replicas`). */
   readonly warmupsMax: number;
+  /** The number of slots including those that only drains may fill. At least `warmupsMax`. */
+  readonly drainWarmupsMax: number;
   readonly acceptableRecoveryLag: bigint;
   /** Wall-clock time. */
   readonly nowMs: number;

@@ -14,6 +14,8 @@ export type GroupSettings = {
   readonly heartbeatIntervalMs: number;
   readonly numStandbyReplicas: number;
   readonly numWarmupReplicas: number;
+  /** The higher limit on warm-ups for drains. Absent if `numWarmupReplicas` was set explicitly. */
+  readonly drainWarmupsMax?: number;
   readonly acceptableRecoveryLag: bigint;
   readonly taskOffsetIntervalMs: number;
   readonly initialRebalanceDelayMs: number;
@@ -31,6 +33,11 @@ export type GroupSettings = {
   /** The assignor that the group selected, if it is no longer registered. */
   readonly assignorMissing?: string;
 };
+
+/** Returns the number of warm-ups up to which a group starts another for a draining process. */
+export function drainWarmupsMaxOf(settings: GroupSettings): number {
+  return settings.drainWarmupsMax ?? settings.numWarmupReplicas;
+}
 
 /** The coordinator-wide settings that decisions use. */
 export type CoordinatorSettings = {

@@ -1,10 +1,15 @@
 /**
  * Chooses which waiting tasks get a warm-up. A group may run `num.warmup.replicas` warm-ups at a
  * time, and each occupies one "slot". `refine.ts` defines the other terms.
+ *
+ * A drain has a deadline, and a stop without one would restore all tasks at once too. Unless that
+ * number was set explicitly, drains may therefore fill `max.warmup.replicas` slots. For example, the
+ * six tasks of a draining process warm up together by default. Any other move then waits until fewer
+ * than two warm-ups remain.
  */
 
 import { type MovementIndex, NONE } from '../model/movement-index.ts';
-import type { MovementPlan } from '../model/refinement.ts';
+import type { MovementPlan, RefinerLimits } from '../model/refinement.ts';
 import { processOf, replicasOn } from './find-movements.ts';
 import type { Reports } from './reports.ts';
 
@@ -14,7 +19,6 @@ import type { Reports } from './reports.ts';
  * the next choice.
  *
  * @param plans The plan for each movement.
- * @param warmupsMax The number of slots.
  * @returns The movements whose target owner gets or keeps a warm-up, and the ids of the members
  *   whose slot is still occupied.
  */
@@ -22,7 +26,7 @@ export function allocateSlots(
   index: MovementIndex,
   reports: Reports,
   plans: readonly MovementPlan[],
-  warmupsMax: number,
+  { warmupsMax, drainWarmupsMax }: Pick<RefinerLimits, 'warmupsMax' | 'drainWarmupsMax'>,
 ): { readonly allocated: ReadonlySet<number>; readonly nextInLine: ReadonlySet<string> } {
   const nextInLine = new Set<string>();
   const allocated = new Set<number>();
@@ -30,10 +34,11 @@ export function allocateSlots(
   const mustRestore = applyGrants(index, plans, loads);
   const ranks = rankClaims(index, reports, plans, mustRestore);
   // A warm-up keeps its slot until its promotion or revocation is complete.
-  let freeSlots = warmupsMax - index.warmupCount;
-  let remaining = warmupsMax;
+  let occupied = index.warmupCount;
+  let claimed = 0;
   for (let rank = 1; rank <= RANKS; rank++) {
-    for (; remaining > 0; remaining--) {
+    const slots = mayUseDrainSlots(rank) ? drainWarmupsMax : warmupsMax;
+    for (; claimed < slots || occupied < slots; claimed++) {
       const movement = findBest(index, plans, loads, { ranks, rank });
       if (movement === NONE) break;
       ranks[movement] = NO_CLAIM;
@@ -41,8 +46,12 @@ export function allocateSlots(
       const targetOwner = index.targetOwners[movement] ?? NONE;
       // The load grows only if the target process has no replica of the task yet.
       if (claim === 'new' && standbyHost === NONE) loads.add(targetOwner, 1);
-      if (claim !== 'new' || freeSlots-- > 0) allocated.add(movement);
-      else nextInLine.add(index.members[targetOwner]?.memberId ?? '');
+      if (claim === 'new' && occupied >= slots) {
+        nextInLine.add(index.members[targetOwner]?.memberId ?? '');
+        continue;
+      }
+      allocated.add(movement);
+      if (claim === 'new') occupied++;
     }
   }
   return { allocated, nextInLine };
@@ -102,8 +111,18 @@ function applyGrants(
 }
 
 const NO_CLAIM = 0;
-/** Four tiers with four ranks each; see {@link rankClaims}. */
-const RANKS = 16;
+const RANKS_PER_TIER = 4;
+/** {@link rankClaims} lists the four tiers. */
+const RANKS = 4 * RANKS_PER_TIER;
+
+/**
+ * Whether a rank is in the first tier or belongs to draining holders, whose ranks are odd. A warm-up
+ * thus survives the end of its holder's drain, as when a standby relieves that holder. Revoking the
+ * warm-up would discard its in-memory stores.
+ */
+function mayUseDrainSlots(rank: number): boolean {
+  return rank <= RANKS_PER_TIER || rank % 2 === 1;
+}
 
 /**
  * Ranks each movement's claim to a slot, starting from 1 (the highest priority). A target owner is
@@ -138,7 +157,8 @@ function rankClaims(
     const isPreferred = claim === 'started' || canProgress(index.targetOwners[movement] ?? NONE);
     const tier = claim === 'new' ? (isPreferred ? 1 : 3) : isPreferred ? 0 : 2;
     const isDraining = index.members[index.holders[movement] ?? NONE]?.isDraining === true;
-    ranks[movement] = 1 + 4 * tier + (standbyHost === NONE ? 0 : 2) + (isDraining ? 0 : 1);
+    ranks[movement] =
+      1 + RANKS_PER_TIER * tier + (standbyHost === NONE ? 0 : 2) + (isDraining ? 0 : 1);
   });
   return ranks;
 }

@@ -9,7 +9,7 @@ import type { Member } from '../model/member.ts';
 import { NONE, type RefinerMember } from '../model/movement-index.ts';
 import { NO_PLACEMENT_RULES } from '../model/profile.ts';
 import { type Refinement, type RefinerLimits, UNREFINED } from '../model/refinement.ts';
-import type { GroupSettings } from '../model/settings.ts';
+import { drainWarmupsMaxOf, type GroupSettings } from '../model/settings.ts';
 import { transactionalIdOf } from '../model/stream-thread.ts';
 import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import { flooredIntervalMs, INTERVALS } from '../model/timing.ts';
@@ -124,6 +124,7 @@ function limitsOf(builder: DecisionBuilder): RefinerLimits {
   const { settings } = context;
   return {
     warmupsMax: settings.numWarmupReplicas,
+    drainWarmupsMax: drainWarmupsMaxOf(settings),
     acceptableRecoveryLag: settings.acceptableRecoveryLag,
     nowMs: context.nowMs,
     targetAtMs: builder.group.assignmentTimestampMs,
@@ -165,6 +166,7 @@ function hasSameInputs(builder: DecisionBuilder, cached: CachedRefinement): bool
     cached.changelogSizes === context.changelogSizes &&
     cached.hasFreshSizes === hasFreshSizes(context) &&
     limits.warmupsMax === settings.numWarmupReplicas &&
+    limits.drainWarmupsMax === drainWarmupsMaxOf(settings) &&
     limits.acceptableRecoveryLag === settings.acceptableRecoveryLag &&
     limits.waitMaxMs === waitMaxMsOf(transient, context) &&
     limits.reportIntervalMs === settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs &&

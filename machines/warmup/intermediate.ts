@@ -12,6 +12,7 @@ import { explainKeptStandbys } from '../explain/explain-kept-standbys.ts';
 import { explainRefinement } from '../explain/explain-refinement.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
 import { type Refinement, type TaskMove, UNREFINED } from '../model/refinement.ts';
+import { drainWarmupsMaxOf } from '../model/settings.ts';
 import { intersectTasks, isSubset, sameTasksByRole, subtractTasks } from '../model/task-list.ts';
 import { NO_TASKS, NO_TASKS_BY_ROLE, type TaskList, type TasksByRole } from '../model/tasks.ts';
 import { hasPart, type IntermediateAssignment } from '../model/transient-state.ts';
@@ -162,7 +163,10 @@ function isMoveOutdated(builder: DecisionBuilder, memberId: string): boolean {
 function canStartWarmup(builder: DecisionBuilder, memberId: string): boolean {
   const frozen = frozenAssignment(builder)?.refinement;
   if (frozen?.nextInLine.has(memberId) !== true) return false;
-  if (builder.group.holders.warmup.size >= builder.context.settings.numWarmupReplicas) return false;
+  const { drainMarks, holders } = builder.group;
+  const { settings } = builder.context;
+  const slots = drainMarks.size > 0 ? drainWarmupsMaxOf(settings) : settings.numWarmupReplicas;
+  if (holders.warmup.size >= slots) return false;
   const before = frozen.slices.get(memberId)?.warmup ?? NO_TASKS;
   const after = currentRefinement(builder).slices.get(memberId)?.warmup ?? NO_TASKS;
   return subtractTasks(after, before).length > 0;

@@ -24,7 +24,7 @@
  * - Runner: the member that runs a staged task. This is the holder, unless there is none, or it is
  *   still restoring or being drained. Then a member with a better copy is the interim runner.
  * - Receiver: the member whose slice has an active task that another member holds.
- * - Slot: one of the `num.warmup.replicas` warm-ups that the group may have at a time.
+ * - Slot: one of the warm-ups that the group may have at a time. Drains can have further slots.
  * - Report: the task offsets and end offsets in a member's heartbeat.
  * - Restoring lag: how much a member has left to restore for its active tasks. Clients restore
  *   those first, so the member's replicas make no progress until it is 0.
@@ -145,7 +145,7 @@ export function refine(input: RefinerInput): RefinerResult | undefined {
         );
   const { index, reports } = planner;
   const { rules } = input;
-  const { allocated, nextInLine } = allocateSlots(index, reports, plans, input.warmupsMax);
+  const { allocated, nextInLine } = allocateSlots(index, reports, plans, input);
   const runners = findRunners(index, plans);
   const kept = rules.keepsStandbys
     ? keepStandbys(planner, plans, runners, input.standbyWaits)

@@ -4,12 +4,11 @@ import type { SettingValues } from './definitions.ts';
 /**
  * Extracts the broker-level defaults and bounds of the settings that a group can override.
  *
- * @param assignorsExplicit Whether `group.streams.assignors` was set. If so, its first entry is the
- *   default assignor for every topology.
+ * @param explicit Whether these settings were set. That matters even if a value equals its default.
  */
 export function brokerGroupSettings(
   values: SettingValues,
-  { assignorsExplicit }: { readonly assignorsExplicit: boolean },
+  explicit: Pick<BrokerGroupSettings, 'assignorsExplicit' | 'numWarmupReplicasExplicit'>,
 ): BrokerGroupSettings {
   return {
     sessionTimeoutMs: values['group.streams.session.timeout.ms'],
@@ -31,10 +30,11 @@ export function brokerGroupSettings(
     taskOffsetIntervalMs: values['group.streams.task.offset.interval.ms'],
     taskOffsetIntervalMsMin: values['group.streams.min.task.offset.interval.ms'],
     numWarmupReplicas: values['group.streams.num.warmup.replicas'],
+    numWarmupReplicasExplicit: explicit.numWarmupReplicasExplicit,
     numWarmupReplicasMax: values['group.streams.max.warmup.replicas'],
     acceptableRecoveryLag: values['group.streams.acceptable.recovery.lag'],
     rackAwareAssignmentTags: values['group.streams.rack.aware.assignment.tags'],
     assignors: values['group.streams.assignors'],
-    assignorsExplicit,
+    assignorsExplicit: explicit.assignorsExplicit,
   };
 }

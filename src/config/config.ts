@@ -223,6 +223,7 @@ export function buildConfig(
     descriptions,
     group: brokerGroupSettings(values, {
       assignorsExplicit: sourceOf('group.streams.assignors') !== 'default',
+      numWarmupReplicasExplicit: sourceOf('group.streams.num.warmup.replicas') !== 'default',
     }),
     coordinator: {
       maxGroupSize: values['group.streams.max.size'],

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { drainWarmupsMaxOf } from '../../machines/model/settings.ts';
 import { EffectiveGroupSettings } from '../../src/app/group-settings.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
 import { ConfigOverrides } from '../../src/store/config-overrides.ts';
@@ -43,6 +44,25 @@ describe('EffectiveGroupSettings', () => {
     await set('broker', '', INTERVAL, null);
     expect(intervals(), 'all overrides removed').to.deep.equal([10, 10]);
   });
+
+  for (const [settings, limit] of [
+    [{}, 20],
+    [{ 'group.streams.max.warmup.replicas': '7' }, 7],
+    [{ 'group.streams.num.warmup.replicas': '2' }, 2],
+    [{ 'group.streams.num.warmup.replicas': '0' }, 0],
+  ] as const) {
+    it(`limits drains to ${limit} warm-ups with ${JSON.stringify(settings)}, or to the group's number`, async () => {
+      const { effective, set } = await open(settings);
+      const limits = [drainWarmupsMaxOf(effective.group('g'))];
+      await set('broker', '', INTERVAL, '20');
+      await set('group', 'g', 'streams.num.standby.replicas', '1');
+      for (const value of ['2', '5', '0', null]) {
+        await set('group', 'g', 'streams.num.warmup.replicas', value);
+        limits.push(drainWarmupsMaxOf(effective.group('g')));
+      }
+      expect(limits).to.deep.equal([limit, 2, 5, 0, limit]);
+    });
+  }
 
   it('applies other dynamic broker settings', async () => {
     const { effective, set } = await open();

@@ -14,7 +14,8 @@ describe('a drain', () => {
     for (const seed of seeds(IS_EXTENDED ? 400 : 40)) {
       const random = new SeededRandom(seed);
       const pick = <T>(items: readonly T[]) => items[random.below(items.length)] as T;
-      const settings = { numWarmupReplicas: 2, numStandbyReplicas: seed % 2 };
+      const drainWarmupsMax = [20, 3, 2][seed % 3] as number;
+      const settings = { numWarmupReplicas: 2, drainWarmupsMax, numStandbyReplicas: seed % 2 };
       const fixture = new DrainFixture({ in: TASKS, topology: 'T', settings }).start(...names);
       const { coordinator } = fixture;
       const safe = new Set<string>();
@@ -31,6 +32,9 @@ describe('a drain', () => {
           const report = fixture.member(name).offsetReport(pick([0, 0, FAR_BEHIND]));
           fixture.heartbeat(name, pick(['told', 'told', 'all'] as const), { with: report });
         }
+        expect(fixture.group.holders.warmup.size, `seed ${seed}, step ${step}`).to.be.at.most(
+          drainWarmupsMax,
+        );
         for (const { processId, assigned } of fixture.group.members.values()) {
           if (!fixture.draining.includes(processId)) safe.delete(processId);
           else if (fixture.progress(processId).state === 'safe') safe.add(processId);

@@ -249,7 +249,8 @@ describe('placement model', () => {
     ['restoringReceiver', 719_780_316, '0_4', 3500],
   ] as const satisfies readonly (readonly [ExceptionId, number, string, number])[]) {
     it(`shows the known gap ${id} with seed ${seed}`, () => {
-      expect(simulate(generateScenario('planned', seed)).failure).to.equal(
+      const scenario = { ...generateScenario('planned', seed), drainWarmupsMax: 2 };
+      expect(simulate(scenario).failure).to.equal(
         `Task ${task} paused for ${pauseMs} ms in a planned handover`,
       );
     });

@@ -22,9 +22,31 @@ const MUTANTS: readonly Mutant[] = [
   },
   {
     rule: 'the limit on warm-ups',
-    edit: ['warmup/refine', 'plans, input.warmupsMax)', 'plans, 100)'],
+    edit: [
+      'warmup/refine',
+      'reports, plans, input)',
+      'reports, plans, { ...input, drainWarmupsMax: 100 })',
+    ],
     start: ['rules', 1],
     expectedFailure: /warm-ups must fit/,
+  },
+  {
+    rule: 'the lower limit outside a drain',
+    edit: ['warmup/allocate-slots', 'rank % 2 === 1', 'true'],
+    start: ['rules', 1],
+    expectedFailure: /only drains may fill/,
+  },
+  {
+    rule: 'the further slots for drains',
+    edit: ['warmup/allocate-slots', 'rank % 2 === 1', 'false'],
+    start: ['rules', 1],
+    expectedFailure: /may wait only if all slots are used/,
+  },
+  {
+    rule: 'the warm-ups that outlast a drain',
+    edit: ['warmup/allocate-slots', 'rank <= RANKS_PER_TIER', 'false'],
+    start: ['rules', 1],
+    expectedFailure: /may wait only if all slots are used/,
   },
 ];
 

@@ -87,12 +87,12 @@ export const streamsSettings = {
   'group.streams.num.warmup.replicas': int(
     2,
     { listedOnlyWhenSet: true, min: 0 },
-    'The number of warm-up tasks that a group may run at the same time.',
+    'The number of warm-up tasks that a group may run at the same time. It limits drains only if it is set explicitly, here or for the group.',
   ),
   'group.streams.max.warmup.replicas': int(
     20,
     { listedOnlyWhenSet: true, min: 0 },
-    'The maximum allowed number of warm-up tasks.',
+    'The maximum allowed number of warm-up tasks. Drains may use this many, unless the number of warm-up tasks is set explicitly.',
   ),
   'group.streams.acceptable.recovery.lag': int64(
     10_000n,

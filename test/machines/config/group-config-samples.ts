@@ -21,6 +21,7 @@ export const BROKER: BrokerGroupSettings = {
   taskOffsetIntervalMs: 60_000,
   taskOffsetIntervalMsMin: 15_000,
   numWarmupReplicas: 2,
+  numWarmupReplicasExplicit: false,
   numWarmupReplicasMax: 20,
   acceptableRecoveryLag: 10_000n,
   rackAwareAssignmentTags: [],

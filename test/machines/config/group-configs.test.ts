@@ -177,6 +177,7 @@ describe('resolveGroupSettings()', () => {
     heartbeatIntervalMs: 5_000,
     numStandbyReplicas: 0,
     numWarmupReplicas: 2,
+    drainWarmupsMax: 20,
     acceptableRecoveryLag: 10_000n,
     taskOffsetIntervalMs: 60_000,
     initialRebalanceDelayMs: 3_000,

@@ -139,6 +139,7 @@ export class Cluster {
       ...GROUP_SETTINGS,
       numStandbyReplicas: standbys,
       numWarmupReplicas: 2,
+      drainWarmupsMax: scenario.drainWarmupsMax,
       initialRebalanceDelayMs: 3000,
       assignmentIntervalMs: 1000,
       loadWindowMs: scenario.family === 'threads' ? 600_000 : 0,

@@ -88,6 +88,8 @@ export class PlacementChecker {
     const { group, coordinator, processes, scenario, nowMs } = this.#cluster;
     if (group === undefined) return;
     this.promises.check();
+    if (group.holders.warmup.size > scenario.drainWarmupsMax)
+      throw new Error(`${group.holders.warmup.size} tasks have warm-ups, which exceeds the limit`);
     const wasDraining = this.#draining;
     this.#draining = drainingProcesses(group, coordinator.behaviour);
     this.#noteLosses();

@@ -114,6 +114,8 @@ export type Scenario = {
   readonly isStatic: boolean;
   readonly hasSlowRuns: boolean;
   readonly standbys: number;
+  /** The limit on warm-ups for drains: 20 by default, and 2 if the number is set explicitly. */
+  readonly drainWarmupsMax: number;
   readonly takeoverTimeoutMs?: number;
   readonly isStandbyOptional?: true;
   readonly processes: number;
@@ -232,6 +234,7 @@ export function generateSimpleScenario(family: Family, seed: number): Scenario {
     isStatic: random.between(0, 3) === 0,
     hasSlowRuns: random.between(0, 1) === 0,
     standbys: random.pick(family === 'restarts' ? [0] : [0, 0, 1, 1, 2]),
+    drainWarmupsMax: new Chance(seed + 0x27d4_eb2f).pick([20, 20, 20, 3, 2]),
     processes: random.between(family === 'threads' ? 1 : 2, 4),
     threads: random.pick([1, 1, 2, 3]),
     stores: ONE_PERSISTENT_STORE,

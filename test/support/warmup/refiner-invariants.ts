@@ -146,7 +146,7 @@ function check(condition: boolean, message: () => string): void {
 
 /** Checks a refinement against the refiner's invariants. Each assertion message states one. */
 export function checkRefinement(input: RefinerInput, refinement: Refinement): void {
-  const { members, warmupsMax, rules } = input;
+  const { members, warmupsMax, drainWarmupsMax, rules } = input;
   const stateful = new Set(
     input.subtopologies.filter((item) => item.stateful).map(({ subtopologyId }) => subtopologyId),
   );
@@ -171,7 +171,9 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
   }
   let warmups = 0;
   let newWarmups = 0;
-  let isAnyWaitingForSlot = false;
+  let newOutsideDrains = 0;
+  /** The highest limit that applies to a task without a slot. */
+  let awaitedSlots = 0;
   for (const key of new Set([...targeted.keys(), ...intermediate.keys()])) {
     const [finalOwner, ...otherOwners] = inRole(targeted.get(key), 'active');
     const move = moves.get(key);
@@ -201,12 +203,15 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
     const processes = placements.map(({ member }) => member.processId);
     const isOncePerProcess = new Set(processes).size === processes.length;
     check(isOncePerProcess, () => `${key} must appear at most once per process`);
+    const isDrain = inRole(holdersBefore, 'active')[0]?.isDraining === true;
     for (const member of inRole(placements, 'warmup')) {
       warmups++;
       // A warm-up that moves within a process is not new: the old one is revoked first.
       const { processId } = member;
-      if (!inRole(holdersBefore, 'warmup').some((item) => item.processId === processId))
+      if (!inRole(holdersBefore, 'warmup').some((item) => item.processId === processId)) {
         newWarmups++;
+        if (!isDrain) newOutsideDrains++;
+      }
       check(member === owner, () => `the warm-up of ${key} must be on the target owner`);
       check(runner !== owner, () => `${key} must have no warm-up once it is granted`);
     }
@@ -246,7 +251,13 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
         targetStandbys.length * (rules.keepsStandbys ? 2 : 1) + 1,
       () => `${key} must have at most one extra standby, and one for each that is replaced`,
     );
-    if (move?.kind === 'staged' && move.warming === 'noRoom') isAnyWaitingForSlot = true;
+    if (move?.kind === 'staged' && move.warming === 'noRoom') {
+      const hasStarted = inRole(holders, 'warmup').some(
+        ({ processId, taskOffsets }) =>
+          processId === owner?.processId && (find(taskOffsets, key) ?? UNKNOWN) !== UNKNOWN,
+      );
+      awaitedSlots = Math.max(awaitedSlots, isDrain || hasStarted ? drainWarmupsMax : warmupsMax);
+    }
     const isExempt =
       (move?.kind === 'granted' && move.reason === 'small') ||
       [...holders, ...placements].some(({ member }) => member.reportsOffsets === 'no') ||
@@ -277,21 +288,25 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
       );
     }
   }
-  expect(warmups, 'warm-ups must fit in the slots').to.be.at.most(warmupsMax);
+  expect(warmups, 'warm-ups must fit in the slots').to.be.at.most(drainWarmupsMax);
   // A warm-up occupies its slot until it has been revoked or promoted.
   const existingWarmups = [...current.keys()]
     .filter(isStateful)
     .reduce((sum, key) => sum + inRole(current.get(key), 'warmup').length, 0);
   if (newWarmups > 0)
     expect(existingWarmups + newWarmups, 'new warm-ups must fit in the free slots').to.be.at.most(
-      warmupsMax,
+      drainWarmupsMax,
     );
-  const revoked = members.reduce((sum, member) => sum + countTasks(member.revokedWarmups), 0);
-  if (isAnyWaitingForSlot)
+  if (newOutsideDrains > 0)
     expect(
-      existingWarmups + revoked + newWarmups,
-      'a task may wait only if all slots are used',
-    ).to.be.at.least(warmupsMax);
+      existingWarmups + newOutsideDrains,
+      'only drains may fill the further slots',
+    ).to.be.at.most(warmupsMax);
+  const revoked = members.reduce((sum, member) => sum + countTasks(member.revokedWarmups), 0);
+  expect(
+    existingWarmups + revoked + newWarmups,
+    'a task may wait only if all slots are used',
+  ).to.be.at.least(awaitedSlots);
   const isOnTarget = [...intermediate.keys(), ...targeted.keys()].every((key) => {
     const [owner] = inRole(targeted.get(key), 'active');
     return !isStateful(key) || inRole(current.get(key), 'active')[0] === owner;

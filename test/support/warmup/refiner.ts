@@ -84,6 +84,7 @@ export function refinerInput(
       })),
     isSubset: false,
     warmupsMax: 2,
+    drainWarmupsMax: options.warmupsMax ?? 2,
     acceptableRecoveryLag: 100n,
     waits: new Map(),
     nowMs: 0,
