@@ -228,6 +228,7 @@ describe('diagnosis of lag', () => {
       'warning fallingBehind: 0_2 on orders-1-t1 is 90,000 records behind in partition 2 of in and losing ground, processing 200 of 500 records per second',
       'info neverCommitted: 0_3 on orders-1-t1 has no committed offset and counts as 1 record behind in partition 3 of in',
     ]);
+    expect(observed.advice[0]).to.contain('kill it, because it cannot finish a drain');
     expect(fingerprint()).not.to.deep.equal(healthy);
     await pass(observed, 5);
     observed.setLag({ 1: ['idle', 0] });

@@ -48,6 +48,26 @@ describe('the diagnosis of a drain', () => {
     ]);
   });
 
+  it('names a hung holder instead of the warm-ups, and advises killing it', async () => {
+    const group = await draining({ drainWarmupsMax: 20 }, { rebalanceTimeoutMs: 300_000 });
+    await group.run(5, { lag: LAG });
+    for (let second = 0; second < 220; second++) {
+      await group.harness.clock.advance(1_000);
+      const { taskOffsets, taskEndOffsets = null } = group.members.get(1)?.offsetReport(0) ?? {};
+      // The first task catches up before the others, and its revocation is never confirmed.
+      const offsets = (taskOffsets ?? []).map((entry, index) =>
+        index === 0 || second > 30 ? entry : { ...entry, offset: 1n },
+      );
+      await group.send(1, { taskOffsets: offsets, taskEndOffsets });
+      await group.send(2, {}, 'silent');
+    }
+    const stall = overviewOf(group).diagnosis.findings.find(({ kind }) => kind === 'drainStalled');
+    expect(stall?.text, `${findingsOf(group)}`).to.contain(
+      'the drain waits for orders-2-t1 to confirm a revocation',
+    );
+    expect(stall?.advice).to.contain('kill it, because it cannot finish a drain');
+  });
+
   it('has no warning for a static member that was drained and has shut down', async () => {
     const instanceId = 'pod-2';
     const group = await draining({}, { instanceId });

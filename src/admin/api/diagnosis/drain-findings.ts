@@ -5,7 +5,8 @@ import { taskKey } from '../../../../machines/model/task-list.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
 import { drainView } from '../views/drains.ts';
 import { withFailingReceivers } from './failing-instance.ts';
-import { type Context, type Draft, duration, LISTED_MAX } from './finding.ts';
+import { type Context, type Draft, duration, LISTED_MAX, who } from './finding.ts';
+import { THREAD_OVERDUE_MS, threadAdvice } from './hold-findings.ts';
 import { stallText } from './warmup-finding.ts';
 
 /** A drained process that still runs this long after its drain began was probably forgotten. */
@@ -71,6 +72,17 @@ function processFinding(progress: ProcessProgress, context: Context): Draft {
   const stall = stallText(restoring, context);
   const [first] = waitingFor;
   const text = first === undefined ? base.text : `${base.text}; ${first.task} is ${first.reason}`;
+  // No task moves while a revocation is unconfirmed, so even a finished warm-up would seem stalled.
+  const overdue = base.members.filter(({ memberId }) => isRevocationOverdue(memberId, context));
+  if (stall !== undefined && overdue.length > 0) {
+    return {
+      ...base,
+      kind: 'drainStalled',
+      severity: 'warning',
+      text: `${base.text}; the drain waits for ${who(overdue, context)} to confirm a revocation`,
+      advice: threadAdvice(overdue, context),
+    };
+  }
   if (stall !== undefined && progress.tasks.some(({ obstacle }) => obstacle !== undefined))
     return { ...base, kind: 'drainStalled', severity: 'warning', text: `${text}; ${stall}` };
   if (stall !== undefined) {
@@ -84,4 +96,11 @@ function processFinding(progress: ProcessProgress, context: Context): Draft {
     };
   }
   return { ...base, kind: 'drain', severity: 'info', text };
+}
+
+function isRevocationOverdue(memberId: string, { group, transient, nowMs }: Context): boolean {
+  const sinceMs = transient.members.get(memberId)?.unacknowledgedSinceMs ?? nowMs;
+  return (
+    group.members.get(memberId)?.state === 'unrevokedTasks' && nowMs - sinceMs >= THREAD_OVERDUE_MS
+  );
 }

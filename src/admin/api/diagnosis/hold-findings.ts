@@ -14,8 +14,9 @@ import { type Context, type Draft, duration, LISTED_MAX, reportDelayMs, who } fr
 export const THREAD_OVERDUE_MS = 30_000;
 /** Longer than the transaction timeout of 60 s that applications should have. */
 const TRANSACTION_OVERDUE_MS = 75_000;
-const BLOCKED_THREAD_ADVICE =
-  'Heartbeats still arrive, so the stream thread may be blocked in processing or in a commit. Take a thread dump.';
+export const KILL_ADVICE =
+  'To replace a process that hangs, kill it, because it cannot finish a drain.';
+const BLOCKED_THREAD_ADVICE = `Heartbeats still arrive, so the stream thread may be blocked in processing or in a commit. Take a thread dump. ${KILL_ADVICE}`;
 const SLOW_THREAD_ADVICE =
   'The stream thread commits, so it is slow and not blocked. It applies an assignment only at its next poll. Lower max.poll.records.';
 

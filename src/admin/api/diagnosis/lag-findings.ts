@@ -6,6 +6,7 @@ import { isRestorationStuck } from '../../../lag/verdict.ts';
 import { formatCount, formatNumber } from '../../../lib/format.ts';
 import { failingRecordAdvice } from './failing-record.ts';
 import { type Draft, duration, type Naming } from './finding.ts';
+import { KILL_ADVICE } from './hold-findings.ts';
 import { keepsRestarting } from './task-moves.ts';
 import type { ExplainedTask } from './task-verdicts.ts';
 
@@ -45,6 +46,7 @@ function stallAdvice(first: ExplainedTask, all: readonly ExplainedTask[]): strin
     (hasIdleInput
       ? ' So does a task that waits max.task.idle.ms for its other input, which has no records.'
       : '') +
+    ` ${KILL_ADVICE}` +
     (cause === 'possibleRestoration' ? silencing(cause) : '')
   );
 }
