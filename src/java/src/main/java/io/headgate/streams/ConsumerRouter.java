@@ -44,6 +44,9 @@ final class ConsumerRouter extends Router {
   private boolean isChecking;
   private long checkedAtMs;
 
+  /** The consumer's own copy of the node that the router has named, or null before its lookup. */
+  private Node knownCoordinator;
+
   ConsumerRouter(
       KafkaClient client,
       Member member,
@@ -97,6 +100,7 @@ final class ConsumerRouter extends Router {
   @Override
   long runTimers(long nowMs) {
     forgetBrokerAsCoordinator(nowMs);
+    keepCoordinatorDuringDrain();
     monitor.poll();
     monitor.addresses.poll(
         nowMs, (builder, callback) -> broker.add(newRequest(builder, nowMs, callback)));
@@ -155,6 +159,21 @@ final class ConsumerRouter extends Router {
   private void forgetBrokerAsCoordinator(long nowMs) {
     if (coordinatorManager.coordinator().filter(node -> !isGroupCoordinator(node)).isPresent()) {
       coordinatorManager.markCoordinatorUnknown("Headgate coordinates this group", nowMs);
+    }
+  }
+
+  /**
+   * The consumer forgets its coordinator when a commit times out, and starts a lookup only once it
+   * reaches a broker. Its heartbeats stop meanwhile, so that its tasks move after a session
+   * timeout. A drain needs those heartbeats, or it would wait for its whole timeout without any
+   * answer.
+   */
+  private void keepCoordinatorDuringDrain() {
+    Node current = coordinatorManager.coordinator().orElse(null);
+    if (current != null) {
+      knownCoordinator = current;
+    } else if (Drain.isWaitingFor(member)) {
+      KafkaInternals.setCoordinator(coordinatorManager, knownCoordinator);
     }
   }
 
@@ -261,8 +280,9 @@ final class ConsumerRouter extends Router {
     Consumer<StreamsGroupHeartbeatResponseData> drain =
         data.memberEpoch() > 0 ? Drain.asking(member) : null;
     addTags(data.unknownTaggedFields(), drain != null);
+    // The drain comes first, or its outdated answer would count again when the silence ends.
     Consumer<StreamsGroupHeartbeatResponseData> handlers =
-        drain == null ? handler : handler.andThen(drain);
+        drain == null ? handler : drain.andThen(handler);
     heartbeatsInFlight++;
     headgate.add(
         Requests.observed(

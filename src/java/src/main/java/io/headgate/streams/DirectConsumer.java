@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
+import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.consumer.internals.AsyncKafkaConsumer;
@@ -81,7 +82,7 @@ public final class DirectConsumer extends ConsumerWrapper {
    */
   @Override
   public ConsumerRecords<byte[], byte[]> poll(Duration timeout) {
-    streamThread = Thread.currentThread();
+    recordPoll();
     // A refused commit makes the thread unsubscribe, which discards this error if it is still
     // queued.
     // The thread would then stay alive with a consumer that never joins again.
@@ -102,6 +103,21 @@ public final class DirectConsumer extends ConsumerWrapper {
     }
   }
 
+  private void recordPoll() {
+    if (streamThread == null && KafkaInternals.isStreamThread()) {
+      streamThread = Thread.currentThread();
+      member.activity.start(KafkaInternals.commitIntervalMs(streamThread));
+    }
+    member.activity.record();
+  }
+
+  /** An exactly-once thread commits through its producer, and calls this method each time. */
+  @Override
+  public ConsumerGroupMetadata groupMetadata() {
+    member.activity.record();
+    return super.groupMetadata();
+  }
+
   /**
    * A held member waits in its commit until the deadline. After a timeout, the thread would write
    * again, and {@code task.timeout.ms} could end it.
@@ -111,6 +127,7 @@ public final class DirectConsumer extends ConsumerWrapper {
     while (true) {
       try {
         super.commitSync(offsets);
+        member.activity.record();
         return;
       } catch (TimeoutException e) {
         if (member.state() != Member.State.HELD) throw e;

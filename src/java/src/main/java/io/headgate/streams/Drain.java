@@ -15,8 +15,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One call of {@link Headgate#drain}. While it waits, the application's heartbeats ask for a drain,
- * and the consumers' network threads report the responses here. See docs/zero-downtime.md.
+ * One drain of an application. While it waits, the application's heartbeats ask for a drain, and
+ * the consumers' network threads report the responses here. See docs/zero-downtime.md.
  */
 final class Drain {
   private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
@@ -25,6 +25,19 @@ final class Drain {
   private static final byte DRAINING = 0;
 
   private static final byte SAFE = 1;
+
+  /**
+   * The byte after DRAINING, if each remaining task is stateless, small or has a caught-up replica.
+   */
+  private static final byte PROTECTED = 1;
+
+  private enum Answer {
+    /** State may still have to be copied. This also stands for a missing answer. */
+    WAIT,
+    /** The remaining tasks could resume elsewhere without a long restoration. */
+    PROTECTED,
+    SAFE
+  }
 
   /** Time alone can end a membership, so the caller polls. */
   private static final long POLL_MS = 20;
@@ -39,11 +52,13 @@ final class Drain {
 
   private final String applicationId;
 
-  /** For each thread that has asked, whether its latest response said that its process is safe. */
-  private final Map<Member, Boolean> answers = new ConcurrentHashMap<>();
+  /** For each thread that has asked, what its latest response said about its process. */
+  private final Map<Member, Answer> answers = new ConcurrentHashMap<>();
 
   private volatile boolean wasAnswered;
-  private volatile String refusal;
+
+  /** Why the wait must end without success, or null. */
+  private volatile String cancellation;
 
   Drain(String applicationId) {
     this.applicationId = applicationId;
@@ -57,12 +72,21 @@ final class Drain {
     MEMBERS.remove(member);
   }
 
-  static boolean run(String applicationId, Duration timeout) {
+  static Set<String> applicationIds() {
+    return MEMBERS.stream().map(Member::groupId).collect(Collectors.toSet());
+  }
+
+  void cancel(String reason) {
+    cancellation = reason;
+  }
+
+  /** Waits for the drain, logs its result, and returns whether the process is safe to stop. */
+  boolean run(Duration timeout) {
     long startNanos = System.nanoTime();
     String failure =
         KafkaInternals.isStreamThread()
             ? "It was requested on a stream thread, which must keep polling. Use another thread."
-            : new Drain(applicationId).await(timeout);
+            : await(timeout);
     long elapsedMs = since(startNanos).toMillis();
     if (failure == null) {
       LOG.info("[{}] The drain ended after {} ms. It is safe to stop.", applicationId, elapsedMs);
@@ -70,6 +94,10 @@ final class Drain {
       LOG.warn("[{}] The drain is incomplete after {} ms. {}", applicationId, elapsedMs, failure);
     }
     return failure == null;
+  }
+
+  static boolean isWaitingFor(Member member) {
+    return !waitingFor(member).isEmpty();
   }
 
   /** Whether a call waits for the member's first request. */
@@ -82,7 +110,7 @@ final class Drain {
   /** Returns the handler of the response if the next heartbeat must ask, and otherwise null. */
   static Consumer<StreamsGroupHeartbeatResponseData> asking(Member member) {
     List<Drain> drains = waitingFor(member);
-    drains.forEach(drain -> drain.answers.putIfAbsent(member, false));
+    drains.forEach(drain -> drain.answers.putIfAbsent(member, Answer.WAIT));
     return drains.isEmpty()
         ? null
         : response -> drains.forEach(drain -> drain.received(member, response));
@@ -102,18 +130,26 @@ final class Drain {
 
   private void received(Member member, StreamsGroupHeartbeatResponseData response) {
     if (response.errorCode() != Errors.NONE.code() || response.memberEpoch() <= 0) {
+      answers.replace(member, Answer.PROTECTED, Answer.WAIT);
       return;
     }
     byte[] value = Tags.find(response.unknownTaggedFields(), Tags.DRAIN);
     if (value == null || value.length == 0) {
-      refusal = "Headgate ignored the request. It must be a gateway of a release after 0.3.0.";
+      cancel("Headgate ignored the request. It must be a gateway of a release after 0.3.0.");
     } else if (value[0] == DRAINING || value[0] == SAFE) {
       wasAnswered = true;
-      answers.put(member, value[0] == SAFE);
+      answers.put(member, decode(value));
     } else {
       String message = new String(value, 1, value.length - 1, StandardCharsets.UTF_8);
-      refusal = "Headgate answers: " + message.replaceAll("\\p{Cc}", " ");
+      cancel("Headgate answers: " + message.replaceAll("\\p{Cc}", " "));
     }
+  }
+
+  private static Answer decode(byte[] value) {
+    if (value[0] == SAFE) {
+      return Answer.SAFE;
+    }
+    return value.length > 1 && value[1] == PROTECTED ? Answer.PROTECTED : Answer.WAIT;
   }
 
   /** Returns why the process is not safe to stop, or null if it is. */
@@ -122,7 +158,7 @@ final class Drain {
     long exitCheckDueMs = 0;
     WAITING.add(this);
     try {
-      while (refusal == null) {
+      while (cancellation == null) {
         List<Member> members =
             MEMBERS.stream()
                 .filter(member -> covers(member) && member.state().isInGroup())
@@ -131,8 +167,12 @@ final class Drain {
           return "No stream thread in this JVM is a member of that group in direct mode.";
         }
         // The threads can belong to several KafkaStreams, each of which is a process.
-        if (members.stream().allMatch(member -> answers.getOrDefault(member, false))) {
+        if (members.stream().allMatch(member -> answers.get(member) == Answer.SAFE)) {
           return null;
+        }
+        Member stuck = findStuckMember(members);
+        if (stuck != null) {
+          return describeStuck(stuck);
         }
         if (since(startNanos).toMillis() >= exitCheckDueMs) {
           Thread exiting = findExitingThread();
@@ -148,13 +188,41 @@ final class Drain {
         }
         Thread.sleep(POLL_MS);
       }
-      return refusal;
+      return cancellation;
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       return "The waiting thread was interrupted.";
     } finally {
       WAITING.remove(this);
     }
+  }
+
+  /**
+   * Returns a stuck thread that should end the drain, or null. While state is still being copied,
+   * ending would gain little, and the thread may only be in a long punctuation.
+   */
+  private Member findStuckMember(List<Member> members) {
+    if (!members.stream().allMatch(this::areTasksProtected)) {
+      return null;
+    }
+    return members.stream()
+        .filter(member -> answers.get(member) != Answer.SAFE && member.activity.isStuck())
+        .findAny()
+        .orElse(null);
+  }
+
+  /** An answer no longer counts once Headgate is silent, because a replica may have been lost. */
+  private boolean areTasksProtected(Member member) {
+    return member.silenceMs() < 0 && answers.getOrDefault(member, Answer.WAIT) != Answer.WAIT;
+  }
+
+  private static String describeStuck(Member member) {
+    return "Thread "
+        + member.threadName()
+        + " has neither polled nor committed for "
+        + member.activity.inactiveMs()
+        + " ms, so it cannot release its tasks. It may hang, or reach no broker. Each remaining task"
+        + " is stateless, small or has a caught-up replica, and moves once this process has stopped.";
   }
 
   /** A longer timeout would not help while Headgate is silent, because no task can move then. */

@@ -54,9 +54,26 @@ public final class Headgate {
   }
 
   /**
+   * Makes SIGTERM {@linkplain #drain drain} all of this JVM's applications in direct mode together,
+   * and then call the signal's previous handler, whatever the result. The JVM's shutdown hooks thus
+   * start after the drain. Close the application in one of them, as frameworks do.
+   *
+   * <p>A repeated SIGTERM changes nothing. SIGINT and {@code System.exit} stop the JVM without this
+   * drain, also while it runs. A further call of this method only replaces the timeout.
+   *
+   * @param timeout the longest wait, which must leave time for {@code close()} before the process
+   *     is killed. The wait ends as soon as the drains are done, so allow minutes for large state.
+   * @throws IllegalStateException if the JVM allows no handler for SIGTERM, as with {@code -Xrs} or
+   *     without the module {@code jdk.unsupported}
+   */
+  public static void drainOnSigterm(Duration timeout) {
+    SigtermDrain.install(Objects.requireNonNull(timeout, "timeout"));
+  }
+
+  /**
    * Moves the active tasks of an application in this JVM to its other instances while they keep
-   * running, and waits for that. Call it before {@code KafkaStreams.close()}, as in a shutdown
-   * hook.
+   * running, and waits for that. Call it before {@code KafkaStreams.close()} in a stop without a
+   * signal, and otherwise use {@link #drainOnSigterm}.
    *
    * <p><b>Close the application afterwards, whatever the result.</b> The drain outlives this call,
    * so a process that keeps running stays idle until {@code drain.expiry.ms}, by default a day.
@@ -66,7 +83,12 @@ public final class Headgate {
    * callback of Kafka has called {@code System.exit}, because tasks then stand still. On a stream
    * thread, the call returns false at once. The reason is logged.
    *
-   * <p>The library installs no signal handler or shutdown hook of its own.
+   * <p>A stream thread is stuck if it has neither polled nor committed for 40 s, or for its commit
+   * interval plus 10 s if that is longer. It ends the wait once Headgate reports that each
+   * remaining task is stateless, small or has a caught-up replica.
+   *
+   * <p>If SIGTERM has started a drain of the application, this call returns the result of that
+   * drain.
    *
    * @param applicationId the {@code application.id} of an application in direct mode
    * @param timeout the longest wait, which must leave time for {@code close()} before the process
@@ -74,7 +96,7 @@ public final class Headgate {
    * @return whether Headgate has confirmed that the process is safe to stop
    */
   public static boolean drain(String applicationId, Duration timeout) {
-    return Drain.run(
+    return SigtermDrain.joinOrRun(
         Objects.requireNonNull(applicationId, "applicationId"),
         Objects.requireNonNull(timeout, "timeout"));
   }

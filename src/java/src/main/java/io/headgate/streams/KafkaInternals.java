@@ -19,6 +19,7 @@ import org.apache.kafka.clients.consumer.internals.CoordinatorRequestManager;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.Producer;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.Node;
 import org.apache.kafka.common.config.ConfigException;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
 import org.apache.kafka.common.utils.Timer;
@@ -85,6 +86,10 @@ final class KafkaInternals {
     return (CoordinatorRequestManager) manager.orElseThrow(DirectConfig::classicProtocol);
   }
 
+  static void setCoordinator(CoordinatorRequestManager manager, Node coordinator) {
+    write(manager, field(CoordinatorRequestManager.class, "coordinator"), coordinator);
+  }
+
   /**
    * Returns an action that makes the next commit of an at-least-once stream thread due. The field
    * is not volatile, and the thread can overwrite it, so the caller must repeat the action.
@@ -98,6 +103,11 @@ final class KafkaInternals {
         write(thread, lastCommitMs, 0L);
       }
     };
+  }
+
+  /** Returns a stream thread's {@code commit.interval.ms}, which its clients' configs lack. */
+  static long commitIntervalMs(Thread streamThread) {
+    return (Long) read(streamThread, "commitTimeMs");
   }
 
   static int generation(TxnOffsetCommitRequestData data) {

@@ -56,6 +56,7 @@ final class Member {
   private static final long NEVER = Long.MAX_VALUE;
 
   final KnownCluster cluster = new KnownCluster();
+  final ThreadActivity activity;
 
   private final String threadName;
   private final long waitMaxMs;
@@ -94,6 +95,7 @@ final class Member {
     this.threadName = threadName;
     this.waitMaxMs = waitMaxMs;
     this.monotonicMs = monotonicMs;
+    this.activity = new ThreadActivity(monotonicMs);
   }
 
   String threadName() {

@@ -1,13 +1,7 @@
 package io.headgate.streams;
 
-import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertTrue;
-
-import java.nio.charset.StandardCharsets;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import org.apache.kafka.common.metrics.Gauge;
 import org.apache.kafka.common.metrics.Metrics;
@@ -31,23 +25,9 @@ final class DrainExitTest extends RoutedClients {
   }
 
   private static void assertResult(String mode, String expected) throws Exception {
-    Process child =
-        new ProcessBuilder(
-                Path.of(System.getProperty("java.home"), "bin", "java").toString(),
-                "-XX:TieredStopAtLevel=1",
-                "-cp",
-                System.getProperty("java.class.path"),
-                DrainExitTest.class.getName(),
-                mode)
-            .redirectErrorStream(true)
-            .start();
-    try {
-      assertTrue(child.waitFor(60, TimeUnit.SECONDS), "The drain has not ended");
-      String output = new String(child.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-      assertEquals(0, child.exitValue(), output);
-      assertTrue(output.contains(expected), output);
-    } finally {
-      child.destroyForcibly();
+    try (ChildJvm child = new ChildJvm(DrainExitTest.class, mode)) {
+      child.await(expected);
+      child.assertExit(0);
     }
   }
 

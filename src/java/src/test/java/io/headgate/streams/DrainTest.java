@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import org.apache.kafka.common.Node;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.protocol.types.RawTaggedField;
 import org.apache.kafka.common.requests.StreamsGroupHeartbeatResponse;
@@ -27,6 +28,8 @@ final class DrainTest extends RoutedClients {
   private static final byte DRAINING = 0;
   private static final byte SAFE = 1;
   private static final byte REFUSED = 2;
+  private static final byte PROTECTED = 1;
+  private static final int STUCK_MS = 40_000;
   private static final List<Integer> USUAL_TAGS = List.of(9_998, 10_000);
 
   private final Member other = new Member("other", WAIT_MAX_MS, () -> network.nowMs);
@@ -174,6 +177,91 @@ final class DrainTest extends RoutedClients {
           advance(SILENT_AFTER_MS);
         };
     assertEquals(message, timeOutAfter(fallSilent));
+  }
+
+  @Test
+  void endsForAStuckThreadOnlyOnceItsTasksAreProtected() throws Exception {
+    member.activity.start(100);
+    advance(STUCK_MS);
+    startCall("app");
+    answer(DRAINING);
+    assertWaiting();
+    answer(DRAINING, (byte) 0);
+    assertWaiting();
+    answer(DRAINING, PROTECTED);
+    assertFalse(result());
+  }
+
+  @Test
+  void waitsForAWorkingThreadWhoseTasksAreProtected() throws Exception {
+    startWithProtectedTasks(STUCK_MS - 2_000);
+    member.activity.record();
+    advance(3_000);
+    assertWaiting();
+    answer(SAFE);
+    assertTrue(result());
+  }
+
+  @Test
+  void forgetsThatTasksWereProtectedAtTheNextAnswer() {
+    startWithProtectedTasks(STUCK_MS - 2_000);
+    answer(DRAINING);
+    advance(3_000);
+    assertWaiting();
+  }
+
+  @Test
+  void forgetsThatTasksWereProtectedAtAnError() {
+    startWithProtectedTasks(STUCK_MS - 2_000);
+    send(consumer, heartbeat(1)).answer(Errors.COORDINATOR_LOAD_IN_PROGRESS);
+    advance(3_000);
+    assertWaiting();
+  }
+
+  @Test
+  void forgetsThatTasksWereProtectedWhileHeadgateIsSilent() {
+    startWithProtectedTasks(0);
+    advance(SILENT_AFTER_MS);
+    assertWaiting();
+    advance(STUCK_MS);
+    assertWaiting();
+    answer(DRAINING);
+    assertWaiting();
+  }
+
+  @Test
+  void waitsUntilTheTasksOfEveryProcessAreProtected() throws Exception {
+    member.activity.start(100);
+    advance(STUCK_MS);
+    joinOther("app");
+    startCall("app");
+    answer(DRAINING, PROTECTED);
+    Drain.asking(other).accept(withResult(DRAINING).data());
+    assertWaiting();
+    Drain.asking(other).accept(withResult(DRAINING, PROTECTED).data());
+    assertFalse(result());
+  }
+
+  /** The consumer sends no heartbeat without a coordinator, and no lookup without a broker. */
+  @Test
+  void keepsTheCoordinatorWithoutALookupOnlyWhileTheCallWaits() {
+    KafkaInternals.setCoordinator(coordinatorManager, new Node(7, "direct-mode.invalid", 1));
+    advance(50);
+    var found = coordinatorManager.coordinator();
+    assertTrue(found.isPresent());
+    coordinatorManager.markCoordinatorUnknown("A commit has timed out", network.nowMs);
+    advance(50);
+    assertFalse(coordinatorManager.coordinator().isPresent());
+    startCall("app");
+    advance(50);
+    assertEquals(found, coordinatorManager.coordinator());
+  }
+
+  private void startWithProtectedTasks(int inactiveMs) {
+    member.activity.start(100);
+    advance(inactiveMs);
+    startCall("app");
+    answer(DRAINING, PROTECTED);
   }
 
   private String timeOutAfter(Runnable events) throws Exception {

@@ -5,7 +5,6 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.headgate.streams.FakeNetwork.Sent;
-import java.lang.reflect.Field;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -97,10 +96,8 @@ final class HeartbeatTimingTest extends RoutedClients {
     assertEquals(Optional.empty(), coordinatorManager.coordinator());
   }
 
-  private void setCoordinator(Node node) throws ReflectiveOperationException {
-    Field field = coordinatorManager.getClass().getDeclaredField("coordinator");
-    field.setAccessible(true);
-    field.set(coordinatorManager, node);
+  private void setCoordinator(Node node) {
+    KafkaInternals.setCoordinator(coordinatorManager, node);
   }
 
   @Test
