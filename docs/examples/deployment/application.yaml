@@ -9,6 +9,9 @@ spec:
   replicas: 3
   # A new pod is ready once it has joined the group. It must then stay up for this long before an old
   # one drains.
+  # A new pod is ready before it has processed a record. For a faulty version to stop the rollout,
+  # raise this above the time in which one pod restores its share of the state. Then keep
+  # progressDeadlineSeconds, 600 by default, above this value plus a pod's startup.
   minReadySeconds: 30
   strategy:
     rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }

@@ -1,13 +1,17 @@
-# A Kafka Streams application in direct mode, which calls Headgate.drain before it closes.
+# A Kafka Streams application in direct mode, which calls Headgate.drainOnSigterm.
 # docs/applications.md#a-new-application has its code.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: payments
 spec:
+  # An evicted single replica has no process to drain to. See docs/kubernetes.md#applications-that-drain.
   replicas: 3
   # An old pod drains only after a new one has been RUNNING for this long. Without these fields and
   # the probe, all old pods would stop at once, and none would have a process to hand its tasks to.
+  # A new pod is ready before it has processed a record. For a faulty version to stop the rollout,
+  # raise this above the time in which one pod restores its share of the state. Then keep
+  # progressDeadlineSeconds, 600 by default, above this value plus a pod's startup.
   minReadySeconds: 30
   strategy:
     rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
@@ -33,8 +37,8 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
-            # The timeout of Headgate.drain. Old pods drain at the same time, so it must cover the
-            # restoration of most of the application's state.
+            # The timeout of the drain. Allow at least twice the time in which one pod restores its share
+            # of the state, including its standbys.
             - name: DRAIN_SECONDS
               value: "540"
             # Pass these properties in whichever way the application reads its configuration.

@@ -25,7 +25,7 @@ import org.apache.kafka.streams.state.Stores;
 public class PodApplication {
     /** The active tasks that are running or being restored. */
     static final AtomicInteger activeTasks = new AtomicInteger();
-    /** With large state, a task's first records write 100,000 keys, and a pod needs 67 s to restore two tasks. */
+    /** With large state, a task's first records write 100,000 keys, and a thread needs 33 s to restore it. */
     static final boolean HAS_LARGE_STATE = System.getenv("LARGE_STATE") != null;
     static final int FILLING_RECORDS = 50;
     static final int KEYS_PER_RECORD = 2_000;
@@ -54,10 +54,9 @@ public class PodApplication {
         server.start();
 
         Duration drainTimeout = Duration.ofSeconds(Long.parseLong(System.getenv().getOrDefault("DRAIN_SECONDS", "20")));
+        Headgate.drainOnSigterm(drainTimeout);
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
-            long startMs = System.currentTimeMillis();
-            if (isDirect) Headgate.drain(applicationId, drainTimeout);
-            System.out.println("{\"type\":\"stop\",\"activeTasks\":" + activeTasks + ",\"drainMs\":" + (System.currentTimeMillis() - startMs) + "}");
+            System.out.println("{\"type\":\"stop\",\"activeTasks\":" + activeTasks + "}");
             streams.close(Duration.ofSeconds(20));
         }));
         System.out.println("{\"type\":\"start\"}");

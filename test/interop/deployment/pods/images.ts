@@ -15,7 +15,7 @@ const INVENTORY = 'registry.example.com/inventory:1.0.0';
 const DOCKERFILE = `FROM localhost/java:latest
 COPY app /app
 ENV CLASSPATH=/app/lib/slf4j-simple-1.7.36.jar:/app/lib/*:/app/classes
-ENV JAVA_TOOL_OPTIONS="-Xmx256m ${SHORT_LIVED_JVM.join(' ')} -Dorg.slf4j.simpleLogger.defaultLogLevel=warn"
+ENV JAVA_TOOL_OPTIONS="-Xmx256m ${SHORT_LIVED_JVM.join(' ')} -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -Dorg.slf4j.simpleLogger.log.io.headgate=info"
 CMD ["java", "PodApplication"]
 `;
 

@@ -7,7 +7,7 @@ import { Cluster } from '../../../support/kubernetes/cluster.ts';
 import { createAuthority, writeIdentity } from '../../../support/security/certificates.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { APPLICATIONS, Progress } from './progress.ts';
-import { commandsOf, requireCluster, startWithBroker } from './set-up.ts';
+import { commandsOf, evictPod, requireCluster, startWithBroker } from './set-up.ts';
 
 const UPGRADE = 'helm upgrade headgate docs/examples/deployment/chart --reset-then-reuse-values';
 /** Kubernetes' default node-monitor-grace-period, for which a lost node's pods stay in their Services. */
@@ -113,16 +113,7 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
   it('evicts a pod of Headgate and of each application', async () => {
     const apps = ['headgate', ...APPLICATIONS];
     const outcome = await observe(async () => {
-      for (const app of apps) {
-        const name = (await cluster.pods(app))[0]?.name;
-        const body = JSON.stringify({
-          apiVersion: 'policy/v1',
-          kind: 'Eviction',
-          metadata: { name },
-        });
-        const path = `/api/v1/namespaces/default/pods/${name}/eviction`;
-        await cluster.shell(`kubectl create --raw ${path} -f - <<<'${body}'`);
-      }
+      for (const app of apps) await evictPod(cluster, app);
       for (const app of apps) await settle(app);
     });
     expect(outcome).to.deep.include({ starts: 2, tasksAtStop: [0, 0] });

@@ -9,7 +9,7 @@ const TIMEOUT_MS = 240_000;
 /** A line of PodApplication.java or PodTraffic.java. */
 export type PodEvent = { readonly pod: string; readonly atMs: number } & (
   | { readonly type: 'ready' | 'start' }
-  | { readonly type: 'stop'; readonly activeTasks: number; readonly drainMs: number }
+  | { readonly type: 'stop'; readonly activeTasks: number }
   | { readonly type: 'restore'; readonly partition: string; readonly offset: number }
   | {
       readonly type: 'output';
@@ -39,6 +39,15 @@ export class Progress {
     return this.#events.filter(
       (event): event is PodEvent & { type: Type } => event.type === type && event.atMs >= sinceMs,
     );
+  }
+
+  /** The durations of the successful drains that the library has logged. */
+  drainsMs(sinceMs: number): number[] {
+    return this.#logs
+      .read()
+      .filter(({ atMs }) => atMs >= sinceMs)
+      .flatMap(({ text }) => /The drain ended after (\d+) ms/.exec(text)?.[1] ?? [])
+      .map(Number);
   }
 
   /**

@@ -5,13 +5,21 @@ import { Cluster } from '../../../support/kubernetes/cluster.ts';
 import { createAuthority } from '../../../support/security/certificates.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { Progress } from './progress.ts';
-import { commandsOf, requireCluster, startWithBroker } from './set-up.ts';
+import { commandsOf, evictPod, requireCluster, startWithBroker } from './set-up.ts';
 
 const APP = 'payments';
 const MANIFEST = 'docs/examples/deployment/direct-application.yaml';
 const GROUPS = 'kubectl exec deployment/headgate -- headgate groups';
 /** PodApplication.java has written a task's large state by this input offset. */
 const FILLED_OFFSET = 50;
+/** These are `sed` commands for the manifest. */
+const LARGE_STATE = 's/^ *env:$/&\\n            - { name: LARGE_STATE, value: "true" }/';
+const TWO_THREADS = 's/^\\( *\\)application.id=.*/&\\n\\1num.stream.threads=2/';
+const SINGLE_REPLICA_WITH_SLEEP = [
+  's/replicas: 3/replicas: 1/',
+  's/^\\( *\\)image: .*/&\\n\\1lifecycle: { preStop: { sleep: { seconds: 30 } } }/',
+  's/terminationGracePeriodSeconds: 600/terminationGracePeriodSeconds: 630/',
+];
 
 extendedSuite(
   'the recipe for a new application on a Kubernetes cluster, with large state',
@@ -28,15 +36,19 @@ extendedSuite(
       progress = new Progress(cluster.logs);
       await startWithBroker(cluster, progress, createAuthority(), [APP]);
       await cluster.shell(commandsOf('deployment', 'helm install'));
-      await cluster.shell(`
-      kubectl apply -f <(sed 's/^ *env:$/&\\n            - { name: LARGE_STATE, value: "true" }/' ${MANIFEST})
-      kubectl rollout status deployment/${APP}`);
+      await deploy(LARGE_STATE, TWO_THREADS);
       const isFilled = () => progress.events('output').some(({ offset }) => offset > FILLED_OFFSET);
       await waitFor('the state', isFilled, progress.waiting(APP));
       await progress.catchUp(APP, 0);
     });
 
     after(() => cluster?.stop());
+
+    async function deploy(...edits: readonly string[]): Promise<void> {
+      await cluster.shell(`
+      kubectl apply -f <(sed '${edits.join(';')}' ${MANIFEST})
+      kubectl rollout status deployment/${APP}`);
+    }
 
     async function awaitPods(count: number, timeoutMs: number): Promise<void> {
       const startMs = Date.now();
@@ -47,13 +59,13 @@ extendedSuite(
       );
     }
 
-    it('rolls out without a group config, with exact output, and stops no pod with an active task', async () => {
+    it('rolls out two threads per pod without a group config, with exact output, and stops no pod with an active task', async () => {
       const startMs = Date.now();
       await cluster.shell(commandsOf('applications', 'kubectl rollout restart'));
       await awaitPods(3, 600_000);
       const waitMs = await progress.catchUp(APP, startMs);
       const stops = progress.events('stop', startMs);
-      const drainsMs = stops.map(({ drainMs }) => drainMs);
+      const drainsMs = progress.drainsMs(startMs);
       console.log(`      longest wait: ${waitMs} ms; drains: ${drainsMs.join(', ')} ms`);
       console.log(await cluster.shell(`${GROUPS} why ${APP}`));
       expect(stops.map(({ activeTasks }) => activeTasks)).to.deep.equal([0, 0, 0]);
@@ -77,6 +89,25 @@ extendedSuite(
     it('ends every pod within a minute of the deletion', async () => {
       await cluster.shell(`kubectl delete deployment/${APP}`);
       await awaitPods(0, 60_000);
+    });
+
+    it('drains an evicted single replica whose preStop sleep covers the startup of its replacement', async () => {
+      const remove = `kubectl delete deployment/${APP} --ignore-not-found --cascade=foreground`;
+      await cluster.shell(remove);
+      await deploy(TWO_THREADS, ...SINGLE_REPLICA_WITH_SLEEP);
+      await progress.catchUp(APP, 0);
+      const startMs = Date.now();
+      await evictPod(cluster, APP);
+      const stop = await waitFor(
+        'the stop',
+        () => progress.events('stop', startMs)[0],
+        progress.waiting(APP),
+      );
+      const waitMs = await progress.catchUp(APP, startMs);
+      console.log(`      longest wait: ${waitMs} ms; drain: ${progress.drainsMs(startMs)} ms`);
+      expect(stop.activeTasks).to.equal(0);
+      expect(progress.drainsMs(startMs)).to.have.length(1);
+      await cluster.shell(remove);
     });
 
     it('keeps processing in a stopping pod while Headgate is down, and stops the others as the manual says', async () => {

@@ -18,6 +18,14 @@ export function commandsOf(page: string, text: string): string {
   return matches.join('');
 }
 
+/** Evicts an application's first pod, as `kubectl drain` would. */
+export async function evictPod(cluster: Cluster, app: string): Promise<void> {
+  const name = (await cluster.pods(app))[0]?.name;
+  const body = JSON.stringify({ apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } });
+  const path = `/api/v1/namespaces/default/pods/${name}/eviction`;
+  await cluster.shell(`kubectl create --raw ${path} -f - <<<'${body}'`);
+}
+
 export function requireCluster(test: Mocha.Context): void {
   requireKafka(test);
   // Few machines have cgroup v1, so this is no failure even under TEST_STRICT.

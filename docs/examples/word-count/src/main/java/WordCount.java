@@ -42,13 +42,9 @@ public final class WordCount {
         });
         Duration drainTimeout =
             Duration.ofSeconds(Long.parseLong(System.getenv().getOrDefault("DRAIN_SECONDS", "20")));
-        Runtime.getRuntime().addShutdownHook(new Thread(() -> {
-            // In direct mode, hand the tasks over to the other instances before stopping.
-            if (config.containsKey(Headgate.BOOTSTRAP_SERVERS_CONFIG)) {
-                Headgate.drain("word-count", drainTimeout);
-            }
-            streams.close(Duration.ofSeconds(20));
-        }));
+        // In direct mode, SIGTERM hands the tasks over to the other instances before the hook runs.
+        Headgate.drainOnSigterm(drainTimeout);
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> streams.close(Duration.ofSeconds(20))));
         streams.start();
     }
 
