@@ -4,9 +4,10 @@ import io.headgate.streams.Headgate;
 import java.time.Duration;
 
 /**
- * Runs StreamsApp with the shutdown hook of docs/zero-downtime.md. The first argument has its options, including
+ * Runs StreamsApp with a shutdown hook that calls Headgate.drain. The first argument has its options, including
  * "drainMs". A second argument starts another application, which is not drained. With "stays", the hook never closes.
- * With "remains", it closes without leaving the group, as Spring Kafka does.
+ * With "remains", it closes without leaving the group, as Spring Kafka does. With "onSigterm", the drain
+ * precedes the hook, whose call only returns the result.
  */
 public final class DrainOnStop {
     public static void main(String[] args) throws Exception {
@@ -14,9 +15,11 @@ public final class DrainOnStop {
         var options = (ObjectNode) json.readTree(args[0]);
         var app = new StreamsApp(options);
         if (args.length > 1) new StreamsApp((ObjectNode) json.readTree(args[1])).start();
+        var timeout = Duration.ofMillis(options.get("drainMs").asLong());
+        if (options.has("onSigterm")) Headgate.drainOnSigterm(timeout);
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
             long startNanos = System.nanoTime();
-            boolean isSafe = Headgate.drain(options.get("applicationId").asText(), Duration.ofMillis(options.get("drainMs").asLong()));
+            boolean isSafe = Headgate.drain(options.get("applicationId").asText(), timeout);
             System.out.println(json.createObjectNode().put("event", "drained").put("isSafe", isSafe)
                 .put("ms", (System.nanoTime() - startNanos) / 1_000_000)
                 .putPOJO("metrics", app.metrics("headgate-metrics")));

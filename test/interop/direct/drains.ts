@@ -3,13 +3,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { DrainResponse } from '../../../src/admin/api/types.ts';
-import { DirectApplication } from '../../support/direct/direct-application.ts';
+import { DirectApplication, SLOW_FEED } from '../../support/direct/direct-application.ts';
 import { becomeBorrowers, hasStandbys } from '../../support/direct/faults.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import {
   DIRECT_RELEASE,
+  OPTIONAL_STANDBY_RELEASE,
   releasedLibraryJar,
   releasedMainFile,
 } from '../../support/released-build.ts';
@@ -107,10 +108,11 @@ export const DRAINED_RESTART = scenario(
   },
   async (context) => {
     const { app, gateway, start } = context;
-    const a = await startPair(context);
+    const a = await startPair(context, { onSigterm: true });
     const expectTasksKept = app.watchTasks('b');
     await expectDrained(a);
     await a.event('closed');
+    expect(a.log.join('\n')).to.match(/\[headgate-drain-drain\].*It is safe to stop/);
     await awaitTasks(app, gateway.bootstrap, 'both tasks on b', (count) => count('b') === 2);
     await start('a');
     await shared(app, gateway.bootstrap);
@@ -422,5 +424,38 @@ const RELAYED = scenario(
   },
 );
 
+function drainsWith(
+  fields: Omit<Scenario, 'run' | 'options'>,
+  options: () => Promise<ProcessOptions>,
+): Scenario {
+  return scenario({ ...fields, options: { ...EOS, ...SLOW_FEED } }, async (context) => {
+    const a = await startPair(context, await options());
+    await expectDrained(a);
+    await a.event('closed');
+    await context.app.progresses();
+    await context.app.expectExactOutput();
+  });
+}
+
+/** That release neither sends nor reads the byte which says that the remaining tasks are protected. */
+export const DRAINS_WITHOUT_PROTECTED_BYTE: readonly Scenario[] = [
+  drainsWith(
+    {
+      id: 'drain-older-server',
+      title: `drains on SIGTERM with the server of ${OPTIONAL_STANDBY_RELEASE}`,
+      open: async ({ folder, brokers }) =>
+        MeteredGateway.open(
+          folder,
+          ['--upstream', brokers],
+          await releasedMainFile(OPTIONAL_STANDBY_RELEASE),
+        ),
+    },
+    async () => ({ onSigterm: true }),
+  ),
+  drainsWith(
+    { id: 'drain-older-library', title: `drains with the library of ${OPTIONAL_STANDBY_RELEASE}` },
+    async () => ({ jar: await releasedLibraryJar(OPTIONAL_STANDBY_RELEASE) }),
+  ),
+];
 export const LONG_DRAINS = [LARGE_STATE, ALL_AT_ONCE, WITHOUT_BROKERS, DISABLED, DOWN];
 export const DRAINS_WITH_RELEASE = [RELEASED_SERVER, RELEASED_LIBRARY, RELAYED];

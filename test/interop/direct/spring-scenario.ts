@@ -1,49 +1,22 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { expect } from 'chai';
-import type { DirectApplication } from '../../support/direct/direct-application.ts';
-import {
-  directProperties,
-  libraryJar,
-  MAVEN_ENVIRONMENT,
-} from '../../support/direct/java-library.ts';
-import { projectRoot, run, SHORT_LIVED_JVM } from '../../support/oracle.ts';
+import { type DirectApplication, SLOW_FEED } from '../../support/direct/direct-application.ts';
+import { directProperties } from '../../support/direct/java-library.ts';
+import { run } from '../../support/oracle.ts';
 import { awaitTasks, NO_ADMIN_PORT } from './draining-process.ts';
+import { buildApplication, MavenApplication } from './maven-application.ts';
 import { EOS, type Scenario } from './scenarios.ts';
 
-const SOURCES = join(projectRoot, 'test/interop/direct/spring');
 const MAIN = 'SpringApplicationUnderTest';
-
-/** Downloads Spring Boot and compiles the application. Returns its class path. */
-async function build(folder: string): Promise<string> {
-  const classPath = [folder, join(folder, '*'), libraryJar()].join(delimiter);
-  for (const [command = '', ...args] of [
-    [
-      'mvn',
-      '-q',
-      '-B',
-      '-f',
-      SOURCES,
-      'dependency:copy-dependencies',
-      `-DoutputDirectory=${folder}`,
-    ],
-    ['javac', '-proc:none', '-cp', classPath, '-d', folder, join(SOURCES, `${MAIN}.java`)],
-  ]) {
-    const { code, output } = await run(command, args, {
-      timeoutMs: 300_000,
-      env: MAVEN_ENVIRONMENT,
-    });
-    expect(code, output).to.equal(0);
-  }
-  return classPath;
-}
+const SOURCE = `spring/${MAIN}.java`;
 
 function argumentsOf(
   app: DirectApplication,
   headgate: string,
-  classPath: string,
+  jvmOptions: readonly string[],
   name: string,
   mode: 'direct' | 'gateway' = 'direct',
 ): string[] {
@@ -58,7 +31,7 @@ function argumentsOf(
     'statestore.cache.max.bytes': 0,
   };
   return [
-    ...[...SHORT_LIVED_JVM, '-cp', classPath, `example.${MAIN}`],
+    ...[...jvmOptions, `example.${MAIN}`],
     ...['server', 'management.server'].flatMap((server) => [
       `--${server}.address=127.0.0.1`,
       `--${server}.port=0`,
@@ -76,8 +49,8 @@ export const SPRING_BOOT: Scenario = {
   title: 'runs a Spring Boot application only with its bean, and returns to the gateway without it',
   options: {},
   async run(app, gateway) {
-    const classPath = await build(mkdtempSync(join(app.cluster.folder, 'spring-')));
-    const args = argumentsOf(app, gateway.bootstrap, classPath, 'a');
+    const jvmOptions = await buildApplication(app.cluster, SOURCE);
+    const args = argumentsOf(app, gateway.bootstrap, jvmOptions, 'a');
     await app.createTopics();
     const { code, output } = await run('java', args, { timeoutMs: 240_000 });
     expect(code).to.equal(1);
@@ -90,7 +63,7 @@ export const SPRING_BOOT: Scenario = {
       await app.progresses();
       expect((await app.settled(1)).members[0]?.isDirect).to.equal(true);
 
-      const backArgs = argumentsOf(app, gateway.bootstrap, classPath, 'b', 'gateway');
+      const backArgs = argumentsOf(app, gateway.bootstrap, jvmOptions, 'b', 'gateway');
       const back = spawn('java', backArgs, { stdio: 'ignore' });
       children.push(back);
       await app.settled(2);
@@ -105,39 +78,45 @@ export const SPRING_BOOT: Scenario = {
   },
 };
 
-export const SPRING_DRAIN: Scenario = {
-  id: 'drain-spring',
-  title: 'drains a Spring Boot application with a management port once, in its listener',
-  options: {},
-  flags: NO_ADMIN_PORT,
-  async run(app, { bootstrap }) {
-    const classPath = await build(mkdtempSync(join(app.cluster.folder, 'spring-')));
-    await app.createTopics();
-    await app.feed(4);
-    const start = (name: string) =>
-      spawn('java', [...argumentsOf(app, bootstrap, classPath, name), '--supplier=true'], {
-        stdio: ['ignore', 'pipe', 'ignore'],
+function drained(id: string, how: string, flags: readonly string[]): Scenario {
+  return {
+    id,
+    title: `drains a Spring Boot application with a management port once, ${how}`,
+    options: { ...EOS, ...SLOW_FEED },
+    flags: NO_ADMIN_PORT,
+    async run(app, { bootstrap }) {
+      const jvmOptions = await buildApplication(app.cluster, SOURCE);
+      await app.createTopics();
+      await app.feed(4);
+      await app.start('b');
+      const a = new MavenApplication([
+        ...argumentsOf(app, bootstrap, jvmOptions, 'a'),
+        '--supplier=true',
+        ...flags,
+      ]);
+      await a.during(async () => {
+        await a.logs(`Started ${MAIN}`);
+        await awaitTasks(
+          app,
+          bootstrap,
+          'a task on each',
+          (count) => count('a') * count('b') === 1,
+        );
+        await app.progresses();
+        a.child.kill('SIGTERM');
+        expect(await a.drainResult(id)).to.contain('It is safe to stop');
+        expect(a.log.match(/Tomcat started on port/g), 'the web servers').to.have.length(2);
+        expect(a.log.includes('Draining on SIGTERM')).to.equal(flags.includes('--sigterm=true'));
+        for (const step of ['Commencing graceful shutdown', 'PENDING_SHUTDOWN to NOT_RUNNING'])
+          await a.logs(step, a.log.indexOf('It is safe to stop'));
+        await app.progresses();
+        await app.expectExactOutput();
       });
-    const [a, b] = [start('a'), start('b')];
-    let log = '';
-    a.stdout.on('data', (chunk: Buffer) => {
-      log += chunk;
-    });
-    b.stdout.resume();
-    try {
-      await awaitTasks(app, bootstrap, 'a task on each', (count) => count('a') * count('b') === 1);
-      await app.progresses();
-      a.kill('SIGTERM');
-      await once(a, 'close');
-      expect(log.match(/Tomcat started on port/g), 'the web servers').to.have.length(2);
-      const messages = log.match(/\[drain-spring\] The drain .*/g) ?? [];
-      console.log(`      ${messages.join('\n      ')}`);
-      expect(messages).to.have.length(1);
-      expect(messages[0]).to.contain('It is safe to stop');
-      await app.progresses();
-      await app.expectExactOutput();
-    } finally {
-      for (const child of [a, b]) if (child.kill('SIGKILL')) await once(child, 'exit');
-    }
-  },
-};
+    },
+  };
+}
+
+export const SPRING_DRAINS: readonly Scenario[] = [
+  drained('drain-spring', 'in its listener', []),
+  drained('drain-spring-sigterm', 'on SIGTERM, despite a leftover listener', ['--sigterm=true']),
+];

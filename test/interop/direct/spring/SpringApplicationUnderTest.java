@@ -7,6 +7,7 @@ import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.kstream.Consumed;
 import org.apache.kafka.streams.kstream.KStream;
+import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.kstream.Produced;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.beans.factory.annotation.Value;
@@ -20,7 +21,7 @@ import org.springframework.context.event.EventListener;
 import org.springframework.kafka.annotation.EnableKafkaStreams;
 import org.springframework.kafka.config.StreamsBuilderFactoryBeanConfigurer;
 
-/** Counts the keys of its input, and drains before it stops. The property "supplier" enables the bean of docs/direct-mode.md. */
+/** Counts the keys of its input, and drains before it stops. The property "supplier" enables the bean of docs/frameworks.md, and "sigterm" its drain. */
 @SpringBootApplication
 @EnableKafkaStreams
 public class SpringApplicationUnderTest {
@@ -33,7 +34,8 @@ public class SpringApplicationUnderTest {
 
   @Bean
   @ConditionalOnBooleanProperty("supplier")
-  StreamsBuilderFactoryBeanConfigurer directMode() {
+  StreamsBuilderFactoryBeanConfigurer directMode(@Value("${sigterm:false}") boolean onSigterm, @Value("${DRAIN_SECONDS:20}") long drainSeconds) {
+    if (onSigterm) Headgate.drainOnSigterm(Duration.ofSeconds(drainSeconds));
     return factory -> {
       factory.setClientSupplier(new DirectClientSupplier());
       factory.setLeaveGroupOnClose(true);
@@ -50,7 +52,7 @@ public class SpringApplicationUnderTest {
   @Bean
   KStream<String, String> counts(StreamsBuilder builder) {
     KStream<String, String> input = builder.stream(applicationId + "-in", Consumed.with(Serdes.String(), Serdes.String()));
-    input.groupByKey().count().toStream().mapValues(String::valueOf)
+    input.groupByKey().count(Materialized.as("counts")).toStream().mapValues(String::valueOf)
         .to(applicationId + "-out", Produced.with(Serdes.String(), Serdes.String()));
     return input;
   }
