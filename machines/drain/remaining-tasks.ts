@@ -10,20 +10,13 @@
 
 import { isLive } from '../handover/receivers.ts';
 import type { Member } from '../model/member.ts';
-import { transactionalIdOf } from '../model/stream-thread.ts';
 import { selectTasks } from '../model/task-list.ts';
-import type { ConfiguredTopology } from '../model/topology.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { markedProcesses } from '../state/draining.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import { findHeirs, statefulTasksOf } from '../takeover/remove-process.ts';
-import { tasksWithoutStandby } from '../takeover/standby-lag.ts';
-import {
-  changelogQuery,
-  isRemeasurementDue,
-  taskEndLookup,
-  taskSizeLookup,
-} from '../warmup/task-sizes.ts';
+import { measureTasks, tasksWithoutStandby } from '../takeover/standby-lag.ts';
+import { isRemeasurementDue, taskEndLookup, taskSizeLookup } from '../warmup/task-sizes.ts';
 
 /**
  * Whether all active tasks of the processes are protected, including those that they have yet to
@@ -45,7 +38,7 @@ export function areRemainingTasksProtected(
   const endOf = taskEndLookup(configured, context);
   const unmeasured = selectTasks(tasks, (id, partition) => endOf?.(id, partition) === 'unmeasured');
   if (unmeasured.length > 0 || isRemeasurementDue(context))
-    measureTasksOf(builder, configured, [...marked].flatMap(membersOf));
+    measureTasks(builder, configured, tasks);
   if (unmeasured.length > 0) return false;
   const sizeOf = taskSizeLookup(configured, context);
   const large = selectTasks(tasks, (id, partition) => sizeOf?.(id, partition) !== 'small');
@@ -55,27 +48,4 @@ export function areRemainingTasksProtected(
     ),
   );
   return tasksWithoutStandby(builder, configured, large, (id) => heirs.has(id)).length === 0;
-}
-
-/**
- * Requests a measurement of the members' tasks. Its result replaces the group's previous one, so it
- * covers the moving tasks too. It names each holder's producer, whose open transaction would
- * otherwise seem to block the move.
- */
-function measureTasksOf(
-  builder: DecisionBuilder,
-  configured: ConfiguredTopology,
-  members: readonly Member[],
-): void {
-  const { group, transient, context } = builder;
-  const queries = members.flatMap((member) => {
-    const tasks = statefulTasksOf([member], configured);
-    const writer = transactionalIdOf(group.groupId, member);
-    return changelogQuery(tasks, configured, context.settings, () => writer) ?? [];
-  });
-  const [first] = queries;
-  if (first === undefined) return;
-  const moving = transient.cachedRefinement?.query?.partitions ?? [];
-  const partitions = [...moving, ...queries.flatMap((query) => query.partitions)];
-  builder.addEffect({ type: 'measureChangelogs', query: { ...first, partitions } });
 }

@@ -1,14 +1,18 @@
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
-import type { TaskEndLookup } from '../model/changelog-sizes.ts';
+import type { ChangelogPartition, TaskEndLookup } from '../model/changelog-sizes.ts';
 import { isLagAcceptable, lagBetween, NOT_STARTED, offsetsByTask } from '../model/lag.ts';
+import { transactionalIdOf } from '../model/stream-thread.ts';
 import { forEachTask, hasTask, selectTasks, taskKey, unionTasks } from '../model/task-list.ts';
 import { NO_TASKS, type TaskList } from '../model/tasks.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { markedProcesses } from '../state/draining.ts';
+import { membersOfProcess } from '../state/process-members.ts';
 import { subtopologiesWithOtherChangelogs } from '../topology/stale-members.ts';
 import { positionOf } from '../warmup/emptied-changelogs.ts';
 import { sumRestoringLags } from '../warmup/reports.ts';
 import { changelogQuery, isRemeasurementDue, taskEndLookup } from '../warmup/task-sizes.ts';
+import { statefulTasksOf } from './remove-process.ts';
 
 /**
  * Returns those of the tasks that have no caught-up replica on a member that
@@ -65,16 +69,33 @@ export function measureTasks(
 ): void {
   const query = changelogQuery(tasks, configured, builder.context.settings);
   if (query === undefined) return;
-  // Each result replaces the previous one, so it must also serve the tasks that are moving.
+  // Each result replaces the previous one, so it must also serve the tasks that are moving or draining.
   const moving = builder.transient.cachedRefinement?.query?.partitions ?? [];
   const others = changelogQuery(sampled, configured, builder.context.settings)?.partitions ?? [];
   const partitions = [
     ...others.map((entry) => ({ ...entry, isOnlySampled: true })),
     ...query.partitions,
     ...moving,
+    ...drainingPartitions(builder, configured),
   ];
   const isBatched = builder.context.settings.takeoverTimeoutMs > 0;
   builder.addEffect({ type: 'measureChangelogs', query: { ...query, partitions, isBatched } });
+}
+
+/**
+ * Returns the changelogs of the tasks on draining processes. Each names its holder's producer, whose open
+ * transaction would otherwise seem to block the move.
+ */
+function drainingPartitions(
+  { group, context }: DecisionBuilder,
+  configured: ConfiguredTopology,
+): readonly ChangelogPartition[] {
+  const members = [...markedProcesses(group)].flatMap((id) => membersOfProcess(group, id));
+  return members.flatMap((member) => {
+    const tasks = statefulTasksOf([member], configured);
+    const writer = transactionalIdOf(group.groupId, member);
+    return changelogQuery(tasks, configured, context.settings, () => writer)?.partitions ?? [];
+  });
 }
 
 /** The replica's own end offset counts only if the changelogs cannot be measured. */

@@ -1,6 +1,8 @@
 import { expect } from 'chai';
 import { decideDrain } from '../../../machines/drain/drain.ts';
 import { NOT_MEASURED } from '../../../machines/model/changelog-sizes.ts';
+import { DecisionBuilder } from '../../../machines/state/decision-builder.ts';
+import { examineTasks } from '../../../machines/takeover/task-protection.ts';
 import { DrainFixture } from '../../support/machines/drain-fixture.ts';
 import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';
 import { writeTasks } from '../../support/machines/task-notation.ts';
@@ -109,6 +111,23 @@ describe('the remaining tasks of a hung process', () => {
     group.join('B');
     expect(group.answersAfter(FAR_BEHIND, 'B')).to.deep.equal([false]);
     expect(group.answersAfter(0, 'B')).to.deep.equal([true]);
+  });
+
+  it('are measured by a takeover too, or the two checks would keep replacing their results', () => {
+    const group = new HangingGroup([LARGE, LARGE, LARGE], ['A', 'B', 'C'], 1);
+    group.drain('pA');
+    const { entry } = group.coordinator;
+    // A task is missing from the warm-up plan while it is being revoked.
+    const transient = { ...entry.transient, cachedRefinement: undefined };
+    const builder = new DecisionBuilder({ ...entry, transient }, group.coordinator.context());
+    examineTasks(builder, [builder.member('B')], (processId) => processId !== 'pB');
+    const { effects } = builder.build({ kind: 'response', value: undefined });
+    const measured = effects.flatMap((effect) =>
+      effect.type === 'measureChangelogs' ? effect.query.partitions : [],
+    );
+    expect(measured.map(({ partition }) => partition)).to.have.members(
+      ['A', 'B'].flatMap((id) => builder.member(id).assigned.active[0]?.partitions),
+    );
   });
 
   it('are measured together with those of another hung process', () => {
