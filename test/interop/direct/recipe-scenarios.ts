@@ -138,7 +138,7 @@ const PUNCTUATION = recipe(
   },
 );
 
-/** The first poll returns the whole backlog. The tasks are small, so only commits keep the drain going. */
+/** The first poll returns the whole backlog. The tasks are small, so only the thread's activity keeps the drain going. */
 function backlog(id: string, guarantee: string, options: Options): Scenario {
   return recipe(
     {
@@ -158,6 +158,37 @@ function backlog(id: string, guarantee: string, options: Options): Scenario {
     },
   );
 }
+
+/** Under a light load, a thread's batches grow. It then processes a whole backlog without a commit. */
+const LONG_BATCH = recipe(
+  {
+    id: 'recipe-batch',
+    title: 'finishes with a single batch that delays polls for 90 s, and commits for a minute',
+    options: {},
+    input: { count: 1, keys: 1 },
+  },
+  async ({ app, a }) => {
+    const produce = (records: object) =>
+      app.cluster.client.call('produce', { topic: app.input, keys: 1, now: true, ...records });
+    await produce({ count: 400, perSecond: 20 });
+    await app.expectExactOutput();
+    update(a, { slowMs: 2_500 });
+    await sleep(1_000);
+    await produce({ count: 42, keyPrefix: 'logged' });
+    await a.logs('The pool has handled');
+    await startSuccessor(app);
+    a.child.kill('SIGTERM');
+    const committed = () => app.cluster.client.call('offsets', { group: app.id, kind: 'consumer' });
+    await sleep(15_000);
+    const before = await committed();
+    await sleep(60_000);
+    expect(await committed(), 'the commits during the batch').to.deep.equal(before);
+    const result = await a.drainResult(app.id);
+    expect(result).to.contain(SAFE);
+    expect(Number(/after (\d+) ms/.exec(result)?.[1]), 'the delay').to.be.above(90_000);
+    await app.expectExactOutput();
+  },
+);
 
 function stuck(fields: Omit<Fields, 'input'>, fail: (context: Context) => void): Scenario {
   return recipe({ ...fields, input: TWO_LARGE_TASKS }, async (context) => {
@@ -224,6 +255,7 @@ const ALREADY_REMOVED = recipe(
 
 export const SLOW_THREADS: readonly Scenario[] = [
   PUNCTUATION,
+  LONG_BATCH,
   backlog('recipe-backlog', 'at-least-once', {}),
   backlog('recipe-backlog-eos', 'exactly-once', EOS),
 ];

@@ -54,6 +54,7 @@ public final class DirectConsumer extends ConsumerWrapper {
       Timer timer = KafkaInternals.heartbeatTimer(consumer);
       CoordinatorRequestManager coordinatorManager = KafkaInternals.coordinatorManager(consumer);
       Runnable makeCommitDue = KafkaInternals.commitTrigger(() -> streamThread);
+      KafkaInternals.checkDrainFields();
       KafkaInternals.route(
           consumer,
           client -> {
@@ -106,7 +107,9 @@ public final class DirectConsumer extends ConsumerWrapper {
   private void recordPoll() {
     if (streamThread == null && KafkaInternals.isStreamThread()) {
       streamThread = Thread.currentThread();
-      member.activity.start(KafkaInternals.commitIntervalMs(streamThread));
+      member.activity.start(
+          KafkaInternals.commitIntervalMs(streamThread),
+          () -> KafkaInternals.currentOffsets(streamThread));
     }
     member.activity.record();
   }

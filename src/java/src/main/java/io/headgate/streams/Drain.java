@@ -202,13 +202,12 @@ final class Drain {
    * ending would gain little, and the thread may only be in a long punctuation.
    */
   private Member findStuckMember(List<Member> members) {
-    if (!members.stream().allMatch(this::areTasksProtected)) {
-      return null;
-    }
-    return members.stream()
-        .filter(member -> answers.get(member) != Answer.SAFE && member.activity.isStuck())
-        .findAny()
-        .orElse(null);
+    Member stuck =
+        members.stream()
+            .filter(member -> answers.get(member) != Answer.SAFE && member.activity.isStuck())
+            .findAny()
+            .orElse(null);
+    return members.stream().allMatch(this::areTasksProtected) ? stuck : null;
   }
 
   /** An answer no longer counts once Headgate is silent, because a replica may have been lost. */

@@ -84,8 +84,8 @@ public final class Headgate {
    * thread, the call returns false at once. The reason is logged.
    *
    * <p>A stream thread is stuck if it has neither polled nor committed for 40 s, or for its commit
-   * interval plus 10 s if that is longer. It ends the wait once Headgate reports that each
-   * remaining task is stateless, small or has a caught-up replica.
+   * interval plus 10 s if that is longer, and has begun no record for 10 s. It ends the wait once
+   * Headgate reports that each remaining task is stateless, small or has a caught-up replica.
    *
    * <p>If SIGTERM has started a drain of the application, this call returns the result of that
    * drain.

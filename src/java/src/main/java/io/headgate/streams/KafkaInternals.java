@@ -8,7 +8,9 @@ import java.lang.reflect.Modifier;
 import java.lang.reflect.Proxy;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -24,8 +26,12 @@ import org.apache.kafka.common.config.ConfigException;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
 import org.apache.kafka.common.utils.Timer;
 import org.apache.kafka.streams.KafkaClientSupplier;
+import org.apache.kafka.streams.processor.TaskId;
 import org.apache.kafka.streams.processor.internals.DefaultKafkaClientSupplier;
+import org.apache.kafka.streams.processor.internals.InternalProcessorContext;
+import org.apache.kafka.streams.processor.internals.StreamTask;
 import org.apache.kafka.streams.processor.internals.StreamThread;
+import org.apache.kafka.streams.processor.internals.Task;
 
 /** All access to the private fields and settings of Kafka's clients. */
 final class KafkaInternals {
@@ -108,6 +114,29 @@ final class KafkaInternals {
   /** Returns a stream thread's {@code commit.interval.ms}, which its clients' configs lack. */
   static long commitIntervalMs(Thread streamThread) {
     return (Long) read(streamThread, "commitTimeMs");
+  }
+
+  /**
+   * Fails at startup if a field is missing that would otherwise first be needed while tasks run.
+   */
+  static void checkDrainFields() {
+    field(StreamThread.class, "commitTimeMs");
+    field(CoordinatorRequestManager.class, "coordinator");
+  }
+
+  /**
+   * Returns the offset of the record that each running task of a stream thread began last. Any
+   * thread may call this method, but can get slightly outdated offsets.
+   */
+  static Map<TaskId, Long> currentOffsets(Thread streamThread) {
+    Map<TaskId, Long> offsets = new HashMap<>();
+    for (Task task : ((StreamThread) streamThread).readOnlyActiveTasks()) {
+      if (task instanceof StreamTask) {
+        InternalProcessorContext<?, ?> context = ((StreamTask) task).processorContext();
+        context.recordMetadata().ifPresent(current -> offsets.put(task.id(), current.offset()));
+      }
+    }
+    return offsets;
   }
 
   static int generation(TxnOffsetCommitRequestData data) {

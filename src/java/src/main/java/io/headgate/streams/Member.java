@@ -234,6 +234,10 @@ final class Member {
   }
 
   private void accepted(StreamsGroupHeartbeatResponseData response) {
+    if (state == State.HELD) {
+      // The thread may have waited for Headgate in a commit, which is no sign that it is stuck.
+      activity.record();
+    }
     hasJoined = true;
     memberEpoch = response.memberEpoch();
     silentFromMs = monotonicMs.getAsLong() + response.heartbeatIntervalMs() + GRACE_MS;

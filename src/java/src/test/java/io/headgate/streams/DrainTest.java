@@ -12,6 +12,7 @@ import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -181,7 +182,7 @@ final class DrainTest extends RoutedClients {
 
   @Test
   void endsForAStuckThreadOnlyOnceItsTasksAreProtected() throws Exception {
-    member.activity.start(100);
+    member.activity.start(100, Map::of);
     advance(STUCK_MS);
     startCall("app");
     answer(DRAINING);
@@ -231,7 +232,7 @@ final class DrainTest extends RoutedClients {
 
   @Test
   void waitsUntilTheTasksOfEveryProcessAreProtected() throws Exception {
-    member.activity.start(100);
+    member.activity.start(100, Map::of);
     advance(STUCK_MS);
     joinOther("app");
     startCall("app");
@@ -244,7 +245,7 @@ final class DrainTest extends RoutedClients {
 
   /** The consumer sends no heartbeat without a coordinator, and no lookup without a broker. */
   @Test
-  void keepsTheCoordinatorWithoutALookupOnlyWhileTheCallWaits() {
+  void keepsTheCoordinatorWithoutALookupOnlyForAWhileAndOnlyWhileTheCallWaits() {
     KafkaInternals.setCoordinator(coordinatorManager, new Node(7, "direct-mode.invalid", 1));
     advance(50);
     var found = coordinatorManager.coordinator();
@@ -255,10 +256,14 @@ final class DrainTest extends RoutedClients {
     startCall("app");
     advance(50);
     assertEquals(found, coordinatorManager.coordinator());
+    advance(45_000);
+    coordinatorManager.markCoordinatorUnknown("A commit has timed out", network.nowMs);
+    advance(50);
+    assertFalse(coordinatorManager.coordinator().isPresent());
   }
 
   private void startWithProtectedTasks(int inactiveMs) {
-    member.activity.start(100);
+    member.activity.start(100, Map::of);
     advance(inactiveMs);
     startCall("app");
     answer(DRAINING, PROTECTED);

@@ -45,6 +45,16 @@ final class MemberTest extends RoutedClients {
   }
 
   @Test
+  void doesNotCountAWaitForHeadgateAsInactivity() {
+    accept(0, 1, "first");
+    rejectIdentity();
+    advance(WAIT_MAX_MS - 1_000);
+    assertEquals(Member.State.HELD, member.state());
+    accept(1, 1, "second");
+    assertEquals(0, member.activity.inactiveMs() / 1_000);
+  }
+
+  @Test
   void countsTheWaitOfACommitAcrossRetriesAlthoughHeartbeatsAreAccepted() {
     accept(0, 1, null);
     long startMs = network.nowMs;

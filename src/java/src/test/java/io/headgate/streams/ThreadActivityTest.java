@@ -3,6 +3,7 @@ package io.headgate.streams;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -14,7 +15,7 @@ final class ThreadActivityTest {
   @ParameterizedTest
   @CsvSource({"100, 40000", "30000, 40000", "120000, 130000"})
   void isStuckFromItsLimitUntilTheNextActivity(long commitIntervalMs, long limitMs) {
-    activity.start(commitIntervalMs);
+    activity.start(commitIntervalMs, Map::of);
     nowMs += limitMs - 1;
     assertFalse(activity.isStuck());
     nowMs++;
@@ -24,9 +25,19 @@ final class ThreadActivityTest {
   }
 
   @Test
+  void isNotStuckInALongBatchUntilARecordTakesTenSeconds() {
+    long hangsAtMs = nowMs + 90_000;
+    activity.start(100, () -> Map.of("0_0", Math.min(nowMs, hangsAtMs) / 9_000));
+    for (nowMs += 50_000; nowMs < hangsAtMs + 9_000; nowMs += 1_000) {
+      assertFalse(activity.isStuck());
+    }
+    assertTrue(activity.isStuck());
+  }
+
+  @Test
   void isNeverStuckBeforeTheFirstPollOrWithoutPeriodicCommits() {
     assertFalse(activity.isStuck());
-    activity.start(Long.MAX_VALUE);
+    activity.start(Long.MAX_VALUE, Map::of);
     nowMs += 1_000_000;
     assertFalse(activity.isStuck());
   }
