@@ -166,7 +166,7 @@ const quickCases = [
   ...[STREAMS_TUNED, DIRECT_RECIPE].map((arm) => timed('deployment', arm)),
 ];
 
-const LAST_RELEASE = 'ac2a8417';
+const LAST_RELEASE = '23163e9f';
 
 /**
  * Cases that run on this build and on the last release, with the number of groups on each. The longest
