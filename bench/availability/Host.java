@@ -4,8 +4,6 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import io.headgate.streams.DirectClientSupplier;
 import io.headgate.streams.Headgate;
 import java.io.*;
-import java.net.Socket;
-import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
@@ -17,14 +15,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.Producer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.config.ConfigResource;
-import org.apache.kafka.common.message.ProduceRequestData;
-import org.apache.kafka.common.protocol.ApiKeys;
-import org.apache.kafka.common.protocol.Errors;
-import org.apache.kafka.common.record.internal.MemoryRecords;
-import org.apache.kafka.common.record.internal.SimpleRecord;
-import org.apache.kafka.common.requests.*;
 import org.apache.kafka.common.serialization.*;
 import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.streams.CloseOptions;
@@ -45,8 +36,6 @@ import org.apache.kafka.streams.state.Stores;
 /** Runs Kafka Streams instances, their input and an output observer for host.ts. Commands and events are JSON lines. */
 public class Host {
     static final ObjectMapper JSON = new ObjectMapper();
-    /** About the 16 KiB that a producer puts into a batch by default. */
-    static final int SEED_BATCH_RECORDS = 1000;
     static final String BULK_SUFFIX = "-bulk";
     static final int BULK_KEYS = 10_000;
     static final Map<String, KafkaStreams> instances = new ConcurrentHashMap<>();
@@ -61,10 +50,9 @@ public class Host {
     static Map<String, Object> security = Map.of();
     /** The changelog records per task, unless a command gives another number. */
     static int seededRecords;
-    static final Map<String, Integer> seededRecordsByInstance = new ConcurrentHashMap<>();
+    static final Map<String, Seed> seedsByInstance = new ConcurrentHashMap<>();
     static Admin admin;
     static KafkaProducer<String, String> producer;
-    static final Map<Integer, List<MemoryRecords>> seedBatchesByRecords = new ConcurrentHashMap<>();
 
     public static void main(String[] args) throws Exception {
         broker = args[0];
@@ -90,12 +78,12 @@ public class Host {
     static void execute(JsonNode command) throws Exception {
         String name = command.path("name").asText();
         int partitions = command.path("partitions").asInt();
-        int records = command.path("records").asInt(seededRecords);
         Map<String, String> config = new HashMap<>();
         command.path("config").properties().forEach(entry -> config.put(entry.getKey(), entry.getValue().asText()));
         switch (command.get("op").asText()) {
             case "topic" -> admin().createTopics(List.of(new NewTopic(name, Optional.of(partitions), Optional.empty()).configs(config))).all().get();
-            case "seed" -> seed(name, partitions, records);
+            case "seed" -> Seed.of(command).write(name, partitions);
+            case "awaitCompaction" -> Seed.of(command).awaitCompaction(name, partitions, command.get("timeoutMs").asLong());
             case "groupConfig" -> configureGroup(command.get("bootstrap").asText(), name, config);
             case "trickle" -> {
                 Future<?> previous = trickles.put(name, trickle(command.get("perTick"), command.get("tickMs").asInt()));
@@ -105,7 +93,7 @@ public class Host {
             case "observe" -> new Thread(() -> observe(partitions)).start();
             case "throttle" -> restoreRates.put(name, command.get("rate").asInt());
             case "create" -> {
-                seededRecordsByInstance.put(name, records);
+                seedsByInstance.put(name, Seed.of(command));
                 create(name, topology(name, command), config);
             }
             case "start" -> instances.get(name).start();
@@ -113,6 +101,7 @@ public class Host {
             case "close" -> instances.remove(name).close();
             case "holdCommits" -> holdCommits(command.get("timeoutMs").asLong());
             case "leave" -> instances.remove(name).close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP));
+            case "remain" -> instances.remove(name).close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.REMAIN_IN_GROUP));
             default -> RandomHost.execute(command, config);
         }
     }
@@ -147,42 +136,6 @@ public class Host {
         config.forEach((key, value) -> changes.add(new AlterConfigOp(new ConfigEntry(key, value), AlterConfigOp.OpType.SET)));
         try (Admin coordinator = Admin.create(clientConfig(bootstrap, Map.of()))) {
             coordinator.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.GROUP, group), changes)).all().get();
-        }
-    }
-
-    static List<MemoryRecords> seedBatches(int records) {
-        List<MemoryRecords> seedBatches = new ArrayList<>();
-        long now = System.currentTimeMillis();
-        for (int first = 0; first < records; first += SEED_BATCH_RECORDS)
-            seedBatches.add(MemoryRecords.withRecords(Compression.NONE, IntStream.range(first, Math.min(first + SEED_BATCH_RECORDS, records))
-                .mapToObj(i -> ByteBuffer.allocate(4).putInt(i).array()).map(key -> new SimpleRecord(now, key, key)).toArray(SimpleRecord[]::new)));
-        return seedBatches;
-    }
-
-    /** Writes state straight into a changelog. A producer would encode the same batches again for every partition. */
-    static void seed(String topic, int partitions, int records) throws Exception {
-        Map<TopicPartition, OffsetSpec> ends = new HashMap<>();
-        for (int p = 0; p < partitions; p++) ends.put(new TopicPartition(topic, p), OffsetSpec.latest());
-        // The admin client waits for the partitions' leaders, but not for the broker to learn of the topic.
-        while (!admin().listTopics().names().get().contains(topic)) Utils.sleep(20);
-        admin().listOffsets(ends).all().get();
-        var header = new RequestHeader(ApiKeys.PRODUCE, (short) 12, "seed", 0);
-        try (var socket = new Socket(Utils.getHost(broker), Utils.getPort(broker))) {
-            socket.setTcpNoDelay(true);
-            var out = new DataOutputStream(socket.getOutputStream());
-            var in = new DataInputStream(socket.getInputStream());
-            for (MemoryRecords batch : seedBatchesByRecords.computeIfAbsent(records, Host::seedBatches)) {
-                var topicData = new ProduceRequestData.TopicProduceData().setName(topic);
-                for (int p = 0; p < partitions; p++)
-                    topicData.partitionData().add(new ProduceRequestData.PartitionProduceData().setIndex(p).setRecords(batch));
-                var data = new ProduceRequestData().setAcks((short) 1).setTimeoutMs(30_000);
-                data.topicData().add(topicData);
-                byte[] request = Utils.toArray(new ProduceRequest(data, header.apiVersion()).serializeWithHeader(header));
-                out.writeInt(request.length);
-                out.write(request);
-                var errors = AbstractResponse.parseResponse(ByteBuffer.wrap(in.readNBytes(in.readInt())), header).errorCounts();
-                if (!errors.keySet().equals(Set.of(Errors.NONE))) throw new IOException("Cannot seed " + topic + ": " + errors);
-            }
         }
     }
 
@@ -273,12 +226,13 @@ public class Host {
             };
         }
 
-        /** During setup, a restoration skips the seeded records, which nothing reads. The store ends at the same changelog offset. */
+        /** During setup, a restoration skips tiny seeded records, which nothing reads. The store ends at the same changelog offset. */
         public Consumer<byte[], byte[]> getRestoreConsumer(Map<String, Object> config) {
             return new KafkaConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer()) {
                 public void seekToBeginning(Collection<TopicPartition> partitions) {
-                    if (restoreRates.containsKey(group)) super.seekToBeginning(partitions);
-                    else partitions.forEach(partition -> seek(partition, seededRecordsByInstance.getOrDefault(name, seededRecords) - 1));
+                    Seed seed = seedsByInstance.getOrDefault(name, new Seed(seededRecords, seededRecords, 0));
+                    if (restoreRates.containsKey(group) || seed.valueBytes() > 0) super.seekToBeginning(partitions);
+                    else partitions.forEach(partition -> seek(partition, seed.records() - 1));
                 }
             };
         }

@@ -30,6 +30,8 @@ export type RunOptions = TestbedOptions & {
   readonly capS: number | undefined;
   readonly restS: number;
   readonly restoreRate: number;
+  /** The size of the seeded values, or 0 for tiny records that the setup does not restore. */
+  readonly valueBytes: number;
 };
 
 /** What the applications of a run share. */
@@ -80,8 +82,9 @@ export class Application implements Steps {
   readonly #measurement: Measurement;
   readonly #drains: DrainPeriod[] = [];
   #gateway: Gateway | undefined;
-  /** The instance that still runs in the JVM of the batch's victims. */
-  #victim: string | undefined;
+  /** The instances that are running in the JVM of the batch's victims. */
+  #victims: readonly string[];
+  #victimRestarts = 0;
   #error: string | undefined;
   #isFinished = false;
   #step: string | undefined;
@@ -92,7 +95,7 @@ export class Application implements Steps {
   constructor(spec: Case, index: number, batch: Batch, run: Run) {
     this.id = `g${index}`;
     this.case = spec;
-    this.#victim = spec.plan.victim;
+    this.#victims = spec.plan.victims ?? [];
     this.#index = index;
     this.#batch = batch;
     this.#run = run;
@@ -113,16 +116,15 @@ export class Application implements Steps {
 
   /** Starts the gateway, fills the changelogs and creates the instances. */
   async prepare(): Promise<void> {
-    const { coordinator, groupConfig, standbys, plan, isStateless, records } = this.case;
+    const { coordinator, groupConfig, standbys, plan } = this.case;
     const host = this.#testbed.host();
     const { partitions } = this.#batch;
     this.#preparation = 'writing its state';
     if (coordinator === 'headgate') this.#gateway = this.#findGateway();
     await this.#gateway?.ready();
-    for (const store of isStateless ? [] : this.#batch.inputs.keys()) {
-      const changelog = { name: `${this.id}-${store}-changelog`, partitions };
-      await host.call('topic', { ...changelog, config: { 'cleanup.policy': 'compact' } });
-      await host.call('seed', { ...changelog, records });
+    for (const name of this.#changelogs) {
+      await host.call('topic', { name, partitions, config: { 'cleanup.policy': 'compact' } });
+      await host.call('seed', { name, partitions, ...this.#seed });
     }
     for (const name of this.#repartitionTopics) await host.call('topic', { name, partitions });
     const config = {
@@ -146,7 +148,7 @@ export class Application implements Steps {
       ...Object.entries(headgateSettings).map((entry) => entry.join('=')),
     ];
     const mainFile = this.#mainFile;
-    const key = plan.victim === undefined ? [mainFile, ...settings].join('\n') : this.id;
+    const key = plan.victims === undefined ? [mainFile, ...settings].join('\n') : this.id;
     const name = `${this.id}-headgate`;
     const port = options.port + 10 * (this.#index + 1);
     const gateway =
@@ -163,11 +165,22 @@ export class Application implements Steps {
     if (!this.#isSettled) this.#error = 'The group did not become balanced during setup.';
     if (this.#setupFigures.moves > this.case.tasks)
       this.#error ??= 'Tasks moved during setup, which leaves copies of their state behind.';
+    if (this.case.keys !== undefined && this.#error === undefined) await this.#awaitCompaction();
     const throttle = { name: this.id, rate: this.#run.options.restoreRate };
     const hosts = new Set(this.case.plan.instances.map((instance) => this.#hostOf(instance)));
     for (const host of hosts.add(this.#testbed.host())) await host.call('throttle', throttle);
     this.#reportedInSetupS = await this.#reportedPauseS();
     this.#step = 'waiting for a quiet machine';
+  }
+
+  async #awaitCompaction(): Promise<void> {
+    const args = { ...this.#seed, partitions: this.#batch.partitions, timeoutMs: SETUP_TIMEOUT_MS };
+    try {
+      for (const name of this.#changelogs)
+        await this.#testbed.host().call('awaitCompaction', { name, ...args });
+    } catch (error) {
+      this.#error = errorMessage(error);
+    }
   }
 
   async measure(): Promise<CaseResult> {
@@ -246,9 +259,14 @@ export class Application implements Steps {
 
   /** Frees the CPU for the cases that are still running. */
   async tearDown(): Promise<void> {
-    const live = [...this.#measurement.live].filter((name) => name !== this.#victim);
+    const live = [...this.#measurement.live].filter((name) => !this.#victims.includes(name));
     await Promise.allSettled(live.map((instance) => this.#call('close', instance)));
-    if (this.case.plan.victim !== undefined) this.#gateway?.stop();
+    if (this.case.plan.victims !== undefined) this.#gateway?.stop();
+  }
+
+  /** Ends the JVM that the victims of the whole batch share. */
+  endVictimJvm(): void {
+    if (this.case.plan.victims !== undefined) this.#victimHost.kill();
   }
 
   async start(instance: string): Promise<void> {
@@ -268,7 +286,9 @@ export class Application implements Steps {
     this.#measurement.beginStep();
     this.#step = `stopped ${instance}`;
     if (this.case.drain === undefined) this.#measurement.interrupt(instance);
-    await this.#call(this.case.leaves ? 'leave' : 'close', instance);
+    const { leaves } = this.case;
+    if (leaves === undefined) await this.#call('close', instance);
+    else await this.#call(leaves ? 'leave' : 'remain', instance);
     this.#measurement.remove(instance);
   }
 
@@ -277,28 +297,44 @@ export class Application implements Steps {
     await Promise.race([host.call('holdCommits', { timeoutMs: HOLD_TIMEOUT_MS }), host.exited]);
   }
 
-  killVictim(): void {
+  killVictims(): void {
     this.#failVictims('kill');
   }
 
-  freezeVictim(): void {
+  freezeVictims(): void {
     this.#failVictims('freeze');
   }
 
+  async restartVictims(): Promise<void> {
+    if (this.#isFinished) return;
+    this.#victimRestarts++;
+    this.#victims = this.case.plan.victims ?? [];
+    await Promise.all(this.#victims.map((victim) => this.start(victim)));
+  }
+
+  thawVictims(): void {
+    if (this.#isFinished) return;
+    this.#victimHost.resume();
+    this.#victims = this.case.plan.victims ?? [];
+    for (const victim of this.#victims) {
+      this.#measurement.note(`${victim} THAW`);
+      this.#measurement.live.add(victim);
+    }
+  }
+
   /**
-   * The victims of a batch share a JVM, so the first call strikes all of them. A victim that starts
-   * again runs beside the other instances.
+   * The victims of a batch share a JVM, so the first call strikes all of them. After that, `start` runs
+   * a victim beside the other instances.
    */
   #failVictims(failure: 'kill' | 'freeze'): void {
     this.#measurement.beginStep();
-    const victim = this.#victim;
-    if (victim === undefined) return;
+    const victims = this.#victims;
+    if (victims.length === 0) return;
     this.#victimHost[failure]();
     for (const other of this.#batch.applications) {
-      other.#victim = undefined;
-      other.#measurement.note(`${victim} ${failure.toUpperCase()}`);
-      other.#measurement.interrupt(victim);
-      other.#measurement.remove(victim);
+      other.#victims = [];
+      other.#measurement.note(`${victims.join()} ${failure.toUpperCase()}`);
+      other.#measurement.fail(victims);
     }
   }
 
@@ -334,6 +370,17 @@ export class Application implements Steps {
     return this.#measurement.result({ isComplete: true, hasStandbys: false });
   }
 
+  get #changelogs(): readonly string[] {
+    const inputs = this.case.isStateless ? [] : this.#batch.inputs;
+    return inputs.map((_, store) => `${this.id}-${store}-changelog`);
+  }
+
+  /** The initial state of each task, as Seed.java reads it. */
+  get #seed(): Pick<Case, 'records' | 'keys' | 'valueBytes'> {
+    const { records, keys, valueBytes = this.#run.options.valueBytes } = this.case;
+    return { records, keys, valueBytes };
+  }
+
   get #repartitionTopics(): readonly string[] {
     const inputs = this.case.repartitions ? this.#batch.inputs : [];
     return inputs.map((_, index) => `${this.id}-${index}-rekeyed`);
@@ -350,7 +397,7 @@ export class Application implements Steps {
   }
 
   get #victimHost(): Host {
-    return this.#testbed.host(this.#batch.id);
+    return this.#testbed.host(`${this.#batch.id}-${this.#victimRestarts}`);
   }
 
   get #bootstrap(): string {
@@ -371,7 +418,7 @@ export class Application implements Steps {
    * that calls it separates the original instances. Their replacements are never drained.
    */
   #hostOf(instance: string): Host {
-    if (instance === this.#victim) return this.#victimHost;
+    if (this.#victims.includes(instance)) return this.#victimHost;
     const isSeparate =
       this.case.plan.instances.includes(instance) &&
       this.#batch.applications.some((other) => other.case.drain === 'call');
@@ -413,7 +460,7 @@ export class Application implements Steps {
     return this.#call('create', instance, {
       ...topology,
       isStateless: this.case.isStateless,
-      records: this.case.records,
+      ...this.#seed,
       hasBulkInput: this.case.bulkRate > 0,
       repartitions: this.#repartitionTopics,
       config,

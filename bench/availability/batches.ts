@@ -164,12 +164,12 @@ async function measureBatch(
   await Promise.all(
     applications.map(async (application, index) => {
       // Victims are killed together.
-      if (application.case.plan.victim === undefined) await sleep(index * STAGGER_MS);
+      if (application.case.plan.victims === undefined) await sleep(index * STAGGER_MS);
       await measure(application);
     }),
   );
   // A frozen JVM must keep its connections open until the last group of the batch has finished.
-  if (applications[0]?.case.plan.victim !== undefined) testbed.host(id).kill();
+  for (const application of applications) application.endVictimJvm();
   if (testbed.isInterrupted) return;
   await testbed.host().call('stopTrickle', { name: id });
   if (hasBulkInput) await testbed.host().call('stopTrickle', { name: `${id}-bulk` });

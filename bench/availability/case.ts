@@ -18,11 +18,13 @@ const MODIFIERS: Readonly<Record<string, RegExp>> = {
   subtopologies: /^([1-46]|12)$/,
   store: /^(rocksdb|memory|none)$/,
   records: /^[1-9]\d{0,8}$/,
+  keys: /^[1-9]\d{0,8}$/,
+  values: /^[1-9]\d{0,4}$/,
   bulk: /^[1-9]\d?00$/,
   eos: /^true$/,
   repartition: /^true$/,
   static: /^true$/,
-  leave: /^true$/,
+  leave: /^(true|false)$/,
   tuned: /^true$/,
   rate: /^(2|4|5|10|20)$/,
   release: new RegExp(`^(${ALL_RELEASES.join('|')})$`),
@@ -34,7 +36,7 @@ export const SHORT_HANDOVERS = ['poll.ms=20', 'fetch.max.wait.ms=100', 'linger.m
 /** The group config that docs/applications.md recommends for a group with standbys. */
 export const TAKEOVER_TIMEOUT = { 'streams.takeover.timeout.ms': 4000 } as const;
 
-/** The group config that extends the takeover timeout to stateless and small tasks without a standby. */
+/** The group config that extends the takeover timeout to tasks without a standby. */
 export const OPTIONAL_STANDBY = { 'streams.takeover.standby.required': false } as const;
 
 /** The group configs for faster takeovers on a release that has no takeover timeout. */
@@ -83,6 +85,10 @@ export type Case = {
   readonly bulkRate: number;
   /** The changelog records per task, if they differ from those of the run. */
   readonly records: number | undefined;
+  /** The number of keys that the changelog records update, if the broker is to compact them. */
+  readonly keys: number | undefined;
+  /** The size of the seeded values, if it differs from that of the run. */
+  readonly valueBytes: number | undefined;
   readonly isStateless: boolean;
   readonly drain: 'true' | 'active-only' | 'call' | undefined;
   /** The timeout of `Headgate.drain`, and in a Deployment also that of `groups drain`. */
@@ -99,7 +105,8 @@ export type Case = {
   readonly exactlyOnce: boolean;
   readonly repartitions: boolean;
   readonly isStatic: boolean;
-  readonly leaves: boolean;
+  /** Whether an instance leaves its group on close. Undefined stands for the client's default. */
+  readonly leaves: boolean | undefined;
   readonly groupConfig: Settings;
   readonly headgateSettings: Settings;
   readonly properties: Settings;
@@ -114,8 +121,17 @@ export const scenarioOf = (spec: Case): string =>
 /** Cases with equal workloads can be compared. Standbys and other settings are properties of the arm. */
 export function workloadOf(spec: Case): string {
   const { threads, subtopologies, inMemory, exactlyOnce, rate } = spec;
-  const topology = [subtopologies, inMemory, spec.repartitions, spec.isStateless, spec.records];
-  return JSON.stringify([scenarioOf(spec), threads, ...topology, exactlyOnce, rate, spec.bulkRate]);
+  const topology = [subtopologies, inMemory, spec.repartitions, spec.isStateless];
+  const state = [spec.records, spec.keys, spec.valueBytes];
+  return JSON.stringify([
+    scenarioOf(spec),
+    threads,
+    topology,
+    state,
+    exactlyOnce,
+    rate,
+    spec.bulkRate,
+  ]);
 }
 
 /** Parses `SCENARIO:COORDINATOR+KEY=VALUE+…#LABEL`. */
@@ -165,8 +181,8 @@ export function parseCase(title: string): Case {
   if ('ready' in own && !plan.isDeployment) throw invalid('only the deployments have ready');
   const isStateless = own['store'] === 'none';
   const standbys = Number(own['standbys'] ?? plan.standbys ?? 0);
-  if (isStateless && (standbys > 0 || 'records' in own))
-    throw invalid('store=none needs standbys=0, and cannot have records');
+  if (isStateless && (standbys > 0 || ['records', 'keys', 'values'].some((key) => key in own)))
+    throw invalid('store=none needs standbys=0, and cannot have records, keys or values');
   if ('repartition' in own && (isStateless || 'bulk' in own))
     throw invalid('repartition=true cannot be combined with store=none or bulk');
   const { tasks = TASKS } = plan;
@@ -192,6 +208,8 @@ export function parseCase(title: string): Case {
     rate: Number(own['rate'] ?? DEFAULT_RATE),
     bulkRate: Number(own['bulk'] ?? 0),
     records: 'records' in own ? Number(own['records']) : undefined,
+    keys: 'keys' in own ? Number(own['keys']) : undefined,
+    valueBytes: 'values' in own ? Number(own['values']) : undefined,
     isStateless,
     drain,
     drainTimeoutS: Number(
@@ -207,7 +225,7 @@ export function parseCase(title: string): Case {
     repartitions: 'repartition' in own,
     exactlyOnce: 'eos' in own || plan.isExactlyOnce === true || guarantee === 'exactly_once_v2',
     isStatic: 'static' in own,
-    leaves: 'leave' in own,
+    leaves: 'leave' in own ? own['leave'] === 'true' : undefined,
     groupConfig,
     headgateSettings,
     properties: otherProperties,

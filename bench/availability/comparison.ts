@@ -51,7 +51,7 @@ export function nameOf(spec: Case): string {
   const settings = [
     isTuned && 'tuned',
     standbys !== (tuned?.standbys ?? 0) && (standbys === 1 ? 'a standby' : `${standbys} standbys`),
-    spec.leaves && !tuned?.leaves && 'a leave on close',
+    spec.leaves !== tuned?.leaves && `${spec.leaves ? 'a' : 'no'} leave on close`,
     spec.isStatic && 'static members',
     ...settingsOf(spec),
   ].filter(Boolean);
@@ -147,6 +147,12 @@ const SUMS = [
   { figure: 'movedPauseTaskS', title: 'Sum of moves' },
 ] as const;
 
+/** The medians of the groups' longest pauses. */
+const LONGEST_PAUSES = [
+  { figure: 'longestPauseS', title: "A group's longest pause" },
+  { figure: 'longestProtectedPauseS', title: 'With a surviving replica' },
+] as const;
+
 type Figure = 'pauseTaskS' | 'replicaRecords' | (typeof SUMS)[number]['figure'];
 
 /** Returns the arm of Kafka with which a figure is compared. Each measure of pauses has its own best arm. */
@@ -185,6 +191,9 @@ export function formatComparisons(comparisons: readonly Comparison[]): string {
     const sums = SUMS.filter(({ figure }) =>
       comparison.arms.some((arm) => arm[figure] !== undefined),
     );
+    const longestPauses = LONGEST_PAUSES.filter(({ figure }) =>
+      comparison.arms.some((arm) => arm[figure] !== undefined),
+    );
     const ratio = (arm: Arm, figure: Figure) =>
       arm === baselineOf(comparison, figure)
         ? 'baseline'
@@ -192,6 +201,7 @@ export function formatComparisons(comparisons: readonly Comparison[]): string {
     const header = [
       ...[formatTitle(comparison), 'Task-seconds', 'Ratio'],
       ...sums.flatMap(({ title }) => [title, 'Ratio']),
+      ...longestPauses.map(({ title }) => title),
       ...['Median pause', 'Longest pause', 'Duration', 'Balanced after'],
       ...(hasReplicas ? ['Replica records', 'Ratio'] : []),
     ];
@@ -200,6 +210,7 @@ export function formatComparisons(comparisons: readonly Comparison[]): string {
       formatCell(arm) + formatRange(arm),
       ratio(arm, 'pauseTaskS'),
       ...sums.flatMap(({ figure }) => [formatSeconds(arm[figure], 1), ratio(arm, figure)]),
+      ...longestPauses.map(({ figure }) => formatSeconds(arm[figure], 1)),
       ...[arm.moves?.medianS, arm.moves?.longestS].map((value) => formatSeconds(value, 2)),
       ...[arm.operationS, arm.balancedS].map((value) => formatSeconds(value)),
       ...(hasReplicas ? [formatNumber(arm.replicaRecords), ratio(arm, 'replicaRecords')] : []),

@@ -223,10 +223,24 @@ export class Measurement {
     for (const task of this.#tasks) task.replicas.delete(instance);
   }
 
+  /** Removes instances that fail together, and notes which of their tasks have a caught-up replica left. */
+  fail(instances: readonly string[]): void {
+    for (const instance of instances) {
+      this.interrupt(instance);
+      this.remove(instance);
+    }
+    for (const task of this.#tasks)
+      if (task.owner !== undefined && instances.includes(task.owner) && this.#isProtected(task))
+        this.#period.protectedAtFailure.add(task.id);
+  }
+
+  #isProtected(task: Task): boolean {
+    return [...this.live].some((name) => this.#isCaughtUp(task, name));
+  }
+
   /** The number of tasks without a caught-up standby or warm-up. */
   get unprotected(): number {
-    const live = [...this.live];
-    return this.#tasks.filter((task) => !live.some((name) => this.#isCaughtUp(task, name))).length;
+    return this.#tasks.filter((task) => !this.#isProtected(task)).length;
   }
 
   sample(): void {
@@ -274,6 +288,9 @@ export class Measurement {
       .map((task) => this.#pause(task, task.at, now));
     const pauses = [...period.pauses, ...open];
     const movedPauses = [...period.movedPauses, ...open];
+    const protectedPauses = [...pauses, ...movedPauses].filter(({ task }) =>
+      period.protectedAtFailure.has(task),
+    );
     const recent = outputs.filter(({ at }) => at > (outputs.at(-1)?.at ?? 0) - RATE_WINDOW_MS);
     const rates = this.#perInstance(
       (name) => (recent.filter(({ instance }) => instance === name).length * 1000) / RATE_WINDOW_MS,
@@ -283,6 +300,7 @@ export class Measurement {
       startedAt,
       pauseTaskS: Math.round(sum(pauses.map((pause) => pause.seconds))),
       longestPauseS: Math.max(0, ...pauses.map((pause) => pause.seconds)),
+      longestProtectedPauseS: longest(protectedPauses.map((pause) => pause.seconds)) ?? null,
       unmovedPauseTaskS: seconds(totalMs(unmovedPauses)),
       movedPauseTaskS: seconds(totalMs(movedPauses)),
       delayTaskS: seconds(this.#addedDelayMs + totalMs(open)),
@@ -322,6 +340,7 @@ function newPeriod(now: number) {
     timeline: [] as { at: number; text: string }[],
     outputs: [] as { at: number; instance: string; task: string; delayMs: number }[],
     stepsAt: [] as number[],
+    protectedAtFailure: new Set<string>(),
     moves: 0,
     lost: 0,
     duplicates: 0,

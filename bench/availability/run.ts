@@ -39,6 +39,7 @@ Options:
                          surge, 700 with a drain, otherwise 300)
   --rest SECONDS         wait after setup until offset reports are current (default: 70)
   --records N            changelog records per task (default: 100000)
+  --value-bytes N        seed the state with random values of this size and unordered keys
   --restore-rate N       records restored per second and thread (default: 6000)
   --headgate MAIN_JS     the build to measure (default: this one)
   --set KEY=VALUE        a Headgate setting; repeatable
@@ -57,7 +58,7 @@ function parseOptions() {
         ...{ suite: text, scenario: text, arms: text, case: list, only: text, list: flag },
         ...{ json: text, keep: text, cap: text, rest: text, records: text, 'restore-rate': text },
         ...{ headgate: text, set: list, 'before-stop': text, port: text, help: flag },
-        ...{ concurrency: text, summary: flag },
+        ...{ concurrency: text, summary: flag, 'value-bytes': text },
       },
     }).values;
   } catch (error) {
@@ -69,7 +70,7 @@ type Flags = ReturnType<typeof parseOptions>;
 
 function integer(
   flags: Flags,
-  name: 'cap' | 'rest' | 'records' | 'restore-rate' | 'port' | 'concurrency',
+  name: 'cap' | 'rest' | 'records' | 'restore-rate' | 'value-bytes' | 'port' | 'concurrency',
 ) {
   const text = flags[name];
   const min = name === 'rest' ? 0 : 1;
@@ -134,6 +135,7 @@ async function main(): Promise<number> {
     capS: integer(flags, 'cap'),
     restS: integer(flags, 'rest') ?? 70,
     restoreRate: integer(flags, 'restore-rate') ?? 6000,
+    valueBytes: integer(flags, 'value-bytes') ?? 0,
     keep: flags.keep,
     savesCpu: flags.summary === true,
     mainFile: flags.headgate ?? mainFile,
@@ -156,8 +158,15 @@ async function main(): Promise<number> {
       if (flags.summary) void testbed.scriptEnded().then(() => process.exit(1));
     });
   }
-  const { records, restoreRate, restS } = options;
-  const run = { machine: describeMachine(), kafka: KAFKA_VERSION, records, restoreRate, restS };
+  const { records, valueBytes, restoreRate, restS } = options;
+  const run = {
+    machine: describeMachine(),
+    kafka: KAFKA_VERSION,
+    records,
+    valueBytes,
+    restoreRate,
+    restS,
+  };
   const finished: CaseResult[] = [];
   const format = () => `${JSON.stringify({ ...run, results: finished }, null, 1)}\n`;
   const log = flags.summary ? () => {} : logWithCpu;

@@ -5,9 +5,12 @@ export type Steps = {
   stop(instance: string): Promise<void>;
   /** Stops the victim between its offset commit and the end of its transaction. */
   holdVictimInTransaction(): Promise<void>;
-  killVictim(): void;
-  /** Stops the victim for good. Like a failed host, it falls silent and closes no connection. */
-  freezeVictim(): void;
+  killVictims(): void;
+  /** Starts the killed victims on their disks, in a new JVM that can be killed again. */
+  restartVictims(): Promise<void>;
+  /** Suspends the victims. Like a failed host, they fall silent and close no connection. */
+  freezeVictims(): void;
+  thawVictims(): void;
   wait(seconds: number): Promise<unknown>;
   running(instance: string): Promise<unknown>;
   /** Waits until the example Deployment would count the instance as available. */
@@ -26,8 +29,8 @@ export type Scenario = {
   readonly isDeployment?: true;
   readonly standbys?: number;
   readonly isExactlyOnce?: true;
-  /** This instance runs in a separate JVM, so that it can be killed or frozen. */
-  readonly victim?: string;
+  /** These instances run in a separate JVM, so that they can be killed or frozen. */
+  readonly victims?: readonly string[];
   /** These of the 12 tasks get ten times the input once the measurement starts. */
   readonly hotTasks?: readonly number[];
   /** The longest measurement, if the scenario needs more than the usual time. */
@@ -40,7 +43,10 @@ const RESTART_S = 5;
 const READY_S = 15;
 /** With a 30 s load window, there is time for two swaps and then two windows without a move. */
 const SKEW_S = 180;
+const RETURN_S = 15;
+const REPEATED = { failures: 4, upS: 20, frozenS: 20 };
 const THREE = ['a', 'b', 'c'];
+const TEN = [...'abcdefghij'];
 
 /** Starts an instance with an empty disk, and stops the old one when the new one is ready. */
 async function replace(steps: Steps, name: string): Promise<void> {
@@ -71,6 +77,32 @@ function deployment(instances: readonly string[]): Scenario {
   };
 }
 
+/** Kills an instance, and starts it on the same disk after this time. */
+function killFor(seconds: number): Scenario {
+  return {
+    instances: THREE,
+    victims: ['a'],
+    async act(steps) {
+      steps.killVictims();
+      await steps.wait(seconds);
+      await steps.start('a');
+    },
+  };
+}
+
+async function freezeFor(steps: Steps, seconds: number): Promise<void> {
+  steps.freezeVictims();
+  await steps.wait(seconds);
+  steps.thawVictims();
+}
+
+const LARGE_FAILURE: Scenario = {
+  instances: TEN,
+  tasks: 40,
+  standbys: 1,
+  act: (steps) => steps.freezeVictims(),
+};
+
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   steady: { instances: THREE, act: (steps) => steps.othersFinished() },
   'scale-out': { instances: ['a', 'b'], act: (steps) => steps.start('c') },
@@ -94,7 +126,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     },
   },
   deployment: deployment(THREE),
-  'large-deployment': { ...deployment([...'abcdefghij']), tasks: 40 },
+  'large-deployment': { ...deployment(TEN), tasks: 40 },
   'rolling-restart': {
     instances: THREE,
     async act(steps) {
@@ -107,34 +139,61 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       }
     },
   },
-  kill: { instances: THREE, standbys: 1, victim: 'a', act: (steps) => steps.killVictim() },
-  freeze: { instances: THREE, standbys: 1, victim: 'a', act: (steps) => steps.freezeVictim() },
-  'kill-and-restart': {
+  kill: { instances: THREE, standbys: 1, victims: ['a'], act: (steps) => steps.killVictims() },
+  freeze: { instances: THREE, standbys: 1, victims: ['a'], act: (steps) => steps.freezeVictims() },
+  'large-freeze': { ...LARGE_FAILURE, victims: ['a'] },
+  'large-host-failure': { ...LARGE_FAILURE, victims: THREE },
+  'freeze-and-replace': {
     instances: THREE,
-    victim: 'a',
+    victims: ['a'],
     async act(steps) {
-      steps.killVictim();
-      await steps.wait(RESTART_S);
-      await steps.start('a');
+      steps.freezeVictims();
+      await steps.wait(DOWN_S);
+      await steps.start('a2');
     },
   },
+  'freeze-and-thaw': { instances: THREE, victims: ['a'], act: (steps) => freezeFor(steps, DOWN_S) },
+  'repeated-freezes': {
+    instances: THREE,
+    victims: ['a'],
+    async act(steps) {
+      for (let failure = 0; failure < REPEATED.failures; failure++) {
+        await freezeFor(steps, REPEATED.frozenS);
+        await steps.wait(REPEATED.upS);
+      }
+    },
+  },
+  'crash-loop': {
+    instances: THREE,
+    victims: ['a'],
+    async act(steps) {
+      for (let failure = 0; failure < REPEATED.failures; failure++) {
+        steps.killVictims();
+        await steps.wait(DOWN_S);
+        // The wait includes the start, so that all groups of a batch reach the next kill together.
+        await Promise.all([steps.restartVictims(), steps.wait(REPEATED.upS)]);
+      }
+    },
+  },
+  'kill-and-restart': killFor(RESTART_S),
+  'kill-and-return': killFor(RETURN_S),
   'kill-in-transaction': {
     instances: THREE,
     standbys: 1,
     isExactlyOnce: true,
-    victim: 'a',
+    victims: ['a'],
     async act(steps) {
       await steps.holdVictimInTransaction();
-      steps.killVictim();
+      steps.killVictims();
     },
   },
   'kill-during-scale-out': {
     instances: ['a', 'b'],
     standbys: 1,
-    victim: 'a',
+    victims: ['a'],
     async act(steps) {
       await Promise.all([steps.start('c'), steps.wait(READY_S)]);
-      steps.killVictim();
+      steps.killVictims();
     },
   },
   skew: { instances: THREE, hotTasks: [0, 1, 6], act: (steps) => steps.wait(SKEW_S) },

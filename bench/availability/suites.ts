@@ -3,6 +3,7 @@
 import { OPTIONAL_STANDBY, SHORT_HANDOVERS } from './case.ts';
 
 const HEADGATE_GROUPS = 3;
+const LAST_RELEASE = '23163e9f';
 
 type Row = {
   readonly scenario: string;
@@ -138,35 +139,62 @@ function threeRounds(operations: readonly Operation[], titleOf = timed): string[
 
 const atDefaultRate = (scenario: string, arm: string): string => `${scenario}:${arm}`;
 
-/** With the shorter interval, members hear of a rebalance sooner, but a failed member's session ends later. */
-const CLASSIC_INTERVALS = [CLASSIC.tuned, `${CLASSIC.tuned}+heartbeat.interval.ms=250`];
-const OPTIONAL_STANDBY_RECIPE = [
+/** The manual's command for faster takeovers: a standby, the timeout, and no standby required. */
+const TAKEOVER_RECIPE = [
   HEADGATE.tuned,
   ...Object.entries(OPTIONAL_STANDBY).map((entry) => entry.join('=')),
 ].join('+');
-const withoutStandby = (state: string): string[] =>
-  [...CLASSIC_INTERVALS, OPTIONAL_STANDBY_RECIPE, `${OPTIONAL_STANDBY_RECIPE}+direct=true`].map(
-    (arm) => `${arm}+standbys=0+${state}`,
-  );
+const FAILURE_ARMS = [CLASSIC.tuned, TAKEOVER_RECIPE];
+const BOTH_MODES = [...FAILURE_ARMS, `${TAKEOVER_RECIPE}+direct=true`];
+/**
+ * With a shorter interval, classic members hear of a rebalance sooner, which helps in a restart. It does
+ * not help in a failure, because the failed member's session then ends later.
+ */
+const RESTART_ARMS = [`${CLASSIC.tuned}+heartbeat.interval.ms=250`, TAKEOVER_RECIPE];
+const modified = (arms: readonly string[], modifiers: string): string[] =>
+  arms.map((arm) => `${arm}+${modifiers}`);
 
-/** The small state is half of the default acceptable recovery lag. */
-const NO_STANDBY_OPERATIONS: readonly Operation[] = ['store=none', 'records=5000'].flatMap(
-  (state) => ['kill', 'freeze'].map((scenario): Operation => [scenario, withoutStandby(state)]),
-);
+/** RocksDB flushes such state, so an instance that returns finds most of it on its disk. */
+const REAL_VALUES = 'standbys=0+values=200';
 
-const STANDBY_ARMS = [...CLASSIC_INTERVALS, HEADGATE.tuned];
-const STANDBY_OPERATIONS: readonly Operation[] = [
-  ['rolling-restart', STANDBY_ARMS.map((arm) => `${arm}+rate=10`)],
-  ['freeze', STANDBY_ARMS.map((arm) => `${arm}+bulk=400`)],
-  ['freeze', STANDBY_ARMS],
+const NO_STANDBY_OPERATIONS: readonly Operation[] = [
+  ['freeze-and-thaw', modified(BOTH_MODES, `${REAL_VALUES}+eos=true`)],
+  ['freeze-and-thaw', modified(FAILURE_ARMS, REAL_VALUES)],
+  ['kill-and-return', modified(FAILURE_ARMS, REAL_VALUES)],
+  ['freeze-and-replace', modified(FAILURE_ARMS, 'standbys=0')],
+  ['kill', modified(BOTH_MODES, 'standbys=0')],
+  ['kill', modified(BOTH_MODES, 'standbys=0+records=20000+keys=10')],
 ];
+
+const STATELESS = 'standbys=0+store=none';
+const STATELESS_OPERATIONS: readonly Operation[] = [
+  ['rolling-restart', modified([...RESTART_ARMS, HEADGATE.tuned], `${STATELESS}+rate=10`)],
+  ['freeze', modified(FAILURE_ARMS, STATELESS)],
+  ['kill', modified(FAILURE_ARMS, STATELESS)],
+];
+
+/** The state is twice the default acceptable recovery lag, so new standbys are soon complete. */
+const STANDBY_OPERATIONS: readonly Operation[] = [
+  ['rolling-restart', modified(RESTART_ARMS, 'records=20000+rate=10')],
+  ['freeze', modified(FAILURE_ARMS, 'records=20000+bulk=400')],
+  ['freeze', modified(FAILURE_ARMS, 'records=20000')],
+  ['kill', modified(FAILURE_ARMS, 'records=20000')],
+];
+
+/** Instances that keep returning with their disks, for which an early removal may not pay. */
+const returnCases = modified(
+  [...FAILURE_ARMS, `${TAKEOVER_RECIPE}+release=${LAST_RELEASE}`],
+  REAL_VALUES,
+).flatMap((arm) => [
+  `repeated-freezes:${arm}`,
+  `crash-loop:${arm}`,
+  `rolling-restart:${arm}+leave=false`,
+]);
 
 const quickCases = [
   timed('patient-surge', CLASSIC_WARMUPS),
   ...[STREAMS_TUNED, DIRECT_RECIPE].map((arm) => timed('deployment', arm)),
 ];
-
-const LAST_RELEASE = '23163e9f';
 
 /**
  * Cases that run on this build and on the last release, with the number of groups on each. The longest
@@ -219,6 +247,9 @@ export const SUITES: Readonly<Record<string, readonly string[]>> = {
   takeovers: threeRounds(TAKEOVER_OPERATIONS),
   standbys: threeRounds(STANDBY_OPERATIONS, atDefaultRate),
   'no-standbys': threeRounds(NO_STANDBY_OPERATIONS, atDefaultRate),
+  stateless: threeRounds(STATELESS_OPERATIONS, atDefaultRate),
+  'host-failure': threeRounds([['large-host-failure', FAILURE_ARMS]], atDefaultRate),
+  returns: [...returnCases, `rolling-restart:${CLASSIC.tuned}+${REAL_VALUES}`],
   headline: [
     ...casesOf(ROWS, '', HEADGATE_GROUPS),
     ...casesOf(ROWS, '+direct=true', 1).filter((title) => title.includes(':headgate')),

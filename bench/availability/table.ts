@@ -11,6 +11,8 @@ export type Outcome = Pick<CaseResult, 'scenario' | 'arm' | 'pauseTaskS' | 'bala
   readonly unmovedPauseTaskS?: number;
   readonly movedPauseTaskS?: number;
   readonly delayTaskS?: number;
+  readonly longestPauseS?: number;
+  readonly longestProtectedPauseS?: number | null;
   readonly handovers?: readonly { readonly seconds: number }[];
   readonly movedPauses?: readonly { readonly seconds: number }[];
   readonly operationS?: number | null;
@@ -31,6 +33,9 @@ export type Cell = {
   readonly unmovedPauseTaskS: number | undefined;
   readonly movedPauseTaskS: number | undefined;
   readonly delayTaskS: number | undefined;
+  readonly longestPauseS: number | undefined;
+  /** The same for the tasks of failed instances that had a caught-up replica elsewhere. */
+  readonly longestProtectedPauseS: number | undefined;
   /** The handovers of all those groups. Undefined without any, or if the input is too slow to time them. */
   readonly handovers: Pauses | undefined;
   /** The same for every move, including those after a stop or a crash. */
@@ -73,7 +78,14 @@ export const OPERATIONS: Readonly<Record<string, string>> = {
   'rolling-restart': 'Rolling restart',
   kill: 'Crash',
   freeze: 'Frozen process',
+  'large-freeze': 'One of ten processes frozen',
+  'large-host-failure': 'Three of ten processes frozen',
+  'freeze-and-replace': 'Frozen process and its replacement',
+  'freeze-and-thaw': 'Temporary freeze',
+  'repeated-freezes': 'Repeated freezes',
   'kill-and-restart': 'Crash and restart',
+  'kill-and-return': 'Crash and late restart',
+  'crash-loop': 'Crash loop',
   'kill-in-transaction': 'Crash inside a transaction',
   'kill-during-scale-out': 'Crash during a scale-out',
   skew: 'Skewed input',
@@ -166,6 +178,8 @@ export function applicationOf(spec: Case): string {
     spec.inMemory && 'in-memory stores',
     spec.isStateless && 'stateless',
     spec.records !== undefined && `${formatNumber(spec.records)} records of state per task`,
+    spec.keys !== undefined && `compacted to ${formatNumber(spec.keys)} keys`,
+    spec.valueBytes !== undefined && `values of ${formatNumber(spec.valueBytes)} bytes`,
     spec.bulkRate > 0 && `${spec.bulkRate} bulk records per second`,
     spec.rate !== DEFAULT_RATE && `${spec.rate} records per second`,
   ]
@@ -177,7 +191,7 @@ function variantOf(spec: Case): string {
   const arm = [
     spec.isTuned && 'tuned',
     spec.isStatic && 'static members',
-    spec.leaves && 'leave=true',
+    spec.leaves !== undefined && `leave=${spec.leaves}`,
   ];
   return [applicationOf(spec), ...arm, ...settingsOf(spec)].filter(Boolean).join(', ');
 }
@@ -195,6 +209,8 @@ export function cellOf(entries: readonly Entry[]): Cell {
     unmovedPauseTaskS: median(counted.flatMap(({ unmovedPauseTaskS }) => unmovedPauseTaskS ?? [])),
     movedPauseTaskS: medianOfAll(counted.map(({ movedPauseTaskS }) => movedPauseTaskS)),
     delayTaskS: medianOfAll(counted.map(({ delayTaskS }) => delayTaskS)),
+    longestPauseS: medianOfAll(counted.map((entry) => entry.longestPauseS)),
+    longestProtectedPauseS: medianOfAll(counted.map((entry) => entry.longestProtectedPauseS)),
     handovers: pausesOf(counted, 'handovers'),
     moves: pausesOf(counted, 'movedPauses'),
     operationS: medianOfAll(counted.map(({ operationS }) => operationS)),

@@ -21,6 +21,7 @@ import type { InstanceEvent } from './measurement.ts';
 export const INITIAL_DELAY_MS = 5000;
 const JAVA_SOURCES = [
   'Host.java',
+  'Seed.java',
   'random/RandomHost.java',
   'random/RandomTopology.java',
   'random/DeferredOperators.java',
@@ -39,6 +40,8 @@ const BROKER_HEAP = '2g';
 const BROKER_SETTINGS = [
   'num.network.threads=2',
   'num.io.threads=3',
+  // The kernel sizes the buffer, because the requests that seed a changelog far exceed the default size.
+  'socket.receive.buffer.bytes=-1',
   `group.initial.rebalance.delay.ms=${INITIAL_DELAY_MS}`,
 ];
 const HOST_JVM = [

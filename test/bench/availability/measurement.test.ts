@@ -52,6 +52,20 @@ function application(counts: Record<string, number>, shape: Partial<Shape> = {})
 }
 
 describe('the availability measurement', () => {
+  it('reports the pause of the failed tasks whose replica survives separately', () => {
+    const app = application({ a: 1, b: 1, c: 10 });
+    app.replicate('c', '0_0', SEEDED);
+    app.replicate('a', '0_1', SEEDED);
+    app.measurement.fail(['a', 'b']);
+    for (const task of ['0_0', '0_1']) app.assign(task, undefined);
+    app.run(4);
+    app.assign('0_0', 'c');
+    app.run(16);
+    app.assign('0_1', 'c');
+    app.run(1);
+    expect(app.result()).to.deep.include({ longestProtectedPauseS: 4, longestPauseS: 20 });
+  });
+
   it('finds no pause in an undisturbed group', () => {
     const app = application({ a: 6, b: 6 });
     app.run(20);

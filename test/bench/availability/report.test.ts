@@ -171,7 +171,7 @@ describe('the availability report', () => {
   });
 
   it('keeps stateless, small and busy applications apart, with three groups of each arm', () => {
-    const groups = ['standbys', 'no-standbys']
+    const groups = ['standbys', 'stateless', 'no-standbys']
       .flatMap(comparisonsIn)
       .map(({ operation, variant, arms }) => [
         operation,
@@ -179,14 +179,37 @@ describe('the availability report', () => {
         ...arms.map((arm) => arm.groups),
       ]);
     expect(groups).to.deep.equal([
-      ['Frozen process', '', 3, 3, 3],
-      ['Rolling restart', '10 records per second', 3, 3, 3],
-      ['Frozen process', '400 bulk records per second', 3, 3, 3],
-      ['Crash', '5,000 records of state per task', 3, 3, 3, 3],
-      ['Frozen process', '5,000 records of state per task', 3, 3, 3, 3],
-      ['Crash', 'stateless', 3, 3, 3, 3],
-      ['Frozen process', 'stateless', 3, 3, 3, 3],
+      ['Crash', '20,000 records of state per task', 3, 3],
+      ['Frozen process', '20,000 records of state per task', 3, 3],
+      ['Rolling restart', '20,000 records of state per task, 10 records per second', 3, 3],
+      ['Frozen process', '20,000 records of state per task, 400 bulk records per second', 3, 3],
+      ['Crash', 'stateless', 3, 3],
+      ['Frozen process', 'stateless', 3, 3],
+      ['Rolling restart', 'stateless, 10 records per second', 3, 3, 3],
+      ['Crash', '', 3, 3, 3],
+      ['Frozen process and its replacement', '', 3, 3],
+      ['Crash', '20,000 records of state per task, compacted to 10 keys', 3, 3, 3],
+      ['Temporary freeze', 'exactly-once, values of 200 bytes', 3, 3, 3],
+      ['Temporary freeze', 'values of 200 bytes', 3, 3],
+      ['Crash and late restart', 'values of 200 bytes', 3, 3],
     ]);
+  });
+
+  it("gives the median of the groups' longest pauses", () => {
+    const groups = [40, 90, 30].map((longestPauseS) =>
+      outcome('large-host-failure:headgate', 100, {
+        longestPauseS,
+        longestProtectedPauseS: longestPauseS / 10,
+      }),
+    );
+    expect(bodyOf(groups)).to.deep.equal([
+      '| Headgate, a standby | 100 | - | 40.0 s | 4.0 s | - | - | - | 60 s |',
+    ]);
+  });
+
+  it('lets a tuned arm stay in its group on close', () => {
+    const [line] = bodyOf([outcome('rolling-restart:kafka-classic+tuned=true+leave=false', 1)]);
+    expect(line).to.include('| Kafka, classic protocol, tuned, no leave on close |');
   });
 
   it('pools the moves of all groups of an arm, if their input is fast enough', () => {
