@@ -111,10 +111,7 @@ const DEPLOYMENT_OPERATIONS: readonly Operation[] = [
   ],
 ];
 
-/** The manual advises one warm-up for each instance. */
-const largeDeploymentCases = withAndWithoutStandby(
-  `large-deployment:${DIRECT_RECIPE}+streams.num.warmup.replicas=10`,
-);
+const largeDeploymentCases = withAndWithoutStandby(`large-deployment:${DIRECT_RECIPE}`);
 
 const TAKEOVER_OPERATIONS: readonly Operation[] = [
   ['freeze', TUNED],
