@@ -39,7 +39,7 @@ public class Host {
     static final String BULK_SUFFIX = "-bulk";
     static final int BULK_KEYS = 10_000;
     static final Map<String, KafkaStreams> instances = new ConcurrentHashMap<>();
-    /** For each group that has finished its setup, the records per second that one restoring thread may apply. */
+    /** For each group that has finished its setup, the records per second that one restoring thread may apply, or 0 for no limit. */
     static final Map<String, Integer> restoreRates = new ConcurrentHashMap<>();
     static final Map<String, Future<?>> trickles = new ConcurrentHashMap<>();
     static final ScheduledExecutorService scheduler = Executors.newSingleThreadScheduledExecutor();
@@ -287,7 +287,7 @@ public class Host {
 
         void report(String type, TopicPartition partition, String store, long offset, long records) {
             System.out.println(event(type).put("name", name).put("task", store + "_" + partition.partition()).put("offset", offset).put("records", records));
-            if (!restoreRates.containsKey(group)) return;
+            if (restoreRates.getOrDefault(group, 0) == 0) return;
             // The time that the batch itself took counts, so that the rate does not depend on the machine.
             long now = System.nanoTime();
             due.set(Math.max(due.get(), now - BATCH_NANOS_MAX) + records * 1_000_000_000L / restoreRates.get(group));

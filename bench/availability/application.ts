@@ -6,7 +6,7 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { directProperties } from '../../test/support/direct/java-library.ts';
 import { ambientEnvironment } from '../../test/support/headgate-process.ts';
 import type { Release } from '../../test/support/released-build.ts';
-import type { Case } from './case.ts';
+import { type Case, stateBytesOf } from './case.ts';
 import { Gateway } from './gateway.ts';
 import type { Host } from './host.ts';
 import { type Figures, Measurement, seconds } from './measurement.ts';
@@ -14,6 +14,8 @@ import type { Steps } from './scenarios.ts';
 import { INITIAL_DELAY_MS, type Testbed, type TestbedOptions } from './testbed.ts';
 
 const SETUP_TIMEOUT_MS = 180_000;
+/** The setup restores real values, and gets further time to do so at this rate. */
+const SETUP_BYTES_PER_MS = 10_000;
 const SETTLED_MS = 15_000;
 /** This outlasts the session of a classic member that has not left. */
 const CLASSIC_QUIET_MS = 60_000;
@@ -161,12 +163,15 @@ export class Application implements Steps {
   async setUp(): Promise<void> {
     this.#step = `starting ${this.case.plan.instances.join(', ')}`;
     await Promise.all(this.case.plan.instances.map((instance) => this.#call('start', instance)));
-    await this.#testbed.until(() => this.#isSettled || this.#hasFailed, SETUP_TIMEOUT_MS);
+    const timeoutMs =
+      SETUP_TIMEOUT_MS + stateBytesOf(this.case, this.#run.options) / SETUP_BYTES_PER_MS;
+    await this.#testbed.until(() => this.#isSettled || this.#hasFailed, timeoutMs);
     if (!this.#isSettled) this.#error = 'The group did not become balanced during setup.';
     if (this.#setupFigures.moves > this.case.tasks)
       this.#error ??= 'Tasks moved during setup, which leaves copies of their state behind.';
     if (this.case.keys !== undefined && this.#error === undefined) await this.#awaitCompaction();
-    const throttle = { name: this.id, rate: this.#run.options.restoreRate };
+    const rate = this.case.restoresAtFullSpeed ? 0 : this.#run.options.restoreRate;
+    const throttle = { name: this.id, rate };
     const hosts = new Set(this.case.plan.instances.map((instance) => this.#hostOf(instance)));
     for (const host of hosts.add(this.#testbed.host())) await host.call('throttle', throttle);
     this.#reportedInSetupS = await this.#reportedPauseS();
@@ -439,7 +444,9 @@ export class Application implements Steps {
       'state.dir': join(this.#testbed.dataDir, name),
       'num.stream.threads': threads,
       // Small fetches make the tasks of a thread restore side by side, as large changelogs do.
-      'restore.consumer.max.partition.fetch.bytes': 65_536,
+      ...(!this.case.restoresAtFullSpeed && {
+        'restore.consumer.max.partition.fetch.bytes': 65_536,
+      }),
       // Registering metrics with JMX takes much of the time to create an instance.
       'metric.reporters': '',
       'group.protocol': coordinator === 'kafka-classic' ? 'classic' : 'streams',

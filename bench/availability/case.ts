@@ -20,6 +20,7 @@ const MODIFIERS: Readonly<Record<string, RegExp>> = {
   records: /^[1-9]\d{0,8}$/,
   keys: /^[1-9]\d{0,8}$/,
   values: /^[1-9]\d{0,4}$/,
+  restore: /^full$/,
   bulk: /^[1-9]\d?00$/,
   eos: /^true$/,
   repartition: /^true$/,
@@ -89,6 +90,7 @@ export type Case = {
   readonly keys: number | undefined;
   /** The size of the seeded values, if it differs from that of the run. */
   readonly valueBytes: number | undefined;
+  readonly restoresAtFullSpeed: boolean;
   readonly isStateless: boolean;
   readonly drain: 'true' | 'active-only' | 'call' | undefined;
   /** The timeout of `Headgate.drain`, and in a Deployment also that of `groups drain`. */
@@ -112,6 +114,15 @@ export type Case = {
   readonly properties: Settings;
 };
 
+/** The size of a seeded record in a changelog, without its real value. */
+const RECORD_OVERHEAD_BYTES = 16;
+
+/** Estimates the size of a case's changelogs. The run's options apply where the case has no modifier. */
+export function stateBytesOf(spec: Case, run: { records: number; valueBytes: number }): number {
+  const { records = run.records, valueBytes = run.valueBytes } = spec;
+  return spec.isStateless ? 0 : spec.tasks * records * (valueBytes + RECORD_OVERHEAD_BYTES);
+}
+
 export const isPatient = ({ scenario }: Case): boolean => scenario === 'patient-surge';
 
 /** A team can choose how long its deployment waits, so these replacements are arms of one operation. */
@@ -122,7 +133,7 @@ export const scenarioOf = (spec: Case): string =>
 export function workloadOf(spec: Case): string {
   const { threads, subtopologies, inMemory, exactlyOnce, rate } = spec;
   const topology = [subtopologies, inMemory, spec.repartitions, spec.isStateless];
-  const state = [spec.records, spec.keys, spec.valueBytes];
+  const state = [spec.records, spec.keys, spec.valueBytes, spec.restoresAtFullSpeed];
   return JSON.stringify([
     scenarioOf(spec),
     threads,
@@ -210,6 +221,7 @@ export function parseCase(title: string): Case {
     records: 'records' in own ? Number(own['records']) : undefined,
     keys: 'keys' in own ? Number(own['keys']) : undefined,
     valueBytes: 'values' in own ? Number(own['values']) : undefined,
+    restoresAtFullSpeed: 'restore' in own,
     isStateless,
     drain,
     drainTimeoutS: Number(

@@ -13,7 +13,7 @@ import { describeMachine } from '../lib/output.ts';
 import type { CaseResult, RunOptions } from './application.ts';
 import { logWithCpu, runBatches } from './batches.ts';
 import { type Case, COORDINATORS, parseCase } from './case.ts';
-import { checkPorts, checkTools } from './preflight.ts';
+import { checkDisk, checkPorts, checkTools } from './preflight.ts';
 import { SCENARIOS } from './scenarios.ts';
 import { SUITES } from './suites.ts';
 import { formatIntroduction, formatSummary, narrate } from './summary.ts';
@@ -146,6 +146,7 @@ async function main(): Promise<number> {
   for (const path of [options.mainFile, dirname(flags.json ?? '.')])
     if (!existsSync(path)) throw new UsageError(`${path} does not exist`);
   checkTools();
+  checkDisk(cases, options);
   await checkPorts(options.port, cases.length);
   if (flags.summary) console.error(formatIntroduction(options));
 

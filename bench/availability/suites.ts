@@ -113,6 +113,12 @@ const DEPLOYMENT_OPERATIONS: readonly Operation[] = [
 
 const largeDeploymentCases = withAndWithoutStandby(`large-deployment:${DIRECT_RECIPE}`);
 
+/** 4.8 GB of values under 12,000 records per second. The labels give each arm a batch of its own. */
+const realStateCases = [DIRECT_RECIPE, CLASSIC.tuned].map(
+  (arm, index) =>
+    `deployment:${arm}+records=2000000+values=200+restore=full+bulk=1000+rate=10#${index + 1}`,
+);
+
 const TAKEOVER_OPERATIONS: readonly Operation[] = [
   ['freeze', TUNED],
   ['kill', TUNED_STATIC],
@@ -241,6 +247,7 @@ export const SUITES: Readonly<Record<string, readonly string[]>> = {
   replacements: threeRounds(REPLACEMENT_OPERATIONS),
   deployments: threeRounds(DEPLOYMENT_OPERATIONS),
   'large-deployments': largeDeploymentCases,
+  'real-state': realStateCases,
   takeovers: threeRounds(TAKEOVER_OPERATIONS),
   standbys: threeRounds(STANDBY_OPERATIONS, atDefaultRate),
   'no-standbys': threeRounds(NO_STANDBY_OPERATIONS, atDefaultRate),

@@ -180,6 +180,7 @@ export function applicationOf(spec: Case): string {
     spec.records !== undefined && `${formatNumber(spec.records)} records of state per task`,
     spec.keys !== undefined && `compacted to ${formatNumber(spec.keys)} keys`,
     spec.valueBytes !== undefined && `values of ${formatNumber(spec.valueBytes)} bytes`,
+    spec.restoresAtFullSpeed && 'restoration at full speed',
     spec.bulkRate > 0 && `${spec.bulkRate} bulk records per second`,
     spec.rate !== DEFAULT_RATE && `${spec.rate} records per second`,
   ]

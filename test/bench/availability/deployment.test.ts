@@ -3,6 +3,7 @@ import { expect } from 'chai';
 import { parseCase } from '../../../bench/availability/case.ts';
 import { nameOf } from '../../../bench/availability/comparison.ts';
 import { DIRECT_EXAMPLE, GATEWAY_EXAMPLE } from '../../../bench/availability/example-deployment.ts';
+import { checkDisk } from '../../../bench/availability/preflight.ts';
 import type { Steps } from '../../../bench/availability/scenarios.ts';
 
 describe("the availability benchmark's Deployments", () => {
@@ -30,6 +31,14 @@ describe("the availability benchmark's Deployments", () => {
   it('reject modifiers that they could not apply', () => {
     expect(() => parseCase('surge:headgate+ready=6')).to.throw('only the deployments');
     expect(() => parseCase('large-deployment:headgate+subtopologies=3')).to.throw('the 40 tasks');
+  });
+
+  it('refuse state for which the disk has no room', () => {
+    const cases = [parseCase('deployment:headgate+values=9984')];
+    expect(() => checkDisk(cases, { records: 1, valueBytes: 0 })).not.to.throw();
+    expect(() => checkDisk(cases, { records: 900_000_000, valueBytes: 0 })).to.throw(
+      'needs about 324000 GB',
+    );
   });
 
   it('do not wait for a stopping instance, and report a failed stop', async () => {
