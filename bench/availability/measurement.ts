@@ -83,6 +83,8 @@ export class Measurement {
   readonly #now: () => number;
   readonly #tasks: readonly Task[];
   readonly #interruptions: { readonly instance: string; readonly at: number }[] = [];
+  /** This outlasts `begin`, because another group of the batch can strike the shared victims first. */
+  readonly #protectedAtFailure = new Set<string>();
   /** The median of the tasks' longest delays in the windows before the measurement began. */
   #usualDelayMs = 0;
   #period: ReturnType<typeof newPeriod>;
@@ -231,7 +233,7 @@ export class Measurement {
     }
     for (const task of this.#tasks)
       if (task.owner !== undefined && instances.includes(task.owner) && this.#isProtected(task))
-        this.#period.protectedAtFailure.add(task.id);
+        this.#protectedAtFailure.add(task.id);
   }
 
   #isProtected(task: Task): boolean {
@@ -289,7 +291,7 @@ export class Measurement {
     const pauses = [...period.pauses, ...open];
     const movedPauses = [...period.movedPauses, ...open];
     const protectedPauses = [...pauses, ...movedPauses].filter(({ task }) =>
-      period.protectedAtFailure.has(task),
+      this.#protectedAtFailure.has(task),
     );
     const recent = outputs.filter(({ at }) => at > (outputs.at(-1)?.at ?? 0) - RATE_WINDOW_MS);
     const rates = this.#perInstance(
@@ -340,7 +342,6 @@ function newPeriod(now: number) {
     timeline: [] as { at: number; text: string }[],
     outputs: [] as { at: number; instance: string; task: string; delayMs: number }[],
     stepsAt: [] as number[],
-    protectedAtFailure: new Set<string>(),
     moves: 0,
     lost: 0,
     duplicates: 0,

@@ -157,7 +157,6 @@ const RESTART_ARMS = [`${CLASSIC.tuned}+heartbeat.interval.ms=250`, TAKEOVER_REC
 const modified = (arms: readonly string[], modifiers: string): string[] =>
   arms.map((arm) => `${arm}+${modifiers}`);
 
-/** RocksDB flushes such state, so an instance that returns finds most of it on its disk. */
 const REAL_VALUES = 'standbys=0+values=200';
 
 const NO_STANDBY_OPERATIONS: readonly Operation[] = [
@@ -184,14 +183,21 @@ const STANDBY_OPERATIONS: readonly Operation[] = [
   ['kill', modified(FAILURE_ARMS, 'records=20000')],
 ];
 
+/**
+ * A killed instance returns with the offsets that it had committed when RocksDB last flushed. The only
+ * flush happens during the setup's restoration, which ends before the default commit interval does.
+ */
+const KEPT_DISK = 'commit.interval.ms=250';
+
 /** Instances that keep returning with their disks, for which an early removal may not pay. */
 const returnCases = modified(
   [...FAILURE_ARMS, `${TAKEOVER_RECIPE}+release=${LAST_RELEASE}`],
   REAL_VALUES,
 ).flatMap((arm) => [
   `repeated-freezes:${arm}`,
-  `crash-loop:${arm}`,
+  `crash-loop:${arm}+${KEPT_DISK}`,
   `rolling-restart:${arm}+leave=false`,
+  `kill-and-return:${arm}+${KEPT_DISK}`,
 ]);
 
 const quickCases = [

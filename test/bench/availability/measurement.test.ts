@@ -57,6 +57,7 @@ describe('the availability measurement', () => {
     app.replicate('c', '0_0', SEEDED);
     app.replicate('a', '0_1', SEEDED);
     app.measurement.fail(['a', 'b']);
+    app.measurement.begin();
     for (const task of ['0_0', '0_1']) app.assign(task, undefined);
     app.run(4);
     app.assign('0_0', 'c');
