@@ -161,6 +161,25 @@ describe('placement model', () => {
     });
   }
 
+  it('hands over without a pause when a drain gives one thread 18 warm-ups', () => {
+    const { excuses, coverage } = simulateOrThrow({
+      ...generateSimpleScenario('planned', 1),
+      assignor: 'sticky',
+      isGateway: true,
+      processes: 1,
+      threads: 1,
+      standbys: 0,
+      drainWarmupsMax: 20,
+      changelogs: Array.from({ length: 18 }, () => ({ records: 30_000, recordsPerSecond: 4 })),
+      events: [
+        { kind: 'add', choice: 0, downtimeMs: 0, gapMs: 2000 },
+        { kind: 'retire', choice: 0, downtimeMs: 0, gapMs: 'untilSettled' },
+      ],
+    });
+    expect(excuses).to.deep.equal({});
+    expect(coverage.drainHandovers).to.be.at.least(18);
+  });
+
   it('shows the known gap standalone, in which an expired changelog hides the best copy', () => {
     expect(simulate(generateScenario('departures', 234)).failure).to.equal(
       'Task 0_3 is being restored although a caught-up copy exists',

@@ -12,6 +12,21 @@ const EXTENDED_COUNT = 14;
 /** How many scenarios may pass before a mutant counts as undetected. */
 const SEARCHED_SEEDS = 20;
 
+/** A process is replaced that has more tasks than its drain has slots. Random scenarios seldom do that. */
+const LARGE_DRAIN: Partial<Scenario> = {
+  assignor: 'sticky',
+  isGateway: true,
+  processes: 2,
+  threads: 4,
+  standbys: 1,
+  drainWarmupsMax: 4,
+  changelogs: Array.from({ length: 18 }, () => ({ records: 60_000, recordsPerSecond: 4 })),
+  events: [
+    { kind: 'add', choice: 0, downtimeMs: 0, gapMs: 6000 },
+    { kind: 'retire', choice: 0, downtimeMs: 0, gapMs: 'untilSettled' },
+  ],
+};
+
 /** An ordinary run has only the first, because each takes seconds to load. */
 const MUTANTS: readonly Mutant[] = [
   {
@@ -27,7 +42,8 @@ const MUTANTS: readonly Mutant[] = [
       'reports, plans, input)',
       'reports, plans, { ...input, drainWarmupsMax: 100 })',
     ],
-    start: ['rules', 1],
+    start: ['planned', 1],
+    overrides: LARGE_DRAIN,
     expectedFailure: /warm-ups must fit/,
   },
   {
@@ -39,13 +55,15 @@ const MUTANTS: readonly Mutant[] = [
   {
     rule: 'the further slots for drains',
     edit: ['warmup/allocate-slots', 'rank % 2 === 1', 'false'],
-    start: ['rules', 1],
+    start: ['planned', 1],
+    overrides: LARGE_DRAIN,
     expectedFailure: /may wait only if all slots are used/,
   },
   {
     rule: 'the warm-ups that outlast a drain',
     edit: ['warmup/allocate-slots', 'rank <= RANKS_PER_TIER', 'false'],
-    start: ['rules', 1],
+    start: ['planned', 1],
+    overrides: LARGE_DRAIN,
     expectedFailure: /may wait only if all slots are used/,
   },
 ];
@@ -72,7 +90,7 @@ describe('refinements in the placement model', () => {
         const simulateMutant = await loadMutant(mutant);
         const [family, firstSeed] = mutant.start;
         for (let seed = firstSeed; seed < firstSeed + SEARCHED_SEEDS; seed++) {
-          const scenario = checkedScenario(family, seed);
+          const scenario = { ...checkedScenario(family, seed), ...mutant.overrides };
           if (!mutant.expectedFailure.test(simulateMutant(scenario).failure ?? '')) continue;
           expect(simulate(scenario).failure, `seed ${seed} with the rule`).to.equal(undefined);
           return;
