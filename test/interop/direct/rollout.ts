@@ -157,11 +157,15 @@ export class Rollout {
   }
 
   /** Repeats the request until it succeeds. */
-  async drain(names: readonly string[], route: 'drain' | 'undrain' = 'drain'): Promise<void> {
+  async drain(
+    names: readonly string[],
+    route: 'drain' | 'undrain' = 'drain',
+    options: { readonly activeOnly?: boolean } = {},
+  ): Promise<void> {
     const { members } = await this.#app.group('its state', () => true);
     const processIds = names.map((name) => this.membersOf(name, members)[0]?.processId);
     const headers = { 'content-type': 'application/json' };
-    const request = { method: 'POST', headers, body: JSON.stringify({ processIds }) };
+    const request = { method: 'POST', headers, body: JSON.stringify({ processIds, ...options }) };
     let body = '';
     const isSafe = async () => {
       const response = await fetch(this.url(route), request);

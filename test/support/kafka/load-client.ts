@@ -10,6 +10,8 @@ type Line = {
   /** A changelog partition, and the number of records restored from it. */
   readonly partition?: string;
   readonly records?: number;
+  /** The offset at which a restoration begins. */
+  readonly from?: number;
 };
 
 /** Runs the commands of `test/oracle/src/LoadClient.java`. */
