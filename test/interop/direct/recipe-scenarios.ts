@@ -170,11 +170,12 @@ const LONG_BATCH = recipe(
   async ({ app, a }) => {
     const produce = (records: object) =>
       app.cluster.client.call('produce', { topic: app.input, keys: 1, now: true, ...records });
+    // The punctuation of each second halves the batch size, which therefore settles at 20 or more.
     await produce({ count: 400, perSecond: 20 });
     await app.expectExactOutput();
-    update(a, { slowMs: 2_500 });
+    update(a, { slowMs: 7_000 });
     await sleep(1_000);
-    await produce({ count: 42, keyPrefix: 'logged' });
+    await produce({ count: 16, keyPrefix: 'logged' });
     await a.logs('The pool has handled');
     await startSuccessor(app);
     a.child.kill('SIGTERM');
