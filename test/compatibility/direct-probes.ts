@@ -29,6 +29,9 @@ const LIBRARY_TAGS = Buffer.from('01904e0101', 'hex');
 const HOLDING_TAGS = Buffer.from('028e4e0101904e0101', 'hex');
 const THROUGH_GATEWAY_TAGS = Buffer.from('028d4e0101904e0101', 'hex');
 const DRAIN_TAGS = Buffer.from('028f4e0101904e0101', 'hex');
+/** Field 9999 of a response. The libraries up to 0.7.0 read only its first byte, so both mean the same to them. */
+const DRAINING = '018f4e0100';
+const DRAINING_AND_PROTECTED = '018f4e020001';
 const NO_TAGS = Buffer.of(0);
 const ALL_TASKS = [{ subtopologyId: '0', partitions: PARTITIONS }];
 /** A property, a metric or a group of metrics, such as `headgate-loss-total`. */
@@ -143,7 +146,7 @@ async function observeDrain(client: WireClient, memberEpoch: number) {
       activeTasks = response.activeTasks ?? activeTasks;
       const tasks = { activeTasks, standbyTasks: [], warmupTasks: [] };
       request = { memberId: first.memberId ?? 'm', memberEpoch: response.memberEpoch, ...tasks };
-      return fields;
+      return fields === DRAINING_AND_PROTECTED ? DRAINING : fields;
     };
   };
   const tasks = { activeTasks: ALL_TASKS, standbyTasks: [], warmupTasks: [] };

@@ -25,11 +25,14 @@ const DECLARATIONS = [
   'machines/charts/machines-api.d.ts',
 ];
 
+/** The limit makes some tasks of the drain wait for a slot, so that the probe sees that status too. */
+const DRAIN_SETTINGS = { 'lag.sample.interval.ms': 200, 'group.streams.num.warmup.replicas': 2 };
+
 export const OPERATION_PROBES: Record<string, Probe> = {
   /** Observes a gateway's routes and commands during and after a drain. */
   operations: (build) =>
     withGateway((settings) =>
-      build.serve({ ...settings, 'lag.sample.interval.ms': 200 }, async (server) => {
+      build.serve({ ...settings, ...DRAIN_SETTINGS }, async (server) => {
         const { admin, get, port } = server;
         const drain = new RunningDrain('g', () => WireClient.connect(port));
         const run = async (command: string) =>
