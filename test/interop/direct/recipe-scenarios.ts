@@ -164,13 +164,13 @@ const LONG_BATCH = recipe(
   {
     id: 'recipe-batch',
     title: 'finishes with a single batch that delays polls for 90 s, and commits for a minute',
-    options: {},
+    // Each punctuation would halve the batch size.
+    options: { punctuates: false },
     input: { count: 1, keys: 1 },
   },
   async ({ app, a }) => {
     const produce = (records: object) =>
       app.cluster.client.call('produce', { topic: app.input, keys: 1, now: true, ...records });
-    // The punctuation of each second halves the batch size, which therefore settles at 20 or more.
     await produce({ count: 400, perSecond: 20 });
     await app.expectExactOutput();
     update(a, { slowMs: 7_000 });

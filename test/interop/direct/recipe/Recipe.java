@@ -28,9 +28,11 @@ public final class Recipe {
     private static final Logger LOG = LogManager.getLogger(Recipe.class);
     private static final ExecutorService POOL = Executors.newSingleThreadExecutor();
     private static final AtomicLong PUNCTUATION_MS = new AtomicLong();
+    private static boolean punctuates;
 
     public static void main(String[] args) throws Exception {
         var json = new ObjectMapper();
+        punctuates = json.readTree(args[0]).path("punctuates").asBoolean(true);
         var app = new StreamsApp((ObjectNode) json.readTree(args[0]));
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
             POOL.shutdown();
@@ -50,6 +52,7 @@ public final class Recipe {
 
     private static final class SideEffects implements Processor<String, String, Void, Void> {
         @Override public void init(ProcessorContext<Void, Void> context) {
+            if (!punctuates) return;
             context.schedule(Duration.ofSeconds(1), PunctuationType.WALL_CLOCK_TIME, now -> {
                 long durationMs = PUNCTUATION_MS.getAndSet(0);
                 if (durationMs == 0) return;
