@@ -300,7 +300,11 @@ extendedSuite('takeovers from real applications', function () {
       jvm = site.startJvm('bob');
       await inEach(groups, async (group) => {
         await group.startVictim(jvm, slow);
-        await waitFor('the next removal', async () => (await removalsOf(group)).length === 2, {
+        const hasReturned = async () => {
+          group.expectNoThreadDeath();
+          return (await removalsOf(group)).length === 2;
+        };
+        await waitFor('the next removal', hasReturned, {
           timeoutMs: 120_000,
           pause: () => sleep(500),
         });
