@@ -102,6 +102,22 @@ export type Pause = {
   readonly gaps: readonly PauseGap[];
 };
 
+/** One period in which a task stood still. */
+export type TaskPause = {
+  readonly task: string;
+  readonly startMs: number;
+  readonly endMs: number;
+  /** Present if a time is deduced from a last sign of life, or from reports of a restoration. */
+  readonly isEstimate?: true;
+  /** Present if the task had yet to be seen running. It stood still at least until `endMs`. */
+  readonly isOpen?: true;
+  /** Why the task can have stood still for longer. */
+  readonly gap?: PauseGap;
+};
+
+/** The longest single pauses of a {@link Pause}. Entries from earlier versions lack the list. */
+export type LongestPauses = { readonly longestPauses?: readonly TaskPause[] };
+
 export type RebalanceId = Pick<Rebalance, 'firstEpoch' | 'startedAtMs'>;
 
 /** The period from a group epoch bump until every member has its target assignment. */
@@ -194,8 +210,12 @@ export type JournalEvent =
       readonly to: MigrationPhase;
     }
   | { readonly type: 'rebalanceStarted' }
-  | { readonly type: 'rebalanceEnded'; readonly rebalance: Rebalance }
+  | ({ readonly type: 'rebalanceEnded'; readonly rebalance: Rebalance } & LongestPauses)
   /** The last task of a pause runs again, after the end of its rebalance or without any. */
-  | { readonly type: 'pauseMeasured'; readonly of: RebalanceId | null; readonly pause: Pause };
+  | ({
+      readonly type: 'pauseMeasured';
+      readonly of: RebalanceId | null;
+      readonly pause: Pause;
+    } & LongestPauses);
 
 export type EventOf<T extends JournalEvent['type']> = Extract<JournalEvent, { type: T }>;

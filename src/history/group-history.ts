@@ -193,9 +193,11 @@ export class GroupHistory {
     this.#openRebalance = advanceRebalance(this.#openRebalance, entry);
     if (canRunTasks(after) && !isSettled(after)) return events;
     const outcome = isSettled(after) ? 'completed' : 'abandoned';
+    const { pause, ...longest } = this.pauses.end();
     events.push({
       type: 'rebalanceEnded',
-      rebalance: { ...this.#openRebalance.rebalance, outcome, pause: this.pauses.end() },
+      rebalance: { ...this.#openRebalance.rebalance, outcome, pause },
+      ...longest,
     });
     this.#openRebalance = undefined;
     if (outcome === 'completed') this.#moves.clear();

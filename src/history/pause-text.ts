@@ -13,6 +13,11 @@ const GAP_TEXT: Readonly<Record<PauseGap, string>> = {
 };
 const RESOLUTION_MS = 100;
 
+/** Says what a pause lacks. A later release may have written a gap that this one does not know. */
+export function gapText(gap: PauseGap): string {
+  return Object.hasOwn(GAP_TEXT, gap) ? GAP_TEXT[gap] : 'part of it is unknown';
+}
+
 /** Returns the figure, such as "at least 12.5 task-seconds", or undefined if it is unknown. */
 function pauseFigure(
   { taskMs, openTasks, gaps }: Pause,
@@ -38,8 +43,7 @@ function pauseNotes({ restorationMs, openTasks, gaps }: Pause): string[] {
       ? []
       : [`restoration took ${seconds(restorationMs)} of them`]),
     ...(openTasks === 0 ? [] : [`${formatCount(openTasks, 'task')} not yet seen running`]),
-    // A later release may have written a gap that this one does not know.
-    ...gaps.map((gap) => (Object.hasOwn(GAP_TEXT, gap) ? GAP_TEXT[gap] : 'part of it is unknown')),
+    ...gaps.map(gapText),
   ];
 }
 

@@ -1,5 +1,12 @@
 import type { GroupChange, UnwordedEntry } from '../../actors/ports.ts';
-import type { EventOf, Pause, PauseGap, RebalanceId } from '../../machines/explain/events.ts';
+import type {
+  EventOf,
+  LongestPauses,
+  Pause,
+  PauseGap,
+  RebalanceId,
+  TaskPause,
+} from '../../machines/explain/events.ts';
 import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
 import type { Member } from '../../machines/model/member.ts';
 import { isClosedByClient } from '../../machines/model/presence.ts';
@@ -11,6 +18,18 @@ import type {
   MemberTransientState,
 } from '../../machines/model/transient-state.ts';
 import { sessionTimeoutOf } from '../../machines/state/session-timer.ts';
+import {
+  type Account,
+  addGap,
+  addTaskGap,
+  closePause,
+  isIncomplete,
+  longestOf,
+  newAccount,
+  type PausedTask,
+  pauseOf,
+  taskPauseOf,
+} from './pause-account.ts';
 import { type RemainingRecords, RestorationWatch, remainingRecords } from './restoration-watch.ts';
 
 export type MeasuredPause = Omit<EventOf<'pauseMeasured'>, 'type'>;
@@ -22,24 +41,6 @@ export type PauseContext = {
   readonly settings: GroupSettings;
   /** Whether members are asked to report their new tasks with their next heartbeat. */
   readonly hasPromptReports: boolean;
-};
-
-/** The pauses that began in one rebalance, or between two. */
-type Account = {
-  rebalance: RebalanceId | null;
-  isStart: boolean;
-  taskMs: number;
-  restorationMs: number;
-  tasks: number;
-  openTasks: number;
-  readonly gaps: PauseGap[];
-};
-
-type PausedTask = {
-  readonly account: Account;
-  countedUntilMs: number;
-  /** Whether a member that stays in the group has revoked the task. */
-  isRevoked?: boolean;
 };
 
 /** A member with tasks that it has yet to be seen running. */
@@ -121,11 +122,10 @@ export class PauseTracker {
 
   /** Ends every pause, because the group can no longer run tasks. */
   stop(atMs: number): void {
-    const owned = [...this.#owners.values()].flatMap(({ tasks }) => [...tasks.values()]);
     for (const paused of this.#unowned.values()) this.#count(paused, atMs);
-    for (const { account } of [...this.#unowned.values(), ...owned]) {
-      addGap(account, 'stopped');
-      account.openTasks--;
+    for (const paused of this.#openTasks()) {
+      addTaskGap(paused, 'stopped');
+      closePause(paused);
     }
     this.#unowned.clear();
     this.#owners.clear();
@@ -136,7 +136,7 @@ export class PauseTracker {
   }
 
   /** Ends the current rebalance, and returns its pause so far. */
-  end(): Pause {
+  end(): { readonly pause: Pause } & LongestPauses {
     // A task that has no owner now has been removed from the topology.
     for (const { account } of this.#unowned.values()) {
       account.openTasks--;
@@ -147,7 +147,9 @@ export class PauseTracker {
     this.#current = undefined;
     if (account.openTasks > 0) this.#lingering.push(account);
     else if (isIncomplete(account)) this.totals.incomplete++;
-    return pauseOf(account);
+    const open = this.#openTasks().filter((paused) => paused.account === account);
+    const pauses = account.ended.concat(open.map((paused) => taskPauseOf(paused, true)));
+    return { pause: pauseOf(account), ...longestOf(pauses) };
   }
 
   /** Reads what the owners of paused tasks have reported. Such heartbeats write no journal entry. */
@@ -176,9 +178,12 @@ export class PauseTracker {
     if (over.length === 0) return [];
     this.#lingering = this.#lingering.filter((account) => !isOver(account));
     this.totals.incomplete += over.filter(isIncomplete).length;
-    const measured = over.map((account) => ({ of: account.rebalance, pause: pauseOf(account) }));
-    this.#finished = [...this.#finished, ...measured].slice(-FINISHED_MAX);
-    return measured;
+    const measure = (account: Account): MeasuredPause => ({
+      of: account.rebalance,
+      pause: pauseOf(account),
+    });
+    this.#finished = [...this.#finished, ...over.map(measure)].slice(-FINISHED_MAX);
+    return over.map((account) => ({ ...measure(account), ...longestOf(account.ended) }));
   }
 
   /** Returns the pauses that the journal may not have yet, as of now. */
@@ -188,11 +193,31 @@ export class PauseTracker {
       const ms = Math.max(0, nowMs - countedUntilMs);
       uncountedMs.set(account, (uncountedMs.get(account) ?? 0) + ms);
     }
-    const open = [...this.#lingering, ...(this.#current ? [this.#current] : [])].map((account) => ({
+    const open = this.#openAccounts().map((account) => ({
       of: account.rebalance,
       pause: { ...pauseOf(account), taskMs: account.taskMs + (uncountedMs.get(account) ?? 0) },
     }));
     return [...this.#finished, ...open];
+  }
+
+  /** Returns the single pauses whose final list the journal does not have yet. */
+  unrecorded(nowMs: number): readonly TaskPause[] {
+    const ended = this.#openAccounts().flatMap((account) => account.ended);
+    const open = this.#openTasks().map((paused) => taskPauseOf(paused, true));
+    return ended.concat(
+      open.map((pause) =>
+        this.#unowned.has(pause.task) ? { ...pause, endMs: Math.max(pause.endMs, nowMs) } : pause,
+      ),
+    );
+  }
+
+  #openAccounts(): readonly Account[] {
+    return this.#current ? [...this.#lingering, this.#current] : this.#lingering;
+  }
+
+  #openTasks(): readonly PausedTask[] {
+    const owned = [...this.#owners.values()].flatMap(({ tasks }) => [...tasks.values()]);
+    return [...this.#unowned.values(), ...owned];
   }
 
   #release(
@@ -224,10 +249,11 @@ export class PauseTracker {
         }
         account.tasks++;
         account.openTasks++;
-        paused = { account, countedUntilMs: stoppedAtMs };
+        const isEstimate = stoppedAtMs < entry.atMs;
+        paused = { account, task, startMs: stoppedAtMs, countedUntilMs: stoppedAtMs, isEstimate };
       }
-      if (member.classic !== undefined) addGap(paused.account, 'classic');
-      else if (isUnheard) addGap(paused.account, 'unobserved');
+      if (member.classic !== undefined) addTaskGap(paused, 'classic');
+      else if (isUnheard) addTaskGap(paused, 'unobserved');
       paused.isRevoked = isRevoked;
       this.#unowned.set(task, paused);
     }
@@ -269,17 +295,19 @@ export class PauseTracker {
       if (paused === undefined) continue;
       this.#unowned.delete(task);
       this.#count(paused, atMs);
-      const { account, countedUntilMs } = paused;
-      if (paused.isRevoked) addGap(account, 'handover');
-      if (stateless.has(task.slice(0, task.lastIndexOf('_')))) account.openTasks--;
+      if (paused.isRevoked) addTaskGap(paused, 'handover');
+      if (stateless.has(task.slice(0, task.lastIndexOf('_')))) closePause(paused);
       else if (gap !== undefined) {
-        addGap(account, gap);
-        account.openTasks--;
+        addTaskGap(paused, gap);
+        closePause(paused);
       } else {
         const owner = this.#owners.get(memberId) ?? newOwner(atMs);
         this.#owners.set(memberId, owner);
         owner.applied = undefined;
-        owner.tasks.set(task, { account, countedUntilMs, watch: new RestorationWatch(atMs) });
+        owner.tasks.set(
+          task,
+          Object.assign(paused, { isEstimate: true, watch: new RestorationWatch(atMs) }),
+        );
       }
     }
   }
@@ -306,7 +334,7 @@ export class PauseTracker {
       const isRunning = paused.watch.check(facts);
       paused.account.restorationMs += this.#count(paused, paused.watch.pausedUntilMs);
       if (!isRunning) continue;
-      paused.account.openTasks--;
+      closePause(paused);
       owner.tasks.delete(task);
     }
     if (owner.tasks.size === 0) this.#owners.delete(memberId);
@@ -322,15 +350,7 @@ export class PauseTracker {
   }
 
   #account(): Account {
-    this.#current ??= {
-      rebalance: null,
-      isStart: false,
-      taskMs: 0,
-      restorationMs: 0,
-      tasks: 0,
-      openTasks: 0,
-      gaps: [],
-    };
+    this.#current ??= newAccount();
     return this.#current;
   }
 }
@@ -343,19 +363,6 @@ function newReport({ applied }: Owner, state: MemberTransientState): RemainingRe
   const isApplied =
     applied?.taskOffsets === state.taskOffsets && applied.taskEndOffsets === state.taskEndOffsets;
   return isApplied ? undefined : remainingRecords(state);
-}
-
-function addGap({ gaps }: Account, gap: PauseGap): void {
-  if (!gaps.includes(gap)) gaps.push(gap);
-}
-
-/** Every planned move has the gap `handover`, so counting it would hide the other gaps. */
-function isIncomplete({ gaps }: Account): boolean {
-  return gaps.some((gap) => gap !== 'handover');
-}
-
-function pauseOf({ taskMs, restorationMs, tasks, openTasks, isStart, gaps }: Account): Pause {
-  return { taskMs, restorationMs, tasks, openTasks, isStart, gaps: [...gaps] };
 }
 
 /** Whether an entry removes a member without a request from that member. */

@@ -8,7 +8,7 @@ import type {
   SettingsPort,
   UnwordedEntry,
 } from '../../actors/ports.ts';
-import type { JournalEvent } from '../../machines/explain/events.ts';
+import type { JournalEvent, TaskPause } from '../../machines/explain/events.ts';
 import { GroupHistory, withoutChange } from './group-history.ts';
 import type { InstanceFailures } from './instance-failures.ts';
 import type { MeasuredPause, PauseTotals } from './pause-tracker.ts';
@@ -72,6 +72,11 @@ export class HistoryRecorder implements JournalPort {
   /** Returns a group's pauses that are in progress or have just ended. */
   recentPauses(groupId: string, nowMs: number): readonly MeasuredPause[] {
     return this.#groups.get(groupId)?.pauses.recent(nowMs) ?? [];
+  }
+
+  /** Returns the pauses of single tasks whose final list the journal does not have yet. */
+  unrecordedPauses(groupId: string, nowMs: number): readonly TaskPause[] {
+    return this.#groups.get(groupId)?.pauses.unrecorded(nowMs) ?? [];
   }
 
   failures(groupId: string): Pick<InstanceFailures, 'find'> | undefined {

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import type { UnwordedEntry } from '../../actors/ports.ts';
+import { entryLines } from '../../src/history/entry-text.ts';
 import { readAfterCursor } from '../../src/history/journal-cursor.ts';
 import type { SequencedEntry } from '../../src/store/journal/journal-reader.ts';
 import { wordEntry } from '../../src/store/journal/packed-entries.ts';
@@ -12,6 +13,7 @@ import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import {
   DIRECT_RELEASE,
+  OPTIONAL_STANDBY_RELEASE,
   releasedBuild,
   skipWithoutRelease,
   UPDATES_RELEASE,
@@ -131,6 +133,22 @@ describe('the journal across an upgrade, a rollback and a second upgrade', funct
       const bounds = { nowMs: 3_500, retentionMs: 1_000 };
       await withJournal(withBlocks, folder, prune, bounds);
       expect(timesOf(await withJournal(CURRENT, folder, readAll))).to.deep.equal(timesIn(3));
+    });
+  });
+
+  it(`has lists of pauses that ${OPTIONAL_STANDBY_RELEASE} reads, keeps and ignores`, async function () {
+    skipWithoutRelease(this, OPTIONAL_STANDBY_RELEASE);
+    const build = join(await releasedBuild(OPTIONAL_STANDBY_RELEASE), 'dist');
+    await inTemporaryFolder(async (folder) => {
+      const written = await withJournal(CURRENT, folder, (journal) => {
+        for (const entry of entriesOf(0)) journal.write(entry);
+        return readAll(journal);
+      });
+      expect(JSON.stringify(written)).to.include('"longestPauses":[{"task":"0_3"');
+      const read = await withJournal(build, folder, readAll);
+      expect(read).to.deep.equal(written);
+      const former = await import(join(build, 'src/history/entry-text.js'));
+      expect(read.flatMap(former.entryLines)).to.deep.equal(written.flatMap(entryLines));
     });
   });
 

@@ -1,0 +1,109 @@
+/** The sums and the longest single pauses that `PauseTracker` keeps for a rebalance. */
+
+import type {
+  LongestPauses,
+  Pause,
+  PauseGap,
+  RebalanceId,
+  TaskPause,
+} from '../../machines/explain/events.ts';
+
+/** The pauses that began in one rebalance, or between two. */
+export type Account = {
+  rebalance: RebalanceId | null;
+  isStart: boolean;
+  taskMs: number;
+  restorationMs: number;
+  tasks: number;
+  openTasks: number;
+  readonly gaps: PauseGap[];
+  /** The longest pauses that have ended. */
+  ended: TaskPause[];
+};
+
+export type PausedTask = {
+  readonly account: Account;
+  readonly task: string;
+  readonly startMs: number;
+  countedUntilMs: number;
+  isEstimate: boolean;
+  gap?: PauseGap;
+  /** Whether a member that stays in the group has revoked the task. */
+  isRevoked?: boolean;
+};
+
+/** Bounds the list of an event to about 20 KB. */
+export const LONGEST_PAUSES_MAX = 200;
+
+export function newAccount(): Account {
+  return {
+    rebalance: null,
+    isStart: false,
+    taskMs: 0,
+    restorationMs: 0,
+    tasks: 0,
+    openTasks: 0,
+    gaps: [],
+    ended: [],
+  };
+}
+
+export function addGap({ gaps }: Account, gap: PauseGap): void {
+  if (!gaps.includes(gap)) gaps.push(gap);
+}
+
+/** Adds a gap to a task and its account. A task keeps one gap, and `handover` hides the least time. */
+export function addTaskGap(paused: PausedTask, gap: PauseGap): void {
+  addGap(paused.account, gap);
+  if (paused.gap === undefined || gap !== 'handover') paused.gap = gap;
+}
+
+/** Ends a task's pause at the time until which it has been counted. */
+export function closePause(paused: PausedTask): void {
+  const { account } = paused;
+  account.openTasks--;
+  // The list may grow to twice its limit, so that few additions need a sort.
+  if (account.ended.push(taskPauseOf(paused, false)) >= 2 * LONGEST_PAUSES_MAX)
+    account.ended = keepLongest(account.ended);
+}
+
+/** Every planned move has the gap `handover`, so counting it would hide the other gaps. */
+export function isIncomplete({ gaps }: Account): boolean {
+  return gaps.some((gap) => gap !== 'handover');
+}
+
+export function pauseOf({
+  taskMs,
+  restorationMs,
+  tasks,
+  openTasks,
+  isStart,
+  gaps,
+}: Account): Pause {
+  return { taskMs, restorationMs, tasks, openTasks, isStart, gaps: [...gaps] };
+}
+
+export function taskPauseOf(
+  { task, startMs, countedUntilMs, isEstimate, gap }: PausedTask,
+  isOpen: boolean,
+): TaskPause {
+  const pause: { -readonly [Key in keyof TaskPause]: TaskPause[Key] } = {
+    task,
+    startMs,
+    endMs: countedUntilMs,
+  };
+  if (isEstimate) pause.isEstimate = true;
+  if (isOpen) pause.isOpen = true;
+  if (gap !== undefined) pause.gap = gap;
+  return pause;
+}
+
+export function longestOf(pauses: readonly TaskPause[]): LongestPauses {
+  return pauses.length === 0 ? {} : { longestPauses: keepLongest(pauses) };
+}
+
+function keepLongest(pauses: readonly TaskPause[]): TaskPause[] {
+  return pauses
+    .toSorted((a, b) => b.endMs - b.startMs - (a.endMs - a.startMs))
+    .slice(0, LONGEST_PAUSES_MAX);
+}
